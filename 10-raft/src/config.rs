@@ -35,7 +35,8 @@ impl Config {
     pub fn reached_by_majority<T: Ord + Default>(&self, reached: impl Fn(NodeId) -> T) -> T {
         // solution: begin — Part B: how far has a majority come?
         let mut reached: Vec<T> = self.voters.iter().map(|voter| reached(*voter)).collect();
-        reached.sort_unstable_by(|one, other| other.cmp(one));
+        reached.sort_unstable();
+        reached.reverse();
         // In falling order, the number in the middle is one that a majority has reached.
         reached.into_iter().nth(self.voters.len() / 2).unwrap_or_default()
         // solution: end

@@ -100,8 +100,6 @@ pub mod lab;
 pub mod local;
 mod network;
 mod node;
-#[doc(hidden)]
-pub mod precompiled;
 #[cfg(feature = "async")]
 pub mod program;
 pub mod sim;

@@ -13,7 +13,7 @@ use crate::patience;
 use crate::process::{Observe, Process};
 pub use crate::random::parse_seed;
 use crate::scenario::{End, Scenario, Script};
-use crate::sim::{Item, Sim};
+use crate::sim::{Item, Results, Run, Sim};
 use crate::tally::Count;
 use crate::text;
 use crate::trace::Trace;
@@ -24,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -144,19 +144,19 @@ pub struct Report {
 }
 
 impl Report {
-    fn add<P: Process>(&mut self, sim: &Sim<P>) {
-        self.marks.add(sim.marks());
-        if let (None, Some(what)) = (sim.violation(), sim.unknown()) {
-            self.unknown.push((sim.seed(), what.to_string()));
+    fn add(&mut self, sim: &Results<'_>) {
+        self.marks.add(sim.marks);
+        if let (None, Some(what)) = (sim.violation, sim.unknown) {
+            self.unknown.push((sim.seed, what.to_string()));
         }
-        for (kind, count) in sim.tally().faults() {
+        for (kind, count) in sim.tally.faults() {
             *self.faults.entry(kind).or_default() += count;
         }
-        for (name, count) in sim.tally().by_name() {
+        for (name, count) in sim.tally.by_name() {
             *self.messages.entry(name).or_default() += count;
         }
-        self.events += sim.events();
-        self.virtual_us += sim.now().as_micros();
+        self.events += sim.events;
+        self.virtual_us += sim.now.as_micros();
     }
 
     fn merge(&mut self, other: Report) {
@@ -195,6 +195,9 @@ impl fmt::Display for Report {
         write!(f, "{}", Summary::from(self))
     }
 }
+
+/// A test of one seed, without the lab's types.
+type Test<'a> = &'a (dyn Fn(&Trial) -> Box<dyn Run> + Sync);
 
 /// Many seeds of one test.
 pub struct Campaign<'a> {
@@ -317,7 +320,11 @@ impl<'a> Campaign<'a> {
 
     /// Runs all seeds, and collects every failure.
     pub fn explore<P: Process>(&self, trial: impl Fn(&Trial) -> Sim<P> + Sync) -> Report {
-        self.sweep(self.count(), false, &trial)
+        self.explore_test(&|seed| Box::new(trial(seed)))
+    }
+
+    pub(crate) fn explore_test(&self, trial: Test<'_>) -> Report {
+        self.sweep(self.count(), false, trial)
     }
 
     /// Runs the seeds up to the first that breaks a rule. Failures of earlier runs come first.
@@ -326,17 +333,21 @@ impl<'a> Campaign<'a> {
     /// When a rule is broken, when the run of some seed could not be judged, or when no seed reached a claim of the test. The panic is the
     /// explanation: the rule, what was expected and seen, the seed, how to replay it, and a picture of the run.
     pub fn run<P: Process>(&self, trial: impl Fn(&Trial) -> Sim<P> + Sync) -> Report {
+        self.run_test(&|seed| Box::new(trial(seed)))
+    }
+
+    fn run_test(&self, trial: Test<'_>) -> Report {
         if let Some(path) = &self.settings.scenario {
-            return self.run_scenario(path, &trial);
+            return self.run_scenario(path, trial);
         }
         if let Some(seed) = self.settings.seed {
-            return self.run_one(seed, &trial);
+            return self.run_one(seed, trial);
         }
-        self.try_kept(&trial);
-        let report = self.sweep(self.count(), true, &trial);
+        self.try_kept(trial);
+        let report = self.sweep(self.count(), true, trial);
         if let Some(failure) = report.failures.first() {
             self.keep(failure.seed);
-            panic!("{}", self.explain(failure, Some(self.place(failure.seed) + 1), &trial));
+            panic!("{}", self.explain(failure, Some(self.place(failure.seed) + 1), trial));
         }
         self.check_known(&report);
         self.check_claims(&report);
@@ -370,7 +381,7 @@ impl<'a> Campaign<'a> {
         self.settings.seeds.unwrap_or(self.seeds)
     }
 
-    fn run_one<P: Process>(&self, seed: u64, trial: &(impl Fn(&Trial) -> Sim<P> + Sync)) -> Report {
+    fn run_one(&self, seed: u64, trial: Test<'_>) -> Report {
         let mut report = Report { seeds: 1, ..Report::default() };
         match attempt(trial, Trial::new(seed, self.settings.trace.is_some())) {
             Ok(sim) => {
@@ -378,11 +389,11 @@ impl<'a> Campaign<'a> {
                     write_trace(&trace, path)
                         .unwrap_or_else(|error| panic!("could not write {}: {error}", path.display()));
                 }
-                if let Some(violation) = sim.violation() {
+                if let Some(violation) = sim.results().violation {
                     let failure = Failure { seed, violation: violation.clone() };
                     panic!("{}", self.explain(&failure, None, trial));
                 }
-                report.add(&sim);
+                report.add(&sim.results());
                 self.check_known(&report);
             }
             Err(violation) => panic!("{}", self.explain(&Failure { seed, violation }, None, trial)),
@@ -391,7 +402,7 @@ impl<'a> Campaign<'a> {
     }
 
     /// Runs a kept schedule, in the place of the seed it is from.
-    fn run_scenario<P: Process>(&self, path: &Path, trial: &(impl Fn(&Trial) -> Sim<P> + Sync)) -> Report {
+    fn run_scenario(&self, path: &Path, trial: Test<'_>) -> Report {
         let shown = path.display();
         let text = text::read(path).unwrap_or_else(|error| panic!("{error}; expected a scenario"));
         let scenario = Scenario::read(&text).unwrap_or_else(|error| panic!("{shown}: {error}"));
@@ -401,7 +412,7 @@ impl<'a> Campaign<'a> {
             Err(violation) => panic!("{violation}\n  scenario: {shown}"),
         };
         // A test of several campaigns has clusters of several kinds; the schedule is one of these.
-        if !sim.node_names().eq(&scenario.nodes) {
+        if sim.results().names != scenario.nodes {
             return Report { seeds: 1, ..Report::default() };
         }
         let trace = sim.trace(&self.id.lab);
@@ -409,9 +420,9 @@ impl<'a> Campaign<'a> {
             write_trace(trace, to)
                 .unwrap_or_else(|error| panic!("could not write {}: {error}", to.display()));
         }
-        let said = match sim.end_of_script() {
-            End::Held if sim.unknown().is_some() => {
-                panic!("unknown: {}\n  scenario: {shown}", sim.unknown().unwrap_or_default())
+        let said = match sim.results().end_of_script() {
+            End::Held if sim.results().unknown.is_some() => {
+                panic!("unknown: {}\n  scenario: {shown}", sim.results().unknown.unwrap_or_default())
             }
             End::Held => return Report { seeds: 1, ..Report::default() },
             End::Broken(violation) => violation.to_string(),
@@ -421,18 +432,12 @@ impl<'a> Campaign<'a> {
         panic!("{said}\n  scenario: {shown}\n\n{}", picture.unwrap_or_default())
     }
 
-    fn sweep<P: Process>(
-        &self,
-        seeds: u64,
-        stop_at_first: bool,
-        trial: &(impl Fn(&Trial) -> Sim<P> + Sync),
-    ) -> Report {
+    fn sweep(&self, seeds: u64, stop_at_first: bool, trial: Test<'_>) -> Report {
         let next = AtomicU64::new(0);
         let done = AtomicU64::new(0);
         // No seed above the lowest failure is started, and every one below it is finished, so that the report names the lowest.
         let lowest = AtomicU64::new(u64::MAX);
         let total = Mutex::new(Report::default());
-        let panicked = AtomicBool::new(false);
         let threads = self
             .settings
             .threads
@@ -442,14 +447,14 @@ impl<'a> Campaign<'a> {
             loop {
                 let place = self.shard.seed(next.fetch_add(1, Ordering::Relaxed));
                 let above = stop_at_first && place > lowest.load(Ordering::Relaxed);
-                if place >= seeds || above || panicked.load(Ordering::Relaxed) {
+                if place >= seeds || above {
                     break;
                 }
                 let seed = self.settings.first.wrapping_add(place);
                 let failed = match attempt(trial, Trial::new(seed, false)) {
                     Ok(sim) => {
-                        mine.add(&sim);
-                        sim.violation().cloned()
+                        mine.add(&sim.results());
+                        sim.results().violation.cloned()
                     }
                     Err(violation) => Some(violation),
                 };
@@ -526,12 +531,7 @@ impl<'a> Campaign<'a> {
     }
 
     /// A failure as text: the rule, the seed and the replay first, then what [`EXPLAINING`] leaves time for.
-    fn explain<P: Process>(
-        &self,
-        failure: &Failure,
-        tried: Option<u64>,
-        trial: &impl Fn(&Trial) -> Sim<P>,
-    ) -> String {
+    fn explain(&self, failure: &Failure, tried: Option<u64>, trial: Test<'_>) -> String {
         let tried = tried.map(|here| self.tried(here)).unwrap_or_default();
         let mut text = format!(
             "{}\n  seed: {}{tried}\n  replay: {}\n",
@@ -544,7 +544,7 @@ impl<'a> Campaign<'a> {
     }
 
     /// Adds the run to the explanation: as files, shortened, and drawn.
-    fn draw<P: Process>(&self, failure: &Failure, trial: &impl Fn(&Trial) -> Sim<P>, text: &mut String) {
+    fn draw(&self, failure: &Failure, trial: Test<'_>, text: &mut String) {
         let original =
             attempt(trial, Trial::new(failure.seed, true)).ok().and_then(|sim| sim.trace(&self.id.lab));
         let Some(original) = original else { return };
@@ -586,15 +586,16 @@ impl<'a> Campaign<'a> {
     }
 
     /// The seeds with the shortest runs that break the same rule, among some: one of them is often much simpler than the first.
-    fn shortest<P: Process>(&self, failure: &Failure, trial: &impl Fn(&Trial) -> Sim<P>) -> Vec<u64> {
+    fn shortest(&self, failure: &Failure, trial: Test<'_>) -> Vec<u64> {
         const LOOKED_AT: u64 = 1_000;
         let first = (0..self.count().min(LOOKED_AT)).map(|place| self.settings.first.wrapping_add(place));
         let others =
             first.filter(|seed| *seed != failure.seed).take_while(|_| !patience::has_passed(CHOOSING));
         let broken = [failure.seed].into_iter().chain(others).filter_map(|seed| {
             let sim = attempt(trial, Trial::new(seed, false)).ok()?;
-            let same = sim.violation().is_some_and(|violation| violation.rule == failure.violation.rule);
-            same.then(|| (sim.events(), seed))
+            let same =
+                sim.results().violation.is_some_and(|violation| violation.rule == failure.violation.rule);
+            same.then(|| (sim.results().events, seed))
         });
         let mut broken: Vec<_> = broken.collect();
         broken.sort_unstable();
@@ -602,7 +603,7 @@ impl<'a> Campaign<'a> {
     }
 
     /// The shortest run found that breaks the same rule.
-    fn shorten<P: Process>(&self, failure: &Failure, trial: &impl Fn(&Trial) -> Sim<P>) -> Option<Shortened> {
+    fn shorten(&self, failure: &Failure, trial: Test<'_>) -> Option<Shortened> {
         let rule = &failure.violation.rule;
         let seeds = self.shortest(failure, trial);
         let budget = Budget::shared_by(seeds.len() as u32);
@@ -634,7 +635,7 @@ impl<'a> Campaign<'a> {
                 nodes: trace.header.nodes.clone(),
                 script: (**script).clone(),
             };
-            if let Some(violation) = sim.violation() {
+            if let Some(violation) = sim.results().violation {
                 scenario.remark_on(violation);
             }
             scenario
@@ -643,14 +644,14 @@ impl<'a> Campaign<'a> {
     }
 
     /// Tries seeds that have failed before first, and forgets those that pass now.
-    fn try_kept<P: Process>(&self, trial: &(impl Fn(&Trial) -> Sim<P> + Sync)) {
+    fn try_kept(&self, trial: Test<'_>) {
         if self.settings.forget {
             return;
         }
         let mut kept = self.kept();
         for seed in kept.clone() {
             let violation = match attempt(trial, Trial::new(seed, false)) {
-                Ok(sim) => sim.violation().cloned(),
+                Ok(sim) => sim.results().violation.cloned(),
                 Err(violation) => Some(violation),
             };
             if let Some(violation) = violation {
@@ -710,7 +711,7 @@ struct Shortened {
 }
 
 /// Runs one trial. A panic of the test's own code, outside any process, is a failure of that seed.
-fn attempt<P: Process>(run: &impl Fn(&Trial) -> Sim<P>, trial: Trial) -> Result<Sim<P>, Violation> {
+fn attempt(run: Test<'_>, trial: Trial) -> Result<Box<dyn Run>, Violation> {
     catch_unwind(AssertUnwindSafe(|| run(&trial))).map_err(|panic| {
         Violation::new("what the test asserts", "the assertion holds", panics::message(&*panic))
     })

@@ -15,9 +15,8 @@
 use crate::campaign::{Trial, Way};
 use crate::node::NodeId;
 use crate::patience;
-use crate::process::Process;
 use crate::scenario::{Act, Script, Step, Syncs};
-use crate::sim::{Item, Sim, Size};
+use crate::sim::{Item, Results, Run, Size};
 use crate::storage::DiskFate;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -95,41 +94,41 @@ impl Budget {
 }
 
 /// Shortens the run of a seed while it breaks `rule`. `attempt` runs the test.
-pub(crate) fn shrink<P: Process>(
+pub(crate) fn shrink(
     seed: u64,
     rule: &str,
     budget: Budget,
-    attempt: &dyn Fn(Trial) -> Option<Sim<P>>,
+    attempt: &dyn Fn(Trial) -> Option<Box<dyn Run>>,
 ) -> Option<Shrunk> {
     let trial = |way: Way| Trial { seed, record: false, way };
-    let mut first = attempt(trial(Way::Logged))?;
+    let first = attempt(trial(Way::Logged))?;
+    let first = first.results();
     let before = first.size();
-    let steps = first.logged();
     let mut search =
-        Search { rule, budget, runs: 1, events: first.events(), attempt: &|way| attempt(trial(way)) };
+        Search { rule, budget, runs: 1, events: first.events, attempt: &|way| attempt(trial(way)) };
     // A run that is longer than the first explains less.
-    let (way, after) = patience::with_short_runs(2 * first.events() + 1_000, || {
-        let schedule = (!first.waited_in_vain()).then(|| search.schedule(&steps)).flatten();
-        schedule.unwrap_or_else(|| search.environment(first))
+    let (way, after) = patience::with_short_runs(2 * first.events + 1_000, || {
+        let schedule = (!first.waited_in_vain).then(|| search.schedule(first.logged())).flatten();
+        schedule.unwrap_or_else(|| search.environment(&first))
     });
     Some(Shrunk { way, before, after, spent: (search.runs, search.events) })
 }
 
-struct Search<'a, P: Process> {
+struct Search<'a> {
     rule: &'a str,
     budget: Budget,
     runs: u32,
     events: u64,
-    attempt: &'a dyn Fn(Way) -> Option<Sim<P>>,
+    attempt: &'a dyn Fn(Way) -> Option<Box<dyn Run>>,
 }
 
-impl<P: Process> Search<'_, P> {
+impl Search<'_> {
     fn is_spent(&self) -> bool {
         self.runs >= self.budget.runs || self.events >= self.budget.events || patience::has_passed(SEARCHING)
     }
 
     /// The run, when the rule is broken in it too.
-    fn broken(&mut self, way: Way) -> Option<Sim<P>> {
+    fn broken(&mut self, way: Way) -> Option<Box<dyn Run>> {
         if self.is_spent() {
             return None;
         }
@@ -137,22 +136,22 @@ impl<P: Process> Search<'_, P> {
     }
 
     /// The same, whatever has been spent.
-    fn tried(&mut self, way: Way) -> Option<Sim<P>> {
+    fn tried(&mut self, way: Way) -> Option<Box<dyn Run>> {
         self.runs += 1;
         let sim = (self.attempt)(way)?;
-        self.events += sim.events();
-        let same = sim.violation().is_some_and(|violation| violation.rule == self.rule);
+        self.events += sim.results().events;
+        let same = sim.results().violation.is_some_and(|violation| violation.rule == self.rule);
         same.then_some(sim)
     }
 
     /// The effect of a schedule: the steps that were really taken, up to the broken rule, and whether each changed a state.
     fn taken(&mut self, script: &Script) -> Option<Found> {
         let sim = self.broken(Way::Scripted(Arc::new(script.clone())))?;
-        let (taken, idle) = sim.taken_steps()?;
+        let (taken, idle) = sim.results().taken_steps()?;
         let idle: BTreeSet<usize> = idle.iter().copied().collect();
         let idle = taken.iter().map(|place| idle.contains(place)).collect();
         let steps = taken.iter().map(|place| script.steps[*place].clone()).collect();
-        Some(Found { script: Script { steps, ..script.clone() }, idle, size: sim.size() })
+        Some(Found { script: Script { steps, ..script.clone() }, idle, size: sim.results().size() })
     }
 
     /// A schedule as short as can be, if the run can be made one at all.
@@ -189,7 +188,7 @@ impl<P: Process> Search<'_, P> {
     }
 
     /// Leaves steps out, when the rule is broken without them.
-    fn without(&mut self, found: &mut Found, out: impl Fn(usize, &Step) -> bool) -> bool {
+    fn without(&mut self, found: &mut Found, out: &dyn Fn(usize, &Step) -> bool) -> bool {
         let steps = &found.script.steps;
         let kept: Vec<Step> = steps
             .iter()
@@ -214,7 +213,7 @@ impl<P: Process> Search<'_, P> {
     }
 
     fn without_crashes(&mut self, found: &mut Found) {
-        if !self.without(found, |_, step| step.act.is_fault()) {
+        if !self.without(found, &|_, step| step.act.is_fault()) {
             let mut end = found.script.steps.len();
             while let Some(place) = found.script.steps[..end.min(found.script.steps.len())]
                 .iter()
@@ -227,7 +226,7 @@ impl<P: Process> Search<'_, P> {
                     .iter()
                     .position(|step| matches!(&step.act, Act::Restart { node: other } if *other == node))
                     .map(|after| place + after);
-                self.without(found, |at, _| at == place || Some(at) == restart);
+                self.without(found, &|at, _| at == place || Some(at) == restart);
             }
         }
     }
@@ -235,7 +234,7 @@ impl<P: Process> Search<'_, P> {
     /// Leaves out deliveries that changed no state: in a long run these are most.
     fn without_what_is_idle(&mut self, found: &mut Found) {
         let idle = found.idle.clone();
-        self.without(found, |place, _| idle[place]);
+        self.without(found, &|place, _| idle[place]);
     }
 
     /// Leaves out one node at a time, with all steps that involve it.
@@ -243,7 +242,7 @@ impl<P: Process> Search<'_, P> {
         let nodes: BTreeSet<_> =
             found.script.steps.iter().flat_map(|step| step.act.nodes()).cloned().collect();
         for node in nodes.iter().rev() {
-            self.without(found, |_, step| step.act.nodes().contains(&node));
+            self.without(found, &|_, step| step.act.nodes().contains(&node));
         }
     }
 
@@ -254,7 +253,7 @@ impl<P: Process> Search<'_, P> {
             let mut end = found.script.steps.len();
             while end > 0 && !self.is_spent() {
                 let start = end.saturating_sub(size);
-                self.without(found, |place, _| (start..end).contains(&place));
+                self.without(found, &|place, _| (start..end).contains(&place));
                 end = start.min(found.script.steps.len());
             }
             size /= 2;
@@ -268,7 +267,7 @@ impl<P: Process> Search<'_, P> {
             let others = first + 1..found.script.steps.len();
             let mut others = others.rev();
             let shorter =
-                others.any(|second| self.without(found, |place, _| place == first || place == second));
+                others.any(|second| self.without(found, &|place, _| place == first || place == second));
             if !shorter {
                 first += 1;
             }
@@ -296,7 +295,7 @@ impl<P: Process> Search<'_, P> {
         let Some(sim) = self.broken(Way::Scripted(Arc::new(found.script.clone()))) else { return };
         let busy: BTreeSet<_> =
             found.script.steps.iter().flat_map(|step| step.act.nodes()).cloned().collect();
-        let idle: Vec<_> = sim.node_names().filter(|name| !busy.contains(*name)).cloned().collect();
+        let idle: Vec<_> = sim.results().names.iter().filter(|name| !busy.contains(*name)).cloned().collect();
         let mut all = found.script.clone();
         all.without.extend(idle.iter().cloned());
         if self.replace(found, all) {
@@ -319,14 +318,14 @@ impl<P: Process> Search<'_, P> {
     }
 
     /// The run itself, with fewer faults and nodes.
-    fn environment(&mut self, first: Sim<P>) -> (Way, Size) {
+    fn environment(&mut self, first: &Results<'_>) -> (Way, Size) {
         let faults = (0..first.fault_count()).map(Item::Fault);
         // Where a liveness rule is broken, a run without its nodes breaks it as well, and shows nothing.
-        let nodes = if first.waited_in_vain() { 0 } else { first.node_count() as u32 };
+        let nodes = if first.waited_in_vain { 0 } else { first.names.len() as u32 };
         let nodes = (0..nodes).map(|node| Item::Node(NodeId(node)));
         let items: Vec<Item> = faults.chain(nodes).collect();
         let mut left_out = BTreeSet::new();
-        let mut best = first;
+        let mut best = first.size();
         let mut size = items.len().next_power_of_two();
         while size >= 1 {
             for group in items.rchunks(size) {
@@ -337,14 +336,14 @@ impl<P: Process> Search<'_, P> {
                 }
                 // A run that is not shorter is no progress, even with fewer faults and nodes.
                 if let Some(sim) = self.broken(Way::Without(fewer.clone()))
-                    && sim.events() <= best.events()
+                    && sim.results().events <= best.events
                 {
-                    (left_out, best) = (fewer, sim);
+                    (left_out, best) = (fewer, sim.results().size());
                 }
             }
             size /= 2;
         }
-        (Way::Without(left_out), best.size())
+        (Way::Without(left_out), best)
     }
 }
 
@@ -359,7 +358,7 @@ struct Found {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Cluster, Context, Message, Violation};
+    use crate::{Cluster, Context, Message, Process, Sim, Violation};
     use serde::{Deserialize, Serialize};
     use std::panic::catch_unwind;
     use std::time::Duration;
@@ -415,7 +414,8 @@ mod tests {
     }
 
     fn shortened(goal: u64, budget: Budget) -> Shrunk {
-        shrink(3, "nobody counts so far", budget, &|trial| Some(count_to(goal, &trial))).expect("it fails")
+        shrink(3, "nobody counts so far", budget, &|trial| Some(Box::new(count_to(goal, &trial))))
+            .expect("it fails")
     }
 
     #[test]

@@ -2,20 +2,18 @@
 //!
 //! A reaction depends on the node's own state and on the event, and on nothing else in the cluster. So each is computed once.
 
-use super::Within;
+use super::Search;
+use super::protocol::{Output, Protocol, Value};
 use super::script::Script;
 use super::symmetry::{Renamer, Renamings};
 use super::table::{Known, Table, UNBROKEN, hash_of};
-use crate::cluster::{Cluster, Factory};
-use crate::context::{Context, Effect, EffectOf, React};
+use crate::context::Effect;
 use crate::hash::TraceHash;
 use crate::monitor::Violation;
 use crate::node::NodeId;
 use crate::panics;
-use crate::process::Process;
 use crate::random::{Purpose, Random};
 use crate::storage::{Disk, DiskFate};
-use crate::time::Time;
 use crate::trace::{Kind, Name};
 use std::hash::BuildHasherDefault;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -23,28 +21,28 @@ use std::sync::{Arc, OnceLock, RwLock};
 
 /// A node: its process, its disk, and the alarms that are set.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct NodeState<P: Process> {
-    pub process: Option<P>,
+pub(super) struct NodeState {
+    pub process: Option<Value>,
     pub disk: Disk,
-    pub alarms: Vec<P::Timer>,
+    pub alarms: Vec<Value>,
 }
 
-impl<P: Process> NodeState<P> {
+impl NodeState {
     /// The order in which alarms were set makes no difference.
     pub fn sort_alarms(&mut self) {
-        self.alarms.sort_by_cached_key(hash_of);
+        self.alarms.sort_by_key(|timer| timer.hash);
     }
 }
 
 /// A message that was sent.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Envelope<M> {
+pub(super) struct Envelope {
     pub from: NodeId,
     pub to: NodeId,
-    pub message: M,
+    pub message: Value,
 }
 
-impl<M> Envelope<M> {
+impl Envelope {
     /// Its sender and its reader.
     pub fn link(&self) -> (NodeId, NodeId) {
         (self.from, self.to)
@@ -64,11 +62,10 @@ pub(super) enum Cause {
 }
 
 /// The same, as a value.
-#[derive(Clone)]
-enum Stimulus<P: Process> {
+pub(super) enum Stimulus {
     Start,
-    Deliver(Envelope<P::Message>),
-    Alarm(P::Timer),
+    Deliver(Envelope),
+    Alarm(Value),
     Crash,
 }
 
@@ -82,14 +79,14 @@ struct Crash {
 }
 
 /// An event of a reaction. `E` is the representation of messages.
-pub(super) enum Event<P: Process, E> {
+pub(super) enum Event<E> {
     Begins(Kind),
     Delivered(E),
     Fired(String),
     /// A handler has run; this is the process from now on.
-    Handled(P),
+    Handled(Value),
     Sent(E),
-    Output(P::Output),
+    Output(Output),
     Wrote(String),
     Synced,
     Noted(Box<str>),
@@ -98,36 +95,36 @@ pub(super) enum Event<P: Process, E> {
 }
 
 /// A message, as states know it.
-pub(super) type Sealed<P> = Arc<Known<Envelope<<P as Process>::Message>>>;
+pub(super) type Sealed = Arc<Known<Envelope>>;
 
 /// One reaction of one node.
-pub(super) struct Reaction<P: Process> {
+pub(super) struct Reaction {
     pub number: u32,
     pub node: NodeId,
-    pub begin: Arc<Known<NodeState<P>>>,
-    pub end: Arc<Known<NodeState<P>>>,
-    pub delivered: Option<Sealed<P>>,
+    pub begin: Arc<Known<NodeState>>,
+    pub end: Arc<Known<NodeState>>,
+    pub delivered: Option<Sealed>,
     /// The messages sent, each once.
-    pub sent: Vec<Sealed<P>>,
+    pub sent: Vec<Sealed>,
     pub crashes: bool,
     /// The process leaves the question's bounds.
     pub leaves: bool,
-    pub events: Vec<Event<P, Sealed<P>>>,
+    pub events: Vec<Event<Sealed>>,
     pub panic: Option<Violation>,
 }
 
 /// The possible reactions of a node to one event: every outcome of its random choices, and a crash at every place.
-pub(super) struct Reactions<P: Process> {
-    pub calm: Vec<Arc<Reaction<P>>>,
-    pub crashed: Vec<Arc<Reaction<P>>>,
+pub(super) struct Reactions {
+    pub calm: Vec<Arc<Reaction>>,
+    pub crashed: Vec<Arc<Reaction>>,
     /// Set when they were compared with those of renamed nodes.
     is_compared: OnceLock<()>,
 }
 
 /// One run of a handler, and of a restart after it.
-struct Run<P: Process> {
-    end: NodeState<P>,
-    events: Vec<Event<P, Envelope<P::Message>>>,
+struct Run {
+    end: NodeState,
+    events: Vec<Event<Envelope>>,
     asked: Vec<Asked>,
     panic: Option<Violation>,
     crashes: bool,
@@ -184,42 +181,38 @@ fn crashes_within(asked: &[Asked], mut unsynced: usize) -> Vec<Crash> {
     clippy::disallowed_types,
     reason = "a search looks up a thousand reactions a millisecond; nothing depends on the order"
 )]
-type Memo<P> = std::collections::HashMap<(u32, u32, Cause), Arc<Reactions<P>>, BuildHasherDefault<TraceHash>>;
+type Memo = std::collections::HashMap<(u32, u32, Cause), Arc<Reactions>, BuildHasherDefault<TraceHash>>;
 
 /// The nodes of a cluster, each by itself.
-pub(super) struct Machine<P: Process> {
+pub(super) struct Machine {
     names: Vec<Name>,
-    factories: Vec<Option<Factory<P>>>,
+    has_process: Vec<bool>,
     may_crash: Vec<bool>,
-    within: Arc<Within<P>>,
-    pub nodes: Table<NodeState<P>>,
-    pub envelopes: Table<Envelope<P::Message>>,
+    pub protocol: Arc<dyn Protocol>,
+    pub nodes: Table<NodeState>,
+    pub envelopes: Table<Envelope>,
     pub renamings: Renamings,
-    renamer: Option<Arc<dyn Renamer<P>>>,
-    memo: RwLock<Memo<P>>,
+    pub renamer: Option<Renamer>,
+    memo: RwLock<Memo>,
     reactions: AtomicU32,
     /// Why the cluster is not as symmetric as declared.
     pub asymmetry: OnceLock<String>,
 }
 
-impl<P: Process> Machine<P> {
-    pub fn new(
-        cluster: &Cluster<P>,
-        may_crash: &[NodeId],
-        within: Arc<Within<P>>,
-        groups: &[Vec<NodeId>],
-        renamer: Option<Arc<dyn Renamer<P>>>,
-    ) -> Self {
+impl Machine {
+    pub fn new(search: &Search, protocol: Arc<dyn Protocol>, symmetric: bool) -> Self {
         panics::remember_places();
-        let count = cluster.nodes().len();
+        let count = search.names.len();
+        let ids = || (0..count as u32).map(NodeId);
+        let renamer = search.renamer.filter(|_| symmetric);
         Machine {
-            names: cluster.names().cloned().collect(),
-            factories: cluster.nodes().iter().map(|(_, make)| make.clone()).collect(),
-            may_crash: (0..count).map(|index| may_crash.contains(&NodeId(index as u32))).collect(),
-            within,
+            names: search.names.clone(),
+            has_process: ids().map(|node| protocol.build(node).is_some()).collect(),
+            may_crash: ids().map(|node| search.crashes > 0 && search.may_crash.contains(&node)).collect(),
+            protocol,
             nodes: Table::new(),
             envelopes: Table::new(),
-            renamings: Renamings::new(count, if renamer.is_some() { groups } else { &[] }),
+            renamings: Renamings::new(count, if renamer.is_some() { &search.groups } else { &[] }),
             renamer,
             memo: RwLock::new(Memo::default()),
             reactions: AtomicU32::new(0),
@@ -233,24 +226,24 @@ impl<P: Process> Machine<P> {
 
     /// Whether `node` has a process, now or before its start.
     pub fn has_process(&self, node: NodeId) -> bool {
-        self.factories.get(node.index()).is_some_and(Option::is_some)
+        self.has_process.get(node.index()) == Some(&true)
     }
 
     /// A node before its start.
-    pub fn unborn(&self) -> Arc<Known<NodeState<P>>> {
+    pub fn unborn(&self) -> Arc<Known<NodeState>> {
         self.enter_node(NodeState { process: None, disk: Disk::default(), alarms: Vec::new() })
     }
 
-    fn enter_node(&self, node: NodeState<P>) -> Arc<Known<NodeState<P>>> {
-        let renamed = |node: &NodeState<P>, index| {
+    fn enter_node(&self, node: NodeState) -> Arc<Known<NodeState>> {
+        let renamed = |node: &NodeState, index| {
             let renamer = self.renamer.as_ref().expect("without a renamer there is one renaming");
             hash_of(&renamer.node(node, self.renamings.get(index)))
         };
         self.nodes.enter(node, renamed, &self.renamings)
     }
 
-    pub fn enter_envelope(&self, envelope: Envelope<P::Message>) -> Sealed<P> {
-        let renamed = |envelope: &Envelope<P::Message>, index| {
+    pub fn enter_envelope(&self, envelope: Envelope) -> Sealed {
+        let renamed = |envelope: &Envelope, index| {
             let renamer = self.renamer.as_ref().expect("without a renamer there is one renaming");
             hash_of(&renamer.envelope(envelope, self.renamings.get(index)))
         };
@@ -258,7 +251,7 @@ impl<P: Process> Machine<P> {
     }
 
     /// How `node`, in the state of this number, may react.
-    pub fn reactions(&self, node: NodeId, state: u32, cause: Cause) -> Arc<Reactions<P>> {
+    pub fn reactions(&self, node: NodeId, state: u32, cause: Cause) -> Arc<Reactions> {
         let key = (node.0, state, cause);
         if let Some(known) = self.memo.read().expect(UNBROKEN).get(&key) {
             return known.clone();
@@ -279,7 +272,7 @@ impl<P: Process> Machine<P> {
         self.memo.write().expect(UNBROKEN).entry(key).or_insert(Arc::new(reactions)).clone()
     }
 
-    fn stimulus(&self, begin: &NodeState<P>, cause: Cause) -> Stimulus<P> {
+    fn stimulus(&self, begin: &NodeState, cause: Cause) -> Stimulus {
         match cause {
             Cause::Start => Stimulus::Start,
             Cause::Deliver(number) => Stimulus::Deliver(self.envelopes.get(number).value.clone()),
@@ -290,20 +283,20 @@ impl<P: Process> Machine<P> {
 
     /// The same, for the search. Its symmetry depends on these reactions, so they are checked for it. (A node explored alone reaches states that it
     /// never has among others; there it need not be symmetric.)
-    pub fn reactions_in_search(&self, node: NodeId, state: u32, cause: Cause) -> Arc<Reactions<P>> {
+    pub fn reactions_in_search(&self, node: NodeId, state: u32, cause: Cause) -> Arc<Reactions> {
         let reactions = self.reactions(node, state, cause);
         if let Some(renamer) = &self.renamer
             && reactions.is_compared.set(()).is_ok()
         {
             let begin = self.nodes.get(state);
             let stimulus = self.stimulus(&begin.value, cause);
-            self.compare_with_renamed(&**renamer, node, &begin.value, &stimulus, &reactions);
+            self.compare_with_renamed(renamer, node, &begin.value, &stimulus, &reactions);
         }
         reactions
     }
 
     /// A message from outside leaves, as if `envelope.from` had sent it.
-    pub fn request(&self, envelope: Envelope<P::Message>, state: u32) -> Arc<Reaction<P>> {
+    pub fn request(&self, envelope: Envelope, state: u32) -> Arc<Reaction> {
         let begin = self.nodes.get(state);
         let run = Run {
             end: begin.value.clone(),
@@ -318,21 +311,21 @@ impl<P: Process> Machine<P> {
     fn reaction(
         &self,
         node: NodeId,
-        begin: Arc<Known<NodeState<P>>>,
-        delivered: Option<Sealed<P>>,
-        run: Run<P>,
-    ) -> Reaction<P> {
+        begin: Arc<Known<NodeState>>,
+        delivered: Option<Sealed>,
+        run: Run,
+    ) -> Reaction {
         // Also when a crash follows at once: otherwise the bound would not hold for the contents of the disk.
         let leaves = run
             .events
             .iter()
-            .any(|event| matches!(event, Event::Handled(process) if !(self.within)(process)));
-        let events: Vec<Event<P, Sealed<P>>> = run
+            .any(|event| matches!(event, Event::Handled(process) if !self.protocol.is_within(process)));
+        let events: Vec<Event<Sealed>> = run
             .events
             .into_iter()
             .map(|event| event.held_as(|envelope| self.enter_envelope(envelope)))
             .collect();
-        let mut sent: Vec<Sealed<P>> = Vec::new();
+        let mut sent: Vec<Sealed> = Vec::new();
         for event in &events {
             if let Event::Sent(sealed) = event
                 && sent.iter().all(|other| other.number != sealed.number)
@@ -355,7 +348,7 @@ impl<P: Process> Machine<P> {
     }
 
     /// All runs: every outcome of the random choices, and, where the node may crash, a crash at every place.
-    fn runs(&self, node: NodeId, begin: &NodeState<P>, stimulus: &Stimulus<P>) -> Vec<Run<P>> {
+    fn runs(&self, node: NodeId, begin: &NodeState, stimulus: &Stimulus) -> Vec<Run> {
         let mut runs = Vec::new();
         let may_crash = self.may_crash[node.index()];
         if matches!(stimulus, Stimulus::Crash) {
@@ -404,8 +397,8 @@ impl<P: Process> Machine<P> {
     fn each_choice(
         &self,
         first: Vec<u64>,
-        run: impl Fn(&mut Script) -> Run<P>,
-        mut take: impl FnMut(Vec<u64>, Run<P>),
+        run: impl Fn(&mut Script) -> Run,
+        mut take: impl FnMut(Vec<u64>, Run),
     ) {
         let mut open = vec![first];
         while let Some(choices) = open.pop() {
@@ -418,11 +411,11 @@ impl<P: Process> Machine<P> {
     fn run(
         &self,
         node: NodeId,
-        begin: &NodeState<P>,
-        stimulus: &Stimulus<P>,
+        begin: &NodeState,
+        stimulus: &Stimulus,
         crash: Option<Crash>,
         script: &mut Script,
-    ) -> Run<P> {
+    ) -> Run {
         let mut run = Run {
             end: begin.clone(),
             events: Vec::new(),
@@ -431,19 +424,16 @@ impl<P: Process> Machine<P> {
             crashes: crash.is_some(),
         };
         let performed = crash.map(|crash| crash.after_effects);
-        match stimulus.clone() {
+        match stimulus {
             Stimulus::Start => self.start(node, Kind::Start, script, &mut run),
             Stimulus::Deliver(envelope) => {
                 run.events.push(Event::Delivered(envelope.clone()));
-                let Envelope { from, message, .. } = envelope;
-                let react: React<'_, P> = Box::new(move |process, ctx| process.receive(from, message, ctx));
-                self.handle(node, performed, script, &mut run, react);
+                self.handle(node, performed, script, &mut run, stimulus);
             }
             Stimulus::Alarm(timer) => {
-                run.end.alarms.retain(|other| *other != timer);
-                run.events.push(Event::Fired(format!("{timer:?}")));
-                let react: React<'_, P> = Box::new(move |process, ctx| process.alarm(timer, ctx));
-                self.handle(node, performed, script, &mut run, react);
+                run.end.alarms.retain(|other| other != timer);
+                run.events.push(Event::Fired(self.protocol.timer(timer)));
+                self.handle(node, performed, script, &mut run, stimulus);
             }
             Stimulus::Crash => {}
         }
@@ -455,11 +445,11 @@ impl<P: Process> Machine<P> {
         run
     }
 
-    fn start(&self, node: NodeId, kind: Kind, script: &mut Script, run: &mut Run<P>) {
-        let Some(make) = &self.factories[node.index()] else { return };
-        run.end.process = Some(make());
+    fn start(&self, node: NodeId, kind: Kind, script: &mut Script, run: &mut Run) {
+        let Some(process) = self.protocol.build(node) else { return };
+        run.end.process = Some(process);
         run.events.push(Event::Begins(kind));
-        self.handle(node, None, script, run, Box::new(|process, ctx| process.start(ctx)));
+        self.handle(node, None, script, run, &Stimulus::Start);
         if kind == Kind::Restart && run.panic.is_none() {
             run.events.push(Event::Restarted);
         }
@@ -471,15 +461,14 @@ impl<P: Process> Machine<P> {
         id: NodeId,
         performed: Option<usize>,
         script: &mut Script,
-        run: &mut Run<P>,
-        react: React<'_, P>,
+        run: &mut Run,
+        stimulus: &Stimulus,
     ) {
         let node = &mut run.end;
         let Some(process) = &mut node.process else { return };
-        let mut effects: Vec<EffectOf<P>> = Vec::new();
-        let contents = &mut node.disk.contents;
+        let (contents, mut effects) = (&mut node.disk.contents, Vec::new());
         let ran = panics::quietly(|| {
-            react(process, &mut Context::new(id, Time::ZERO, script, contents, &mut effects));
+            (*process, effects) = self.protocol.react(id, process, stimulus, script, contents)
         });
         if let Err(panic) = ran {
             run.panic = Some(panics::violation(&self.names[id.index()], &*panic));
@@ -514,7 +503,7 @@ impl<P: Process> Machine<P> {
         }
     }
 
-    fn crash(&self, node: NodeId, crash: Crash, script: &mut Script, run: &mut Run<P>) {
+    fn crash(&self, node: NodeId, crash: Crash, script: &mut Script, run: &mut Run) {
         run.end.process = None;
         run.end.alarms.clear();
         run.end.disk.keep_unsynced(crash.kept_writes);
@@ -530,17 +519,17 @@ impl<P: Process> Machine<P> {
     /// as renaming first. Otherwise the search begins again without symmetry.
     fn compare_with_renamed(
         &self,
-        renamer: &dyn Renamer<P>,
+        renamer: &Renamer,
         node: NodeId,
-        begin: &NodeState<P>,
-        stimulus: &Stimulus<P>,
-        reactions: &Reactions<P>,
+        begin: &NodeState,
+        stimulus: &Stimulus,
+        reactions: &Reactions,
     ) {
         for (index, renaming) in self.renamings.iter().enumerate().skip(1) {
             let renamed_stimulus = match stimulus {
                 Stimulus::Start => Stimulus::Start,
                 Stimulus::Deliver(envelope) => Stimulus::Deliver(renamer.envelope(envelope, renaming)),
-                Stimulus::Alarm(timer) => Stimulus::Alarm(renamer.timer(timer, renaming)),
+                Stimulus::Alarm(timer) => Stimulus::Alarm((renamer.timer)(timer, renaming)),
                 Stimulus::Crash => Stimulus::Crash,
             };
             let renamed_node = renaming.of(node);
@@ -555,9 +544,13 @@ impl<P: Process> Machine<P> {
                 let what = match stimulus {
                     Stimulus::Start => "its start".to_string(),
                     Stimulus::Deliver(envelope) => {
-                        format!("{:?} from {}", envelope.message, self.name(envelope.from))
+                        format!(
+                            "{} from {}",
+                            self.protocol.words(&envelope.message),
+                            self.name(envelope.from)
+                        )
                     }
-                    Stimulus::Alarm(timer) => format!("the alarm {timer:?}"),
+                    Stimulus::Alarm(timer) => format!("the alarm {}", self.protocol.timer(timer)),
                     Stimulus::Crash => "a crash".to_string(),
                 };
                 let names: Vec<String> = self
@@ -592,7 +585,7 @@ struct Outcome {
 }
 
 impl Outcome {
-    fn of_run<P: Process>(run: &Run<P>) -> Self {
+    fn of_run(run: &Run) -> Self {
         let sent = run.events.iter().filter_map(|event| match event {
             Event::Sent(envelope) => Some(hash_of(envelope)),
             _ => None,
@@ -600,7 +593,7 @@ impl Outcome {
         Outcome::new(hash_of(&run.end), sent, &run.events, run.crashes, run.panic.is_some())
     }
 
-    fn of_renamed<P: Process>(reaction: &Reaction<P>, renaming: usize) -> Self {
+    fn of_renamed(reaction: &Reaction, renaming: usize) -> Self {
         let sent = reaction.sent.iter().map(|sealed| sealed.hashes[renaming]);
         Outcome::new(
             reaction.end.hashes[renaming],
@@ -611,10 +604,10 @@ impl Outcome {
         )
     }
 
-    fn new<P: Process, E>(
+    fn new<E>(
         end: u64,
         sent: impl Iterator<Item = u64>,
-        events: &[Event<P, E>],
+        events: &[Event<E>],
         crashes: bool,
         panics: bool,
     ) -> Self {
@@ -627,8 +620,8 @@ impl Outcome {
     }
 }
 
-impl<P: Process, E> Event<P, E> {
-    fn held_as<F>(self, hold: impl FnOnce(E) -> F) -> Event<P, F> {
+impl<E> Event<E> {
+    fn held_as<F>(self, hold: impl FnOnce(E) -> F) -> Event<F> {
         match self {
             Event::Delivered(envelope) => Event::Delivered(hold(envelope)),
             Event::Sent(envelope) => Event::Sent(hold(envelope)),

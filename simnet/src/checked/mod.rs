@@ -30,6 +30,7 @@
 mod answer;
 mod local;
 mod model;
+mod protocol;
 mod script;
 mod spent;
 mod state;
@@ -39,19 +40,22 @@ mod table;
 
 use crate::cluster::Cluster;
 use crate::monitor::Monitor;
-use crate::node::NodeId;
+use crate::node::{Name, NodeId};
 use crate::process::{Observe, Process};
 pub use answer::Answer;
-use model::{BROKEN, Checked, RenamedHash};
+use local::{Envelope, Machine};
+use model::{BROKEN, Checked};
+use protocol::{Protocol, Typed, Value};
 pub use simnet_derive::Rename;
 use stateright::{Checker, HasDiscoveries, Model};
 use std::fmt;
 use std::hash::Hash;
+use std::marker::PhantomData;
 use std::num::NonZeroUsize;
 use std::str::FromStr;
 use std::sync::Arc;
-use symmetry::{ByFields, Renamer};
 pub use symmetry::{Rename, Renaming};
+use symmetry::{Renamer, renamed};
 
 /// How often a message may be delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -115,34 +119,31 @@ impl fmt::Display for Order {
     }
 }
 
-/// Whether a process is still within the question's bounds.
-type Within<P> = dyn Fn(&P) -> bool + Send + Sync;
-
 /// A callback that gets the number of visited states from time to time.
 type OnProgress = dyn Fn(usize) + Send + Sync;
 
-/// Interchangeable nodes, and how names are changed.
-struct Symmetry<P: Process, M> {
-    groups: Vec<Vec<NodeId>>,
-    renamer: Arc<dyn Renamer<P>>,
-    renamed_hash: Arc<RenamedHash<M>>,
-}
-
 /// The question: does some schedule within these bounds break a rule?
 pub struct Question<P: Process, M> {
-    cluster: Cluster<P>,
-    monitor: M,
-    requests: Vec<(NodeId, NodeId, P::Message)>,
+    protocol: Typed<P, M>,
+    search: Search,
+}
+
+/// The bounds of a question, and how its schedules are explored.
+pub(crate) struct Search {
+    names: Vec<Name>,
+    monitor: Value,
+    requests: Vec<Envelope>,
     crashes: u32,
     may_crash: Vec<NodeId>,
     duplicates: Duplicates,
     order: Order,
-    within: Arc<Within<P>>,
-    threads: usize,
-    most_states: Option<usize>,
-    symmetry: Option<Symmetry<P, M>>,
-    forgets_spent: bool,
-    progress: Option<Arc<OnProgress>>,
+    pub threads: usize,
+    pub most_states: Option<usize>,
+    /// Interchangeable nodes, and how names are changed.
+    pub groups: Vec<Vec<NodeId>>,
+    renamer: Option<Renamer>,
+    pub forgets_spent: bool,
+    pub progress: Option<Arc<OnProgress>>,
 }
 
 impl<P, M> Question<P, M>
@@ -155,68 +156,70 @@ where
 {
     /// A question about `cluster` under the rules of `monitor`, with no crash and no duplicate.
     pub fn new(cluster: &Cluster<P>, monitor: M) -> Self {
-        Question {
-            cluster: cluster.clone(),
-            monitor,
+        let search = Search {
+            names: cluster.roster().names.clone(),
+            monitor: Value::new(monitor),
             requests: Vec::new(),
             crashes: 0,
             may_crash: Vec::new(),
             duplicates: Duplicates::AtMost(0),
             order: Order::Any,
-            within: Arc::new(|_| true),
             threads: 1,
             most_states: None,
-            symmetry: None,
+            groups: Vec::new(),
+            renamer: None,
             forgets_spent: true,
             progress: None,
-        }
+        };
+        let protocol = Typed { cluster: cluster.clone(), within: Box::new(|_| true), monitor: PhantomData };
+        Question { protocol, search }
     }
 
     /// A message that is delivered right after the start, before anything else.
     pub fn with_request(mut self, from: NodeId, to: NodeId, message: P::Message) -> Self {
-        self.requests.push((from, to, message));
+        self.search.requests.push(Envelope { from, to, message: Value::new(message) });
         self
     }
 
     /// At most so many crashes in a schedule, of these nodes.
     pub fn with_crashes(mut self, crashes: u32, nodes: &[NodeId]) -> Self {
-        (self.crashes, self.may_crash) = (crashes, nodes.to_vec());
+        (self.search.crashes, self.search.may_crash) = (crashes, nodes.to_vec());
         self
     }
 
     /// How often messages may be delivered.
     pub fn with_duplicates(mut self, duplicates: Duplicates) -> Self {
-        self.duplicates = duplicates;
+        self.search.duplicates = duplicates;
         self
     }
 
     /// The order in which messages from one node to another arrive.
     pub fn with_order(mut self, order: Order) -> Self {
-        self.order = order;
+        self.search.order = order;
         self
     }
 
     /// Schedules end where a process is not `within` any more: a bound on ballots, terms, rounds.
     pub fn within(mut self, within: impl Fn(&P) -> bool + Send + Sync + 'static) -> Self {
-        self.within = Arc::new(within);
+        self.protocol.within = Box::new(within);
         self
     }
 
     /// Uses so many threads.
     pub fn threads(mut self, threads: usize) -> Self {
-        self.threads = threads.max(1);
+        self.search.threads = threads.max(1);
         self
     }
 
     /// Gives up after about so many steps. The answer is then not complete.
     pub fn at_most_states(mut self, states: usize) -> Self {
-        self.most_states = Some(states);
+        self.search.most_states = Some(states);
         self
     }
 
     /// Calls `progress` from time to time with the number of states visited so far.
     pub fn on_progress(mut self, progress: impl Fn(usize) + Send + Sync + 'static) -> Self {
-        self.progress = Some(Arc::new(progress));
+        self.search.progress = Some(Arc::new(progress));
         self
     }
 
@@ -235,41 +238,54 @@ where
         P::Timer: Rename,
         M: Rename,
     {
-        let renamed_hash = |monitor: &M, renaming: &Renaming| {
-            let mut monitor = monitor.clone();
-            monitor.rename(renaming);
-            table::hash_of(&monitor)
-        };
-        self.symmetry = Some(Symmetry {
-            groups: groups.iter().map(|group| group.to_vec()).collect(),
-            renamer: Arc::new(ByFields),
-            renamed_hash: Arc::new(renamed_hash),
+        self.search.groups = groups.iter().copied().map(<[_]>::to_vec).collect();
+        self.search.renamer = Some(Renamer {
+            process: renamed::<P>,
+            message: renamed::<P::Message>,
+            timer: renamed::<P::Timer>,
+            monitor: renamed::<M>,
         });
         self
     }
 
     /// Distinguishes all nodes again.
     pub fn without_symmetry(mut self) -> Self {
-        self.symmetry = None;
+        self.search.groups.clear();
         self
     }
 
     /// Keeps messages in the network that can no longer change anything. There are more states then; use it for comparison.
     pub fn keeping_spent_messages(mut self) -> Self {
-        self.forgets_spent = false;
+        self.search.forgets_spent = false;
         self
     }
 
     /// Explores the schedules, shortest first. `lab` and `description` go into the trace of a counterexample.
     pub fn check(self, lab: &str, description: &str) -> Answer {
+        self.erased().check(lab, description)
+    }
+
+    pub(crate) fn erased(self) -> AnyQuestion {
+        AnyQuestion { protocol: Arc::new(self.protocol), search: self.search }
+    }
+}
+
+/// A question without the lab's types.
+pub(crate) struct AnyQuestion {
+    protocol: Arc<dyn Protocol>,
+    pub search: Search,
+}
+
+impl AnyQuestion {
+    pub fn check(self, lab: &str, description: &str) -> Answer {
         let mut asymmetry = None;
-        if self.symmetry.is_some() {
-            match self.search(true, self.threads, lab, description) {
+        if !self.search.groups.is_empty() {
+            match self.search(true, self.search.threads, lab, description) {
                 Ok(answer) => return answer,
                 Err(why) => asymmetry = Some(why),
             }
         }
-        let answer = self.search(false, self.threads, lab, description);
+        let answer = self.search(false, self.search.threads, lab, description);
         Answer { asymmetry, ..answer.expect("without symmetry, none is missing") }
     }
 
@@ -281,8 +297,8 @@ where
         lab: &str,
         description: &str,
     ) -> Result<Answer, String> {
-        let most_states = self.most_states.and_then(NonZeroUsize::new);
-        let model = Checked::new(self, symmetric);
+        let most_states = self.search.most_states.and_then(NonZeroUsize::new);
+        let model = Checked::new(&self.search, Machine::new(&self.search, self.protocol.clone(), symmetric));
         let mut builder = model.checker().threads(threads).finish_when(HasDiscoveries::Any);
         if let Some(most) = most_states {
             builder = builder.target_state_count(most.get());

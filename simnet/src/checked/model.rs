@@ -1,21 +1,20 @@
 //! The transitions: the steps that a state allows, and the states they lead to.
 
 use super::local::{Cause, Envelope, Event, Machine, Reaction, Sealed};
+use super::protocol::Value;
 use super::spent::{self, Spent};
 use super::state::{Memory, Parts, State, View};
 use super::story::Story;
 use super::symmetry::Renaming;
 use super::table::{UNBROKEN, hash_of, mix};
-use super::{Duplicates, Order, Question};
+use super::{Duplicates, Order, Search};
 use crate::hash::TraceHash;
-use crate::monitor::{Happening, Marks, Monitor, Violation};
+use crate::monitor::Violation;
 use crate::node::NodeId;
-use crate::process::{Observe, Process};
-use crate::time::Time;
 use crate::trace::Trace;
 use stateright::{Model, Path, Property};
 use std::cell::Cell;
-use std::hash::{BuildHasherDefault, Hash};
+use std::hash::BuildHasherDefault;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, RwLock};
 
@@ -23,52 +22,43 @@ use std::sync::{Arc, RwLock};
 pub(super) const BROKEN: &str = "no rule is broken";
 
 /// A step, and the state it leads to: only taking it shows whether it is a step at all.
-pub(super) struct Taken<P: Process, M> {
-    pub reaction: Arc<Reaction<P>>,
-    next: State<M>,
+#[derive(Clone)]
+pub(super) struct Taken {
+    pub reaction: Arc<Reaction>,
+    next: State,
 }
 
-impl<P: Process, M> Clone for Taken<P, M> {
-    fn clone(&self) -> Self {
-        Taken { reaction: self.reaction.clone(), next: self.next.clone() }
-    }
-}
-
-impl<P: Process, M> PartialEq for Taken<P, M> {
+impl PartialEq for Taken {
     fn eq(&self, other: &Self) -> bool {
         self.reaction.number == other.reaction.number
     }
 }
 
 /// A monitor's verdict on a reaction.
-type Verdict<M> = Result<Arc<Memory<M>>, Arc<Violation>>;
+type Verdict = Result<Arc<Memory>, Arc<Violation>>;
 
 /// Verdicts by the monitor's hash and the reaction's number. They are looked up and never listed, so their order does not matter.
 #[allow(
     clippy::disallowed_types,
     reason = "it is looked up for every step of the search; nothing depends on the order"
 )]
-type Verdicts<M> = std::collections::HashMap<(u64, u32), Verdict<M>, BuildHasherDefault<TraceHash>>;
+type Verdicts = std::collections::HashMap<(u64, u32), Verdict, BuildHasherDefault<TraceHash>>;
 
 /// So many verdicts are remembered. Schedules of one length are explored together, so old ones soon become useless.
 const MOST_VERDICTS: usize = 1 << 18;
 
-/// How a monitor is hashed under a renaming.
-pub(super) type RenamedHash<M> = dyn Fn(&M, &Renaming) -> u64 + Send + Sync;
-
 /// A state before the first step, with the reactions that led to it.
-type Opening<P, M> = (State<M>, Vec<Arc<Reaction<P>>>);
+type Opening = (State, Vec<Arc<Reaction>>);
 
 /// The state after a reaction, and whether the reaction made no difference.
-type Leads<'a, P, M> = dyn Fn(&Arc<Reaction<P>>) -> (State<M>, bool) + 'a;
+type Leads<'a> = dyn Fn(&Arc<Reaction>) -> (State, bool) + 'a;
 
 /// A question as a `stateright` model.
-pub(super) struct Checked<P: Process, M> {
-    pub machine: Machine<P>,
-    renamed_hash: Option<Arc<RenamedHash<M>>>,
-    verdicts: RwLock<Verdicts<M>>,
+pub(super) struct Checked {
+    pub machine: Machine,
+    verdicts: RwLock<Verdicts>,
     spent: Option<Spent>,
-    openings: Vec<Opening<P, M>>,
+    openings: Vec<Opening>,
     crashes: u32,
     duplicates: Duplicates,
     order: Order,
@@ -80,40 +70,26 @@ pub(super) struct Checked<P: Process, M> {
 /// So many states are visited between two reports.
 const REPORT_EVERY: usize = 1 << 20;
 
-impl<P, M> Checked<P, M>
-where
-    P: Observe + Send + Sync,
-    P::Message: Send + Sync,
-    P::Timer: Send + Sync,
-    P::Output: Send + Sync,
-    M: Monitor<P> + Clone + Eq + Hash + Send + Sync + 'static,
-{
-    pub fn new(question: &Question<P, M>, symmetric: bool) -> Self {
-        let symmetry = question.symmetry.as_ref().filter(|_| symmetric);
-        let groups = symmetry.map_or(&[][..], |symmetry| &symmetry.groups);
-        let renamer = symmetry.map(|symmetry| symmetry.renamer.clone());
-        let may_crash = if question.crashes > 0 { &question.may_crash[..] } else { &[] };
+impl Checked {
+    pub fn new(search: &Search, machine: Machine) -> Self {
         let mut checked = Checked {
-            machine: Machine::new(&question.cluster, may_crash, question.within.clone(), groups, renamer),
-            renamed_hash: symmetry.map(|symmetry| symmetry.renamed_hash.clone()),
+            machine,
             verdicts: RwLock::new(Verdicts::default()),
             spent: None,
             openings: Vec::new(),
-            crashes: question.crashes,
-            duplicates: question.duplicates,
-            order: question.order,
+            crashes: search.crashes,
+            duplicates: search.duplicates,
+            order: search.order,
             visited: AtomicUsize::new(0),
-            progress: question.progress.clone(),
+            progress: search.progress.clone(),
         };
         // Where links keep messages in order, a message that changes nothing still blocks those behind it.
-        if question.forgets_spent && question.order == Order::Any {
-            let requests = question.requests.iter().map(|(from, to, message)| {
-                let envelope = Envelope { from: *from, to: *to, message: message.clone() };
-                (*to, checked.machine.enter_envelope(envelope).number)
-            });
+        if search.forgets_spent && search.order == Order::Any {
+            let number = |request: &Envelope| checked.machine.enter_envelope(request.clone()).number;
+            let requests = search.requests.iter().map(|request| (request.to, number(request)));
             checked.spent = spent::explore(&checked.machine, &requests.collect::<Vec<_>>());
         }
-        checked.openings = checked.open(question);
+        checked.openings = checked.open(search);
         checked
     }
 
@@ -122,11 +98,11 @@ where
     }
 
     /// The states after all nodes have started and the requests have been delivered, with every outcome of random choices.
-    fn open(&self, question: &Question<P, M>) -> Vec<Opening<P, M>> {
+    fn open(&self, search: &Search) -> Vec<Opening> {
         let unborn = self.machine.unborn().number;
         let mut state = State {
             parts: Parts::new((0..self.nodes()).map(|_| unborn)),
-            memory: self.remember(question.monitor.clone()),
+            memory: self.remember(search.monitor.clone()),
             crashes: 0,
             duplicates: 0,
             violation: None,
@@ -140,8 +116,7 @@ where
                 self.machine.reactions_in_search(node, state.parts.node(node), Cause::Start).calm.clone()
             });
         }
-        for (from, to, message) in &question.requests {
-            let envelope = Envelope { from: *from, to: *to, message: message.clone() };
+        for envelope @ Envelope { from, to, .. } in &search.requests {
             let number = self.machine.enter_envelope(envelope.clone()).number;
             openings = self.all_after(openings, |state| {
                 vec![self.machine.request(envelope.clone(), state.parts.node(*from))]
@@ -158,9 +133,9 @@ where
 
     fn all_after(
         &self,
-        openings: Vec<Opening<P, M>>,
-        reactions: impl Fn(&State<M>) -> Vec<Arc<Reaction<P>>>,
-    ) -> Vec<Opening<P, M>> {
+        openings: Vec<Opening>,
+        reactions: impl Fn(&State) -> Vec<Arc<Reaction>>,
+    ) -> Vec<Opening> {
         let mut after = Vec::new();
         for (state, story) in openings {
             let reactions = reactions(&state);
@@ -181,7 +156,7 @@ where
     }
 
     /// The state after a reaction, and whether the reaction made no difference.
-    fn after(&self, state: &State<M>, sums: &[u64], reaction: &Arc<Reaction<P>>) -> (State<M>, bool) {
+    fn after(&self, state: &State, sums: &[u64], reaction: &Arc<Reaction>) -> (State, bool) {
         let nodes = self.nodes();
         let delivered = reaction.delivered.as_ref().filter(|_| self.duplicates != Duplicates::Any);
         let is_first = delivered.is_some_and(|sealed| {
@@ -189,7 +164,7 @@ where
             letters.any(|letter| letter.number == sealed.number && letter.pending)
         });
         let end = reaction.end.number;
-        let reader = |sealed: &Sealed<P>| {
+        let reader = |sealed: &Sealed| {
             let to = sealed.value.to;
             if to == reaction.node { end } else { state.parts.node(to) }
         };
@@ -260,12 +235,7 @@ where
 
     /// The state after a reaction in a network that keeps messages of a link in order. `taken` is the place of the message that it delivers: the
     /// messages it has overtaken are lost.
-    fn after_in_order(
-        &self,
-        state: &State<M>,
-        taken: Option<usize>,
-        reaction: &Arc<Reaction<P>>,
-    ) -> State<M> {
+    fn after_in_order(&self, state: &State, taken: Option<usize>, reaction: &Arc<Reaction>) -> State {
         let envelopes = self.machine.envelopes.read();
         let link = |number: u32| envelopes.get(number).value.link();
         let mut letters: Vec<u32> = state.parts.letters(self.nodes()).map(|letter| letter.number).collect();
@@ -309,7 +279,7 @@ where
     }
 
     /// The place of the message that a reaction delivers: of several equal ones, the oldest.
-    fn place_of(&self, parts: &Parts, reaction: &Reaction<P>) -> Option<usize> {
+    fn place_of(&self, parts: &Parts, reaction: &Reaction) -> Option<usize> {
         let delivered = reaction.delivered.as_ref()?;
         parts.letters(self.nodes()).position(|letter| letter.number == delivered.number)
     }
@@ -334,7 +304,7 @@ where
     }
 
     /// The letters that a reaction makes useless, with whether they were pending before it.
-    fn spent_by(&self, parts: &Parts, reaction: &Reaction<P>) -> Vec<(Sealed<P>, bool)> {
+    fn spent_by(&self, parts: &Parts, reaction: &Reaction) -> Vec<(Sealed, bool)> {
         let Some(spent) = &self.spent else { return Vec::new() };
         let envelopes = self.machine.envelopes.read();
         let letters =
@@ -348,7 +318,7 @@ where
             .collect()
     }
 
-    fn fingerprint(&self, state: &State<M>) -> u64 {
+    fn fingerprint(&self, state: &State) -> u64 {
         self.least(state, self.sums(&state.parts).into_iter())
     }
 
@@ -381,25 +351,24 @@ where
     }
 
     /// The fingerprint of a state: the least hash among all its renamings.
-    fn least(&self, state: &State<M>, sums: impl Iterator<Item = u64>) -> u64 {
+    fn least(&self, state: &State, sums: impl Iterator<Item = u64>) -> u64 {
         let whole = sums.zip(&state.memory.hashes).map(|(sum, hash)| mix(sum.wrapping_add(*hash))).min();
         let broken = state.violation.as_ref().map(|violation| violation.rule.as_str());
         let used_up = hash_of(&(state.crashes, state.duplicates, broken));
         whole.unwrap_or_default() ^ used_up
     }
 
-    fn remember(&self, monitor: M) -> Arc<Memory<M>> {
-        let own = hash_of(&monitor);
-        let renamed = self
-            .renamed_hash
-            .iter()
-            .flat_map(|hash| self.machine.renamings.iter().skip(1).map(|renaming| hash(&monitor, renaming)));
-        let hashes = std::iter::once(own).chain(renamed).collect();
-        Arc::new(Memory { monitor, hashes })
+    fn remember(&self, monitor: Value) -> Arc<Memory> {
+        let mut hashes = vec![monitor.hash];
+        if let Some(renamer) = &self.machine.renamer {
+            let others = self.machine.renamings.iter().skip(1);
+            hashes.extend(others.map(|renaming| (renamer.monitor)(&monitor, renaming).hash));
+        }
+        Arc::new(Memory { monitor, hashes: hashes.into() })
     }
 
     /// The monitor's verdict on a reaction. Computing it is most of a step's cost, and the same verdicts recur.
-    fn verdict(&self, state: &State<M>, reaction: &Reaction<P>) -> Verdict<M> {
+    fn verdict(&self, state: &State, reaction: &Reaction) -> Verdict {
         let key = (state.memory.hashes[0], reaction.number);
         if let Some(verdict) = self.verdicts.read().expect(UNBROKEN).get(&key) {
             return verdict.clone();
@@ -417,51 +386,22 @@ where
         verdict
     }
 
-    fn judge(&self, state: &State<M>, reaction: &Reaction<P>, looked_around: &Cell<bool>) -> Verdict<M> {
+    fn judge(&self, state: &State, reaction: &Reaction, looked_around: &Cell<bool>) -> Verdict {
         let known = self.machine.nodes.read();
         let ids = (0..self.nodes()).map(|index| NodeId(index as u32));
         let nodes: Vec<_> = ids.map(|node| known.get(state.parts.node(node)).clone()).collect();
         drop(known);
-        let mut monitor = state.memory.monitor.clone();
-        let node = reaction.node;
-        let mut process = reaction.begin.value.process.as_ref();
-        for event in &reaction.events {
-            let happening = match event {
-                Event::Delivered(sealed) => {
-                    let Envelope { from, to, message } = &sealed.value;
-                    Happening::Delivered { from: *from, to: *to, message }
-                }
-                Event::Sent(sealed) => {
-                    let Envelope { from, to, message } = &sealed.value;
-                    Happening::Sent { from: *from, to: *to, message }
-                }
-                Event::Handled(after) => {
-                    process = Some(after);
-                    Happening::Handled { node }
-                }
-                Event::Output(output) => Happening::Output { node, output },
-                Event::Crashed(_) => {
-                    process = None;
-                    Happening::Crashed { node }
-                }
-                Event::Restarted => Happening::Restarted { node },
-                Event::Begins(_) | Event::Fired(_) | Event::Wrote(_) | Event::Synced | Event::Noted(_) => {
-                    continue;
-                }
-            };
-            let view =
-                View { nodes: &nodes, current: (node, process), names: self.machine.names(), looked_around };
-            monitor.check(Time::ZERO, &happening, &view, &mut Marks::default()).map_err(Arc::new)?;
-        }
+        let current = (reaction.node, reaction.begin.value.process.as_ref());
+        let view = View { nodes: &nodes, current, names: self.machine.names(), looked_around };
+        let changed = self.machine.protocol.judge(&state.memory.monitor, reaction, view)?;
         match &reaction.panic {
             Some(violation) => Err(Arc::new(violation.clone())),
-            None if monitor == state.memory.monitor => Ok(state.memory.clone()),
-            None => Ok(self.remember(monitor)),
+            None => Ok(changed.map_or_else(|| state.memory.clone(), |monitor| self.remember(monitor))),
         }
     }
 
     /// All steps that `state` allows, except those that make no difference.
-    fn steps(&self, state: &State<M>, mut take: impl FnMut(Arc<Reaction<P>>, State<M>)) {
+    fn steps(&self, state: &State, mut take: impl FnMut(Arc<Reaction>, State)) {
         let nodes = self.nodes();
         let again = match self.duplicates {
             Duplicates::Any => true,
@@ -487,7 +427,7 @@ where
                 }
             }
         }
-        let mut each = |node: NodeId, cause: Cause, after: &Leads<'_, P, M>| {
+        let mut each = |node: NodeId, cause: Cause, after: &Leads<'_>| {
             let reactions = self.machine.reactions_in_search(node, state.parts.node(node), cause);
             let crashed = if may_crash { &reactions.crashed[..] } else { &[] };
             for reaction in reactions.calm.iter().chain(crashed).filter(|reaction| !reaction.leaves) {
@@ -514,15 +454,10 @@ where
     }
 
     /// Builds the trace of the schedule that leads from an opening through these steps to a broken rule.
-    pub fn explain(
-        &self,
-        path: Path<State<M>, Taken<P, M>>,
-        lab: &str,
-        description: &str,
-    ) -> (Violation, Trace) {
+    pub fn explain(&self, path: Path<State, Taken>, lab: &str, description: &str) -> (Violation, Trace) {
         let path = path.into_vec();
         let names = self.machine.names();
-        let mut story = Story::new(names);
+        let mut story = Story::new(&*self.machine.protocol, names);
         let (first, last) = (&path[0].0, &path[path.len() - 1].0);
         let violation = last.violation.as_ref().expect("the schedule breaks a rule");
         let (_, opening) =
@@ -544,16 +479,9 @@ fn letter_hash(envelope: u64, pending: bool) -> u64 {
     mix(envelope ^ u64::from(pending))
 }
 
-impl<P, M> Model for Checked<P, M>
-where
-    P: Observe + Send + Sync,
-    P::Message: Send + Sync,
-    P::Timer: Send + Sync,
-    P::Output: Send + Sync,
-    M: Monitor<P> + Clone + Eq + Hash + Send + Sync + 'static,
-{
-    type State = State<M>;
-    type Action = Taken<P, M>;
+impl Model for Checked {
+    type State = State;
+    type Action = Taken;
 
     fn init_states(&self) -> Vec<Self::State> {
         self.openings.iter().map(|(state, _)| state.clone()).collect()

@@ -7,7 +7,6 @@
 
 use super::local::{Cause, Machine, Reaction};
 use crate::node::NodeId;
-use crate::process::Process;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
@@ -47,15 +46,15 @@ struct Alone {
 }
 
 /// The exploration of all nodes at once, since one node's messages are another's input.
-struct Exploration<'a, P: Process> {
-    machine: &'a Machine<P>,
+struct Exploration<'a> {
+    machine: &'a Machine,
     nodes: Vec<Alone>,
     /// Nearest first, to detect a state that grows without end while it is still small.
     open: VecDeque<(NodeId, u32, Cause)>,
 }
 
 /// Explores each node by itself. `None` when one has too many reactions, or grows without end.
-pub(super) fn explore<P: Process>(machine: &Machine<P>, requests: &[(NodeId, u32)]) -> Option<Spent> {
+pub(super) fn explore(machine: &Machine, requests: &[(NodeId, u32)]) -> Option<Spent> {
     let ids = || (0..machine.names().len() as u32).map(NodeId);
     let mut exploration =
         Exploration { machine, nodes: ids().map(|_| Alone::default()).collect(), open: VecDeque::new() };
@@ -78,10 +77,10 @@ pub(super) fn explore<P: Process>(machine: &Machine<P>, requests: &[(NodeId, u32
     Some(Spent { useful: nodes.map(Alone::useful_later).collect() })
 }
 
-impl<P: Process> Exploration<'_, P> {
+impl Exploration<'_> {
     fn react(&mut self, node: NodeId, state: u32, cause: Cause) {
         let reactions = self.machine.reactions(node, state, cause);
-        let within = |reaction: &&Arc<Reaction<P>>| !reaction.leaves;
+        let within = |reaction: &&Arc<Reaction>| !reaction.leaves;
         if let Cause::Deliver(message) = cause
             && reactions.calm.iter().any(|reaction| within(&reaction))
         {

@@ -1,10 +1,10 @@
 //! One state of the checked world: the nodes, the network, the monitor's memory, and the used part of the bounds.
 
 use super::local::NodeState;
+use super::protocol::Value;
 use super::table::Known;
 use crate::monitor::{Nodes, Violation};
 use crate::node::NodeId;
-use crate::process::Process;
 use crate::trace::Name;
 use std::cell::Cell;
 use std::hash::{Hash, Hasher};
@@ -71,15 +71,16 @@ impl Parts {
 }
 
 /// A monitor, and its hash under each renaming.
-pub(super) struct Memory<M> {
-    pub monitor: M,
+pub(super) struct Memory {
+    pub monitor: Value,
     pub hashes: Box<[u64]>,
 }
 
 /// One state.
-pub(super) struct State<M> {
+#[derive(Clone)]
+pub(super) struct State {
     pub parts: Parts,
-    pub memory: Arc<Memory<M>>,
+    pub memory: Arc<Memory>,
     pub crashes: u32,
     pub duplicates: u32,
     /// A rule that is broken. It ends the schedule.
@@ -88,48 +89,35 @@ pub(super) struct State<M> {
     pub fingerprint: u64,
 }
 
-impl<M> Clone for State<M> {
-    fn clone(&self) -> Self {
-        State {
-            parts: self.parts.clone(),
-            memory: self.memory.clone(),
-            crashes: self.crashes,
-            duplicates: self.duplicates,
-            violation: self.violation.clone(),
-            fingerprint: self.fingerprint,
-        }
-    }
-}
-
-impl<M> PartialEq for State<M> {
+impl PartialEq for State {
     fn eq(&self, other: &Self) -> bool {
         self.fingerprint == other.fingerprint
     }
 }
 
-impl<M> Hash for State<M> {
+impl Hash for State {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         hasher.write_u64(self.fingerprint);
     }
 }
 
 /// The nodes as a monitor sees them while one of them reacts.
-pub(super) struct View<'a, P: Process> {
-    pub nodes: &'a [Arc<Known<NodeState<P>>>],
+pub(super) struct View<'a> {
+    pub nodes: &'a [Arc<Known<NodeState>>],
     /// The node that reacts, and its process at this moment.
-    pub current: (NodeId, Option<&'a P>),
+    pub current: (NodeId, Option<&'a Value>),
     pub names: &'a [Name],
     /// Whether the monitor has looked at another node.
     pub looked_around: &'a Cell<bool>,
 }
 
-impl<P: Process> Nodes<P> for View<'_, P> {
+impl<P: 'static> Nodes<P> for View<'_> {
     fn process(&self, node: NodeId) -> Option<&P> {
         if node == self.current.0 {
-            return self.current.1;
+            return Some(self.current.1?.get());
         }
         self.looked_around.set(true);
-        self.nodes[node.index()].value.process.as_ref()
+        Some(self.nodes[node.index()].value.process.as_ref()?.get())
     }
 
     fn name(&self, node: NodeId) -> &str {

@@ -1,10 +1,10 @@
 //! Builds the trace of a counterexample.
 
 use super::local::{Event, Reaction, Sealed};
+use super::protocol::Protocol;
 use crate::monitor::Violation;
 use crate::node::NodeId;
-use crate::process::{Message, Observe, Process};
-use crate::record::{Detail, Recorder, body_of};
+use crate::record::{Detail, Recorder};
 use crate::trace::{self, Kind, Name, Trace};
 use std::collections::BTreeMap;
 
@@ -12,7 +12,8 @@ use std::collections::BTreeMap;
 const STEP_US: u64 = 1_000;
 
 /// A trace under construction.
-pub(super) struct Story {
+pub(super) struct Story<'a> {
+    protocol: &'a dyn Protocol,
     recorder: Recorder,
     at_us: u64,
     next_id: u64,
@@ -20,45 +21,45 @@ pub(super) struct Story {
     ids: BTreeMap<u32, u64>,
 }
 
-impl Story {
-    pub fn new(names: &[Name]) -> Self {
-        Story { recorder: Recorder::new(names), at_us: 0, next_id: 0, ids: BTreeMap::new() }
+impl<'a> Story<'a> {
+    pub fn new(protocol: &'a dyn Protocol, names: &[Name]) -> Self {
+        Story { protocol, recorder: Recorder::new(names), at_us: 0, next_id: 0, ids: BTreeMap::new() }
     }
 
     pub fn next_step(&mut self) {
         self.at_us += STEP_US;
     }
 
-    pub fn tell<P: Observe>(&mut self, reaction: &Reaction<P>) {
+    pub fn tell(&mut self, reaction: &Reaction) {
         for event in &reaction.events {
             self.event(reaction.node, event);
         }
     }
 
-    fn event<P: Observe>(&mut self, node: NodeId, event: &Event<P, Sealed<P>>) {
+    fn event(&mut self, node: NodeId, event: &Event<Sealed>) {
         let plain = Detail::default;
         match event {
             Event::Begins(kind) => self.record(*kind, node, plain()),
             Event::Delivered(sealed) => {
-                let (from, message) = (sealed.value.from, &sealed.value.message);
+                let (from, (name, _)) = (sealed.value.from, self.protocol.message(&sealed.value.message));
                 let id = self.ids.get(&sealed.number).copied();
                 self.record(
                     Kind::Deliver,
                     node,
-                    Detail { peer: Some(from), id, name: Some(message.name()), ..plain() },
+                    Detail { peer: Some(from), id, name: Some(name), ..plain() },
                 );
             }
-            Event::Fired(timer) => self.record(Kind::Timer, node, Detail { name: Some(timer), ..plain() }),
+            Event::Fired(timer) => self.record(Kind::Timer, node, Detail::named(timer)),
             Event::Handled(process) => {
-                let body = serde_json::to_value(process.view()).ok();
+                let body = self.protocol.view(process);
                 self.record(Kind::State, node, Detail { body, ..plain() });
             }
-            Event::Sent(sealed) => self.sent::<P>(sealed),
+            Event::Sent(sealed) => self.sent(sealed),
             Event::Output(output) => {
-                let body = serde_json::to_value(output).ok();
+                let body = self.protocol.output(output);
                 self.record(Kind::Output, node, Detail { body, ..plain() });
             }
-            Event::Wrote(what) => self.record(Kind::Write, node, Detail { name: Some(what), ..plain() }),
+            Event::Wrote(what) => self.record(Kind::Write, node, Detail::named(what)),
             Event::Synced => self.record(Kind::Sync, node, plain()),
             Event::Noted(note) => {
                 self.record(Kind::Note, node, Detail { why: Some(note.to_string()), ..plain() })
@@ -70,14 +71,13 @@ impl Story {
         }
     }
 
-    fn sent<P: Process>(&mut self, sealed: &Sealed<P>) {
+    fn sent(&mut self, sealed: &Sealed) {
         let (envelope, message) = (&sealed.value, &sealed.value.message);
         let id = self.next_id;
         self.next_id += 1;
         self.ids.insert(sealed.number, id);
-        let body = body_of(message, message.name());
-        let detail =
-            Detail { peer: Some(envelope.to), id: Some(id), name: Some(message.name()), body, why: None };
+        let (name, body) = self.protocol.message(message);
+        let detail = Detail { peer: Some(envelope.to), id: Some(id), name: Some(name), body, why: None };
         self.record(Kind::Send, envelope.from, detail);
     }
 
@@ -86,18 +86,8 @@ impl Story {
     }
 
     pub fn end(mut self, violation: &Violation, names: &[Name], lab: &str, description: &str) -> Trace {
-        let body = serde_json::json!({ "expected": violation.expected, "got": violation.got });
-        let detail = Detail { body: Some(body), why: Some(violation.rule.clone()), ..Detail::default() };
-        self.recorder.event(self.at_us, Kind::Violation, None, detail);
-        let header = trace::Header {
-            simnet_trace: trace::VERSION,
-            lab: lab.to_string(),
-            commit: trace::commit(),
-            seed: 0,
-            world: "checked".to_string(),
-            nodes: names.to_vec(),
-            run: description.to_string(),
-        };
+        self.recorder.event(self.at_us, Kind::Violation, None, Detail::violation(violation));
+        let header = trace::Header::of("checked", lab, 0, names, description);
         Trace { header, events: self.recorder.events }
     }
 }

@@ -1,10 +1,11 @@
 //! Symmetry: interchangeable nodes, and the renaming of states.
 
 use super::local::{Envelope, NodeState};
+use super::protocol::Value;
 use crate::node::NodeId;
-use crate::process::Process;
 use crate::time::Time;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::hash::Hash;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -255,39 +256,36 @@ fn permutations(items: &[NodeId]) -> Vec<Vec<NodeId>> {
 }
 
 /// How the parts of a state are renamed. It is separate so that a question without symmetry requires nothing of its types.
-pub(super) trait Renamer<P: Process>: Send + Sync {
-    fn node(&self, node: &NodeState<P>, renaming: &Renaming) -> NodeState<P>;
-    fn envelope(&self, envelope: &Envelope<P::Message>, renaming: &Renaming) -> Envelope<P::Message>;
-    fn timer(&self, timer: &P::Timer, renaming: &Renaming) -> P::Timer;
+#[derive(Clone, Copy)]
+pub(super) struct Renamer {
+    pub process: fn(&Value, &Renaming) -> Value,
+    pub message: fn(&Value, &Renaming) -> Value,
+    pub timer: fn(&Value, &Renaming) -> Value,
+    pub monitor: fn(&Value, &Renaming) -> Value,
 }
 
-/// The renamer of types that can be renamed.
-pub(super) struct ByFields;
+/// A value of the type `T` under other names.
+pub(super) fn renamed<T: Rename + Clone + Eq + Hash + Send + Sync + 'static>(
+    value: &Value,
+    renaming: &Renaming,
+) -> Value {
+    let mut value = value.get::<T>().clone();
+    value.rename(renaming);
+    Value::new(value)
+}
 
-impl<P> Renamer<P> for ByFields
-where
-    P: Process + Rename,
-    P::Message: Rename,
-    P::Timer: Rename,
-{
-    fn node(&self, node: &NodeState<P>, renaming: &Renaming) -> NodeState<P> {
-        let mut node = node.clone();
-        node.process.rename(renaming);
-        node.alarms.rename(renaming);
+impl Renamer {
+    pub fn node(&self, node: &NodeState, renaming: &Renaming) -> NodeState {
+        let process = node.process.as_ref().map(|process| (self.process)(process, renaming));
+        let alarms = node.alarms.iter().map(|timer| (self.timer)(timer, renaming)).collect();
+        let mut node = NodeState { process, disk: node.disk.clone(), alarms };
         node.sort_alarms();
         node
     }
 
-    fn envelope(&self, envelope: &Envelope<P::Message>, renaming: &Renaming) -> Envelope<P::Message> {
-        let mut message = envelope.message.clone();
-        message.rename(renaming);
+    pub fn envelope(&self, envelope: &Envelope, renaming: &Renaming) -> Envelope {
+        let message = (self.message)(&envelope.message, renaming);
         Envelope { from: renaming.of(envelope.from), to: renaming.of(envelope.to), message }
-    }
-
-    fn timer(&self, timer: &P::Timer, renaming: &Renaming) -> P::Timer {
-        let mut timer = timer.clone();
-        timer.rename(renaming);
-        timer
     }
 }
 

@@ -1,5 +1,6 @@
 //! Records a run as a trace. Recording is optional, and costs nothing when it is off.
 
+use crate::monitor::Violation;
 use crate::node::NodeId;
 use crate::trace::{Event, Kind, Name};
 use serde::Serialize;
@@ -42,6 +43,24 @@ pub(crate) struct Detail<'a> {
     pub name: Option<&'a str>,
     pub body: Option<Value>,
     pub why: Option<String>,
+}
+
+impl<'a> Detail<'a> {
+    /// Of a message to or from `peer`.
+    pub fn message(peer: NodeId, id: u64, name: &'a str) -> Self {
+        Detail { peer: Some(peer), id: Some(id), name: Some(name), body: None, why: None }
+    }
+
+    /// Of a timer, or of a write.
+    pub fn named(name: &'a str) -> Self {
+        Detail { name: Some(name), ..Detail::default() }
+    }
+
+    /// Of a broken rule.
+    pub fn violation(Violation { rule, expected, got }: &Violation) -> Self {
+        let body = Some(serde_json::json!({ "expected": expected, "got": got }));
+        Detail { body, why: Some(rule.clone()), ..Detail::default() }
+    }
 }
 
 /// A body that is computed on demand. Most events of a long run are forgotten before.
@@ -194,7 +213,11 @@ fn size_of_json(value: &Value) -> usize {
 
 /// A message as JSON, without the enum's tag when that only repeats the name.
 pub(crate) fn body_of<T: Serialize>(value: &T, name: &str) -> Option<Value> {
-    match serde_json::to_value(value).ok()? {
+    without_tag(serde_json::to_value(value), name)
+}
+
+fn without_tag(value: serde_json::Result<Value>, name: &str) -> Option<Value> {
+    match value.ok()? {
         Value::Object(mut fields) if fields.len() == 1 && fields.contains_key(name) => fields.remove(name),
         Value::String(tag) if tag == name => None,
         value => Some(value),

@@ -30,6 +30,14 @@ pub struct Header {
     pub run: String,
 }
 
+impl Header {
+    /// The header of a run in `world` by this build.
+    pub(crate) fn of(world: &str, lab: &str, seed: u64, nodes: &[Name], run: &str) -> Self {
+        let (world, lab, run) = (world.to_string(), lab.to_string(), run.to_string());
+        Header { simnet_trace: VERSION, lab, commit: commit(), seed, world, nodes: nodes.to_vec(), run }
+    }
+}
+
 /// The commit of the source, as far as it is known.
 pub(crate) fn commit() -> String {
     std::env::var("COURSE_COMMIT").unwrap_or_default()

@@ -4,7 +4,6 @@ use crate::history::History;
 use crate::node::NodeId;
 use crate::time::Time;
 use serde::Serialize;
-use std::collections::BTreeMap;
 
 /// An output of a process.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,7 +34,7 @@ pub fn history_of<O, Op, Ret>(
     call: impl Fn(&O) -> Option<Call<Op, Ret>>,
 ) -> History<Op, Ret> {
     let mut history = History::new();
-    let mut open = BTreeMap::new();
+    let mut open = vec![None; clients.len()];
     // Clocks of several machines may differ by a little: an effect is no earlier than its cause.
     let mut at_us = 0;
     for told in told {
@@ -43,10 +42,10 @@ pub fn history_of<O, Op, Ret>(
         let Some(client) = clients.iter().position(|client| *client == told.node) else { continue };
         match call(&told.output) {
             Some(Call::Asked(op)) => {
-                open.insert(client, history.invoke(client as u32 + 1, at_us, op));
+                open[client] = Some(history.invoke(client as u32 + 1, at_us, op));
             }
             Some(Call::Answered(ret)) => {
-                if let Some(id) = open.remove(&client) {
+                if let Some(id) = open[client].take() {
                     history.respond(id, at_us, ret).expect("an answer comes once, after its request");
                 }
             }

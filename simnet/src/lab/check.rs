@@ -1,15 +1,14 @@
 //! `check`: every schedule of a small cluster, up to stated bounds.
 
 use super::bounds::in_range;
-use super::experiment::with_changes;
-use super::setup::Setup;
-use super::shell::Shell;
+use super::shell::{Protocol, Shell};
 use crate::checked::{Duplicates, Order};
 use crate::report::{say, wall_clock};
 use anyhow::bail;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::Arc;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -52,17 +51,17 @@ pub(super) struct Arguments {
 const MOST: u64 = 30;
 
 /// The numbers of a protocol's small cluster, which have flags of their own: `check --acceptors 3 --ballots 2`.
-pub(super) fn numbers<S: Setup>() -> Vec<(String, u64)> {
-    let small = S::small();
+pub(super) fn numbers(protocol: &Protocol) -> Vec<(String, u64)> {
+    let small = (protocol.small)();
     let limits = small.bounds().limits.into_iter().map(|(name, most)| (name.to_string(), most));
-    let roles = serde_json::to_value(&small).unwrap_or_default();
+    let roles = small.json().unwrap_or_default();
     let roles = roles.as_object().into_iter().flatten();
     roles.filter_map(|(name, value)| Some((name.clone(), value.as_u64()?))).chain(limits).collect()
 }
 
 /// Explores the schedules, and reports the states, the bounds and any broken rule.
-pub(super) fn check<S: Setup>(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
-    let limits = S::small().bounds().limits;
+pub(super) fn check(shell: &Shell, protocol: &Protocol, arguments: &Arguments) -> anyhow::Result<ExitCode> {
+    let limits = (protocol.small)().bounds().limits;
     let is_limit = |name: &str| limits.iter().any(|(limit, _)| *limit == name);
     let roles: serde_json::Map<String, serde_json::Value> = arguments
         .numbers
@@ -70,23 +69,24 @@ pub(super) fn check<S: Setup>(shell: &Shell, arguments: &Arguments) -> anyhow::R
         .filter(|(name, _)| !is_limit(name))
         .map(|(name, number)| (name.clone(), (*number).into()))
         .collect();
-    let setup = with_changes(S::small(), arguments.roles.as_deref())?;
-    let setup = with_changes(setup, Some(&serde_json::to_string(&roles)?))?;
+    let setup = (protocol.small)().with_changes(arguments.roles.as_deref())?;
+    let setup = setup.with_changes(Some(&serde_json::to_string(&roles)?))?;
     setup.check().map_err(anyhow::Error::msg)?;
     let mut bounds = setup.bounds();
     for (name, limit) in &mut bounds.limits {
         *limit = arguments.numbers.get(*name).copied().unwrap_or(*limit);
         in_range(&[(name, *limit, 1..=100)]).map_err(anyhow::Error::msg)?;
     }
-    if setup.cluster().names().len() as u64 > MOST {
+    let words = setup.words();
+    if setup.roster().names.len() as u64 > MOST {
         bail!(
-            "the checked world takes up to {MOST} nodes, got {setup}: schedules soon are too many for any machine"
+            "the checked world takes up to {MOST} nodes, got {words}: schedules soon are too many for any machine"
         );
     }
     if let Some(crashes) = arguments.crashes.filter(|crashes| *crashes > 0 && bounds.may_crash.is_empty()) {
         bail!(
             "--crashes must be 0 for `{}`, got {crashes}: its processes write nothing to a disk, and a crashed one starts again",
-            S::PROTOCOL
+            protocol.name
         );
     }
     bounds.crashes = arguments.crashes.unwrap_or(bounds.crashes);
@@ -94,19 +94,18 @@ pub(super) fn check<S: Setup>(shell: &Shell, arguments: &Arguments) -> anyhow::R
     if arguments.any_order {
         bounds.order = Order::Any;
     }
-    let mut question = setup.question(&bounds).threads(arguments.threads.into()).on_progress(|visited| {
+    let mut question = setup.question(&bounds);
+    let search = &mut question.search;
+    search.threads = arguments.threads.into();
+    search.progress = Some(Arc::new(|visited| {
         crate::text::warn(format_args!("{} million states visited", visited / 1_000_000))
-    });
+    }));
     if arguments.no_symmetry {
-        question = question.without_symmetry();
+        search.groups.clear();
     }
-    if arguments.keep_spent {
-        question = question.keeping_spent_messages();
-    }
-    if let Some(states) = arguments.most_states {
-        question = question.at_most_states(states);
-    }
-    let described = format!("{setup}; {bounds}");
+    search.forgets_spent &= !arguments.keep_spent;
+    search.most_states = arguments.most_states.or(search.most_states);
+    let described = format!("{words}; {bounds}");
     say(format_args!("every schedule of {described}"))?;
     let begun = wall_clock();
     let answer = question.check(shell.lab, &described);

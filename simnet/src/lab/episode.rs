@@ -5,9 +5,9 @@ use super::setup::Setup;
 use crate::campaign::Trial;
 use crate::delay::Delay;
 use crate::fault::Fault;
-use crate::node::NodeId;
+use crate::node::{Name, NodeId};
 use crate::random::{Chance, Purpose, Random};
-use crate::sim::Sim;
+use crate::sim::{Run, Sim};
 use crate::storage::DiskFate;
 use crate::swarm::{Storm, Swarm, Weather};
 use std::fmt;
@@ -42,7 +42,7 @@ impl<S: Setup> Episode<S> {
     /// These roles, in a storm that `random` draws from another swarm than theirs: a test of an early part leaves out the faults that only later
     /// parts tolerate.
     pub fn in_a_storm_of(swarm: &Swarm, setup: S, length: Duration, random: &mut Random) -> Self {
-        let nodes = setup.cluster().names().cloned().collect();
+        let nodes = setup.cluster().roster().names.clone();
         let mut storm = Swarm { nodes, length, ..swarm.clone() }.draw(random);
         setup.tame(&mut storm);
         Episode { setup, storm, length }
@@ -107,14 +107,7 @@ impl<S: Setup> Episode<S> {
 
     /// The longest time that a message takes in this weather; `None` where messages may be lost, or take any time.
     pub fn longest_delay(&self) -> Option<Duration> {
-        let Weather { delay, loss, straggling, .. } = self.storm.weather;
-        let longest_us = match delay {
-            Delay::Fixed { us } => us,
-            Delay::Uniform { max_us, .. } => max_us,
-            Delay::Exponential { .. } => return None,
-        };
-        let is_reliable = [loss, straggling] == [Chance::NEVER; 2] && self.storm.plan.faults.is_empty();
-        is_reliable.then_some(Duration::from_micros(longest_us))
+        longest_delay(&self.storm)
     }
 
     /// Whether the weather has reliable links, as some papers assume: then the calm must have them too.
@@ -124,12 +117,7 @@ impl<S: Setup> Episode<S> {
 
     /// The nodes of the calm. It leaves out nodes whose storage was damaged or emptied.
     fn core(&self, sim: &Sim<S::Node>, seed: u64) -> Vec<NodeId> {
-        let emptied = |node: NodeId| {
-            let mut faults = self.storm.plan.faults.iter().map(|scheduled| &scheduled.fault);
-            faults.any(|fault| matches!(fault, Fault::Crash { node: name, disk: DiskFate::Wipe } if **name == *sim.name(node)))
-        };
-        let usable: Vec<NodeId> =
-            sim.nodes().filter(|node| !sim.is_damaged(*node) && !emptied(*node)).collect();
+        let usable = usable(&self.storm, sim.results().names, &|node| sim.is_damaged(node));
         self.setup.core(&usable, &mut Random::new(seed, Purpose::Workload))
     }
 
@@ -154,4 +142,25 @@ impl<S: Setup> fmt::Display for Episode<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}; {}", self.setup, self.storm)
     }
+}
+
+/// See [`Episode::longest_delay`].
+pub(super) fn longest_delay(storm: &Storm) -> Option<Duration> {
+    let Weather { delay, loss, straggling, .. } = storm.weather;
+    let longest_us = match delay {
+        Delay::Fixed { us } => us,
+        Delay::Uniform { max_us, .. } => max_us,
+        Delay::Exponential { .. } => return None,
+    };
+    let is_reliable = [loss, straggling] == [Chance::NEVER; 2] && storm.plan.faults.is_empty();
+    is_reliable.then_some(Duration::from_micros(longest_us))
+}
+
+/// The nodes whose storage is whole after a storm.
+fn usable(storm: &Storm, names: &[Name], is_damaged: &dyn Fn(NodeId) -> bool) -> Vec<NodeId> {
+    let emptied = |node: NodeId| {
+        let wipe = Fault::Crash { node: names[node.index()].clone(), disk: DiskFate::Wipe };
+        storm.plan.faults.iter().any(|scheduled| scheduled.fault == wipe)
+    };
+    (0..names.len() as u32).map(NodeId).filter(|node| !is_damaged(*node) && !emptied(*node)).collect()
 }

@@ -196,14 +196,14 @@ pub fn seed(path: &Path) -> anyhow::Result<Option<u64>> {
 /// As [`read`].
 pub fn read_file<R: Default + DeserializeOwned>(path: &Path) -> anyhow::Result<File<R>> {
     let File { title, seed, protocol, roles: _, weather, topology, placement, sync, faults, limit } =
-        shared(path)?;
+        shared(Some(path))?;
     let roles = roles(path)?;
     Ok(File { title, seed, protocol, roles, weather, topology, placement, sync, faults, limit })
 }
 
-/// The part of a file that is the same for all labs.
-fn shared(path: &Path) -> anyhow::Result<File<IgnoredAny>> {
-    read(path)
+/// The part of a file that is the same for all labs; the defaults without a file.
+pub(super) fn shared(path: Option<&Path>) -> anyhow::Result<File<IgnoredAny>> {
+    path.map_or_else(|| Ok(File::default()), read)
 }
 
 /// The roles of a file. Other keys are ignored.
@@ -275,12 +275,16 @@ fn text_of(path: &Path) -> Result<String, TextError> {
 /// Names the field, and the fields that there are.
 pub fn with_changes<R: Serialize + DeserializeOwned>(roles: R, changes: Option<&str>) -> anyhow::Result<R> {
     let Some(changes) = changes else { return Ok(roles) };
+    R::deserialize(&changed(serde_json::to_value(&roles)?, changes)?)
+        .context("--roles does not fit the protocol")
+}
+
+fn changed(mut roles: Value, changes: &str) -> anyhow::Result<Value> {
     let wrong = || format!("--roles must be a JSON object such as {{\"window\":2}}, got `{changes}`");
     let changed: Value = serde_json::from_str(changes).with_context(wrong)?;
     let Value::Object(changed) = changed else { bail!(wrong()) };
-    let mut roles = serde_json::to_value(&roles)?;
     if let Value::Object(roles) = &mut roles {
         roles.extend(changed);
     }
-    serde_json::from_value(roles).context("--roles does not fit the protocol")
+    Ok(roles)
 }

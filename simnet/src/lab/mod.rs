@@ -79,6 +79,7 @@ mod node;
 mod nodes;
 #[doc(hidden)]
 pub mod result;
+mod roles;
 mod run;
 mod setup;
 mod shell;

@@ -1,13 +1,13 @@
 //! `node`: one node of a cluster as a process of its own, started by a person or by `run`.
 
-use super::experiment::{self, with_changes};
+use super::experiment;
+use super::roles::{Roles, erased};
 use super::setup::Setup;
-use super::shell::Shell;
+use super::shell::{Protocol, Shell};
 use crate::campaign::parse_seed;
-use crate::cluster::Cluster;
 use crate::delay::Delay;
 use crate::hash::TraceHash;
-use crate::local::child::{Ended, play_with_gateway, serve_among};
+use crate::local::child::Ended;
 use crate::local::fault_injector::BadWire;
 use crate::local::node::{NodeError, Options};
 use crate::local::peers::{Host, PeerList};
@@ -80,16 +80,11 @@ pub struct ByHand {
 }
 
 /// Runs one node to its end.
-pub(super) fn node<S: Setup>(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
+pub(super) fn node(shell: &Shell, protocol: &Protocol, arguments: &Arguments) -> anyhow::Result<ExitCode> {
     if let (Some(options), Some(roles)) = (&arguments.options, &arguments.roles) {
-        let setup: S = serde_json::from_str(roles).context("the roles are malformed")?;
-        let name = options.names[options.me.index()].clone();
-        return status(
-            &name,
-            play_with_gateway(&setup.cluster(), options.clone(), async || setup.gateway(options.me).await)
-                .map(|()| Ended::Told),
-            false,
-        );
+        let setup = serde_json::from_str(roles).and_then(|json| (protocol.from_json)(&json));
+        let played = setup.context("the roles are malformed")?.play(options);
+        return status(&options.names[options.me.index()], played.map(|()| Ended::Told), false);
     }
     let (Some(name), Some(peers)) = (&arguments.name, &arguments.peers) else {
         bail!("a node must have a name and --peers; see --help");
@@ -99,14 +94,12 @@ pub(super) fn node<S: Setup>(shell: &Shell, arguments: &Arguments) -> anyhow::Re
         // The other nodes know this node's address; here the address to bind replaces it.
         peers.add(name, Host { name: listen.ip().to_string(), port: listen.port() });
     }
-    let roles = match &arguments.experiment {
-        None => S::default(),
-        Some(path) => experiment::read_file::<S>(path)?.roles,
-    };
-    let setup = with_changes(roles, arguments.roles.as_deref())?.sized(&|kind| peers.count(kind));
+    experiment::shared(arguments.experiment.as_deref())?;
+    let roles = (protocol.read)(arguments.experiment.as_deref())?;
+    let setup = roles.with_changes(arguments.roles.as_deref())?.sized(&|kind| peers.count(kind));
     setup.check().map_err(anyhow::Error::msg)?;
-    let cluster = setup.cluster();
-    let names: Vec<&str> = cluster.names().map(|name| &**name).collect();
+    let cluster = setup.roster();
+    let names: Vec<&str> = cluster.names.iter().map(|name| &**name).collect();
     let hosts = peers.by_id(&names).map_err(anyhow::Error::msg)?;
     let wrong = || format!("the node must be one of: {}, got `{name}`", names.join(" "));
     let me = cluster.find(name).with_context(wrong)?;
@@ -114,7 +107,7 @@ pub(super) fn node<S: Setup>(shell: &Shell, arguments: &Arguments) -> anyhow::Re
     let own = &hosts[me.index()];
     let listen = arguments.listen.or_else(|| own.address());
     let listen = listen.unwrap_or_else(|| SocketAddr::from((Ipv4Addr::UNSPECIFIED, own.port)));
-    by_hand(shell.lab, &setup, me, listen, &hosts, &arguments.by_hand)
+    serve((shell.lab, protocol.name, protocol.transport), &*setup, me, (listen, &hosts), &arguments.by_hand)
 }
 
 /// Runs the node `me` of `setup` on `listen`, among nodes on `hosts`, to its end. Nodes with another list of the cluster refuse it.
@@ -129,8 +122,17 @@ pub fn by_hand<S: Setup>(
     hosts: &[Host],
     arguments: &ByHand,
 ) -> anyhow::Result<ExitCode> {
-    let cluster = setup.cluster();
-    let names: Vec<Name> = cluster.names().cloned().collect();
+    serve((lab, S::PROTOCOL, S::TRANSPORT), &*erased(setup.clone()), me, (listen, hosts), arguments)
+}
+
+fn serve(
+    (lab, protocol, transport): (&str, &str, TransportKind),
+    setup: &dyn Roles,
+    me: NodeId,
+    hosts: (SocketAddr, &[Host]),
+    arguments: &ByHand,
+) -> anyhow::Result<ExitCode> {
+    let names = setup.roster().names.clone();
     let name = names[me.index()].clone();
     let is_client = setup.clients().contains(&me);
     if arguments.iterations > 1 && !is_client {
@@ -138,9 +140,9 @@ pub fn by_hand<S: Setup>(
     }
     let options = Options {
         lab: lab.to_string(),
-        run_text: setup.to_string(),
-        run: cluster_id(S::PROTOCOL, &cluster),
-        transport: arguments.transport.unwrap_or(S::TRANSPORT),
+        run_text: setup.words(),
+        run: cluster_id(protocol, &names),
+        transport: arguments.transport.unwrap_or(transport),
         wire: BadWire { drop: arguments.loss, ..BadWire::NONE },
         seed: arguments.seed,
         names,
@@ -156,11 +158,9 @@ pub fn by_hand<S: Setup>(
     let within = arguments.timeout.map(Duration::from_secs);
     let mut ended = Ok(Ended::Done);
     for _ in 0..arguments.iterations {
-        let process =
-            cluster.build(me).context("this node has no process: programs outside the cluster play it")?;
-        let done = |output: &_| is_client && S::is_answer(output);
-        let open = async || setup.gateway(me).await;
-        ended = serve_among(process, options.clone(), (listen, hosts), open, done, within);
+        ended = setup
+            .serve(&options, hosts, within)
+            .context("this node has no process: programs outside the cluster play it")?;
         if !matches!(ended, Ok(Ended::Done)) {
             break;
         }
@@ -181,10 +181,10 @@ fn status(name: &str, ended: Result<Ended, NodeError>, is_client: bool) -> anyho
 }
 
 /// The id of a cluster that was started by hand: the same for the same protocol and nodes only.
-fn cluster_id<P: crate::process::Process>(protocol: &str, cluster: &Cluster<P>) -> u64 {
+fn cluster_id(protocol: &str, names: &[Name]) -> u64 {
     let mut hash = TraceHash::default();
     hash.write(protocol.as_bytes());
-    cluster.names().for_each(|name| hash.write(format!(" {name}").as_bytes()));
+    names.iter().for_each(|name| hash.write(format!(" {name}").as_bytes()));
     hash.finish()
 }
 

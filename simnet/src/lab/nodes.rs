@@ -1,9 +1,8 @@
 //! `nodes`: the nodes of an experiment, and the resources that each needs. Scripts that start nodes by hand, in a container or on a host, read it.
 
-use super::experiment::{self, File};
+use super::experiment;
 use super::run::shown;
-use super::setup::Setup;
-use super::shell::Shell;
+use super::shell::{Protocol, Shell};
 use crate::node::NodeId;
 use crate::report::say;
 use crate::trace::Name;
@@ -50,24 +49,21 @@ pub struct Listed {
 }
 
 /// Prints the nodes.
-pub(super) fn nodes<S: Setup>(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
-    let file: File<S> = match &arguments.experiment {
-        None => File::default(),
-        Some(path) => experiment::read_file(path)?,
-    };
-    let setup = file.roles;
+pub(super) fn nodes(shell: &Shell, protocol: &Protocol, arguments: &Arguments) -> anyhow::Result<ExitCode> {
+    experiment::shared(arguments.experiment.as_deref())?;
+    let setup = (protocol.read)(arguments.experiment.as_deref())?;
     setup.check().map_err(|error| anyhow!("{}: {error}", shown(arguments.experiment.as_deref())))?;
     let (clients, disks) = (setup.clients(), setup.bounds().may_crash);
-    let cluster = setup.cluster();
+    let cluster = setup.roster();
     let listed = |name: &Name| {
         let node = cluster.find(name);
         let is_in = |nodes: &[NodeId]| node.is_some_and(|node| nodes.contains(&node));
         Listed { name: name.clone(), remembers: is_in(&disks), is_client: is_in(&clients) }
     };
     let list = NodeList {
-        protocol: (shell.protocols.len() > 1).then(|| S::PROTOCOL.to_string()),
-        transport: S::TRANSPORT.to_string(),
-        nodes: cluster.names().map(listed).collect(),
+        protocol: (shell.protocols.len() > 1).then(|| protocol.name.to_string()),
+        transport: protocol.transport.to_string(),
+        nodes: cluster.names.iter().map(listed).collect(),
     };
     let text =
         if arguments.json { serde_json::to_string(&list)? } else { serde_json::to_string_pretty(&list)? };

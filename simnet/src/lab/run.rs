@@ -1,28 +1,25 @@
 //! `run`: one experiment in one world, reported as one JSON object (the contract with the course's tool).
 
-use super::episode::Episode;
-use super::experiment::{self, File, read};
+use super::episode::longest_delay;
+use super::experiment::{self, read};
 use super::live;
 use super::result;
-use super::setup::{Progress, Setup};
+use super::roles::{Conditions, Ending, Roles};
 use super::shell::{Protocol, Shell};
-use super::times::{Chronicle, Places, Times};
+use super::times::Places;
 use crate::campaign::{Trial, parse_seed, write_trace};
 use crate::delay::Delay;
-use crate::experiment::Experiment;
 use crate::local::docker::Docker;
 #[cfg(unix)]
 use crate::local::mininet::{self, Entered};
 use crate::local::transport::TransportKind;
-use crate::local::world::ThisMachine;
+use crate::local::world::{ThisMachine, World};
 use crate::report::{RunReport, real_us_since, wall_clock};
-use crate::sim::Sim;
-use crate::topology::{Placed, Placement, Topology};
+use crate::topology::{Placement, Topology};
 use anyhow::{Context, bail};
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::Duration;
 
 /// The seed of a run when neither the command line nor the experiment has one.
 const SEED: u64 = 7;
@@ -118,29 +115,26 @@ fn end_with_the_tool() {
 }
 
 /// Runs the experiment, and reports it.
-pub(super) fn run<S: Setup>(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
+pub(super) fn run(shell: &Shell, protocol: &Protocol, arguments: &Arguments) -> anyhow::Result<ExitCode> {
     end_with_the_tool();
-    let mut file: File<S> = match &arguments.experiment {
-        None => File::default(),
-        Some(path) => experiment::read_file(path)?,
-    };
+    let mut file = experiment::shared(arguments.experiment.as_deref())?;
+    let roles = &*(protocol.read)(arguments.experiment.as_deref())?;
     let seed = arguments.seed.or(file.seed).unwrap_or(SEED);
     let (topology, placement) = (file.topology.take(), file.placement.take());
-    let experiment: Experiment<S> = file.experiment(S::weather());
-    let placed = experiment.roles.check().and_then(|()| {
+    let experiment = file.experiment((protocol.weather)());
+    let placed = roles.check().and_then(|()| {
         if arguments.on == "sim" {
-            experiment.roles.check_simulated()?;
+            roles.check_simulated()?;
         }
-        let cluster = experiment.roles.cluster();
-        experiment.names_nodes_of(&cluster)?;
-        experiment::place(topology, placement, cluster.names(), seed)
+        let cluster = roles.roster();
+        experiment.faults.names_nodes_of(&cluster)?;
+        experiment::place(topology, placement, &cluster.names, seed)
     });
     let placed =
         placed.map_err(|error| anyhow::anyhow!("{}: {error}", shown(arguments.experiment.as_deref())))?;
     let storm = experiment.storm();
-    let episode = Episode { setup: experiment.roles, storm, length: experiment.limit.into() };
     let places = Places {
-        names: episode.setup.cluster().names().cloned().collect(),
+        names: roles.roster().names.clone(),
         sites: placed.as_ref().map(|placed| placed.nodes().map(|(_, host)| host.clone()).collect()),
     };
     let has_links = !["local", "docker"].contains(&&*arguments.on);
@@ -151,20 +145,25 @@ pub(super) fn run<S: Setup>(shell: &Shell, arguments: &Arguments) -> anyhow::Res
         ));
     }
     // Links may lose messages, and add their own delays.
-    let longest = episode.longest_delay().filter(|_| placed.is_none() || !has_links);
+    let longest = longest_delay(&storm).filter(|_| placed.is_none() || !has_links);
+    let transport = arguments.transport.unwrap_or(protocol.transport);
+    let conditions = Conditions { storm, limit: experiment.limit.into(), transport, placed, places, longest };
+    let live = |world: &mut dyn World, conditions| {
+        live::run(shell, arguments, world, (protocol.name, roles), conditions, seed)
+    };
     match arguments.on.as_str() {
-        "sim" => simulated(shell, arguments, episode, (placed.as_ref(), &places), longest, seed),
-        "local" => live::run(shell, arguments, &mut ThisMachine, (&episode, &places), longest, seed),
-        "docker" => live::run(shell, arguments, &mut Docker::new(), (&episode, &places), longest, seed),
+        "sim" => simulated(shell, arguments, roles, conditions, seed),
+        "local" => live(&mut ThisMachine, conditions),
+        "docker" => live(&mut Docker::new(), conditions),
         #[cfg(unix)]
         "mininet" => {
-            let cluster = episode.setup.cluster();
-            let placed = placed
-                .map_or_else(|| Topology::default().place(&Placement::default(), cluster.names(), seed), Ok);
+            let names = &conditions.places.names;
+            let placed = conditions
+                .placed
+                .clone()
+                .map_or_else(|| Topology::default().place(&Placement::default(), names, seed), Ok);
             match mininet::enter(&placed.map_err(anyhow::Error::msg)?)? {
-                Entered::Inside(mut world) => {
-                    live::run(shell, arguments, &mut world, (&episode, &places), longest, seed)
-                }
+                Entered::Inside(mut world) => live(&mut world, conditions),
                 Entered::Ended(status) => Ok(ExitCode::from(status)),
             }
         }
@@ -172,54 +171,28 @@ pub(super) fn run<S: Setup>(shell: &Shell, arguments: &Arguments) -> anyhow::Res
     }
 }
 
-fn simulated<S: Setup>(
+fn simulated(
     shell: &Shell,
     arguments: &Arguments,
-    mut episode: Episode<S>,
-    (placed, places): (Option<&Placed>, &Places),
-    longest: Option<Duration>,
+    roles: &dyn Roles,
+    mut conditions: Conditions,
     seed: u64,
 ) -> anyhow::Result<ExitCode> {
     let begun = wall_clock();
-    if placed.is_some() {
+    if conditions.placed.is_some() {
         // The links set the delay of messages.
-        episode.storm.weather.delay = Delay::NONE;
+        conditions.storm.weather.delay = Delay::NONE;
     }
-    let is_recorded =
-        arguments.trace.is_some() || result::is_drawn(arguments, episode.setup.cluster().names().len());
-    let transport = arguments.transport.unwrap_or(S::TRANSPORT);
-    let longest_message = episode.setup.longest_message(transport);
-    let mut sim: Sim<S::Node> =
-        episode.begin(&Trial::new(seed, is_recorded)).counting_bytes().with_longest_message(longest_message);
-    if let Some(placed) = placed {
-        let weather = &episode.storm.weather;
-        let hub =
-            if transport.has_datagrams() { placed.hub(weather) } else { placed.hub_of_streams(weather) };
-        sim = sim.with_hub(hub).described(format!("{episode}; {placed}"));
-    }
-    let chronicle = Chronicle::new(S::LEADS);
-    let led = chronicle.led();
-    if S::LEADS.is_some() {
-        sim = sim.with_monitor(chronicle);
-    }
-    let done = sim.run_until(episode.length, episode.when_done());
-    sim.conclude(episode.setup.judge_with_delay(longest, sim.outputs()));
-    if let Some(placed) = placed {
-        let judged = placed.every_cut_must_have_lost(sim.now(), sim.tally());
-        sim.conclude(judged);
-    }
-    // The faults were written by hand: one without effect is a mistake in the experiment.
-    sim.every_fault_must_have_fired();
+    let is_recorded = arguments.trace.is_some() || result::is_drawn(arguments, conditions.places.names.len());
+    let (sim, Ending { done, outcome, times, waits }) =
+        roles.simulate(&conditions, &Trial::new(seed, is_recorded));
     let real_us = real_us_since(begun);
     let recorded = sim.trace(shell.lab);
     if let (Some(path), Some(trace)) = (&arguments.trace, &recorded) {
         write_trace(trace, path).with_context(|| format!("{} cannot be written", path.display()))?;
     }
-    let done = done || episode.setup.is_enough(&Progress::new(sim.outputs(), &|node| sim.life(node)));
-    let outcome = episode.setup.outcome(sim.outputs(), &|node| sim.process(node));
     let trace = arguments.trace.as_deref();
-    let times = Times::of(sim.outputs(), sim.now().as_micros(), places).with_leaders(&led);
-    let report = RunReport { outcome, done, real_us, trace, ..RunReport::of_sim(shell.lab, &sim) };
+    let report = RunReport { outcome, done, real_us, trace, ..sim.results().report(shell.lab, waits) };
     let report = times.in_report(report);
     Ok(ExitCode::from(result::tell(shell, arguments, &report, recorded.as_ref())))
 }

@@ -1,12 +1,20 @@
 //! A lab's program: the shared commands over its protocols, beside the lab's own.
 
+use super::episode::Episode;
+use super::roles::{Roles, erased};
 use super::setup::Setup;
-use super::{check, node, nodes, run, simulate};
+use super::{check, experiment, node, nodes, run, simulate};
+use crate::campaign::Trial;
+use crate::local::transport::TransportKind;
 use crate::report::{WRONG_USE, complain};
+use crate::sim::Run;
+use crate::swarm::Weather;
 use anyhow::bail;
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use clap::{Arg, ArgMatches, Command, FromArgMatches, Subcommand, value_parser};
+use serde_json::Value;
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::process::ExitCode;
 
 /// The program of a lab, before it runs.
@@ -17,17 +25,19 @@ pub struct Shell {
     pub(super) protocols: Vec<Protocol>,
 }
 
-/// One protocol, with its type erased: the function behind each shared command.
+/// One protocol, with its type erased.
 pub(super) struct Protocol {
     pub name: &'static str,
     aliases: &'static [&'static str],
-    run: fn(&Shell, &run::Arguments) -> anyhow::Result<ExitCode>,
-    simulate: fn(&Shell, &simulate::Arguments) -> anyhow::Result<ExitCode>,
-    check: fn(&Shell, &check::Arguments) -> anyhow::Result<ExitCode>,
-    node: fn(&Shell, &node::Arguments) -> anyhow::Result<ExitCode>,
-    nodes: fn(&Shell, &nodes::Arguments) -> anyhow::Result<ExitCode>,
-    /// The numbers of its small cluster.
-    numbers: fn() -> Vec<(String, u64)>,
+    pub transport: TransportKind,
+    pub storm_test: &'static str,
+    pub weather: fn() -> Weather,
+    pub small: fn() -> Box<dyn Roles>,
+    /// The roles of an experiment file, or the default ones.
+    pub read: fn(Option<&Path>) -> anyhow::Result<Box<dyn Roles>>,
+    pub from_json: fn(&Value) -> serde_json::Result<Box<dyn Roles>>,
+    /// The storm of a seed, and the calm after it.
+    pub storm: fn(&Trial) -> Box<dyn Run>,
 }
 
 /// The commands that all labs have.
@@ -70,12 +80,13 @@ impl Shell {
         self.protocols.push(Protocol {
             name: S::PROTOCOL,
             aliases: S::ALIASES,
-            run: run::run::<S>,
-            simulate: simulate::simulate::<S>,
-            check: check::check::<S>,
-            node: node::node::<S>,
-            nodes: nodes::nodes::<S>,
-            numbers: check::numbers::<S>,
+            transport: S::TRANSPORT,
+            storm_test: S::STORM_TEST,
+            weather: S::weather,
+            small: || erased(S::small()),
+            read: |path| path.map_or_else(|| Ok(S::default()), experiment::roles).map(erased),
+            from_json: |json| S::deserialize(json).map(erased),
+            storm: |trial| Box::new(Episode::<S>::draw(trial.seed).survive_and_reach_the_goal(trial)),
         });
         self
     }
@@ -126,7 +137,7 @@ impl Shell {
 
     /// `check` with a flag for each number of the small clusters.
     fn with_numbers(&self, check: Command) -> Command {
-        let numbers = self.protocols.iter().flat_map(|protocol| (protocol.numbers)());
+        let numbers = self.protocols.iter().flat_map(check::numbers);
         numbers.fold(check, |check, (name, number)| {
             let flag = name.replace('_', "-");
             if check.get_arguments().any(|known| known.get_long() == Some(&flag)) {
@@ -141,7 +152,7 @@ impl Shell {
 
     /// The values of those flags.
     fn numbers(&self, flags: &ArgMatches) -> BTreeMap<String, u64> {
-        let names = self.protocols.iter().flat_map(|protocol| (protocol.numbers)()).map(|(name, _)| name);
+        let names = self.protocols.iter().flat_map(check::numbers).map(|(name, _)| name);
         names
             .filter_map(|name| {
                 let number = *flags.try_get_one::<u64>(&name).ok()??;
@@ -154,17 +165,19 @@ impl Shell {
         match command {
             Shared::Run(arguments) => {
                 let (protocol, experiment) = (arguments.protocol.as_deref(), arguments.experiment.as_deref());
-                (run::protocol_of(self, protocol, experiment)?.run)(self, arguments)
+                run::run(self, run::protocol_of(self, protocol, experiment)?, arguments)
             }
             Shared::Nodes(arguments) => {
                 let (protocol, experiment) = (arguments.protocol.as_deref(), arguments.experiment.as_deref());
-                (run::protocol_of(self, protocol, experiment)?.nodes)(self, arguments)
+                nodes::nodes(self, run::protocol_of(self, protocol, experiment)?, arguments)
             }
             Shared::Simulate(arguments) => {
-                (self.find(arguments.protocol.as_deref())?.simulate)(self, arguments)
+                simulate::simulate(self, self.find(arguments.protocol.as_deref())?, arguments)
             }
-            Shared::Check(arguments) => (self.find(arguments.protocol.as_deref())?.check)(self, arguments),
-            Shared::Node(arguments) => (self.find(arguments.protocol.as_deref())?.node)(self, arguments),
+            Shared::Check(arguments) => {
+                check::check(self, self.find(arguments.protocol.as_deref())?, arguments)
+            }
+            Shared::Node(arguments) => node::node(self, self.find(arguments.protocol.as_deref())?, arguments),
         }
     }
 

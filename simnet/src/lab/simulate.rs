@@ -1,8 +1,6 @@
 //! `simulate`: a campaign of storms, with the situations that it reached, the rules that broke, and its speed.
 
-use super::episode::Episode;
-use super::setup::Setup;
-use super::shell::Shell;
+use super::shell::{Protocol, Shell};
 use crate::campaign::{Campaign, Report, TestId};
 use crate::report::{BROKEN, UNDECIDED, say, wall_clock};
 use crate::shard::{Shard, Summary};
@@ -36,13 +34,17 @@ pub(super) struct Arguments {
 }
 
 /// Runs the seeds and prints a summary: situations, faults, messages, and the rules they broke with their seeds.
-pub(super) fn simulate<S: Setup>(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
-    let id = TestId { lab: shell.lab.to_string(), test: S::STORM_TEST.to_string() };
+pub(super) fn simulate(
+    shell: &Shell,
+    protocol: &Protocol,
+    arguments: &Arguments,
+) -> anyhow::Result<ExitCode> {
+    let id = TestId { lab: shell.lab.to_string(), test: protocol.storm_test.to_string() };
     let threads = arguments.threads.map(usize::from);
     let report = if arguments.speed_up {
-        compare::<S>(&id, arguments.seeds, threads)?
+        compare(protocol, &id, arguments.seeds, threads)?
     } else {
-        let (report, took) = campaign::<S>(&id, arguments.seeds, arguments.shard, threads)?;
+        let (report, took) = campaign(protocol, &id, arguments.seeds, arguments.shard, threads)?;
         say(format_args!("{} seeds in {}", report.seeds, pace(&report, took)))?;
         report
     };
@@ -66,11 +68,11 @@ fn status(report: &Report) -> u8 {
 }
 
 /// The campaign by all threads and by one in turn: prints the medians of the times, and of the ratios within a round.
-fn compare<S: Setup>(id: &TestId, seeds: u64, threads: Option<usize>) -> anyhow::Result<Report> {
+fn compare(protocol: &Protocol, id: &TestId, seeds: u64, threads: Option<usize>) -> anyhow::Result<Report> {
     let (mut alone, mut together, mut hundredths) = (Vec::new(), Vec::new(), Vec::new());
     let report = loop {
-        let (_, by_one) = campaign::<S>(id, seeds, Shard::WHOLE, Some(1))?;
-        let (report, by_all) = campaign::<S>(id, seeds, Shard::WHOLE, threads)?;
+        let (_, by_one) = campaign(protocol, id, seeds, Shard::WHOLE, Some(1))?;
+        let (report, by_all) = campaign(protocol, id, seeds, Shard::WHOLE, threads)?;
         alone.push(by_one);
         together.push(by_all);
         hundredths.push(by_one.as_micros() * 100 / by_all.as_micros().max(1));
@@ -96,7 +98,8 @@ fn median<T: Ord + Copy>(values: &mut [T]) -> T {
 }
 
 /// The campaign, and how long it took.
-fn campaign<S: Setup>(
+fn campaign(
+    protocol: &Protocol,
     id: &TestId,
     seeds: u64,
     shard: Shard,
@@ -117,7 +120,7 @@ fn campaign<S: Setup>(
         campaign = campaign.threads(threads);
     }
     let begun = wall_clock();
-    let report = campaign.explore(|trial| Episode::<S>::draw(trial.seed).survive_and_reach_the_goal(trial));
+    let report = campaign.explore_test(&protocol.storm);
     let took = wall_clock().saturating_sub(begun);
     bar.finish_and_clear();
     Ok((report, took))

@@ -115,7 +115,8 @@ impl<P: Process, B: Buffer<(NodeId, P::Message)>> Steps<P, B> {
     pub fn new(seed: u64, cluster: &Cluster<P>, buffer: B) -> Self {
         let random = Random::new(seed, Purpose::Workload);
         let mut steps = Steps { nodes: Vec::new(), buffer, random, outputs: Vec::new(), steps: 0, nulls: 0 };
-        let makes: Vec<_> = cluster.nodes().iter().map(|(_, make)| make.clone()).collect();
+        let makes: Vec<_> =
+            (0..cluster.names().len() as u32).map(|node| cluster.factory(NodeId(node)).cloned()).collect();
         assert!(!makes.is_empty(), "a cluster without nodes takes no steps");
         for (index, make) in makes.into_iter().enumerate() {
             let make = make.unwrap_or_else(|| panic!("node {index} is an outsider, which takes no steps"));

@@ -1,6 +1,6 @@
 //! An experiment: its nodes, its weather and its faults. The course's tool makes it from an experiment file.
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Roster};
 use crate::delay::{Delay, Micros};
 use crate::fault::Plan;
 use crate::process::Process;
@@ -49,13 +49,17 @@ impl<R: Default> Experiment<R> {
     /// # Errors
     /// Names the fault, the node, and the nodes that there are.
     pub fn names_nodes_of<P: Process>(&self, cluster: &Cluster<P>) -> Result<(), String> {
-        for scheduled in &self.faults.faults {
-            if let Some(name) = scheduled.fault.nodes().into_iter().find(|name| cluster.find(name).is_none())
-            {
-                let names: Vec<&str> = cluster.names().map(|name| &**name).collect();
+        self.faults.names_nodes_of(cluster.roster())
+    }
+}
+
+impl Plan {
+    pub(crate) fn names_nodes_of(&self, roster: &Roster) -> Result<(), String> {
+        for scheduled in &self.faults {
+            if let Some(name) = scheduled.fault.nodes().into_iter().find(|name| roster.find(name).is_none()) {
                 return Err(format!(
                     "the fault `{scheduled}` names the node `{name}`, the nodes are {}",
-                    names.join(" ")
+                    roster.names.join(" ")
                 ));
             }
         }

@@ -50,15 +50,15 @@ enum Action {
 
 /// A fault of the network in force.
 #[derive(Debug)]
-pub(crate) struct Rule<M> {
+pub(crate) struct Rule {
     /// Its place in the run's list of faults.
     pub fault: usize,
     links: Links,
     /// The name of the messages it affects; all when absent.
     message: Option<String>,
     action: Action,
-    /// The messages lost to it, when they may still arrive.
-    pub lost: Vec<Kept<M>>,
+    /// The messages lost to it, by their numbers, when they may still arrive.
+    pub lost: Vec<Kept<usize>>,
     pub late: Late,
 }
 
@@ -71,14 +71,14 @@ pub(crate) enum Verdict {
     Lost { rule: usize },
 }
 
-impl<M> Rule<M> {
+impl Rule {
     /// The rule for a fault of the network; `None` for a fault of another kind.
     pub fn of(
         fault: &Fault,
         index: usize,
         late: Late,
         nodes: usize,
-        find: impl Fn(&str) -> NodeId,
+        find: &dyn Fn(&str) -> NodeId,
     ) -> Option<Self> {
         let set = |names: &[crate::node::Name]| {
             let mut set = vec![names.is_empty(); nodes];
@@ -146,14 +146,14 @@ impl<M> Rule<M> {
 }
 
 /// Asks each rule in turn. `fired` gets the place of each rule that acts.
-pub(crate) fn judge<M>(
-    rules: &mut [Rule<M>],
+pub(crate) fn judge(
+    rules: &mut [Rule],
     place: Place,
     (from, to, name): (NodeId, NodeId, &str),
     now_us: u64,
-    bytes: impl Fn() -> u64,
+    bytes: &dyn Fn() -> u64,
     random: &mut Random,
-    mut fired: impl FnMut(usize),
+    fired: &mut dyn FnMut(usize),
 ) -> Verdict {
     let mut later_us = 0;
     for (index, rule) in rules.iter_mut().enumerate() {

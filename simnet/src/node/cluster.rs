@@ -14,17 +14,53 @@ pub(crate) type Factory<P> = Arc<dyn Fn() -> P + Send + Sync>;
 
 /// The nodes of a run: their names, and for each the factory of its process.
 pub struct Cluster<P: Process> {
-    nodes: Vec<(Name, Option<Factory<P>>)>,
+    roster: Arc<Roster>,
+    factories: Vec<Option<Factory<P>>>,
+}
+
+/// The nodes of a run, without their processes.
+#[derive(Clone, Default)]
+pub(crate) struct Roster {
+    /// The names, by id.
+    pub names: Vec<Name>,
     /// The place of each name.
-    places: Arc<BTreeMap<Name, NodeId>>,
+    places: BTreeMap<Name, NodeId>,
     /// The start times of nodes that join during the run.
     joining: BTreeMap<NodeId, Time>,
+}
+
+impl Roster {
+    fn add(self: &mut Arc<Self>, name: Name, after: Duration) -> NodeId {
+        assert!(self.find(&name).is_none(), "two nodes are named `{name}`: give each a name of its own");
+        let node = NodeId(u32::try_from(self.names.len()).expect("fewer than 2^32 nodes"));
+        let roster = Arc::make_mut(self);
+        roster.places.insert(name.clone(), node);
+        roster.names.push(name);
+        if Time::ZERO + after > Time::ZERO {
+            roster.joining.insert(node, Time::ZERO + after);
+        }
+        node
+    }
+
+    pub fn find(&self, name: &str) -> Option<NodeId> {
+        self.places.get(name).copied()
+    }
+
+    /// The nodes that join during the run, and when.
+    #[cfg(feature = "local")]
+    pub fn joining(&self) -> Vec<(NodeId, Duration)> {
+        self.joining.iter().map(|(node, at)| (*node, *at - Time::ZERO)).collect()
+    }
+
+    fn joins_at(&self, node: NodeId) -> Time {
+        self.joining.get(&node).copied().unwrap_or(Time::ZERO)
+    }
 }
 
 impl<P: Process> Cluster<P> {
     /// A cluster without nodes.
     pub fn new() -> Self {
-        Cluster { nodes: Vec::new(), places: Arc::default(), joining: BTreeMap::new() }
+        Cluster { roster: Arc::default(), factories: Vec::new() }
     }
 
     /// Adds a node. `make` builds its process, also after a crash: so it must not carry over any state that the crash destroyed.
@@ -32,7 +68,7 @@ impl<P: Process> Cluster<P> {
     /// # Panics
     /// When the name is taken.
     pub fn node(&mut self, name: impl Into<Name>, make: impl Fn() -> P + Send + Sync + 'static) -> NodeId {
-        self.add(name.into(), Some(Arc::new(make)))
+        self.add(name.into(), Duration::ZERO, Some(Arc::new(make)))
     }
 
     /// Adds a node that joins during the run: it starts `after` so long, and is down until then.
@@ -47,14 +83,12 @@ impl<P: Process> Cluster<P> {
         after: Duration,
         make: impl Fn() -> P + Send + Sync + 'static,
     ) -> NodeId {
-        let node = self.node(name, make);
-        self.joining.insert(node, Time::ZERO + after);
-        node
+        self.add(name.into(), after, Some(Arc::new(make)))
     }
 
     /// When `node` starts: at the beginning of the run, or later.
     pub fn joins_at(&self, node: NodeId) -> Time {
-        self.joining.get(&node).copied().unwrap_or(Time::ZERO)
+        self.roster.joins_at(node)
     }
 
     /// Adds a node without a process: the test sends as it ([`Sim::inject`](crate::Sim::inject)) and reads what it
@@ -63,38 +97,36 @@ impl<P: Process> Cluster<P> {
     /// # Panics
     /// When the name is taken.
     pub fn outsider(&mut self, name: impl Into<Name>) -> NodeId {
-        self.add(name.into(), None)
+        self.add(name.into(), Duration::ZERO, None)
     }
 
-    fn add(&mut self, name: Name, make: Option<Factory<P>>) -> NodeId {
-        assert!(self.find(&name).is_none(), "two nodes are named `{name}`: give each a name of its own");
-        let node = NodeId(u32::try_from(self.nodes.len()).expect("fewer than 2^32 nodes"));
-        Arc::make_mut(&mut self.places).insert(name.clone(), node);
-        self.nodes.push((name, make));
+    fn add(&mut self, name: Name, after: Duration, make: Option<Factory<P>>) -> NodeId {
+        let node = self.roster.add(name, after);
+        self.factories.push(make);
         node
     }
 
     /// The node of this name.
     pub fn find(&self, name: &str) -> Option<NodeId> {
-        self.places.get(name).copied()
+        self.roster.find(name)
     }
 
     /// The nodes' names, by id.
     pub fn names(&self) -> impl ExactSizeIterator<Item = &Name> {
-        self.nodes.iter().map(|(name, _)| name)
+        self.roster.names.iter()
     }
 
     /// A new process of `node`; `None` for an outsider.
     pub fn build(&self, node: NodeId) -> Option<P> {
-        self.nodes.get(node.index())?.1.as_ref().map(|make| make())
+        Some(self.factory(node)?())
     }
 
-    pub(crate) fn places(&self) -> Arc<BTreeMap<Name, NodeId>> {
-        self.places.clone()
+    pub(crate) fn roster(&self) -> &Arc<Roster> {
+        &self.roster
     }
 
-    pub(crate) fn nodes(&self) -> &[(Name, Option<Factory<P>>)] {
-        &self.nodes
+    pub(crate) fn factory(&self, node: NodeId) -> Option<&Factory<P>> {
+        self.factories.get(node.index())?.as_ref()
     }
 }
 
@@ -106,7 +138,7 @@ impl<P: Process> Default for Cluster<P> {
 
 impl<P: Process> Clone for Cluster<P> {
     fn clone(&self) -> Self {
-        Cluster { nodes: self.nodes.clone(), places: self.places.clone(), joining: self.joining.clone() }
+        Cluster { roster: self.roster.clone(), factories: self.factories.clone() }
     }
 }
 

@@ -37,11 +37,32 @@ pub enum Effect<M, T, O> {
     Note(Box<str>),
 }
 
+impl<M, T, O> Effect<M, T, O> {
+    /// The same effect, with its message, timer or output in another form.
+    #[cfg(any(feature = "checked", feature = "local"))]
+    pub(crate) fn map<N, U, Q>(
+        self,
+        message: impl FnOnce(M) -> N,
+        timer: impl FnOnce(T) -> U,
+        output: impl FnOnce(O) -> Q,
+    ) -> Effect<N, U, Q> {
+        match self {
+            Effect::Send { to, message: sent } => Effect::Send { to, message: message(sent) },
+            Effect::SetTimer { timer: set, after_us } => Effect::SetTimer { timer: timer(set), after_us },
+            Effect::CancelTimer(set) => Effect::CancelTimer(timer(set)),
+            Effect::Write(write) => Effect::Write(write),
+            Effect::Sync => Effect::Sync,
+            Effect::Output(told) => Effect::Output(output(told)),
+            Effect::Note(note) => Effect::Note(note),
+        }
+    }
+}
+
 /// The effect type of a process.
 pub type EffectOf<P> = Effect<<P as Process>::Message, <P as Process>::Timer, <P as Process>::Output>;
 
 /// The reaction of a process to one event. In a box, so that the code around it is compiled once, and not for each kind of event.
-#[cfg(any(feature = "checked", feature = "local"))]
+#[cfg(feature = "local")]
 pub(crate) type React<'a, P> = Box<dyn FnOnce(&mut P, &mut Context<'_, P>) + 'a>;
 
 /// The world as a process sees it during one event.

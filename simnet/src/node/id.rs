@@ -35,6 +35,10 @@ impl fmt::Display for NodeId {
 pub struct Names(Vec<Name>);
 
 impl Names {
+    pub(crate) fn from_list(names: &[Name]) -> Self {
+        Names(names.to_vec())
+    }
+
     /// The name of `node`; its id when the cluster has no such node.
     pub fn of(&self, node: NodeId) -> String {
         self.0.get(node.index()).map_or_else(|| node.to_string(), |name| name.to_string())

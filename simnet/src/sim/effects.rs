@@ -176,9 +176,7 @@ impl<P: Process> Sim<P> {
         for (copy, delay_us) in delays_us.into_iter().enumerate() {
             if copy > 0 || self.copies.is_held() {
                 self.tally.fault("duplicate");
-                let detail =
-                    Detail { peer: Some(to), id: Some(id), name: Some(message.name()), ..Detail::default() };
-                self.record(Kind::Duplicate, Some(from), detail);
+                self.record(Kind::Duplicate, Some(from), Detail::message(to, id, message.name()));
             }
             self.tally.flies(from, to);
             let at_us = at.0.saturating_add(delay_us);
@@ -190,9 +188,7 @@ impl<P: Process> Sim<P> {
     fn watch_send(&mut self, from: NodeId, to: NodeId, id: u64, message: &P::Message, left_out: bool) {
         // A message left out of a shortened run is left out of its picture.
         if self.recorder.is_some() && !left_out {
-            let detail =
-                Detail { peer: Some(to), id: Some(id), name: Some(message.name()), ..Detail::default() };
-            self.record(Kind::Send, Some(from), detail);
+            self.record(Kind::Send, Some(from), Detail::message(to, id, message.name()));
             if let Some(recorder) = &mut self.recorder {
                 let said = message.clone();
                 recorder.body_later(move || body_of(&said, said.name()));
@@ -218,9 +214,9 @@ impl<P: Process> Sim<P> {
             place,
             (from, to, message.name()),
             self.now.0,
-            || encoded_len(message),
+            &|| encoded_len(message),
             &mut self.fault_random,
-            |fault| {
+            &mut |fault| {
                 faults[fault].fired += 1;
                 tally.fault(faults[fault].scheduled.fault.kind());
             },
@@ -250,10 +246,10 @@ impl<P: Process> Sim<P> {
         let fault = self.rules[rule].fault;
         let why = self.faults[fault].scheduled.fault.kind();
         self.lose(from, to, id, &message, place, why);
-        let rule = &mut self.rules[rule];
-        if rule.late != crate::fault::Late::Never {
+        if self.rules[rule].late != crate::fault::Late::Never {
             self.tally.flies(from, to);
-            rule.lost.push(Kept { from, to, id, message });
+            let kept = self.number(from, to, id, message);
+            self.rules[rule].lost.push(kept);
         }
     }
 
@@ -324,7 +320,7 @@ impl<P: Process> Sim<P> {
         }
         if self.recorder.is_some() {
             let name = write.target().to_string();
-            self.record(Kind::Write, Some(id), Detail { name: Some(&name), ..Detail::default() });
+            self.record(Kind::Write, Some(id), Detail::named(&name));
         }
         self.mark(Kind::Write, id, id);
         self.nodes.0[id.index()].disk.write(write);

@@ -2,13 +2,13 @@
 
 use super::node::{Deferred, Status};
 use super::queue::Rank;
-use super::{Event, Item, Sim};
+use super::{Event, Item, Run, Sim};
 use crate::fault::{Fault, Late, Scheduled};
 use crate::monitor::{Happening, Violation};
 use crate::network::{Kept, Rule};
 use crate::node::NodeId;
 use crate::process::{Message, Process};
-use crate::random::RandomSource;
+use crate::random::{Random, RandomSource};
 use crate::record::Detail;
 use crate::storage::DiskFate;
 use crate::trace::Kind;
@@ -75,7 +75,7 @@ impl<P: Process> Sim<P> {
 
     /// Ends all faults of the network that are in force.
     pub fn heal(&mut self) {
-        for fault in self.rules.iter().map(|rule| rule.fault).collect::<Vec<_>>() {
+        for fault in faults_of(&self.rules) {
             self.fault_ends(fault);
         }
     }
@@ -111,23 +111,13 @@ impl<P: Process> Sim<P> {
 
     /// The planned faults that never took effect, with their times: a scenario that claims them shows nothing.
     pub fn idle_faults(&self) -> Vec<&Scheduled> {
-        self.faults.iter().filter(|fault| fault.fired == 0).map(|fault| &fault.scheduled).collect()
+        self.results().idle_faults()
     }
 
     /// Breaks a rule when a planned fault whose time has come has never taken effect: a scenario that claims it shows nothing.
     pub fn every_fault_must_have_fired(&mut self) {
-        let idle: Vec<String> = self
-            .faults
-            .iter()
-            .filter(|fault| fault.begun && fault.fired == 0)
-            .map(|fault| fault.scheduled.to_string())
-            .collect();
-        if !idle.is_empty() && self.playing.is_none() {
-            self.violate(Violation::new(
-                "every fault of a scenario does something",
-                "a message lost, a node stopped: change the fault's time, or leave it out",
-                format!("nothing by: {}", idle.join("; ")),
-            ));
+        if let (Some(violation), None) = (idle(&self.faults), &self.playing) {
+            self.violate(violation);
         }
     }
 
@@ -145,8 +135,7 @@ impl<P: Process> Sim<P> {
 
     fn find(&self, name: &str) -> NodeId {
         self.nodes.find(name).unwrap_or_else(|| {
-            let names: Vec<&str> = self.nodes.0.iter().map(|node| &*node.name).collect();
-            panic!("a fault names the node `{name}`; the nodes are {}", names.join(" "))
+            panic!("a fault names the node `{name}`; the nodes are {}", self.nodes.names().join(" "))
         })
     }
 
@@ -166,7 +155,7 @@ impl<P: Process> Sim<P> {
         self.faults[index].begun = true;
         let Scheduled { fault, late, .. } = self.faults[index].scheduled.clone();
         self.mark(Kind::Fault, NodeId(index as u32), NodeId(0));
-        if let Some(rule) = Rule::of(&fault, index, late, self.nodes.0.len(), |name| self.find(name)) {
+        if let Some(rule) = Rule::of(&fault, index, late, self.nodes.0.len(), &|name| self.find(name)) {
             let kind = match fault {
                 Fault::Partition { .. } | Fault::OneWay { .. } | Fault::Isolate { .. } => Kind::Partition,
                 _ => Kind::Fault,
@@ -235,18 +224,14 @@ impl<P: Process> Sim<P> {
     }
 
     /// The messages that were lost to a rule arrive now, each copy once.
-    fn deliver_late(&mut self, rule: Rule<P::Message>) {
-        let mut lost = rule.lost;
-        match rule.late {
-            Late::Never => {}
-            // They were lost in another order than sent: what was under way when a cut began is lost at its reader, later than what was
-            // sent meanwhile is lost at its sender.
-            Late::InOrder => lost.sort_by_cached_key(|kept| kept.id),
-            Late::Shuffled => self.fault_random.shuffle(&mut lost),
-        }
-        for Kept { from, to, id, message } in lost {
+    fn deliver_late(&mut self, rule: Rule) {
+        for Kept { from, to, id, message } in late(rule, &mut self.fault_random) {
+            let message = self.numbered[message].clone();
             self.tally.fault("late");
             self.queue.push(self.now.0, Event::Deliver { from, to, id, waited: false, message });
+        }
+        if self.rules.is_empty() {
+            self.numbered.clear();
         }
     }
 
@@ -256,9 +241,7 @@ impl<P: Process> Sim<P> {
             let Some(old) = self.old.as_ref().filter(|old| !old.is_empty()) else { return };
             let Kept { from, to, id, message } =
                 old[self.fault_random.below(old.len() as u64) as usize].clone();
-            let detail =
-                Detail { peer: Some(to), id: Some(id), name: Some(message.name()), ..Detail::default() };
-            self.record(Kind::Duplicate, Some(from), detail);
+            self.record(Kind::Duplicate, Some(from), Detail::message(to, id, message.name()));
             self.fired(fault);
             self.queue.push(self.now.0, Event::Deliver { from, to, id, waited: false, message });
         }
@@ -346,6 +329,32 @@ impl<P: Process> Sim<P> {
             self.record(kind, None, Detail { name, why, ..Detail::default() });
         }
     }
+}
+
+fn faults_of(rules: &[Rule]) -> Vec<usize> {
+    rules.iter().map(|rule| rule.fault).collect()
+}
+
+/// The messages that were lost to a rule, in the order in which they arrive at its end.
+fn late(rule: Rule, random: &mut Random) -> Vec<Kept<usize>> {
+    let mut lost = rule.lost;
+    match rule.late {
+        Late::Never => {}
+        // They were lost in another order than sent: what was under way when a cut began is lost at its reader, later than what was
+        // sent meanwhile is lost at its sender.
+        Late::InOrder => lost.sort_by_cached_key(|kept| kept.id),
+        Late::Shuffled => random.shuffle(&mut lost),
+    }
+    lost
+}
+
+/// The rule that is broken by faults which have begun and never took effect.
+fn idle(faults: &[FaultState]) -> Option<Violation> {
+    let idle = faults.iter().filter(|fault| fault.begun && fault.fired == 0);
+    let idle: Vec<String> = idle.map(|fault| fault.scheduled.to_string()).collect();
+    let expected = "a message lost, a node stopped: change the fault's time, or leave it out";
+    let got = format!("nothing by: {}", idle.join("; "));
+    (!idle.is_empty()).then(|| Violation::new("every fault of a scenario does something", expected, got))
 }
 
 fn kind_of(disk: DiskFate) -> &'static str {

@@ -1,13 +1,14 @@
 //! After the storm: all faults end, and a core of nodes must make progress. A stalled run lists what each node waits for.
 
-use super::node::{Alarm, Node, Status};
-use super::{CROWD, Event, Sim};
+use super::node::{Alarm, Status};
+use super::{CROWD, Event, Network, Sim};
 use crate::delay::format_us;
 use crate::hub::Hub;
 use crate::monitor::{Nodes, Violation};
 use crate::node::{Names, NodeId};
 use crate::process::{Observe, Process};
 use crate::storage::DiskFate;
+use crate::time::Time;
 use std::time::Duration;
 
 /// How many nodes of a crowd are listed.
@@ -33,8 +34,7 @@ impl<P: Process> Sim<P> {
             return Vec::new();
         }
         self.heal();
-        let all: Vec<NodeId> = (0..self.nodes.count() as u32).map(NodeId).collect();
-        for &id in &all {
+        for id in self.nodes() {
             let node = &mut self.nodes.0[id.index()];
             node.clock.mend(self.now);
             node.disk.full = false;
@@ -46,7 +46,7 @@ impl<P: Process> Sim<P> {
             self.hub = hub;
         }
         let mut dead = Vec::new();
-        for &id in &all {
+        for id in self.nodes() {
             if self.nodes.0[id.index()].status == Status::Outsider {
                 continue;
             }
@@ -80,39 +80,43 @@ impl<P: Observe> Sim<P> {
 
     /// Why a run is stuck: the number of messages on their way, a line a node with the alarms it has set, and a line for each fault in force.
     pub fn who_waits(&self) -> String {
-        let head = format!("not by {}; {} messages are on their way", self.now, self.in_flight());
-        let ailments = self.network().ailments().collect();
-        [vec![head], self.waits(), ailments].concat().join("\n")
+        stuck(&self.network(), self.waits())
     }
 
     /// What each node waits for, and the alarms it has set: a line a node, outsiders apart. Of a cluster of more than 64 nodes only the first 50 that
     /// wait for something have a line.
     pub fn waits(&self) -> Vec<String> {
-        let names: Names = self.nodes.0.iter().map(|node| node.name.clone()).collect();
-        let nodes = self.nodes.0.iter().filter(|node| node.status != Status::Outsider);
-        let line = |node: &Node<P>| {
-            let paused = if node.status == Status::Paused { "is paused, and " } else { "" };
-            let state = waits(node.process.as_ref(), &names);
-            let alarm = |alarm: &Alarm<P::Timer>| {
-                format!("{:?} in {}", alarm.timer, format_us((alarm.at - self.now).as_micros() as u64))
-            };
-            let alarms: Vec<String> = node.alarms.iter().map(alarm).collect();
+        let (names, is_crowd) = (Names::from_list(self.nodes.names()), self.nodes.count() > CROWD);
+        let (mut lines, mut more) = (Vec::new(), 0);
+        for node in &self.nodes.0 {
+            let process = node.process.as_ref();
+            let is_idle = || process.is_none_or(|process| process.waits_for(&names).is_none());
+            if node.status == Status::Outsider || is_crowd && is_idle() {
+                continue;
+            }
+            if is_crowd && lines.len() == LISTED {
+                more += 1;
+                continue;
+            }
+            let mut alarms = Vec::new();
+            for Alarm { timer, at, .. } in &node.alarms {
+                alarms.push(format!("{timer:?} in {}", format_us((*at - self.now).as_micros() as u64)));
+            }
             let alarms = if alarms.is_empty() { "no alarm set".to_string() } else { alarms.join(", ") };
-            format!("{} {paused}{state} ({alarms})", node.name)
-        };
-        if self.nodes.count() <= CROWD {
-            return nodes.map(line).collect();
+            let paused = if node.status == Status::Paused { "is paused, and " } else { "" };
+            lines.push(format!("{} {paused}{} ({alarms})", node.name, waits(process, &names)));
         }
-        let waits = |node: &&Node<P>| {
-            node.process.as_ref().is_some_and(|process| process.waits_for(&names).is_some())
-        };
-        let waiting: Vec<&Node<P>> = nodes.filter(waits).collect();
-        let mut lines: Vec<String> = waiting.iter().copied().take(LISTED).map(line).collect();
-        if waiting.len() > LISTED {
-            lines.push(format!("and {} more nodes wait for something", waiting.len() - LISTED));
+        if more > 0 {
+            lines.push(format!("and {more} more nodes wait for something"));
         }
         lines
     }
+}
+
+fn stuck(network: &Network, waits: Vec<String>) -> String {
+    let messages: usize = network.links.iter().map(|link| link.in_flight + link.held).sum();
+    let head = format!("not by {}; {messages} messages are on their way", Time(network.at_us));
+    [vec![head], waits, network.ailments().collect()].concat().join("\n")
 }
 
 /// The state of an idle node, in words: `waits for an answer`; `None` is a process that is down.

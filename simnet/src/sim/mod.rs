@@ -10,7 +10,7 @@ mod liveness;
 mod node;
 mod order;
 mod queue;
-mod report;
+mod results;
 pub mod scenario;
 mod script;
 mod snapshot;
@@ -29,12 +29,12 @@ use crate::random::{Purpose, Random};
 use crate::record::{Detail, Recorder};
 use crate::tally::Tally;
 use crate::time::Time;
-use crate::trace::{self, Kind, Trace};
+use crate::trace::{Kind, Trace};
 use faults::FaultState;
 pub use liveness::waits;
 use node::{Deferred, Node, Status, Table};
 use queue::{Queue, Rank};
-use scenario::Step;
+pub(crate) use results::{Results, Run};
 pub(crate) use script::{Item, Size};
 use script::{Log, Playing};
 use serde_json::Value;
@@ -63,9 +63,6 @@ const RECORDED: usize = 256 << 20;
 pub use crate::judge::calls::TimedOutput;
 #[doc(hidden)]
 pub use crate::judge::calls::TimedOutput as Told;
-
-/// The reason given for a message that no step of a schedule delivers.
-const LEFT_OUT: &str = "left out";
 
 enum Event<P: Process> {
     Start {
@@ -136,7 +133,9 @@ pub struct Sim<P: Process> {
     hash: TraceHash,
     tally: Tally,
     /// Faults of the network in force.
-    rules: Vec<Rule<P::Message>>,
+    rules: Vec<Rule>,
+    /// The messages that rules and scripts keep: these know them by their places here.
+    numbered: Vec<P::Message>,
     /// All faults that were ever planned.
     faults: Vec<FaultState>,
     /// After the storm: no fault begins or ends any more.
@@ -170,7 +169,9 @@ pub struct Sim<P: Process> {
     /// The faults and nodes that are left out of the run, when it is being shortened.
     omitted: BTreeSet<Item>,
     /// The script that the run follows, instead of delays, chance and faults.
-    playing: Option<Box<Playing<P::Message>>>,
+    playing: Option<Box<Playing>>,
+    /// Reads the messages of outsiders from a script. Without it the test sends them.
+    read: Option<script::Read<P::Message>>,
     /// The steps of the run, as a script.
     log: Option<Box<Log>>,
     /// How many effects of the handler under way were carried out.
@@ -194,13 +195,14 @@ impl<P: Process> Sim<P> {
     /// A run of `cluster` under `seed`. By default messages take 1 to 10 ms, there are no faults, and syncs take no time.
     pub fn new(seed: u64, cluster: &Cluster<P>) -> Self {
         crate::panics::remember_places();
-        let count = cluster.nodes().len();
+        let count = cluster.names().len();
         let mut queue = Queue::new();
         let mut first_starts = 0;
         let mut nodes = Vec::with_capacity(count);
-        for (index, (name, make)) in cluster.nodes().iter().enumerate() {
+        for (index, name) in cluster.names().enumerate() {
             let id = NodeId(index as u32);
-            let mut node = Node::new(name.clone(), make.clone(), Random::new(seed, Purpose::Node(id.0)));
+            let mut node =
+                Node::new(name.clone(), cluster.factory(id).cloned(), Random::new(seed, Purpose::Node(id.0)));
             if node.make.is_some() {
                 node.status = Status::Down;
                 first_starts += u64::from(cluster.joins_at(id) == Time::ZERO);
@@ -212,13 +214,14 @@ impl<P: Process> Sim<P> {
             seed,
             now: Time::ZERO,
             queue,
-            nodes: Table(nodes, cluster.places()),
+            nodes: Table(nodes, cluster.roster().clone()),
             hub: Box::new(Reorder::new(Delay::Uniform { min_us: 1_000, max_us: 10_000 })),
             copies: Copies::default(),
             effects: Vec::new(),
             hash: TraceHash::default(),
             tally: Tally::new(count),
             rules: Vec::new(),
+            numbered: Vec::new(),
             faults: Vec::new(),
             frozen: false,
             held: Vec::new(),
@@ -244,6 +247,7 @@ impl<P: Process> Sim<P> {
             description: String::new(),
             omitted: BTreeSet::new(),
             playing: None,
+            read: None,
             log: None,
             performed: 0,
             waited_in_vain: false,
@@ -313,9 +317,9 @@ impl<P: Process> Sim<P> {
     /// cluster of more than 64 nodes the last 20,000 or more, without vector clocks. The trace's header says how many are left out.
     pub fn recording(mut self, on: bool) -> Self {
         if on {
-            let names: Vec<_> = self.nodes.0.iter().map(|node| node.name.clone()).collect();
+            let names = self.nodes.names();
             let most = if names.len() > CROWD { KEPT_OF_A_CROWD } else { usize::MAX };
-            self.recorder = Some(Box::new(Recorder::new(&names).keeping(most).within(RECORDED)));
+            self.recorder = Some(Box::new(Recorder::new(names).keeping(most).within(RECORDED)));
             self.watched = true;
         }
         self
@@ -426,30 +430,10 @@ impl<P: Process> Sim<P> {
         self.events
     }
 
-    pub(crate) fn size(&self) -> Size {
-        let faults = self.faults.iter().filter(|fault| fault.fired > 0).count();
-        Size { faults, messages: self.tally.delivered, alarms: self.alarms, events: self.events }
-    }
-
-    pub(crate) fn waited_in_vain(&self) -> bool {
-        self.waited_in_vain
-    }
-
-    pub(crate) fn fault_count(&self) -> usize {
-        self.faults.len()
-    }
-
-    pub(crate) fn node_count(&self) -> usize {
-        self.nodes.0.len()
-    }
-
-    pub(crate) fn node_names(&self) -> impl Iterator<Item = &trace::Name> {
-        self.nodes.0.iter().map(|node| &node.name)
-    }
-
-    /// The steps of the run, as a script, when they were logged.
-    pub(crate) fn logged(&mut self) -> Vec<Step> {
-        self.log.as_mut().map(|log| std::mem::take(&mut log.steps)).unwrap_or_default()
+    /// Keeps a message for a rule or a script, under a number.
+    fn number(&mut self, from: NodeId, to: NodeId, id: u64, message: P::Message) -> Kept<usize> {
+        self.numbered.push(message);
+        Kept { from, to, id, message: self.numbered.len() - 1 }
     }
 
     /// Whether this is left out of the run.
@@ -459,30 +443,7 @@ impl<P: Process> Sim<P> {
 
     /// The run as a trace; `None` when it was not recorded.
     pub fn trace(&self, lab: &str) -> Option<Trace> {
-        let recorder = self.recorder.as_ref()?;
-        let mut header = trace::Header {
-            simnet_trace: trace::VERSION,
-            lab: lab.to_string(),
-            commit: crate::trace::commit(),
-            seed: self.seed,
-            world: "sim".to_string(),
-            nodes: self.nodes.0.iter().map(|node| node.name.clone()).collect(),
-            run: self.description.clone(),
-        };
-        if recorder.forgotten() > 0 {
-            header.run.push_str(&format!(" (the first {} events are left out)", recorder.forgotten()));
-        }
-        let mut events = recorder.told();
-        // An undelivered message is still in the picture: its sender may be bound by having sent it.
-        let left = self.left_in_flight();
-        // With a broken rule the run ends: no message sent in that moment was left out.
-        let end_us = if self.violation.is_some() { self.now.0 } else { u64::MAX };
-        for event in events.iter_mut().filter(|event| event.kind == Kind::Send && event.at < end_us) {
-            if event.id.is_some_and(|id| left.contains(&id)) {
-                event.why = Some(LEFT_OUT.to_string());
-            }
-        }
-        Some(Trace { header, events })
+        Some(self.results().trace(self.recorder.as_ref()?, lab, &self.description))
     }
 
     /// Sends a message as `from`, now: a request of a client, or any message that a test plays.
@@ -501,9 +462,7 @@ impl<P: Process> Sim<P> {
         if self.violation.is_some() {
             return;
         }
-        let body = serde_json::json!({ "expected": violation.expected, "got": violation.got });
-        let why = Some(violation.rule.clone());
-        self.record(Kind::Violation, self.handling, Detail { body: Some(body), why, ..Detail::default() });
+        self.record(Kind::Violation, self.handling, Detail::violation(&violation));
         self.violation = Some(violation);
     }
 
@@ -528,6 +487,11 @@ impl<P: Process> Sim<P> {
         let deadline = self.now + within;
         // One guard around the whole loop: around each handler it would cost, and the loop ends with the first panic anyway.
         let run = catch_unwind(AssertUnwindSafe(|| self.run_to(deadline, &mut done)));
+        self.ended(run)
+    }
+
+    /// Whether a run is done. A panic of a process is a broken rule.
+    fn ended(&mut self, run: std::thread::Result<bool>) -> bool {
         match run {
             Ok(done) => done,
             Err(panic) => {
@@ -657,11 +621,7 @@ impl<P: Process> Sim<P> {
 
     #[cold]
     fn watch_delivery(&mut self, from: NodeId, to: NodeId, id: u64, message: &P::Message) {
-        self.record(
-            Kind::Deliver,
-            Some(to),
-            Detail { peer: Some(from), id: Some(id), name: Some(message.name()), ..Detail::default() },
-        );
+        self.record(Kind::Deliver, Some(to), Detail::message(from, id, message.name()));
         self.happens(Happening::Delivered { from, to, message });
     }
 
@@ -692,7 +652,7 @@ impl<P: Process> Sim<P> {
         }
         if self.recorder.is_some() {
             let name = format!("{timer:?}");
-            self.record(Kind::Timer, Some(id), Detail { name: Some(&name), ..Detail::default() });
+            self.record(Kind::Timer, Some(id), Detail::named(&name));
         }
         self.handle(id, |process, ctx| process.alarm(timer, ctx));
     }

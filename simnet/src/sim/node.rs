@@ -2,7 +2,7 @@
 
 use super::queue::Slot;
 use super::snapshot::Clocked;
-use crate::cluster::Factory;
+use crate::cluster::{Factory, Roster};
 use crate::fault::Fault;
 use crate::monitor::Nodes;
 use crate::node::NodeId;
@@ -11,7 +11,7 @@ use crate::random::Random;
 use crate::storage::{Disk, DiskFate, SyncPoint};
 use crate::time::Time;
 use crate::trace::Name;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// Whether a node reacts.
@@ -174,12 +174,16 @@ impl Clock {
 }
 
 /// The nodes of a run, and where each name is found.
-pub(super) struct Table<P: Process>(pub Vec<Node<P>>, pub Arc<BTreeMap<Name, NodeId>>);
+pub(super) struct Table<P: Process>(pub Vec<Node<P>>, pub Arc<Roster>);
 
 impl<P: Process> Table<P> {
     /// The node of this name.
     pub fn find(&self, name: &str) -> Option<NodeId> {
-        self.1.get(name).copied()
+        self.1.find(name)
+    }
+
+    pub fn names(&self) -> &[Name] {
+        &self.1.names
     }
 }
 

@@ -101,7 +101,7 @@ impl Order {
     }
 
     /// Removes the entries that `keep` rejects.
-    pub fn retain(&mut self, mut keep: impl FnMut(&Entry) -> bool) {
+    pub fn retain(&mut self, mut keep: &mut dyn FnMut(&Entry) -> bool) {
         self.next.retain(&mut keep);
         self.later.iter_mut().for_each(|part| part.entries.retain(&mut keep));
         if self.next.is_empty() {

@@ -126,7 +126,7 @@ impl<E> Queue<E> {
     /// Removes the events that `keep` rejects. The others keep their times and their order.
     pub fn retain(&mut self, keep: impl Fn(&E) -> bool) {
         let Queue { order, slab, free, .. } = self;
-        order.retain(|entry| {
+        order.retain(&mut |entry| {
             let slot = slot(*entry);
             let kept = slab[slot].as_ref().is_some_and(&keep);
             if !kept {

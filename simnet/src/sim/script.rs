@@ -4,8 +4,8 @@
 use super::node::Status;
 use super::scenario::{Act, Deviation, End, Script, Step, Verb, means};
 use super::{Event, Sim, hash_of};
+use crate::cluster::Roster;
 use crate::diagram::words_of;
-use crate::monitor::Nodes;
 use crate::network::Kept;
 use crate::node::NodeId;
 use crate::process::{Message, Process};
@@ -42,27 +42,153 @@ pub(crate) struct Size {
 }
 
 /// A message that was sent, and its words.
-struct Flying<M> {
-    kept: Kept<M>,
+struct Flying {
+    kept: Kept<usize>,
     words: String,
 }
 
 /// A script that is being played.
-pub(super) struct Playing<M> {
+#[derive(Default)]
+pub(super) struct Playing {
     pub script: Arc<Script>,
     next: usize,
     /// The steps that were taken, by their place.
-    taken: Vec<usize>,
+    pub taken: Vec<usize>,
     /// Of these, deliveries that changed nothing.
-    idle: Vec<usize>,
+    pub idle: Vec<usize>,
     /// The steps that name messages which the test has sent as an outsider.
     sent: BTreeSet<usize>,
     /// The messages in flight, and those that have arrived and may be repeated.
-    flying: Vec<Flying<M>>,
-    arrived: Vec<Flying<M>>,
+    flying: Vec<Flying>,
+    arrived: Vec<Flying>,
     /// Why the next step could not be taken.
     blocked: Option<String>,
 }
+
+impl Playing {
+    /// The ids of the messages that no step has delivered or lost.
+    pub(super) fn left_in_flight(&self) -> BTreeSet<u64> {
+        self.flying.iter().map(|flying| flying.kept.id).collect()
+    }
+
+    /// How the script has ended, in a run without a broken rule.
+    pub(super) fn end(&self, now: Time) -> End {
+        match self.script.steps.get(self.next) {
+            None => End::Held,
+            Some(step) => {
+                let why = self
+                    .blocked
+                    .clone()
+                    .unwrap_or_else(|| format!("the run ended before this step, at {now}"));
+                End::Deviated(Deviation { line: step.line, step: step.act.to_string(), why })
+            }
+        }
+    }
+
+    /// Takes note of a message of the test, as JSON. Returns whether a step names it.
+    fn expects(&mut self, sender: &Name, reader: &Name, message: &str) -> bool {
+        let named = self.script.steps.iter().enumerate().position(|(place, step)| {
+            !self.sent.contains(&place)
+                && matches!(&step.act, Act::Send { from, to, json } if (from, to) == (sender, reader) && json == message)
+        });
+        self.sent.extend(named);
+        named.is_some()
+    }
+
+    /// The place of the message that a step moves; `None` for a claim that holds.
+    fn find(
+        &self,
+        names: &[Name],
+        verb: Verb,
+        (sender, reader): (NodeId, NodeId),
+        words: &str,
+    ) -> Result<Option<usize>, String> {
+        let looked_at = if verb == Verb::Repeat { &self.arrived } else { &self.flying };
+        let on_link = |flying: &&Flying| (flying.kept.from, flying.kept.to) == (sender, reader);
+        // A message that matches all words exactly comes first, even where the words are a part of another's.
+        let exact = looked_at.iter().position(|flying| on_link(&flying) && flying.words == words);
+        let place = match exact {
+            Some(place) => Some(place),
+            None => {
+                let mut meant = looked_at
+                    .iter()
+                    .enumerate()
+                    .filter(|(_, flying)| on_link(flying) && means(words, &flying.words));
+                let first = meant.next();
+                if let Some(other) =
+                    first.and_then(|(_, first)| meant.find(|(_, flying)| flying.words != first.words))
+                {
+                    let first = &first.expect("there are two").1.words;
+                    return Err(format!(
+                        "two such messages are in flight: `{first}` and `{}`; say which",
+                        other.1.words
+                    ));
+                }
+                first.map(|(place, _)| place)
+            }
+        };
+        match (verb, place) {
+            (Verb::Absent, None) | (Verb::Sent, Some(_)) => Ok(None),
+            (Verb::Absent, Some(place)) => Err(format!("it is in flight: {}", looked_at[place].words)),
+            (_, None) => Err(self.not_there(names, verb, sender, reader, words)),
+            (Verb::Lose | Verb::Deliver | Verb::Repeat, place) => Ok(place),
+        }
+    }
+
+    /// Moves the message at this place, as `verb` says.
+    fn take(&mut self, verb: Verb, place: usize) -> Kept<usize> {
+        if verb == Verb::Repeat {
+            return self.arrived[place].kept.clone();
+        }
+        let flying = self.flying.remove(place);
+        let kept = flying.kept.clone();
+        if verb == Verb::Deliver {
+            self.arrived.push(flying);
+        }
+        kept
+    }
+
+    /// The messages there instead: first on the same link, then from the same sender, then the rest.
+    fn not_there(&self, names: &[Name], verb: Verb, from: NodeId, to: NodeId, words: &str) -> String {
+        let again = verb == Verb::Repeat;
+        let mut others: Vec<_> = if again { &self.arrived } else { &self.flying }.iter().collect();
+        others.sort_by_cached_key(|flying| {
+            2 * u64::from(flying.kept.from != from) + u64::from(flying.kept.to != to)
+        });
+        let line = |flying: &&Flying| {
+            let name = |node: NodeId| &names[node.index()];
+            format!("{}→{} {}", name(flying.kept.from), name(flying.kept.to), flying.words)
+        };
+        let what = if again { "has arrived before" } else { "is in flight" };
+        if others.is_empty() {
+            return format!("it is not there: nothing {what}");
+        }
+        let arrived = self
+            .arrived
+            .iter()
+            .any(|flying| (flying.kept.from, flying.kept.to) == (from, to) && means(words, &flying.words));
+        let gone = if arrived && !again { " any more" } else { "" };
+        let more = others.len().saturating_sub(LISTED);
+        let mut lines: Vec<String> = others.iter().take(LISTED).map(line).collect();
+        if more > 0 {
+            lines.push(format!("and {more} more"));
+        }
+        format!("it is not there{gone}; what {what}: {}", lines.join(", "))
+    }
+}
+
+/// The nodes that a script leaves out.
+fn left_out(script: &Script, roster: &Roster) -> BTreeSet<Item> {
+    script.without.iter().filter_map(|name| roster.find(name)).map(Item::Node).collect()
+}
+
+/// A message as JSON, by way of the tree that traces need anyway: a second format would be compiled for each type in it.
+fn json_of(message: &impl Message) -> serde_json::Result<String> {
+    Ok(serde_json::to_value(message)?.to_string())
+}
+
+/// Reads a message from JSON.
+pub(super) type Read<M> = fn(&str) -> serde_json::Result<M>;
 
 /// The log of a run by chance, as the steps of a script.
 #[derive(Debug, Default)]
@@ -75,21 +201,9 @@ pub(crate) struct Log {
 impl<P: Process> Sim<P> {
     /// Lets the run follow `script`, and nothing else: no delay, chance or fault.
     pub(crate) fn scripted(mut self, script: &Arc<Script>) -> Self {
-        let without = (0..self.node_count() as u32).map(NodeId);
-        let without = without.filter(|node| script.without.contains(&self.nodes.0[node.index()].name));
-        self.omitted.clear();
-        self.omitted.extend(without.map(Item::Node));
+        self.omitted = left_out(script, &self.nodes.1);
         self.tally.may_repeat();
-        self.playing = Some(Box::new(Playing {
-            script: script.clone(),
-            next: 0,
-            taken: Vec::new(),
-            idle: Vec::new(),
-            sent: BTreeSet::new(),
-            flying: Vec::new(),
-            arrived: Vec::new(),
-            blocked: None,
-        }));
+        self.playing = Some(Box::new(Playing { script: script.clone(), ..Playing::default() }));
         self
     }
 
@@ -97,35 +211,6 @@ impl<P: Process> Sim<P> {
     pub(crate) fn logging(mut self) -> Self {
         self.log = Some(Box::default());
         self
-    }
-
-    /// The steps that were taken, and those of them that changed nothing.
-    pub(crate) fn taken_steps(&self) -> Option<(&[usize], &[usize])> {
-        self.playing.as_ref().map(|playing| (&playing.taken[..], &playing.idle[..]))
-    }
-
-    /// The ids of the messages that no step has delivered or lost.
-    pub(super) fn left_in_flight(&self) -> BTreeSet<u64> {
-        let flying = self.playing.iter().flat_map(|playing| &playing.flying);
-        flying.map(|flying| flying.kept.id).collect()
-    }
-
-    /// How the script has ended.
-    pub(crate) fn end_of_script(&self) -> End {
-        if let Some(violation) = self.violation() {
-            return End::Broken(violation.clone());
-        }
-        let Some(playing) = &self.playing else { return End::Held };
-        match playing.script.steps.get(playing.next) {
-            None => End::Held,
-            Some(step) => {
-                let why = playing
-                    .blocked
-                    .clone()
-                    .unwrap_or_else(|| format!("the run ended before this step, at {}", self.now));
-                End::Deviated(Deviation { line: step.line, step: step.act.to_string(), why })
-            }
-        }
     }
 
     /// Plays the script up to `deadline`, or until `done`.
@@ -159,9 +244,9 @@ impl<P: Process> Sim<P> {
             crate::patience::check(self.events);
             self.events += 1;
             // The step counts as taken before it runs: a process may panic in it.
-            self.playing.as_mut().expect("a script is being played").taken.push(next);
+            self.playing().taken.push(next);
             let taken = self.take(&step.act);
-            let playing = self.playing.as_mut().expect("a script is being played");
+            let playing = self.playing();
             match taken {
                 Ok(true) => playing.idle.push(next),
                 Ok(false) => {}
@@ -176,7 +261,7 @@ impl<P: Process> Sim<P> {
                     }
                 }
             }
-            self.playing.as_mut().expect("a script is being played").next += 1;
+            self.playing().next += 1;
         }
     }
 
@@ -215,6 +300,10 @@ impl<P: Process> Sim<P> {
         Ok(false)
     }
 
+    fn playing(&mut self) -> &mut Playing {
+        self.playing.as_mut().expect("a script is being played")
+    }
+
     fn named(&self, name: &Name) -> Result<NodeId, String> {
         self.nodes.find(name).ok_or_else(|| format!("the cluster has no node `{name}`"))
     }
@@ -229,25 +318,24 @@ impl<P: Process> Sim<P> {
 
     fn take_alarm(&mut self, node: &Name, timer: &str) -> Result<(), String> {
         let id = self.up(node)?;
-        let alarms = &self.nodes.0[id.index()].alarms;
-        match alarms.iter().position(|alarm| format!("{:?}", alarm.timer) == timer) {
-            Some(place) => {
-                self.goes_off(id, place);
-                Ok(())
+        let mut set = Vec::new();
+        for alarm in &self.nodes.0[id.index()].alarms {
+            let name = format!("{:?}", alarm.timer);
+            if name == timer {
+                self.goes_off(id, set.len());
+                return Ok(());
             }
-            None => {
-                let set: Vec<String> = alarms.iter().map(|alarm| format!("{:?}", alarm.timer)).collect();
-                let set = if set.is_empty() { "none".to_owned() } else { set.join(", ") };
-                Err(format!("{node} has set no such alarm; it has set: {set}"))
-            }
+            set.push(name);
         }
+        let set = if set.is_empty() { "none".to_owned() } else { set.join(", ") };
+        Err(format!("{node} has set no such alarm; it has set: {set}"))
     }
 
     fn take_send(&mut self, from: &Name, to: &Name, json: &str) -> Result<(), String> {
         let playing = self.playing.as_ref().expect("a script is being played");
-        if playing.script.plays_outsiders {
-            let message: P::Message = serde_json::from_str(json)
-                .map_err(|error| format!("`{json}` is no message of this protocol: {error}"))?;
+        if let Some(read) = self.read {
+            let message =
+                read(json).map_err(|error| format!("`{json}` is no message of this protocol: {error}"))?;
             let (from, to) = (self.named(from)?, self.named(to)?);
             self.transmit(from, to, message);
             return Ok(());
@@ -259,104 +347,35 @@ impl<P: Process> Sim<P> {
     /// Whether a step of the script expects the test to send this. A message that no step names is left out, as others are.
     #[cold]
     pub(super) fn script_sends(&mut self, from: NodeId, to: NodeId, message: &P::Message) -> bool {
-        let Ok(message) = serde_json::to_string(message) else { return false };
+        let Ok(message) = json_of(message) else { return false };
         let (sender, reader) = (self.name_of(from), self.name_of(to));
-        let playing = self.playing.as_mut().expect("a script is being played");
-        let named = playing.script.steps.iter().enumerate().position(|(place, step)| {
-            !playing.sent.contains(&place)
-                && matches!(&step.act, Act::Send { from, to, json } if (from, to) == (&sender, &reader) && *json == message)
-        });
-        playing.sent.extend(named);
-        named.is_some()
+        let playing = self.playing();
+        playing.expects(&sender, &reader, &message)
     }
 
     fn take_message(&mut self, verb: Verb, from: &Name, to: &Name, words: &str) -> Result<bool, String> {
         let (sender, reader) = (self.named(from)?, self.named(to)?);
         let playing = self.playing.as_ref().expect("a script is being played");
-        let looked_at = if verb == Verb::Repeat { &playing.arrived } else { &playing.flying };
-        let on_link = |flying: &&Flying<P::Message>| (flying.kept.from, flying.kept.to) == (sender, reader);
-        // A message that matches all words exactly comes first, even where the words are a part of another's.
-        let exact = looked_at.iter().position(|flying| on_link(&flying) && flying.words == words);
-        let place = match exact {
-            Some(place) => Some(place),
-            None => {
-                let mut meant = looked_at
-                    .iter()
-                    .enumerate()
-                    .filter(|(_, flying)| on_link(flying) && means(words, &flying.words));
-                let first = meant.next();
-                if let Some(other) =
-                    first.and_then(|(_, first)| meant.find(|(_, flying)| flying.words != first.words))
-                {
-                    let first = &first.expect("there are two").1.words;
-                    return Err(format!(
-                        "two such messages are in flight: `{first}` and `{}`; say which",
-                        other.1.words
-                    ));
-                }
-                first.map(|(place, _)| place)
-            }
+        let Some(place) = playing.find(self.nodes.names(), verb, (sender, reader), words)? else {
+            return Ok(false);
         };
-        match (verb, place) {
-            (Verb::Absent, None) | (Verb::Sent, Some(_)) => Ok(false),
-            (Verb::Absent, Some(place)) => Err(format!("it is in flight: {}", looked_at[place].words)),
-            (_, None) => Err(self.not_there(verb, sender, reader, words)),
-            (Verb::Lose, Some(place)) => {
-                let flying = self.playing.as_mut().expect("a script is being played").flying.remove(place);
-                let (id, message) = (flying.kept.id, flying.kept.message);
-                self.tally.fault("drop");
-                self.lose(sender, reader, id, &message, sender, "lost by the network");
-                Ok(false)
-            }
-            (Verb::Deliver | Verb::Repeat, Some(place)) => {
-                if matches!(self.nodes.0[reader.index()].status, Status::Down | Status::Paused) {
-                    return Err(format!("{to} is down"));
-                }
-                let playing = self.playing.as_mut().expect("a script is being played");
-                if verb == Verb::Deliver {
-                    let flying = playing.flying.remove(place);
-                    playing.arrived.push(flying);
-                }
-                let last = playing.arrived.len() - 1;
-                let kept = &playing.arrived[if verb == Verb::Deliver { last } else { place }].kept;
-                let (id, message) = (kept.id, kept.message.clone());
-                if verb == Verb::Repeat {
-                    self.tally.fault("duplicate");
-                }
-                let before = self.process(reader).map(hash_of);
-                self.deliver(sender, reader, id, false, message);
-                Ok(before.is_some() && before == self.process(reader).map(hash_of))
-            }
+        if verb != Verb::Lose && matches!(self.nodes.0[reader.index()].status, Status::Down | Status::Paused)
+        {
+            return Err(format!("{to} is down"));
         }
-    }
-
-    /// The messages there instead: first on the same link, then from the same sender, then the rest.
-    fn not_there(&self, verb: Verb, from: NodeId, to: NodeId, words: &str) -> String {
-        let playing = self.playing.as_ref().expect("a script is being played");
-        let again = verb == Verb::Repeat;
-        let mut others: Vec<_> = if again { &playing.arrived } else { &playing.flying }.iter().collect();
-        others.sort_by_cached_key(|flying| {
-            2 * u64::from(flying.kept.from != from) + u64::from(flying.kept.to != to)
-        });
-        let line = |flying: &&Flying<P::Message>| {
-            let name = |node| self.nodes.name(node);
-            format!("{}→{} {}", name(flying.kept.from), name(flying.kept.to), flying.words)
-        };
-        let what = if again { "has arrived before" } else { "is in flight" };
-        if others.is_empty() {
-            return format!("it is not there: nothing {what}");
+        let Kept { id, message, .. } = self.playing().take(verb, place);
+        let message = self.numbered[message].clone();
+        if verb == Verb::Lose {
+            self.tally.fault("drop");
+            self.lose(sender, reader, id, &message, sender, "lost by the network");
+            return Ok(false);
         }
-        let arrived = playing
-            .arrived
-            .iter()
-            .any(|flying| (flying.kept.from, flying.kept.to) == (from, to) && means(words, &flying.words));
-        let gone = if arrived && !again { " any more" } else { "" };
-        let more = others.len().saturating_sub(LISTED);
-        let mut lines: Vec<String> = others.iter().take(LISTED).map(line).collect();
-        if more > 0 {
-            lines.push(format!("and {more} more"));
+        if verb == Verb::Repeat {
+            self.tally.fault("duplicate");
         }
-        format!("it is not there{gone}; what {what}: {}", lines.join(", "))
+        let before = self.process(reader).map(hash_of);
+        self.deliver(sender, reader, id, false, message);
+        Ok(before.is_some() && before == self.process(reader).map(hash_of))
     }
 
     /// A message leaves its sender, in a run by script: it waits for its step.
@@ -367,8 +386,8 @@ impl<P: Process> Sim<P> {
             return;
         }
         let words = words_of(message.name(), body_of(&message, message.name()).as_ref());
-        let flying = Flying { kept: Kept { from, to, id, message }, words };
-        self.playing.as_mut().expect("a script is being played").flying.push(flying);
+        let flying = Flying { kept: self.number(from, to, id, message), words };
+        self.playing().flying.push(flying);
     }
 
     /// Logs a step of a run by chance.
@@ -402,7 +421,7 @@ impl<P: Process> Sim<P> {
 
     #[cold]
     pub(super) fn log_send(&mut self, from: NodeId, to: NodeId, message: &P::Message) {
-        if let Ok(json) = serde_json::to_string(message) {
+        if let Ok(json) = json_of(message) {
             self.log(Act::Send { from: self.name_of(from), to: self.name_of(to), json });
         }
     }

@@ -1,9 +1,10 @@
 //! The state of the network and its nodes at one moment: as text, which is one line when all is well, and as JSON.
 
 use super::node::{Deferred, Status};
-use super::{Event, Sim};
+use super::{Event, FaultState, Sim};
 use crate::delay::format_us;
 use crate::fault::{Fault, Late};
+use crate::network::Rule;
 use crate::node::NodeId;
 use crate::process::Process;
 use crate::time::Time;
@@ -107,35 +108,20 @@ impl<P: Process> Sim<P> {
     ///
     /// It searches all events to come: use it for a message to people, not for each step.
     pub fn network(&self) -> Network {
-        let name = |id: NodeId| self.nodes.0[id.index()].name.clone();
-        let mut links: BTreeMap<(NodeId, NodeId), (usize, usize)> = BTreeMap::new();
+        let (mut nodes, mut messages) = (Vec::new(), Vec::new());
+        for index in 0..self.nodes.0.len() {
+            nodes.push(self.node_state(index));
+        }
         for event in self.queue.iter() {
             if let Event::Deliver { from, to, .. } = event {
-                links.entry((*from, *to)).or_default().0 += 1;
+                messages.push((*from, *to, false));
             }
         }
         for held in &self.held {
-            links.entry((held.from, held.to)).or_default().1 += 1;
+            messages.push((held.from, held.to, true));
         }
-        let faults = self.rules.iter().map(|rule| {
-            let state = &self.faults[rule.fault];
-            let fault = state.scheduled.fault.clone();
-            InForce { fault, fired: state.fired, kept: rule.lost.len(), late: rule.late }
-        });
-        Network {
-            at_us: self.now.0,
-            faults: faults.collect(),
-            nodes: (0..self.nodes.0.len()).map(|index| self.node_state(index)).collect(),
-            links: links
-                .into_iter()
-                .map(|((from, to), (in_flight, held))| Link {
-                    from: name(from),
-                    to: name(to),
-                    in_flight,
-                    held,
-                })
-                .collect(),
-        }
+        let links = links(self.nodes.names(), &messages);
+        Network { at_us: self.now.0, faults: in_force(&self.rules, &self.faults), nodes, links }
     }
 
     fn node_state(&self, index: usize) -> NodeState {
@@ -160,6 +146,27 @@ impl<P: Process> Sim<P> {
             crashes_after_effects: node.crash_amid.map(|(effects, _, _)| effects),
         }
     }
+}
+
+/// Counts messages by link. Each has its sender, its reader, and whether it is held.
+fn links(names: &[Name], messages: &[(NodeId, NodeId, bool)]) -> Vec<Link> {
+    let name = |node: NodeId| names[node.index()].clone();
+    let mut links = BTreeMap::new();
+    for &(from, to, is_held) in messages {
+        let new = || Link { from: name(from), to: name(to), in_flight: 0, held: 0 };
+        let link = links.entry((from, to)).or_insert_with(new);
+        link.held += usize::from(is_held);
+        link.in_flight += usize::from(!is_held);
+    }
+    links.into_values().collect()
+}
+
+fn in_force(rules: &[Rule], faults: &[FaultState]) -> Vec<InForce> {
+    let of = |rule: &Rule| {
+        let FaultState { scheduled, fired, .. } = &faults[rule.fault];
+        InForce { fault: scheduled.fault.clone(), fired: *fired, kept: rule.lost.len(), late: rule.late }
+    };
+    rules.iter().map(of).collect()
 }
 
 impl Network {

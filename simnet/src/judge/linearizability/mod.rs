@@ -55,7 +55,7 @@ use crate::monitor::{Judgement, Violation};
 use counterexample::*;
 use search::*;
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::cmp::Ordering;
 use std::fmt::{self, Debug, Display};
 use std::hash::Hash;
 
@@ -250,16 +250,36 @@ fn split<'h, S: Specification>(
     spec: &S,
     history: &'h History<S::Op, S::Ret>,
 ) -> Vec<Vec<&'h Operation<S::Op, S::Ret>>> {
-    let operations =
-        || history.operations().iter().filter(|operation| !matches!(operation.outcome, Outcome::Failed));
-    let mut objects: BTreeMap<S::Key, Vec<_>> = BTreeMap::new();
-    for operation in operations() {
-        let Some(key) = spec.key(&operation.op) else {
-            return vec![operations().collect()];
-        };
-        objects.entry(key).or_default().push(operation);
+    let mut operations = Vec::new();
+    for operation in history.operations() {
+        if !matches!(operation.outcome, Outcome::Failed) {
+            operations.push(operation);
+        }
     }
-    sorted(objects.into_values().collect(), |operations| (operations.len() as u64, 0))
+    let mut keys = Vec::new();
+    for operation in &operations {
+        let Some(key) = spec.key(&operation.op) else {
+            return vec![operations];
+        };
+        keys.push(key);
+    }
+    let mut objects = Vec::new();
+    for places in groups(keys.len(), &|one, other| keys[one].cmp(&keys[other])) {
+        let mut object = Vec::new();
+        for place in places {
+            object.push(operations[place]);
+        }
+        objects.push(object);
+    }
+    objects
+}
+
+/// The places of `count` keys, in groups of equal keys: the smallest group first, and else in the order of the keys.
+fn groups(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<Vec<usize>> {
+    let mut places: Vec<usize> = (0..count).collect();
+    places.sort_by(|one, other| compare(*one, *other));
+    let groups = places.chunk_by(|one, other| compare(*one, *other).is_eq());
+    sorted(groups.map(<[_]>::to_vec).collect(), |group| (group.len() as u64, 0))
 }
 
 /// The items by their keys; those of equal keys stay in their order.

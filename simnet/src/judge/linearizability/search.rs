@@ -253,6 +253,11 @@ pub(super) fn search<'h, S: Specification>(
     (found, search.steps)
 }
 
+/// The visited configurations of this hash. Not generic, so that the map is compiled once.
+fn bucket(visited: &mut BTreeMap<u64, Vec<usize>>, hash: u64) -> &mut Vec<usize> {
+    visited.entry(hash).or_default()
+}
+
 impl<'h, S: Specification> Search<'_, 'h, S> {
     fn run(&mut self, budget: u64) -> Found<'h, S::Op, S::Ret> {
         let completed = Completed { first: 0, ahead: VecDeque::new() };
@@ -330,7 +335,7 @@ impl<'h, S: Specification> Search<'_, 'h, S> {
         (completed, state).hash(&mut hasher);
         let nodes = &self.nodes;
         let same = |other: &Configuration<S::State>| other.completed == *completed && other.state == *state;
-        let bucket = self.visited.entry(hasher.finish()).or_default();
+        let bucket = bucket(&mut self.visited, hasher.finish());
         let others = || bucket.iter().map(|other| &nodes[*other].configuration);
         if others().any(|other| same(other) && other.maybe.is_subset(maybe)) {
             return;

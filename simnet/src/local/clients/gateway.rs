@@ -35,7 +35,7 @@
 
 use crate::node::NodeId;
 use std::fmt;
-use std::future::pending;
+use std::task::{Context, Poll};
 use tokio::sync::mpsc;
 
 /// So many requests may wait for the process; beyond that the gateway's tasks stop reading from their sockets.
@@ -61,19 +61,18 @@ impl<M> Gateway<M> {
         self.node
     }
 
-    /// All pending requests, as soon as there is one. Dropping this future while it waits loses none.
-    pub(crate) async fn requests(&mut self) -> Vec<M> {
-        let mut requests = Vec::new();
-        if self.requests.recv_many(&mut requests, MOST_WAITING).await == 0 {
+    /// Adds all pending requests to `requests`, as soon as there is one.
+    pub(crate) fn poll_requests(&mut self, context: &mut Context<'_>, requests: &mut Vec<M>) -> Poll<()> {
+        match self.requests.poll_recv_many(context, requests, MOST_WAITING) {
             // No socket is left that could send a request.
-            pending::<()>().await;
+            Poll::Ready(0) => Poll::Pending,
+            polled => polled.map(drop),
         }
-        requests
     }
 
-    /// Requests that have come meanwhile, `most` at most.
-    pub(crate) fn waiting(&mut self, most: usize) -> Vec<M> {
-        std::iter::from_fn(|| self.requests.try_recv().ok()).take(most).collect()
+    /// A request that has come meanwhile.
+    pub(crate) fn waiting(&mut self) -> Option<M> {
+        self.requests.try_recv().ok()
     }
 
     pub(crate) fn answer(&mut self, message: M) {

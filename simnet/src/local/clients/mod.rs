@@ -53,6 +53,7 @@ mod room;
 
 use self::gateway::Gateway;
 use self::room::{Connection, Room, Signals, Table};
+use crate::local::Boxed;
 use crate::node::NodeId;
 use crate::text::warn;
 use std::fmt;
@@ -196,15 +197,54 @@ pub fn open<C: Conversation>(
     let answers = clients.clone();
     let (gateway, requests) = Gateway::new(outside, move |message| answer(&answers, message));
     let own = requests.clone();
-    tokio::spawn(async move {
-        for number in 0.. {
-            let (stream, address) = accept(&listener).await;
-            let Some(signals) = clients.admit(number, address) else { continue };
-            let (conversation, requests) = (begin(number, address), requests.clone());
-            tokio::spawn(clients.clone().serve((stream, address), number, signals, conversation, requests));
-        }
-    });
+    clients.accept_all(
+        listener,
+        Box::new(move |number, address| {
+            Box::new(Typed { conversation: begin(number, address), requests: requests.clone(), read: None })
+        }),
+    );
     (gateway, own)
+}
+
+/// A [`Conversation`] without the type of its messages, so that connections are compiled once.
+trait Reader: Send {
+    /// Reads a request, and keeps its message.
+    fn read(&mut self, bytes: &[u8]) -> Result<Option<Request<()>>, String>;
+    /// Passes that message on. Returns whether the node still runs.
+    fn pass_on(&mut self) -> Boxed<'_, bool>;
+    /// Tells the process that the connection has ended.
+    fn gone(self: Box<Self>) -> Boxed<'static, bool>;
+}
+
+struct Typed<C: Conversation> {
+    conversation: C,
+    requests: mpsc::Sender<C::Message>,
+    read: Option<C::Message>,
+}
+
+impl<C: Conversation> Reader for Typed<C> {
+    fn read(&mut self, bytes: &[u8]) -> Result<Option<Request<()>>, String> {
+        let Some(Request { length, message, number, answer, said }) = self.conversation.read(bytes)? else {
+            return Ok(None);
+        };
+        self.read = message;
+        Ok(Some(Request { length, message: self.read.is_some().then_some(()), number, answer, said }))
+    }
+
+    fn pass_on(&mut self) -> Boxed<'_, bool> {
+        send(self.requests.clone(), self.read.take())
+    }
+
+    fn gone(self: Box<Self>) -> Boxed<'static, bool> {
+        send(self.requests, self.conversation.gone())
+    }
+}
+
+fn send<M: Send + 'static>(requests: mpsc::Sender<M>, message: Option<M>) -> Boxed<'static, bool> {
+    Box::pin(async move {
+        let Some(message) = message else { return true };
+        requests.send(message).await.is_ok()
+    })
 }
 
 /// The next connection. Errors of accept(2) do not end a server: one of the new connection is that connection's alone, and a lack of descriptors or
@@ -351,19 +391,33 @@ impl Clients {
         None
     }
 
-    async fn serve<C: Conversation>(
+    /// Serves each connection of `listener` in a task of its own.
+    fn accept_all(
+        self,
+        listener: TcpListener,
+        mut begin: Box<dyn FnMut(u64, SocketAddr) -> Box<dyn Reader> + Send>,
+    ) {
+        tokio::spawn(async move {
+            for number in 0.. {
+                let (stream, address) = accept(&listener).await;
+                let Some(signals) = self.admit(number, address) else { continue };
+                tokio::spawn(self.clone().serve((stream, address), number, signals, begin(number, address)));
+            }
+        });
+    }
+
+    async fn serve(
         self,
         (stream, address): (TcpStream, SocketAddr),
         number: u64,
         signals: Arc<Signals>,
-        mut conversation: C,
-        requests: mpsc::Sender<C::Message>,
+        mut conversation: Box<dyn Reader>,
     ) {
         let _ = stream.set_nodelay(true);
         keep_alive(&stream);
         let (reader, writer) = stream.into_split();
         let done = tokio::select! {
-            done = self.hear(reader, number, &signals, &mut conversation, &requests) => done,
+            done = self.hear(reader, number, &signals, &mut *conversation) => done,
             done = self.write(writer, number, &signals) => done,
             () = signals.closed.notified() => Ok(()),
         };
@@ -375,19 +429,16 @@ impl Clients {
         if let Some(why) = closed {
             self.warn(format_args!("closed the connection of {address}: {why}"));
         }
-        if let Some(message) = conversation.gone() {
-            let _ = requests.send(message).await;
-        }
+        conversation.gone().await;
     }
 
     /// Passes on the client's requests, each when there is room for its answer.
-    async fn hear<C: Conversation>(
+    async fn hear(
         &self,
         mut reader: OwnedReadHalf,
         number: u64,
         signals: &Signals,
-        conversation: &mut C,
-        requests: &mpsc::Sender<C::Message>,
+        conversation: &mut dyn Reader,
     ) -> Result<(), Broken> {
         let first = self.0.limits.first_request;
         let mut deadline = Some(Instant::now() + first);
@@ -400,10 +451,10 @@ impl Clients {
                 if !request.said.is_empty() {
                     self.tell(number, |bytes| bytes.extend(request.said));
                 }
-                let Some(message) = request.message else { continue };
+                let Some(()) = request.message else { continue };
                 let needed = request.length + request.answer;
                 self.take_room(number, signals, request.number.unwrap_or(place), needed).await;
-                if requests.send(message).await.is_err() {
+                if !conversation.pass_on().await {
                     return Ok(()); // The node has ended.
                 }
             }

@@ -2,53 +2,92 @@
 //! alarm or two for each.
 
 use std::collections::BTreeMap;
-use std::fmt::Debug;
-use std::hash::Hash;
+use std::hash::{BuildHasher, Hash};
 
 /// When an alarm goes off, in microseconds since the run began, and its place among those that were set.
 type When = (u64, u64);
 
 /// The pending alarms. Of several that are due at one time the one that was set first is the next.
-#[derive(Debug)]
-#[allow(clippy::disallowed_types, reason = "it is searched, and never read in its order")]
 pub(super) struct Alarms<T> {
-    by_timer: std::collections::HashMap<T, When>,
-    by_time: BTreeMap<When, T>,
+    /// The timers, by number.
+    timers: Vec<Option<T>>,
+    index: Index,
+}
+
+/// The hash of a timer, and its number.
+type Key = (u64, usize);
+
+/// The alarms without the timers' type, so that these maps are compiled once.
+#[derive(Default)]
+#[allow(
+    clippy::disallowed_types,
+    reason = "clients choose some timers, and nothing is read in the order of the hashes"
+)]
+struct Index {
+    hasher: std::hash::RandomState,
+    by_timer: BTreeMap<Key, When>,
+    by_time: BTreeMap<When, Key>,
+    free: Vec<usize>,
     set: u64,
 }
 
-impl<T: Clone + Debug + Eq + Hash> Alarms<T> {
+impl Index {
+    /// Adds an alarm, and returns its number.
+    fn add(&mut self, hash: u64, at_us: u64) -> usize {
+        let number = self.free.pop().unwrap_or(self.by_timer.len());
+        self.set += 1;
+        self.by_time.insert((at_us, self.set), (hash, number));
+        self.by_timer.insert((hash, number), (at_us, self.set));
+        number
+    }
+
+    /// Removes the alarm of this hash that `is_it` picks, and returns its number.
+    fn remove(&mut self, hash: u64, is_it: &dyn Fn(usize) -> bool) -> Option<usize> {
+        let (&key, when) =
+            self.by_timer.range((hash, 0)..=(hash, usize::MAX)).find(|(key, _)| is_it(key.1))?;
+        self.by_time.remove(when);
+        self.by_timer.remove(&key);
+        self.free.push(key.1);
+        Some(key.1)
+    }
+
+    fn next(&self) -> Option<(u64, Key)> {
+        self.by_time.first_key_value().map(|((at_us, _), key)| (*at_us, *key))
+    }
+}
+
+impl<T: Eq + Hash> Alarms<T> {
     /// No alarms.
     pub fn new() -> Self {
-        Alarms { by_timer: Default::default(), by_time: BTreeMap::new(), set: 0 }
+        Alarms { timers: Vec::new(), index: Index::default() }
     }
 
     /// Sets the alarm for `timer`, or moves it.
     pub fn set(&mut self, timer: T, at_us: u64) {
         self.cancel(&timer);
-        self.set += 1;
-        self.by_time.insert((at_us, self.set), timer.clone());
-        self.by_timer.insert(timer, (at_us, self.set));
+        match self.timers.get_mut(self.index.add(self.index.hasher.hash_one(&timer), at_us)) {
+            Some(free) => *free = Some(timer),
+            None => self.timers.push(Some(timer)),
+        }
     }
 
     /// Forgets the alarm for `timer`, if there is one.
     pub fn cancel(&mut self, timer: &T) {
-        if let Some(when) = self.by_timer.remove(timer) {
-            self.by_time.remove(&when);
+        let is_it = |number: usize| self.timers[number].as_ref() == Some(timer);
+        if let Some(number) = self.index.remove(self.index.hasher.hash_one(timer), &is_it) {
+            self.timers[number] = None;
         }
     }
 
     /// When the next one goes off.
     pub fn next_us(&self) -> Option<u64> {
-        self.by_time.keys().next().map(|(at_us, _)| *at_us)
+        Some(self.index.next()?.0)
     }
 
     /// Takes the next one, if it is due.
     pub fn due(&mut self, now_us: u64) -> Option<T> {
-        let next = self.by_time.first_entry().filter(|next| next.key().0 <= now_us)?;
-        let timer = next.remove();
-        self.by_timer.remove(&timer);
-        Some(timer)
+        let (_, (hash, number)) = self.index.next().filter(|(at_us, _)| *at_us <= now_us)?;
+        self.timers[self.index.remove(hash, &|other| other == number)?].take()
     }
 }
 

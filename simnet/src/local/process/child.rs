@@ -1,14 +1,13 @@
 //! A node's `main`: from the command line to the end of the process.
 
 use super::control::{FromNode, ToNode};
+use super::inside::{Inside, Typed};
 use super::node::{News, NodeError, Options, run_among};
 use super::peers::{Host, look_up};
 use crate::cluster::Cluster;
-use crate::local::Boxed;
 use crate::local::gateway::Gateway;
 use crate::local::transport::Bound;
 use crate::process::Observe;
-use crate::trace::Name;
 use crate::trace::line;
 use std::cell::Cell;
 use std::future::pending;
@@ -16,7 +15,7 @@ use std::io::{self, BufRead, Write};
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::time::Duration;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 /// How a node finds the others.
 #[derive(Clone, Debug)]
@@ -58,8 +57,8 @@ pub fn play_with_gateway<P: Observe>(
     options: Options,
     open: impl AsyncFnOnce() -> io::Result<Option<Gateway<P::Message>>>,
 ) -> Result<(), NodeError> {
-    let names: Vec<Name> = cluster.names().cloned().collect();
-    let process = cluster.build(options.me).filter(|_| names == options.names).ok_or_else(|| {
+    let names = &cluster.roster().names;
+    let process = cluster.build(options.me).filter(|_| *names == options.names).ok_or_else(|| {
         let (read, node) = (&options.names, options.me);
         io::Error::other(format!(
             "read {node} of the nodes {read:?}, expected one with a process of {names:?}"
@@ -116,24 +115,41 @@ enum Others<'a> {
 /// A future of this thread.
 type Here<'a, T> = Pin<Box<dyn Future<Output = T> + 'a>>;
 
-/// Runs a future to its end. Not generic, since each future would get a runtime's loop of its own.
-fn block_on(future: Here<'_, Result<Ended, NodeError>>) -> Result<Ended, NodeError> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let ended = runtime.block_on(future);
-    // No pending task, such as a look-up of a name, may keep the process alive.
-    runtime.shutdown_background();
-    ended
-}
-
 fn live<P: Observe>(
     process: P,
-    mut options: Options,
+    options: Options,
     others: &Others<'_>,
     open: Here<'_, io::Result<Option<Gateway<P::Message>>>>,
     done: &mut dyn FnMut(&P::Output) -> bool,
     within: Option<Duration>,
 ) -> Result<Ended, NodeError> {
-    block_on(Box::pin(async {
+    let satisfied = Notify::new();
+    let tell = |news: News<'_, P::Output>| {
+        // The receiver may be gone.
+        let _ = match news {
+            News::Output(output) => {
+                if done(output) {
+                    satisfied.notify_one();
+                }
+                say(&FromNode::Output(serde_json::to_value(output).unwrap_or_default()))
+            }
+            News::Heard(from) => say(&FromNode::Heard(from.to_string())),
+            News::Halted => say(&FromNode::Halted),
+        };
+    };
+    let open = async { Ok(Box::new(Typed::new(process, open.await?, tell)) as Box<dyn Inside>) };
+    run_to_its_end(options, others, Box::pin(open), &satisfied, within)
+}
+
+fn run_to_its_end<'a>(
+    mut options: Options,
+    others: &Others<'_>,
+    open: Here<'a, io::Result<Box<dyn Inside + 'a>>>,
+    satisfied: &Notify,
+    within: Option<Duration>,
+) -> Result<Ended, NodeError> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let ended = runtime.block_on(async {
         let mut signals = Signals::listen()?;
         let (book, addresses) = watch::channel(vec![None; options.names.len()]);
         let (parent, orphaned) = match others {
@@ -142,13 +158,12 @@ fn live<P: Observe>(
             }
             _ => (None, None),
         };
-        let (satisfy, satisfied) = watch::channel(false);
         let why = Cell::new(Ended::Told);
         let stop = async {
             tokio::select! {
                 () = signals.arrive() => {}
                 () = or_never(orphaned) => {}
-                () = holds(satisfied) => why.set(Ended::Done),
+                () = satisfied.notified() => why.set(Ended::Done),
                 () = over(within) => why.set(Ended::TimedOut),
             }
         };
@@ -160,68 +175,49 @@ fn live<P: Observe>(
             },
             None => listen_among(others, &options, &book).await?,
         };
-        let tell = |news: News<'_, P::Output>| {
-            // The receiver may be gone.
-            let _ = match news {
-                News::Output(output) => {
-                    satisfy.send_if_modified(|satisfied| {
-                        *satisfied |= done(output);
-                        *satisfied
-                    });
-                    say(&FromNode::Output(serde_json::to_value(output).unwrap_or_default()))
-                }
-                News::Heard(from) => say(&FromNode::Heard(from.to_string())),
-                News::Halted => say(&FromNode::Halted),
-            };
-        };
-        let gateway = open.await?;
+        let mut inside = open.await?;
         let hosts = match others {
             Others::Hosts { hosts, .. } => hosts.iter().map(Host::to_string).collect(),
             _ => Vec::new(),
         };
-        let report = run_among(process, options, (bound, addresses, hosts), gateway, tell, stop).await?;
+        let report = run_among(&mut *inside, options, (bound, addresses, hosts), stop).await?;
         let _ = say(&FromNode::Done(report.wire));
         drop(book);
         Ok(why.get())
-    }))
+    });
+    // No pending task, such as a look-up of a name, may keep the process alive.
+    runtime.shutdown_background();
+    ended
 }
 
 /// Binds the address of a node that was started by hand, and finds the others.
-fn listen_among<'a>(
-    others: &'a Others<'_>,
-    options: &'a Options,
-    book: &'a watch::Sender<Vec<Option<SocketAddr>>>,
-) -> Boxed<'a, io::Result<Bound>> {
-    Box::pin(async move {
-        let (me, kind) = (options.me.index(), options.transport);
-        let bound = match others {
-            Others::Fixed(fixed) => {
-                let bound = Bound::bind(kind, fixed[me]).await?;
-                book.send_replace(fixed.iter().copied().map(Some).collect());
-                bound
-            }
-            Others::Hosts { listen, hosts } => {
-                let bound = Bound::bind(kind, *listen).await?;
-                tokio::spawn(look_up(hosts.to_vec(), bound.address(), book.clone()));
-                bound
-            }
-            Others::FromParent => unreachable!("a parent says where to listen"),
-        };
-        crate::text::warn(format_args!("{} listens on {} by {kind}", options.names[me], bound.address()));
-        Ok(bound)
-    })
+async fn listen_among(
+    others: &Others<'_>,
+    options: &Options,
+    book: &watch::Sender<Vec<Option<SocketAddr>>>,
+) -> io::Result<Bound> {
+    let (me, kind) = (options.me.index(), options.transport);
+    let bound = match others {
+        Others::Fixed(fixed) => {
+            let bound = Bound::bind(kind, fixed[me]).await?;
+            book.send_replace(fixed.iter().copied().map(Some).collect());
+            bound
+        }
+        Others::Hosts { listen, hosts } => {
+            let bound = Bound::bind(kind, *listen).await?;
+            tokio::spawn(look_up(hosts.to_vec(), bound.address(), book.clone()));
+            bound
+        }
+        Others::FromParent => unreachable!("a parent says where to listen"),
+    };
+    crate::text::warn(format_args!("{} listens on {} by {kind}", options.names[me], bound.address()));
+    Ok(bound)
 }
 
 async fn or_never(orphaned: Option<oneshot::Receiver<()>>) {
     match orphaned {
         Some(orphaned) => drop(orphaned.await),
         None => pending().await,
-    }
-}
-
-async fn holds(mut condition: watch::Receiver<bool>) {
-    if condition.wait_for(|holds| *holds).await.is_err() {
-        pending().await
     }
 }
 
@@ -272,27 +268,25 @@ fn listen_to_parent(
 }
 
 /// Listens at the address that the parent sends, reports the actual one, and returns when the parent has sent the addresses of the others.
-fn agree(mut parent: mpsc::UnboundedReceiver<ToNode>, options: &mut Options) -> Boxed<'_, io::Result<Bound>> {
-    Box::pin(async move {
-        let mut listening = None;
-        while let Some(said) = parent.recv().await {
-            match said {
-                ToNode::Listen(address) => {
-                    let bound = Bound::bind(options.transport, address).await?;
-                    say(&FromNode::Listening(bound.address()))?;
-                    listening = Some(bound);
-                }
-                ToNode::Epoch(epoch_us) => options.epoch_us = epoch_us,
-                ToNode::Addresses(_) => {
-                    if let Some(bound) = listening.take() {
-                        return Ok(bound);
-                    }
+async fn agree(mut parent: mpsc::UnboundedReceiver<ToNode>, options: &mut Options) -> io::Result<Bound> {
+    let mut listening = None;
+    while let Some(said) = parent.recv().await {
+        match said {
+            ToNode::Listen(address) => {
+                let bound = Bound::bind(options.transport, address).await?;
+                say(&FromNode::Listening(bound.address()))?;
+                listening = Some(bound);
+            }
+            ToNode::Epoch(epoch_us) => options.epoch_us = epoch_us,
+            ToNode::Addresses(_) => {
+                if let Some(bound) = listening.take() {
+                    return Ok(bound);
                 }
             }
         }
-        // The parent has gone: the node ends for that reason.
-        pending().await
-    })
+    }
+    // The parent has gone: the node ends for that reason.
+    pending().await
 }
 
 /// SIGINT and SIGTERM, as something to wait for.

@@ -202,21 +202,14 @@ impl<P: Process> Engine<P> {
         let id = self.next_id;
         self.next_id += 1;
         let name = message.name();
-        let detail = Detail {
-            peer: Some(self.place.me),
-            id: Some(id),
-            name: Some(name),
-            body: if self.records { body_of(&message, name) } else { None },
-            why: None,
-        };
+        let body = if self.records { body_of(&message, name) } else { None };
+        let detail = Detail { body, ..Detail::message(self.place.me, id, name) };
         self.record_of(from, now_us, Kind::Send, detail);
         self.deliver(from, id, message, now_us)
     }
 
     fn deliver(&mut self, from: NodeId, id: u64, message: P::Message, now_us: u64) -> Result<(), Violation> {
-        let detail =
-            Detail { peer: Some(from), id: Some(id), name: Some(message.name()), ..Detail::default() };
-        self.record(now_us, Kind::Deliver, detail);
+        self.record(now_us, Kind::Deliver, Detail::message(from, id, message.name()));
         self.tally.delivered += 1;
         self.handle(now_us, Box::new(move |process, ctx| process.receive(from, message, ctx)))
     }
@@ -304,9 +297,7 @@ impl<P: Process> Engine<P> {
         let process = &mut self.process;
         if let Err(panic) = catch_unwind(AssertUnwindSafe(|| react(process, &mut ctx))) {
             let violation = crate::panics::violation(&self.names[self.place.me.index()], &*panic);
-            let body = Some(json!({ "expected": violation.expected, "got": violation.got }));
-            let why = Some(violation.rule.clone());
-            self.record(now_us, Kind::Violation, Detail { body, why, ..Detail::default() });
+            self.record(now_us, Kind::Violation, Detail::violation(&violation));
             return Err(violation);
         }
         self.record_state(now_us);
@@ -331,7 +322,7 @@ impl<P: Process> Engine<P> {
             }
             Effect::CancelTimer(timer) => self.alarms.cancel(&timer),
             Effect::Write(write) => {
-                self.record(now_us, Kind::Write, Detail { name: Some(write.target()), ..Detail::default() });
+                self.record(now_us, Kind::Write, Detail::named(write.target()));
                 self.unsynced.push(*write);
             }
             Effect::Note(note) => {
@@ -359,17 +350,11 @@ impl<P: Process> Engine<P> {
         );
         let (id, name) = (self.next_id, message.name());
         self.next_id += 1;
-        let detail = Detail {
-            peer: Some(to),
-            id: Some(id),
-            name: Some(name),
-            body: if self.records { body_of(&message, name) } else { None },
-            why: None,
-        };
+        let body = if self.records { body_of(&message, name) } else { None };
+        let detail = Detail { body, ..Detail::message(to, id, name) };
         self.record(now_us, Kind::Send, detail);
         if Some(to) == self.gateway {
-            let heard =
-                Detail { peer: Some(self.place.me), id: Some(id), name: Some(name), ..Detail::default() };
+            let heard = Detail::message(self.place.me, id, name);
             self.record_of(to, now_us, Kind::Deliver, heard);
             // The gateway encodes it, in the foreign protocol.
             self.tally.sent(self.place.me, to, name, 0);
@@ -387,9 +372,8 @@ impl<P: Process> Engine<P> {
                 self.names[self.place.me.index()],
                 self.names[to.index()]
             ));
-            let body = Some(json!({ "expected": expected, "got": got }));
-            let why = Some(FITS.to_string());
-            let dropped = Detail { peer: Some(to), id: Some(id), name: Some(name), body, why };
+            let broken = Detail::violation(&Violation::new(FITS, expected, got));
+            let dropped = Detail { peer: Some(to), id: Some(id), name: Some(name), ..broken };
             return self.record(now_us, Kind::Drop, dropped);
         }
         let letter = Letter { from: self.place.me, id, clock: self.clock.clone(), message: bytes };
@@ -441,13 +425,5 @@ impl<P: Process> Engine<P> {
 
 /// The header of the file in which one node records one of its lives.
 pub fn header(lab: &str, seed: u64, names: &[Name], run: &str) -> trace::Header {
-    trace::Header {
-        simnet_trace: trace::VERSION,
-        lab: lab.to_string(),
-        commit: crate::trace::commit(),
-        seed,
-        world: "local".to_string(),
-        nodes: names.to_vec(),
-        run: run.to_string(),
-    }
+    trace::Header::of("local", lab, seed, names, run)
 }

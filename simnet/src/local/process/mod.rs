@@ -6,6 +6,7 @@ pub mod child;
 pub mod control;
 pub mod embedded;
 pub mod engine;
+mod inside;
 pub mod node;
 pub mod peers;
 pub mod stop;

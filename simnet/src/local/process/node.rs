@@ -1,6 +1,7 @@
-//! A node as a process of the operating system: the clock, the sockets and the files around an [`Engine`].
+//! A node as a process of the operating system: the clock, the sockets and the files around an [`Engine`](super::engine::Engine).
 
-use super::engine::{Action, Engine, header};
+use super::engine::header;
+use super::inside::{Inside, Typed};
 use crate::delay::Delay;
 use crate::local::fault_injector::{BadWire, InjectedFaults};
 use crate::local::folder::Folder;
@@ -11,7 +12,7 @@ use crate::local::storage::{FileStorage, StorageError};
 use crate::local::transport::{Addresses, Bound, Known, Place, TransportKind, Wire};
 use crate::monitor::Violation;
 use crate::node::NodeId;
-use crate::process::{Observe, Process};
+use crate::process::Observe;
 use crate::random::{Purpose, Random};
 use crate::storage::{Contents, Write};
 use crate::tally::Tally;
@@ -20,7 +21,7 @@ use crate::trace::{Event, Kind, Name};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
-use std::future::{Future, pending};
+use std::future::{Future, pending, poll_fn};
 use std::io;
 use std::ops::AddAssign;
 use std::path::PathBuf;
@@ -288,12 +289,11 @@ impl Disk {
     }
 }
 
-struct Shell<P: Process> {
+struct Shell<'a, I: ?Sized> {
     options: Options,
-    engine: Engine<P>,
+    engine: &'a mut I,
     clock: RunClock,
     wire: Wire,
-    gateway: Option<Gateway<P::Message>>,
     disk: Disk,
     /// When the journal gets its mark.
     marks_at: Option<u64>,
@@ -340,19 +340,17 @@ pub async fn run_with_gateway<P: Observe>(
     tell: impl FnMut(News<'_, P::Output>),
     stop: impl Future<Output = ()>,
 ) -> Result<Report, NodeError> {
-    run_among(process, options, (bound, addresses, Vec::new()), gateway, tell, stop).await
+    run_among(&mut Typed::new(process, gateway, tell), options, (bound, addresses, Vec::new()), stop).await
 }
 
 /// [`run_with_gateway`], for a node whose user has typed the addresses of all nodes.
-pub(super) async fn run_among<P: Observe>(
-    process: P,
+pub(super) async fn run_among(
+    engine: &mut (impl Inside + ?Sized),
     options: Options,
     (bound, addresses, hosts): (Bound, Addresses, Vec<String>),
-    gateway: Option<Gateway<P::Message>>,
-    mut tell: impl FnMut(News<'_, P::Output>),
     stop: impl Future<Output = ()>,
 ) -> Result<Report, NodeError> {
-    let (disk, contents, written) = Disk::open(&options, P::REPAIRS_LOG)?;
+    let (disk, contents, written) = Disk::open(&options, engine.repairs_log())?;
     let ahead = Duration::from_micros(options.epoch_us.saturating_sub(unix_us()));
     // Another machine's clock may be wrong for good.
     sleep(ahead.min(LONGEST_AHEAD)).await;
@@ -366,20 +364,7 @@ pub(super) async fn run_among<P: Observe>(
         }
         None => None,
     };
-    let engine = Engine::new(process, place, options.names.clone(), options.seed, contents);
-    let engine = engine.with_longest_message(options.transport.longest_message());
-    let engine = if options.traces.is_some() {
-        engine.recording_views()
-    } else if options.halt_after.is_some() || options.tell_of.is_some() {
-        // Watched messages are found among the events.
-        engine
-    } else {
-        engine.without_events()
-    };
-    let engine = match &gateway {
-        Some(gateway) => engine.with_gateway(gateway.node()),
-        None => engine,
-    };
+    engine.open(place, &options, contents);
     let delays = Random::new(options.seed, Purpose::Network);
     // Each node's wire has its own random faults.
     let wire_seed = options.seed.wrapping_add(u64::from(options.me.0) << 32);
@@ -391,7 +376,6 @@ pub(super) async fn run_among<P: Observe>(
         engine,
         clock,
         wire,
-        gateway,
         disk,
         marks_at: None,
         recording,
@@ -403,7 +387,7 @@ pub(super) async fn run_among<P: Observe>(
         has_sent: false,
         heard: Vec::new(),
     };
-    let ended = shell.live(written, &mut tell, stop).await;
+    let ended = shell.live(written, stop).await;
     // The events are recorded even when the node fails.
     shell.record()?;
     ended?;
@@ -411,25 +395,20 @@ pub(super) async fn run_among<P: Observe>(
     Ok(shell.report())
 }
 
-impl<P: Process> Shell<P> {
-    async fn live(
-        &mut self,
-        written: u64,
-        tell: &mut impl FnMut(News<'_, P::Output>),
-        stop: impl Future<Output = ()>,
-    ) -> Result<(), NodeError> {
+impl<I: Inside + ?Sized> Shell<'_, I> {
+    async fn live(&mut self, written: u64, stop: impl Future<Output = ()>) -> Result<(), NodeError> {
         tokio::pin!(stop);
         let now_us = self.clock.now_us();
         self.engine.start(written, now_us)?;
         loop {
-            self.carry_out(tell).await?;
+            self.carry_out().await?;
             self.has_sent = false;
             let wakes_at = self.wakes_at();
             let halted = self.halted;
             tokio::select! {
                 () = &mut stop => return Ok(()),
                 letter = self.wire.receive(), if !halted => self.receive(&letter)?,
-                requests = next_requests(&mut self.gateway), if !halted => self.serve(requests)?,
+                () = poll_fn(|context| self.engine.poll_requests(context)), if !halted => self.engine.serve(self.clock.now_us())?,
                 done = self.disk.finished(), if !halted => {
                     done?;
                     self.synced();
@@ -450,21 +429,9 @@ impl<P: Process> Shell<P> {
         Ok(())
     }
 
-    fn serve(&mut self, requests: Vec<P::Message>) -> Result<(), NodeError> {
-        let now_us = self.clock.now_us();
-        for request in requests {
-            self.engine.request(request, now_us)?;
-        }
-        Ok(())
-    }
-
     /// Before a sync begins, lets messages leave that need not wait for it, and handles those that come meanwhile: the more of them share a sync, the
     /// fewer syncs there are. Adds their writes to `writes`.
-    async fn gather(
-        &mut self,
-        writes: &mut Vec<Write>,
-        tell: &mut impl FnMut(News<'_, P::Output>),
-    ) -> Result<(), NodeError> {
+    async fn gather(&mut self, writes: &mut Vec<Write>) -> Result<(), NodeError> {
         if self.options.halt_after.is_some() {
             // The node must react to nothing after that message, which leaves only when this has returned.
             return Ok(());
@@ -486,14 +453,13 @@ impl<P: Process> Shell<P> {
             yield_now().await;
             yield_now().await;
             let letters = self.wire.waiting(AT_ONCE);
-            let requests = self.gateway.as_mut().map(|gateway| gateway.waiting(AT_ONCE)).unwrap_or_default();
-            if letters.is_empty() && requests.is_empty() {
+            if !self.engine.take_requests(AT_ONCE) && letters.is_empty() {
                 break;
             }
             self.alone = 0;
             letters.iter().try_for_each(|letter| self.receive(letter))?;
-            self.serve(requests)?;
-            writes.extend(self.act(tell)?.into_iter().flatten());
+            self.engine.serve(self.clock.now_us())?;
+            writes.extend(self.act()?.into_iter().flatten());
             writes.append(&mut self.engine.take_unsynced());
         }
         Ok(())
@@ -505,7 +471,7 @@ impl<P: Process> Shell<P> {
         self.engine.synced(now_us);
     }
 
-    fn wakes_at(&self) -> Option<Instant> {
+    fn wakes_at(&mut self) -> Option<Instant> {
         let delayed = self.delayed.keys().next().map(|(at_us, _)| *at_us);
         let engine = if self.halted { None } else { self.engine.wakes_at() };
         delayed.into_iter().chain(engine).chain(self.marks_at).min().map(|at_us| self.clock.instant(at_us))
@@ -552,38 +518,23 @@ impl<P: Process> Shell<P> {
     }
 
     /// Records the events, and carries out the actions but for a commit, whose writes it returns.
-    fn act(&mut self, tell: &mut impl FnMut(News<'_, P::Output>)) -> Result<Option<Vec<Write>>, NodeError> {
-        let mut commit = None;
-        loop {
-            let before = self.halted;
-            self.record()?;
-            self.heard.drain(..).for_each(|from| tell(News::Heard(&from)));
-            if let Some(gateway) = &mut self.gateway {
-                let foreign = self.engine.take_foreign();
-                self.has_sent |= !foreign.is_empty();
-                foreign.into_iter().for_each(|message| gateway.answer(message));
-            }
-            let actions = self.engine.take_actions();
-            if actions.is_empty() {
-                return Ok(commit);
-            }
-            for action in actions {
-                match action {
-                    Action::Send { to, letter } => self.send(to, letter),
-                    Action::Output(output) => tell(News::Output(&output)),
-                    Action::Commit(writes) => commit = Some(writes),
-                }
-            }
-            if self.halted && !before {
-                tell(News::Halted);
-            }
+    fn act(&mut self) -> Result<Option<Vec<Write>>, NodeError> {
+        let before = self.halted;
+        self.record()?;
+        let mut letters = Vec::new();
+        self.has_sent |= self.engine.answer();
+        let commit = self.engine.act(&std::mem::take(&mut self.heard), &mut letters);
+        letters.into_iter().for_each(|(to, letter)| self.send(to, letter));
+        if self.halted && !before {
+            self.engine.tell_halted();
         }
+        Ok(commit)
     }
 
     /// Carries out all actions.
-    async fn carry_out(&mut self, tell: &mut impl FnMut(News<'_, P::Output>)) -> Result<(), NodeError> {
-        while let Some(mut writes) = self.act(tell)? {
-            self.gather(&mut writes, tell).await?;
+    async fn carry_out(&mut self) -> Result<(), NodeError> {
+        while let Some(mut writes) = self.act()? {
+            self.gather(&mut writes).await?;
             let patience = if self.alone > IN_VAIN { SOON_ENOUGH_ALONE } else { SOON };
             if !self.disk.commit(writes, patience)? {
                 self.synced();
@@ -620,7 +571,7 @@ impl<P: Process> Shell<P> {
         Ok(())
     }
 
-    fn report(&self) -> Report {
+    fn report(&mut self) -> Report {
         let counts = self.wire.counts();
         Report {
             tally: self.engine.tally().clone(),
@@ -632,14 +583,6 @@ impl<P: Process> Shell<P> {
                 mischief: counts.mischief_done(),
             },
         }
-    }
-}
-
-/// The requests of the gateway, as soon as there is one.
-async fn next_requests<M>(gateway: &mut Option<Gateway<M>>) -> Vec<M> {
-    match gateway {
-        Some(gateway) => gateway.requests().await,
-        None => pending().await,
     }
 }
 

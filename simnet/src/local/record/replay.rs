@@ -4,17 +4,18 @@
 //! with every state visible to [monitors](Monitor), just as in the simulated world. And the effects of the process must be the recorded ones: where
 //! they differ, the world around it has broken one of its own rules.
 
-use crate::cluster::{Cluster, Factory};
-use crate::context::{Context, Effect, EffectOf, React};
-use crate::monitor::{Happening, Marks, Monitor, Nodes, Violation};
-use crate::node::NodeId;
-use crate::process::{FITS, Message, Process};
+use super::processes::{Cause, Numbered, Processes, Seen, Typed};
+use crate::cluster::{Cluster, Roster};
+use crate::context::Effect;
+use crate::monitor::{Marks, Monitor, Nodes, Violation};
+use crate::node::{Names, NodeId};
+use crate::process::{FITS, Observe, Process};
 use crate::random::{Purpose, Random};
-use crate::sim::TimedOutput;
+use crate::sim::{TimedOutput, waits};
 use crate::storage::{Contents, Write};
 use crate::tally::Tally;
 use crate::time::Time;
-use crate::trace::{Event, Kind, Name, Trace};
+use crate::trace::{Event, Header, Kind, Name, Trace};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, VecDeque};
@@ -24,61 +25,39 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 pub const FAITHFUL: &str = "a recorded run is a run of this protocol";
 
 /// An effect that has not left yet.
-#[derive(Debug, PartialEq)]
-enum Expected<M> {
-    Send(NodeId, M),
+enum Expected {
+    Send(NodeId, Numbered),
     Output(Value),
 }
 
-impl<M: Message> Expected<M> {
+impl Expected {
     fn waits_for_sync(&self) -> bool {
         match self {
-            Expected::Send(_, message) => message.waits_for_sync(),
+            Expected::Send(_, message) => message.waits_for_sync,
             Expected::Output(_) => true,
         }
     }
 }
 
-struct Node<P: Process> {
-    name: Name,
-    make: Option<Factory<P>>,
-    process: Option<P>,
-    /// How many outputs there were when this life began.
-    told_before: usize,
+struct Node {
     random: Random,
     /// All writes that were ever made, and the resulting contents.
     writes: Vec<Write>,
     contents: Contents,
-    timers: Vec<P::Timer>,
-    expected: VecDeque<Expected<P::Message>>,
-}
-
-struct Table<P: Process>(Vec<Node<P>>);
-
-impl<P: Process> Nodes<P> for Table<P> {
-    fn process(&self, node: NodeId) -> Option<&P> {
-        self.0[node.index()].process.as_ref()
-    }
-    fn name(&self, node: NodeId) -> &str {
-        &self.0[node.index()].name
-    }
-    fn count(&self) -> usize {
-        self.0.len()
-    }
+    expected: VecDeque<Expected>,
 }
 
 /// A recorded run that is being run again.
 pub struct Replay<'a, P: Process> {
-    seed: u64,
-    world: String,
-    nodes: Table<P>,
-    monitors: Vec<&'a mut dyn Monitor<P>>,
-    marks: Marks,
-    tally: Tally,
-    outputs: Vec<TimedOutput<P::Output>>,
-    /// Messages that were sent, by id.
-    messages: BTreeMap<u64, P::Message>,
-    violation: Option<Violation>,
+    typed: Typed<'a, P>,
+    pub(crate) replayed: Replayed,
+}
+
+/// The results of a replay that have none of the lab's types.
+pub(crate) struct Replayed {
+    pub header: Header,
+    pub tally: Tally,
+    pub violation: Option<Violation>,
 }
 
 impl<'a, P: Process> Replay<'a, P>
@@ -94,117 +73,115 @@ where
         cluster: &Cluster<P>,
         monitors: Vec<&'a mut dyn Monitor<P>>,
     ) -> Result<Self, String> {
-        let names: Vec<&Name> = cluster.names().collect();
-        if names != trace.header.nodes.iter().collect::<Vec<_>>() {
-            return Err(format!("the trace is of the nodes {:?}, expected {names:?}", trace.header.nodes));
-        }
-        let nodes = cluster.nodes().iter().map(|(name, make)| Node {
-            name: name.clone(),
-            make: make.clone(),
-            process: None,
-            told_before: 0,
-            random: Random::new(0, Purpose::Swarm),
-            writes: Vec::new(),
-            contents: Contents::default(),
-            timers: Vec::new(),
-            expected: VecDeque::new(),
-        });
-        let nodes = Table(nodes.collect());
-        let mut tally = Tally::new(nodes.count());
-        tally.may_repeat();
-        let mut replay = Replay {
-            seed: trace.header.seed,
-            world: trace.header.world.clone(),
-            nodes,
-            monitors,
-            marks: Marks::default(),
-            tally,
-            outputs: Vec::new(),
-            messages: BTreeMap::new(),
-            violation: None,
-        };
-        for event in &trace.events {
-            if let Err(violation) = replay.event(event) {
-                replay.violation = Some(violation);
-                break;
-            }
-        }
-        Ok(replay)
+        let mut typed = Typed::new(cluster, monitors);
+        let replayed = replay(trace, cluster.roster(), &mut typed)?;
+        Ok(Replay { typed, replayed })
     }
 
     /// The world in which the run was recorded.
     pub fn world(&self) -> &str {
-        &self.world
+        &self.replayed.header.world
     }
 
     /// The rule that was broken.
     pub fn violation(&self) -> Option<&Violation> {
-        self.violation.as_ref()
+        self.replayed.violation.as_ref()
     }
 
     /// The situations that monitors have recognised.
     pub fn marks(&self) -> &Marks {
-        &self.marks
+        &self.typed.marks
     }
 
     /// Messages and bytes, counted as in the simulated world.
     pub fn tally(&self) -> &Tally {
-        &self.tally
+        &self.replayed.tally
     }
 
     /// The outputs of the processes, in order.
     pub fn outputs(&self) -> &[TimedOutput<P::Output>] {
-        &self.outputs
+        &self.typed.outputs
     }
 
     /// The process of a node as it was at the end; `None` when it had ended.
     pub fn process(&self, node: NodeId) -> Option<&P> {
-        self.nodes.process(node)
+        self.typed.nodes.process(node)
     }
 
     /// How many of the [outputs](Self::outputs) there were when the last life of `node` began; `None` when it had ended.
     pub fn life(&self, node: NodeId) -> Option<usize> {
-        let node = self.nodes.0.get(node.index())?;
-        node.process.is_some().then_some(node.told_before)
+        Some(self.typed.nodes.0.get(node.index())?.as_ref()?.told_before)
     }
 
+    /// What each node waits for, a line each.
+    pub(crate) fn waits(&self) -> Vec<String>
+    where
+        P: Observe,
+    {
+        let (names, mut lines) = (Names::from_list(&self.replayed.header.nodes), Vec::new());
+        for node in names.ids() {
+            lines.push(format!("{} {}", names.of(node), waits(self.process(node), &names)));
+        }
+        lines
+    }
+}
+
+fn replay(trace: &Trace, roster: &Roster, processes: &mut dyn Processes) -> Result<Replayed, String> {
+    let (header, names) = (trace.header.clone(), &roster.names);
+    if *names != header.nodes {
+        return Err(format!("the trace is of the nodes {:?}, expected {names:?}", header.nodes));
+    }
+    let node = |_| Node {
+        random: Random::new(0, Purpose::Swarm),
+        writes: Vec::new(),
+        contents: Contents::default(),
+        expected: VecDeque::new(),
+    };
+    let (nodes, mut tally) = (names.iter().map(node).collect(), Tally::new(names.len()));
+    tally.may_repeat();
+    let mut player = Player { seed: header.seed, roster, processes, nodes, tally, messages: BTreeMap::new() };
+    let violation = trace.events.iter().try_for_each(|event| player.event(event)).err();
+    Ok(Replayed { header, tally: player.tally, violation })
+}
+
+/// Takes the events of a trace, one by one.
+struct Player<'a> {
+    seed: u64,
+    roster: &'a Roster,
+    processes: &'a mut dyn Processes,
+    nodes: Vec<Node>,
+    tally: Tally,
+    /// Messages that were sent, by id.
+    messages: BTreeMap<u64, Numbered>,
+}
+
+impl Player<'_> {
     fn event(&mut self, event: &Event) -> Result<(), Violation> {
         let Some(node) = self.find(event.node.as_ref()) else { return Ok(()) };
         let (at, name) = (Time(event.at), event.name.as_deref().unwrap_or_default());
         match event.kind {
             Kind::Start | Kind::Restart => self.start(node, event),
             Kind::Crash => {
-                let crashed = &mut self.nodes.0[node.index()];
-                crashed.process = None;
-                crashed.timers.clear();
-                crashed.expected.clear();
+                self.processes.crash(node);
+                self.nodes[node.index()].expected.clear();
                 self.tally.fault("crash");
-                self.happens(at, &Happening::Crashed { node })
+                self.processes.happens(node, at, Seen::Crashed)
             }
             Kind::Send => self.sent(node, event, name),
             Kind::Deliver => self.delivered(node, event),
             Kind::Timer => {
-                let timers = &mut self.nodes.0[node.index()].timers;
-                let place = timers.iter().position(|timer| format!("{timer:?}") == name);
-                let Some(place) = place else {
+                let Some(place) = self.processes.alarm(node, name) else {
                     return Err(self.unfaithful(node, "a pending alarm", &format!("alarm {name}")));
                 };
-                let timer = timers.remove(place);
-                self.handle(node, at, Box::new(move |process, ctx| process.alarm(timer, ctx)))
+                self.handle(node, at, Cause::Alarm(place))
             }
             Kind::Output => {
                 let body = event.body.clone().unwrap_or(Value::Null);
                 self.expect(node, &Expected::Output(body.clone()))?;
-                let Ok(output) = serde_json::from_value::<P::Output>(body) else {
-                    return Err(self.unfaithful(
-                        node,
-                        "an output of this protocol",
-                        &format!("{:?}", event.body),
-                    ));
-                };
-                let checked = self.happens(at, &Happening::Output { node, output: &output });
-                self.outputs.push(TimedOutput { at, node, output });
-                checked
+                if !self.processes.read_output(node, at, &body) {
+                    return Err(self.unfaithful(node, "an output of this protocol", &body.to_string()));
+                }
+                self.processes.happens(node, at, Seen::Output)
             }
             // A node has dropped a message that its transport cannot carry.
             Kind::Drop if event.why.as_deref() != Some(FITS) => Ok(()),
@@ -221,13 +198,14 @@ where
     }
 
     fn find(&self, name: Option<&Name>) -> Option<NodeId> {
-        let place = self.nodes.0.iter().position(|node| Some(&node.name) == name)?;
-        Some(NodeId(place as u32))
+        self.roster.find(name?)
     }
 
     fn start(&mut self, id: NodeId, event: &Event) -> Result<(), Violation> {
-        let node = &mut self.nodes.0[id.index()];
-        let Some(make) = &node.make else { return Ok(()) };
+        let node = &mut self.nodes[id.index()];
+        if self.processes.is_outsider(id) {
+            return Ok(());
+        }
         let kept = event.body.as_ref().and_then(|body| body["writes"].as_u64()).unwrap_or(0) as usize;
         if kept > node.writes.len() {
             let expected = format!("at most the {} writes that were made", node.writes.len());
@@ -236,21 +214,20 @@ where
         node.writes.truncate(kept);
         node.contents = Contents::default();
         node.writes.iter().cloned().for_each(|write| node.contents.apply(write));
-        node.process = Some(make());
-        node.told_before = self.outputs.len();
         node.random = Random::new(self.seed, Purpose::Node(id.0));
         let at = Time(event.at);
-        self.handle(id, at, Box::new(|process, ctx| process.start(ctx)))?;
-        if event.kind == Kind::Restart {
-            self.happens(at, &Happening::Restarted { node: id })
-        } else {
-            Ok(())
-        }
+        self.handle(id, at, Cause::Start)?;
+        if event.kind == Kind::Restart { self.processes.happens(id, at, Seen::Restarted) } else { Ok(()) }
     }
 
     fn sent(&mut self, from: NodeId, event: &Event, name: &str) -> Result<(), Violation> {
         let to = self.find(event.peer.as_ref());
-        let message = message_of::<P::Message>(name, event.body.as_ref());
+        // In a trace the name of a message may stand for its tag.
+        let forms = match &event.body {
+            Some(body) => [json!({ name: body }), body.clone()],
+            None => [json!(name), Value::Null],
+        };
+        let message = forms.iter().find_map(|json| self.processes.read_message(json));
         let (Some(to), Some(message), Some(id)) = (to, message, event.id) else {
             return Err(self.unfaithful(
                 from,
@@ -259,19 +236,17 @@ where
             ));
         };
         // Programs behind a gateway have no process to compare their messages with.
-        if self.nodes.0[from.index()].make.is_some() {
-            self.expect(from, &Expected::Send(to, message.clone()))?;
+        if !self.processes.is_outsider(from) {
+            self.expect(from, &Expected::Send(to, message))?;
         }
-        let bytes = postcard::experimental::serialized_size(&message).map_or(0, |size| size as u64);
-        self.tally.sent(from, to, message.name(), bytes);
-        let checked = self.happens(Time(event.at), &Happening::Sent { from, to, message: &message });
+        self.tally.sent(from, to, message.name, message.bytes);
         self.messages.insert(id, message);
-        checked
+        self.processes.happens(from, Time(event.at), Seen::Sent(to, message))
     }
 
     fn delivered(&mut self, to: NodeId, event: &Event) -> Result<(), Violation> {
         let from = self.find(event.peer.as_ref());
-        let message = event.id.and_then(|id| self.messages.get(&id).cloned());
+        let message = event.id.and_then(|id| self.messages.get(&id).copied());
         let (Some(from), Some(message)) = (from, message) else {
             return Err(self.unfaithful(
                 to,
@@ -280,69 +255,53 @@ where
             ));
         };
         self.tally.delivered += 1;
-        self.happens(Time(event.at), &Happening::Delivered { from, to, message: &message })?;
-        if self.nodes.0[to.index()].make.is_none() {
+        self.processes.happens(to, Time(event.at), Seen::Delivered(from, message))?;
+        if self.processes.is_outsider(to) {
             return Ok(());
         }
-        self.handle(to, Time(event.at), Box::new(move |process, ctx| process.receive(from, message, ctx)))
+        self.handle(to, Time(event.at), Cause::Message(from, message))
     }
 
     /// The recorded effects of a node must be those of its process, in that order. Messages that need not wait for the disk may overtake the others.
-    fn expect(&mut self, node: NodeId, left: &Expected<P::Message>) -> Result<(), Violation> {
-        let expected = &mut self.nodes.0[node.index()].expected;
+    fn expect(&mut self, node: NodeId, left: &Expected) -> Result<(), Violation> {
+        let expected = &mut self.nodes[node.index()].expected;
         let next = expected.iter().position(|other| other.waits_for_sync() == left.waits_for_sync());
-        match next.and_then(|place| expected.remove(place)) {
-            Some(expected) if expected == *left => Ok(()),
-            expected => Err(self.unfaithful(node, &format!("{expected:?}"), &format!("{left:?}"))),
+        let words = |effect: &Expected| match effect {
+            Expected::Send(to, message) => format!("{} to {to}", self.processes.words(*message)),
+            Expected::Output(output) => format!("the output {output}"),
+        };
+        match (&next.and_then(|place| expected.remove(place)), left) {
+            (Some(Expected::Output(one)), Expected::Output(other)) if one == other => Ok(()),
+            (Some(Expected::Send(to, one)), Expected::Send(reader, other))
+                if to == reader && self.processes.are_equal(*one, *other) =>
+            {
+                Ok(())
+            }
+            (Some(expected), _) => Err(self.unfaithful(node, &words(expected), &words(left))),
+            (None, _) => Err(self.unfaithful(node, "nothing", &words(left))),
         }
     }
 
     fn unfaithful(&self, node: NodeId, expected: &str, got: &str) -> Violation {
-        Violation::new(FAITHFUL, format!("{} gives {expected}", self.nodes.name(node)), got)
+        Violation::new(FAITHFUL, format!("{} gives {expected}", self.roster.names[node.index()]), got)
     }
 
-    fn handle(&mut self, id: NodeId, at: Time, react: React<'_, P>) -> Result<(), Violation> {
-        let mut effects: Vec<EffectOf<P>> = Vec::new();
-        let node = &mut self.nodes.0[id.index()];
-        let Some(process) = node.process.as_mut() else {
-            return Err(self.unfaithful(id, "nothing: it is down", "an event"));
+    fn handle(&mut self, id: NodeId, at: Time, cause: Cause) -> Result<(), Violation> {
+        let node = &mut self.nodes[id.index()];
+        let react = || self.processes.react(id, at, cause, &mut node.random, &mut node.contents);
+        let effects = match catch_unwind(AssertUnwindSafe(react)) {
+            Ok(Some(effects)) => effects,
+            Ok(None) => return Err(self.unfaithful(id, "nothing: it is down", "an event")),
+            Err(panic) => return Err(crate::panics::violation(&self.roster.names[id.index()], &*panic)),
         };
-        let mut ctx = Context::new(id, at, &mut node.random, &mut node.contents, &mut effects);
-        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| react(process, &mut ctx))) {
-            return Err(crate::panics::violation(&node.name, &*panic));
-        }
         for effect in effects {
             match effect {
                 Effect::Send { to, message } => node.expected.push_back(Expected::Send(to, message)),
-                Effect::Output(output) => {
-                    node.expected
-                        .push_back(Expected::Output(serde_json::to_value(output).unwrap_or(Value::Null)));
-                }
-                Effect::SetTimer { timer, .. } => {
-                    node.timers.retain(|other| *other != timer);
-                    node.timers.push(timer);
-                }
-                Effect::CancelTimer(timer) => node.timers.retain(|other| *other != timer),
+                Effect::Output(output) => node.expected.push_back(Expected::Output(output)),
                 Effect::Write(write) => node.writes.push(*write),
-                Effect::Sync | Effect::Note(_) => {}
+                Effect::SetTimer { .. } | Effect::CancelTimer(()) | Effect::Sync | Effect::Note(_) => {}
             }
         }
-        self.happens(at, &Happening::Handled { node: id })
+        self.processes.happens(id, at, Seen::Handled)
     }
-
-    fn happens(&mut self, at: Time, happening: &Happening<'_, P>) -> Result<(), Violation> {
-        for monitor in &mut self.monitors {
-            monitor.check(at, happening, &self.nodes, &mut self.marks)?;
-        }
-        Ok(())
-    }
-}
-
-/// The message in a trace: its name may stand for its tag.
-fn message_of<M: Message>(name: &str, body: Option<&Value>) -> Option<M> {
-    let candidates = match body {
-        Some(body) => [json!({ name: body }), body.clone()],
-        None => [json!(name), Value::Null],
-    };
-    candidates.into_iter().find_map(|value| serde_json::from_value(value).ok())
 }

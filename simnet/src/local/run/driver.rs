@@ -21,7 +21,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
 /// The description of a live run, without the type of its processes: so its driver is compiled once, and not again for each protocol.
-pub(super) struct Description<'a> {
+pub(crate) struct Description<'a> {
     pub lab: &'a str,
     pub described: &'a str,
     pub names: Vec<Name>,

@@ -43,7 +43,8 @@
 //! }
 //! ```
 
-use super::driver::{Description, Driver, End, Start, Watch};
+pub(crate) use super::driver::Description;
+use super::driver::{Driver, End, Start};
 use super::run_folder::RunFolder;
 use super::world::{ThisMachine, World};
 use crate::cluster::Cluster;
@@ -54,14 +55,14 @@ use crate::local::engine::header;
 use crate::local::fault_injector::BadWire;
 use crate::local::node::{Options, WireReport};
 use crate::local::recording::collect;
-use crate::local::replay::Replay;
+use crate::local::replay::{Replay, Replayed};
 use crate::local::transport::TransportKind;
-use crate::node::{Names, NodeId};
+use crate::node::NodeId;
 use crate::process::{Observe, Process};
 use crate::report::RunReport;
-use crate::sim::waits;
 use crate::topology::CUT;
 use crate::trace::{Event, Kind, Name, ReadError, Trace};
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -223,13 +224,6 @@ impl<'a, P: Process<Output: DeserializeOwned>> LiveRun<'a, P> {
         }
     }
 
-    /// The nodes that join during the run, and when.
-    fn joining(&self) -> Vec<(NodeId, Duration)> {
-        let nodes = (0..self.cluster.nodes().len() as u32).map(NodeId);
-        let times = nodes.map(|node| (node, Duration::from_micros(self.cluster.joins_at(node).as_micros())));
-        times.filter(|(_, at)| !at.is_zero()).collect()
-    }
-
     /// Plays it as processes of this machine: [`play_in`](LiveRun::play_in) the [local world](ThisMachine).
     ///
     /// # Errors
@@ -259,31 +253,19 @@ impl<'a, P: Process<Output: DeserializeOwned>> LiveRun<'a, P> {
         let description = Description {
             lab: self.lab,
             described: &self.described,
-            names: self.cluster.names().cloned().collect(),
+            names: self.cluster.roster().names.clone(),
             seed: self.seed,
             faults: self.faults,
             transport: self.transport,
             wire: self.wire,
             delay: self.delay,
-            joining: self.joining(),
+            joining: self.cluster.roster().joining(),
             ambush: self.ambush.as_ref(),
             limit: self.limit,
         };
-        let mut watch = |news: News<Value>| {
-            Ok(watch(match news {
-                News::Told(node, output) => {
-                    let text = output.to_string();
-                    let read = serde_json::from_value(output);
-                    let node_name = || description.names[node.index()].clone();
-                    News::Told(
-                        node,
-                        read.map_err(|error| LiveRunError::Output {
-                            node: node_name(),
-                            output: text,
-                            error,
-                        })?,
-                    )
-                }
+        let mut watch = |news: &News<Value>| {
+            Ok(watch(match *news {
+                News::Told(node, ref output) => News::Told(node, Deserialize::deserialize(output)?),
                 News::Killed(node) => News::Killed(node),
                 News::StartedAgain(node) => News::StartedAgain(node),
             }))
@@ -292,12 +274,23 @@ impl<'a, P: Process<Output: DeserializeOwned>> LiveRun<'a, P> {
     }
 }
 
-fn play(
+/// [`LiveRun::play_in`], with outputs as JSON.
+pub(crate) fn play(
     description: &Description<'_>,
     world: &mut dyn World,
     command: Start<'_>,
-    watch: Watch<'_>,
+    watch: &mut dyn FnMut(&News<Value>) -> serde_json::Result<bool>,
 ) -> Result<Played, LiveRunError> {
+    let watch = &mut |news: News<Value>| {
+        watch(&news).map_err(|error| {
+            let News::Told(node, output) = news else { unreachable!("only outputs are read") };
+            LiveRunError::Output {
+                node: description.names[node.index()].clone(),
+                output: output.to_string(),
+                error,
+            }
+        })
+    };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(failed("no runtime can be had"))?;
     let folder = RunFolder::make(description.lab).map_err(failed("no temporary folder can be made"))?;
@@ -368,24 +361,29 @@ impl<'a> RunReport<'a> {
         played: &Played,
         replay: &'a Replay<'_, P>,
     ) -> Self {
-        let names: Names = run.cluster.names().cloned().collect();
-        let waits = names
-            .ids()
-            .map(|node| format!("{} {}", names.of(node), waits(replay.process(node), &names)))
-            .collect();
+        Self::of_played(run.lab, run.transport, played, &replay.replayed, replay.waits())
+    }
+
+    pub(crate) fn of_played(
+        lab: &'a str,
+        transport: TransportKind,
+        played: &Played,
+        replayed: &'a Replayed,
+        waits: Vec<String>,
+    ) -> Self {
         let mut more = Map::new();
-        more.insert("transport".to_string(), json!(run.transport.to_string()));
+        more.insert("transport".to_string(), json!(transport.to_string()));
         more.insert("wire".to_string(), json!(played.wire));
         RunReport {
-            lab: run.lab,
-            world: replay.world(),
-            seed: run.seed,
-            nodes: run.cluster.names().cloned().collect(),
+            lab,
+            world: &replayed.header.world,
+            seed: replayed.header.seed,
+            nodes: replayed.header.nodes.clone(),
             outcome: Map::new(),
             done: false,
-            violation: replay.violation(),
+            violation: replayed.violation.as_ref(),
             unknown: None,
-            tally: replay.tally(),
+            tally: &replayed.tally,
             faults: played.faults(),
             idle_faults: Vec::new(),
             trace_hash: played.hash().to_string(),

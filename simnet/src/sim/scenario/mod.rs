@@ -37,7 +37,7 @@ pub(crate) use step::{Act, Step, Verb, means};
 use crate::cluster::Cluster;
 use crate::monitor::{Monitor, Violation};
 use crate::process::Observe;
-use crate::sim::Sim;
+use crate::sim::{Run, Sim};
 use crate::trace::Name;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -61,8 +61,6 @@ pub(crate) struct Script {
     pub syncs: Syncs,
     /// Whether to skip a step that cannot be taken. Otherwise the run ends there.
     pub lenient: bool,
-    /// Whether the steps include the outsiders' messages. Otherwise the test sends them.
-    pub plays_outsiders: bool,
 }
 
 /// A schedule in words.
@@ -113,11 +111,10 @@ impl Scenario {
 
     /// Runs the schedule on `cluster`, with `monitor` watching, and records it.
     pub fn run<P: Observe>(&self, cluster: &Cluster<P>, monitor: impl Monitor<P> + 'static) -> Played<P> {
-        let script = Arc::new(Script { plays_outsiders: true, ..self.script.clone() });
+        let script = Arc::new(self.script.clone());
         let sim = Sim::new(self.seed, cluster).recording(true).recording_views();
-        let names: Vec<&Name> = cluster.names().collect();
-        if names.iter().copied().ne(&self.nodes) {
-            let names: Vec<&str> = names.iter().map(|name| &***name).collect();
+        let names = &cluster.roster().names;
+        if *names != self.nodes {
             let deviation = Deviation {
                 line: 0,
                 step: format!("nodes {}", self.nodes.join(" ")),
@@ -126,9 +123,10 @@ impl Scenario {
             return Played { sim, end: End::Deviated(deviation) };
         }
         let mut sim = sim.scripted(&script).with_monitor(monitor);
+        sim.read = Some(|json| serde_json::from_str(json));
         let length_us = script.steps.last().map_or(0, |step| step.at_us);
         sim.run_for(std::time::Duration::from_micros(length_us));
-        let end = sim.end_of_script();
+        let end = sim.results().end_of_script();
         Played { sim, end }
     }
 

@@ -172,7 +172,7 @@ mod tests {
             let is_soon = |at_us: u64| at_us < now + 10_000;
             let keeps =
                 |at_us: u64, seq: u64| is_soon(at_us) || most_pending == 20_000 && !seq.is_multiple_of(3);
-            order.retain(|entry| keeps(entry.at_us, entry.seq_and_slot));
+            order.retain(&mut |entry| keeps(entry.at_us, entry.seq_and_slot));
             expected.retain(|key| keeps((key >> 64) as u64, *key as u64));
             assert_eq!(order.len(), expected.len());
         }

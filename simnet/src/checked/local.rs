@@ -207,7 +207,7 @@ impl Machine {
         let renamer = search.renamer.filter(|_| symmetric);
         Machine {
             names: search.names.clone(),
-            has_process: ids().map(|node| protocol.build(node).is_some()).collect(),
+            has_process: ids().map(|node| protocol.has_process(node)).collect(),
             may_crash: ids().map(|node| search.crashes > 0 && search.may_crash.contains(&node)).collect(),
             protocol,
             nodes: Table::new(),

@@ -139,7 +139,7 @@ pub(crate) struct Search {
     order: Order,
     pub threads: usize,
     pub most_states: Option<usize>,
-    /// Interchangeable nodes, and how names are changed.
+    /// Interchangeable nodes.
     pub groups: Vec<Vec<NodeId>>,
     renamer: Option<Renamer>,
     pub forgets_spent: bool,

@@ -61,6 +61,8 @@ const OWN_TYPES: &str = "a search gives a protocol its own values back";
 
 /// The operations of the search that need the lab's types.
 pub(super) trait Protocol: Send + Sync {
+    /// Whether `node` is no outsider.
+    fn has_process(&self, node: NodeId) -> bool;
     /// A new process of `node`; `None` for an outsider.
     fn build(&self, node: NodeId) -> Option<Value>;
     /// The process after its handler for `stimulus`, and the handler's effects.
@@ -83,7 +85,7 @@ pub(super) trait Protocol: Send + Sync {
     ) -> Result<Option<Value>, Violation>;
     /// The name and the body of a message, for a trace.
     fn message(&self, message: &Value) -> (&'static str, Option<Json>);
-    /// A message as its author wrote it.
+    /// A message as `Debug` prints it.
     fn words(&self, message: &Value) -> String;
     /// The name of a timer.
     fn timer(&self, timer: &Value) -> String;
@@ -105,6 +107,10 @@ where
     P: Observe<Message: Send + Sync, Timer: Send + Sync, Output: Send + Sync> + Send + Sync,
     M: Monitor<P> + Clone + Eq + Hash + Send + Sync + 'static,
 {
+    fn has_process(&self, node: NodeId) -> bool {
+        self.cluster.factory(node).is_some()
+    }
+
     fn build(&self, node: NodeId) -> Option<Value> {
         Some(Value::new(self.cluster.build(node)?))
     }

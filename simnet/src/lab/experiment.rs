@@ -39,7 +39,7 @@ pub struct File<R: Default> {
     pub topology: Option<Topology>,
     /// Which node runs on which host.
     pub placement: Option<Placement>,
-    /// How long a sync takes. In a file also `"measured"`: as long as on this machine, see [`measured_sync`](super::measured_sync).
+    /// How long a sync takes. In a file also `"measured"`: as long as on this machine, see [`measured_sync`].
     pub sync: Delay,
     /// The faults and their times.
     pub faults: Plan,

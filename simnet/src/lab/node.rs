@@ -94,6 +94,7 @@ pub(super) fn node(shell: &Shell, protocol: &Protocol, arguments: &Arguments) ->
         // The other nodes know this node's address; here the address to bind replaces it.
         peers.add(name, Host { name: listen.ip().to_string(), port: listen.port() });
     }
+    // A mistake in the rest of the file is refused, too.
     experiment::shared(arguments.experiment.as_deref())?;
     let roles = (protocol.read)(arguments.experiment.as_deref())?;
     let setup = roles.with_changes(arguments.roles.as_deref())?.sized(&|kind| peers.count(kind));

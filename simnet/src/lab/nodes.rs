@@ -50,6 +50,7 @@ pub struct Listed {
 
 /// Prints the nodes.
 pub(super) fn nodes(shell: &Shell, protocol: &Protocol, arguments: &Arguments) -> anyhow::Result<ExitCode> {
+    // A mistake in the rest of the file is refused, too.
     experiment::shared(arguments.experiment.as_deref())?;
     let setup = (protocol.read)(arguments.experiment.as_deref())?;
     setup.check().map_err(|error| anyhow!("{}: {error}", shown(arguments.experiment.as_deref())))?;

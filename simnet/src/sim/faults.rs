@@ -225,13 +225,11 @@ impl<P: Process> Sim<P> {
 
     /// The messages that were lost to a rule arrive now, each copy once.
     fn deliver_late(&mut self, rule: Rule) {
-        for Kept { from, to, id, message } in late(rule, &mut self.fault_random) {
-            let message = self.numbered[message].clone();
+        for Kept { from, to, id, message: number } in late(rule, &mut self.fault_random) {
+            let message = self.numbered[number].take().expect("a rule keeps a message until its end");
+            self.free_numbers.push(number);
             self.tally.fault("late");
             self.queue.push(self.now.0, Event::Deliver { from, to, id, waited: false, message });
-        }
-        if self.rules.is_empty() {
-            self.numbered.clear();
         }
     }
 

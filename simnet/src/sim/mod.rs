@@ -135,7 +135,9 @@ pub struct Sim<P: Process> {
     /// Faults of the network in force.
     rules: Vec<Rule>,
     /// The messages that rules and scripts keep: these know them by their places here.
-    numbered: Vec<P::Message>,
+    numbered: Vec<Option<P::Message>>,
+    /// The empty places among them.
+    free_numbers: Vec<usize>,
     /// All faults that were ever planned.
     faults: Vec<FaultState>,
     /// After the storm: no fault begins or ends any more.
@@ -222,6 +224,7 @@ impl<P: Process> Sim<P> {
             tally: Tally::new(count),
             rules: Vec::new(),
             numbered: Vec::new(),
+            free_numbers: Vec::new(),
             faults: Vec::new(),
             frozen: false,
             held: Vec::new(),
@@ -432,8 +435,12 @@ impl<P: Process> Sim<P> {
 
     /// Keeps a message for a rule or a script, under a number.
     fn number(&mut self, from: NodeId, to: NodeId, id: u64, message: P::Message) -> Kept<usize> {
-        self.numbered.push(message);
-        Kept { from, to, id, message: self.numbered.len() - 1 }
+        let number = self.free_numbers.pop().unwrap_or(self.numbered.len());
+        if number == self.numbered.len() {
+            self.numbered.push(None);
+        }
+        self.numbered[number] = Some(message);
+        Kept { from, to, id, message: number }
     }
 
     /// Whether this is left out of the run.

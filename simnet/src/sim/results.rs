@@ -13,7 +13,7 @@ use crate::time::Time;
 use crate::trace::{Header, Kind, Name, Trace};
 use serde_json::Map;
 
-/// The results of a run so far. Each is that of the [`Sim`]'s method of this name.
+/// The results of a run so far. See the fields of [`Sim`].
 pub(crate) struct Results<'a> {
     pub seed: u64,
     pub names: &'a [Name],

@@ -182,11 +182,6 @@ fn left_out(script: &Script, roster: &Roster) -> BTreeSet<Item> {
     script.without.iter().filter_map(|name| roster.find(name)).map(Item::Node).collect()
 }
 
-/// A message as JSON, by way of the tree that traces need anyway: a second format would be compiled for each type in it.
-fn json_of(message: &impl Message) -> serde_json::Result<String> {
-    Ok(serde_json::to_value(message)?.to_string())
-}
-
 /// Reads a message from JSON.
 pub(super) type Read<M> = fn(&str) -> serde_json::Result<M>;
 
@@ -347,7 +342,7 @@ impl<P: Process> Sim<P> {
     /// Whether a step of the script expects the test to send this. A message that no step names is left out, as others are.
     #[cold]
     pub(super) fn script_sends(&mut self, from: NodeId, to: NodeId, message: &P::Message) -> bool {
-        let Ok(message) = json_of(message) else { return false };
+        let Ok(message) = serde_json::to_string(message) else { return false };
         let (sender, reader) = (self.name_of(from), self.name_of(to));
         let playing = self.playing();
         playing.expects(&sender, &reader, &message)
@@ -364,7 +359,7 @@ impl<P: Process> Sim<P> {
             return Err(format!("{to} is down"));
         }
         let Kept { id, message, .. } = self.playing().take(verb, place);
-        let message = self.numbered[message].clone();
+        let message = self.numbered[message].clone().expect("a script keeps its messages");
         if verb == Verb::Lose {
             self.tally.fault("drop");
             self.lose(sender, reader, id, &message, sender, "lost by the network");
@@ -421,7 +416,7 @@ impl<P: Process> Sim<P> {
 
     #[cold]
     pub(super) fn log_send(&mut self, from: NodeId, to: NodeId, message: &P::Message) {
-        if let Ok(json) = json_of(message) {
+        if let Ok(json) = serde_json::to_string(message) {
             self.log(Act::Send { from: self.name_of(from), to: self.name_of(to), json });
         }
     }

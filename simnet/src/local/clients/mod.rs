@@ -451,7 +451,9 @@ impl Clients {
                 if !request.said.is_empty() {
                     self.tell(number, |bytes| bytes.extend(request.said));
                 }
-                let Some(()) = request.message else { continue };
+                if request.message.is_none() {
+                    continue;
+                }
                 let needed = request.length + request.answer;
                 self.take_room(number, signals, request.number.unwrap_or(place), needed).await;
                 if !conversation.pass_on().await {

@@ -65,7 +65,8 @@ impl<T: Eq + Hash> Alarms<T> {
     /// Sets the alarm for `timer`, or moves it.
     pub fn set(&mut self, timer: T, at_us: u64) {
         self.cancel(&timer);
-        match self.timers.get_mut(self.index.add(self.index.hasher.hash_one(&timer), at_us)) {
+        let number = self.index.add(self.index.hasher.hash_one(&timer), at_us);
+        match self.timers.get_mut(number) {
             Some(free) => *free = Some(timer),
             None => self.timers.push(Some(timer)),
         }

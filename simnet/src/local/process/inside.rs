@@ -1,5 +1,5 @@
 //! The part of a node that has the lab's types: its engine, its gateway, and the reader of its news. The [`node`](super::node) around it sees letters
-//! and writes only, so it is compiled once for the programs of all labs.
+//! and writes only, so it is compiled once for the labs' shared commands. [`run`](super::node::run) keeps the types, so that its future can be `Send`.
 
 use super::engine::{Action, Engine};
 use super::node::{News, Options};
@@ -18,7 +18,7 @@ use std::task::{Context, Poll};
 pub(super) trait Inside {
     /// See [`Process::REPAIRS_LOG`](crate::Process::REPAIRS_LOG).
     fn repairs_log(&self) -> bool;
-    /// Builds the engine, once the storage is read. All methods below need it.
+    /// Builds the engine, once the storage is read.
     fn open(&mut self, place: Place, options: &Options, contents: Contents);
     /// Takes the requests of the gateway, as soon as there is one.
     fn poll_requests(&mut self, context: &mut Context<'_>) -> Poll<()>;
@@ -109,11 +109,12 @@ impl<P: Observe, T: FnMut(News<'_, P::Output>)> Inside for Typed<P, T> {
 
     fn answer(&mut self) -> bool {
         let foreign = self.engine().take_foreign();
-        let (Some(gateway), false) = (&mut self.gateway, foreign.is_empty()) else { return false };
+        let Some(gateway) = &mut self.gateway else { return false };
+        let has_answers = !foreign.is_empty();
         for message in foreign {
             gateway.answer(message);
         }
-        true
+        has_answers
     }
 
     fn act(&mut self, heard: &[Name], letters: &mut Vec<(NodeId, Letter)>) -> Option<Vec<Write>> {

@@ -291,7 +291,7 @@ impl Disk {
 
 struct Shell<'a, I: ?Sized> {
     options: Options,
-    engine: &'a mut I,
+    inside: &'a mut I,
     clock: RunClock,
     wire: Wire,
     disk: Disk,
@@ -345,12 +345,12 @@ pub async fn run_with_gateway<P: Observe>(
 
 /// [`run_with_gateway`], for a node whose user has typed the addresses of all nodes.
 pub(super) async fn run_among(
-    engine: &mut (impl Inside + ?Sized),
+    inside: &mut (impl Inside + ?Sized),
     options: Options,
     (bound, addresses, hosts): (Bound, Addresses, Vec<String>),
     stop: impl Future<Output = ()>,
 ) -> Result<Report, NodeError> {
-    let (disk, contents, written) = Disk::open(&options, engine.repairs_log())?;
+    let (disk, contents, written) = Disk::open(&options, inside.repairs_log())?;
     let ahead = Duration::from_micros(options.epoch_us.saturating_sub(unix_us()));
     // Another machine's clock may be wrong for good.
     sleep(ahead.min(LONGEST_AHEAD)).await;
@@ -364,7 +364,7 @@ pub(super) async fn run_among(
         }
         None => None,
     };
-    engine.open(place, &options, contents);
+    inside.open(place, &options, contents);
     let delays = Random::new(options.seed, Purpose::Network);
     // Each node's wire has its own random faults.
     let wire_seed = options.seed.wrapping_add(u64::from(options.me.0) << 32);
@@ -373,7 +373,7 @@ pub(super) async fn run_among(
     wire.counts().know(Known { names: options.names.clone(), hosts });
     let mut shell = Shell {
         options,
-        engine,
+        inside,
         clock,
         wire,
         disk,
@@ -399,7 +399,7 @@ impl<I: Inside + ?Sized> Shell<'_, I> {
     async fn live(&mut self, written: u64, stop: impl Future<Output = ()>) -> Result<(), NodeError> {
         tokio::pin!(stop);
         let now_us = self.clock.now_us();
-        self.engine.start(written, now_us)?;
+        self.inside.start(written, now_us)?;
         loop {
             self.carry_out().await?;
             self.has_sent = false;
@@ -408,7 +408,7 @@ impl<I: Inside + ?Sized> Shell<'_, I> {
             tokio::select! {
                 () = &mut stop => return Ok(()),
                 letter = self.wire.receive(), if !halted => self.receive(&letter)?,
-                () = poll_fn(|context| self.engine.poll_requests(context)), if !halted => self.engine.serve(self.clock.now_us())?,
+                () = poll_fn(|context| self.inside.poll_requests(context)), if !halted => self.inside.serve(self.clock.now_us())?,
                 done = self.disk.finished(), if !halted => {
                     done?;
                     self.synced();
@@ -419,7 +419,7 @@ impl<I: Inside + ?Sized> Shell<'_, I> {
     }
 
     fn receive(&mut self, letter: &Letter) -> Result<(), NodeError> {
-        if let Err(why) = self.engine.receive(letter, self.clock.now_us())? {
+        if let Err(why) = self.inside.receive(letter, self.clock.now_us())? {
             crate::text::warn(format_args!(
                 "{}: refused a message of {}: {why}; start all nodes from the same build",
                 self.wire.counts().node(self.options.me),
@@ -453,14 +453,14 @@ impl<I: Inside + ?Sized> Shell<'_, I> {
             yield_now().await;
             yield_now().await;
             let letters = self.wire.waiting(AT_ONCE);
-            if !self.engine.take_requests(AT_ONCE) && letters.is_empty() {
+            if !self.inside.take_requests(AT_ONCE) && letters.is_empty() {
                 break;
             }
             self.alone = 0;
             letters.iter().try_for_each(|letter| self.receive(letter))?;
-            self.engine.serve(self.clock.now_us())?;
+            self.inside.serve(self.clock.now_us())?;
             writes.extend(self.act()?.into_iter().flatten());
-            writes.append(&mut self.engine.take_unsynced());
+            writes.append(&mut self.inside.take_unsynced());
         }
         Ok(())
     }
@@ -468,12 +468,12 @@ impl<I: Inside + ?Sized> Shell<'_, I> {
     fn synced(&mut self) {
         let now_us = self.clock.now_us();
         self.marks_at = (!matches!(self.disk, Disk::None)).then_some(now_us + MARKS_AFTER_US);
-        self.engine.synced(now_us);
+        self.inside.synced(now_us);
     }
 
     fn wakes_at(&mut self) -> Option<Instant> {
         let delayed = self.delayed.keys().next().map(|(at_us, _)| *at_us);
-        let engine = if self.halted { None } else { self.engine.wakes_at() };
+        let engine = if self.halted { None } else { self.inside.wakes_at() };
         delayed.into_iter().chain(engine).chain(self.marks_at).min().map(|at_us| self.clock.instant(at_us))
     }
 
@@ -491,20 +491,20 @@ impl<I: Inside + ?Sized> Shell<'_, I> {
             self.disk.mark()?;
         }
         if !self.halted {
-            self.engine.wake(now_us)?;
+            self.inside.wake(now_us)?;
             // Messages of the node to itself.
             for _ in 1..AT_ONCE {
-                if self.options.halt_after.is_some() || self.engine.wakes_at() != Some(0) {
+                if self.options.halt_after.is_some() || self.inside.wakes_at() != Some(0) {
                     break;
                 }
-                self.engine.wake(now_us)?;
+                self.inside.wake(now_us)?;
             }
         }
         Ok(())
     }
 
     fn record(&mut self) -> io::Result<()> {
-        let events = self.engine.take_events();
+        let events = self.inside.take_events();
         let is = |event: &Event, kind: Kind, name: &Option<String>| {
             event.kind == kind && name.is_some() && event.name.as_deref() == name.as_deref()
         };
@@ -522,11 +522,11 @@ impl<I: Inside + ?Sized> Shell<'_, I> {
         let before = self.halted;
         self.record()?;
         let mut letters = Vec::new();
-        self.has_sent |= self.engine.answer();
-        let commit = self.engine.act(&std::mem::take(&mut self.heard), &mut letters);
+        self.has_sent |= self.inside.answer();
+        let commit = self.inside.act(&std::mem::take(&mut self.heard), &mut letters);
         letters.into_iter().for_each(|(to, letter)| self.send(to, letter));
         if self.halted && !before {
-            self.engine.tell_halted();
+            self.inside.tell_halted();
         }
         Ok(commit)
     }
@@ -563,7 +563,7 @@ impl<I: Inside + ?Sized> Shell<'_, I> {
         if let Disk::AtWork(_) = self.disk {
             self.disk.finished().await?;
         }
-        let unsynced = self.engine.take_unsynced();
+        let unsynced = self.inside.take_unsynced();
         if !unsynced.is_empty() && self.disk.commit(unsynced, SOON)? {
             self.disk.finished().await?;
         }
@@ -574,7 +574,7 @@ impl<I: Inside + ?Sized> Shell<'_, I> {
     fn report(&mut self) -> Report {
         let counts = self.wire.counts();
         Report {
-            tally: self.engine.tally().clone(),
+            tally: self.inside.tally().clone(),
             wire: WireReport {
                 bytes_sent: counts.bytes_sent(),
                 bytes_received: counts.bytes_received(),

@@ -62,8 +62,9 @@ pub(super) trait Processes {
     fn read_message(&mut self, json: &Value) -> Option<Numbered>;
     /// Reads an output. Returns whether it is of this protocol.
     fn read_output(&mut self, node: NodeId, at: Time, json: &Value) -> bool;
-    fn are_equal(&self, one: Numbered, other: Numbered) -> bool;
-    /// A message as its author wrote it.
+    /// Whether the message that was `read` last is the `expected` one. If so, only that is kept.
+    fn merge(&mut self, expected: Numbered, read: Numbered) -> bool;
+    /// A message as `Debug` prints it.
     fn words(&self, message: Numbered) -> String;
     /// Reports an event to the monitors.
     fn happens(&mut self, node: NodeId, at: Time, seen: Seen) -> Result<(), Violation>;
@@ -77,17 +78,20 @@ pub(super) struct Life<P: Process> {
     pub told_before: usize,
 }
 
-pub(super) struct Table<P: Process>(pub Vec<Option<Life<P>>>, Cluster<P>);
+pub(super) struct Table<P: Process> {
+    pub lives: Vec<Option<Life<P>>>,
+    cluster: Cluster<P>,
+}
 
 impl<P: Process> Nodes<P> for Table<P> {
     fn process(&self, node: NodeId) -> Option<&P> {
-        Some(&self.0[node.index()].as_ref()?.process)
+        Some(&self.lives[node.index()].as_ref()?.process)
     }
     fn name(&self, node: NodeId) -> &str {
-        &self.1.roster().names[node.index()]
+        &self.cluster.roster().names[node.index()]
     }
     fn count(&self) -> usize {
-        self.0.len()
+        self.lives.len()
     }
 }
 
@@ -101,8 +105,8 @@ pub(super) struct Typed<'a, P: Process> {
 
 impl<'a, P: Process> Typed<'a, P> {
     pub fn new(cluster: &Cluster<P>, monitors: Vec<&'a mut dyn Monitor<P>>) -> Self {
-        let mut nodes = Table(Vec::new(), cluster.clone());
-        nodes.0.resize_with(cluster.names().len(), || None);
+        let mut nodes = Table { lives: Vec::new(), cluster: cluster.clone() };
+        nodes.lives.resize_with(cluster.names().len(), || None);
         Typed { nodes, monitors, marks: Marks::default(), outputs: Vec::new(), messages: Vec::new() }
     }
 }
@@ -116,15 +120,15 @@ fn number<M: Message>(messages: &mut Vec<M>, message: M) -> Numbered {
 
 impl<P: Process<Output: DeserializeOwned>> Processes for Typed<'_, P> {
     fn is_outsider(&self, node: NodeId) -> bool {
-        self.nodes.1.factory(node).is_none()
+        self.nodes.cluster.factory(node).is_none()
     }
 
     fn crash(&mut self, node: NodeId) {
-        self.nodes.0[node.index()] = None;
+        self.nodes.lives[node.index()] = None;
     }
 
     fn alarm(&self, node: NodeId, name: &str) -> Option<usize> {
-        self.nodes.0[node.index()].as_ref()?.timers.iter().position(|timer| format!("{timer:?}") == name)
+        self.nodes.lives[node.index()].as_ref()?.timers.iter().position(|timer| format!("{timer:?}") == name)
     }
 
     fn react(
@@ -135,9 +139,9 @@ impl<P: Process<Output: DeserializeOwned>> Processes for Typed<'_, P> {
         random: &mut Random,
         contents: &mut Contents,
     ) -> Option<Vec<Effect<Numbered, (), Value>>> {
-        let life = &mut self.nodes.0[node.index()];
+        let life = &mut self.nodes.lives[node.index()];
         if let Cause::Start = cause {
-            let process = self.nodes.1.build(node)?;
+            let process = self.nodes.cluster.build(node)?;
             *life = Some(Life { process, timers: Vec::new(), told_before: self.outputs.len() });
         }
         let Life { process, timers, .. } = life.as_mut()?;
@@ -174,8 +178,12 @@ impl<P: Process<Output: DeserializeOwned>> Processes for Typed<'_, P> {
         true
     }
 
-    fn are_equal(&self, one: Numbered, other: Numbered) -> bool {
-        self.messages[one.number] == self.messages[other.number]
+    fn merge(&mut self, expected: Numbered, read: Numbered) -> bool {
+        let is_equal = self.messages[expected.number] == self.messages[read.number];
+        if is_equal {
+            self.messages.pop();
+        }
+        is_equal
     }
 
     fn words(&self, message: Numbered) -> String {

@@ -110,7 +110,7 @@ where
 
     /// How many of the [outputs](Self::outputs) there were when the last life of `node` began; `None` when it had ended.
     pub fn life(&self, node: NodeId) -> Option<usize> {
-        Some(self.typed.nodes.0.get(node.index())?.as_ref()?.told_before)
+        Some(self.typed.nodes.lives.get(node.index())?.as_ref()?.told_before)
     }
 
     /// What each node waits for, a line each.
@@ -228,7 +228,7 @@ impl Player<'_> {
             None => [json!(name), Value::Null],
         };
         let message = forms.iter().find_map(|json| self.processes.read_message(json));
-        let (Some(to), Some(message), Some(id)) = (to, message, event.id) else {
+        let (Some(to), Some(mut message), Some(id)) = (to, message, event.id) else {
             return Err(self.unfaithful(
                 from,
                 "a message of this protocol",
@@ -236,8 +236,10 @@ impl Player<'_> {
             ));
         };
         // Programs behind a gateway have no process to compare their messages with.
-        if !self.processes.is_outsider(from) {
-            self.expect(from, &Expected::Send(to, message))?;
+        if !self.processes.is_outsider(from)
+            && let Expected::Send(_, own) = self.expect(from, &Expected::Send(to, message))?
+        {
+            message = own;
         }
         self.tally.sent(from, to, message.name, message.bytes);
         self.messages.insert(id, message);
@@ -263,22 +265,26 @@ impl Player<'_> {
     }
 
     /// The recorded effects of a node must be those of its process, in that order. Messages that need not wait for the disk may overtake the others.
-    fn expect(&mut self, node: NodeId, left: &Expected) -> Result<(), Violation> {
+    /// Returns the effect of the process.
+    fn expect(&mut self, node: NodeId, left: &Expected) -> Result<Expected, Violation> {
         let expected = &mut self.nodes[node.index()].expected;
         let next = expected.iter().position(|other| other.waits_for_sync() == left.waits_for_sync());
+        let expected = next.and_then(|place| expected.remove(place));
+        let is_equal = match (&expected, left) {
+            (Some(Expected::Output(one)), Expected::Output(other)) => one == other,
+            (Some(Expected::Send(to, one)), Expected::Send(reader, other)) => {
+                to == reader && self.processes.merge(*one, *other)
+            }
+            _ => false,
+        };
         let words = |effect: &Expected| match effect {
             Expected::Send(to, message) => format!("{} to {to}", self.processes.words(*message)),
             Expected::Output(output) => format!("the output {output}"),
         };
-        match (&next.and_then(|place| expected.remove(place)), left) {
-            (Some(Expected::Output(one)), Expected::Output(other)) if one == other => Ok(()),
-            (Some(Expected::Send(to, one)), Expected::Send(reader, other))
-                if to == reader && self.processes.are_equal(*one, *other) =>
-            {
-                Ok(())
-            }
-            (Some(expected), _) => Err(self.unfaithful(node, &words(expected), &words(left))),
-            (None, _) => Err(self.unfaithful(node, "nothing", &words(left))),
+        match expected {
+            Some(expected) if is_equal => Ok(expected),
+            Some(expected) => Err(self.unfaithful(node, &words(&expected), &words(left))),
+            None => Err(self.unfaithful(node, "nothing", &words(left))),
         }
     }
 

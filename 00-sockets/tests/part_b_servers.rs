@@ -3,12 +3,13 @@
 mod neighbours;
 
 use neighbours::{Peer, Watched, request};
-use simnet::rule::{expect, expect_that};
+use simnet::rule::{expect, expect_ok, expect_that};
+use socket2::{Domain, Socket, Type};
 use sockets::message::{Reply, factorial};
 use sockets::naive;
-use sockets::serve::{Ending, Event, Model, Settings};
+use sockets::serve::{Ending, Event, Model, Settings, listen};
 use std::io::{self, BufReader, ErrorKind, Read, Write};
-use std::net::{Shutdown, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::time::Duration;
 
 const SIDE_BY_SIDE: [Model; 3] = [Model::Threads, Model::Poll, Model::Async];
@@ -217,4 +218,56 @@ fn part_b_a_silent_client_is_closed() {
             expect(rule, Ending::Silent, server.ending(silent.address()));
         }
     }
+}
+
+/// An address of this machine that no other test uses: nobody takes its ports between two lives of a server. Elsewhere than on Linux a
+/// machine has one such address only.
+const OWN: Ipv4Addr =
+    if cfg!(target_os = "linux") { Ipv4Addr::new(127, 0, 0, 77) } else { Ipv4Addr::LOCALHOST };
+
+/// A connection that the server has closed first stays in `TIME_WAIT` on its port, for a minute. A server that starts again then is refused the port.
+#[test]
+fn part_b_a_server_can_start_again_at_once() {
+    let naive = |address: SocketAddr| {
+        let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
+        let listening = socket.bind(&address.into()).and_then(|()| socket.listen(1));
+        listening.map(|()| TcpListener::from(socket)).map_err(|error| error.kind())
+    };
+    let ours = |address: SocketAddr| listen(address, 1).map_err(|error| error.kind());
+    // A server's life: one connection, which it closes first.
+    let lived = |listener: TcpListener| {
+        let address = listener.local_addr().unwrap();
+        let mut client = TcpStream::connect(address).unwrap();
+        drop(listener.accept().unwrap());
+        expect("the server has closed first", 0, client.read(&mut [0; 1]).unwrap());
+        address
+    };
+    let refused = naive(lived(naive((OWN, 0).into()).unwrap()));
+    let holds = matches!(refused, Err(ErrorKind::AddrInUse));
+    expect_that("the mistake: the port is kept by a connection that is over", "AddrInUse", holds, refused);
+
+    let first = expect_ok("a server gets a port", "a listener", ours((OWN, 0).into()));
+    let address = lived(first);
+    let again = expect_ok("a server that starts again gets its port at once", "a listener", ours(address));
+    let second = ours(address);
+    let holds = matches!(second, Err(ErrorKind::AddrInUse));
+    expect_that("two servers at once do not get one port", "AddrInUse", holds, second);
+    drop(again);
+}
+
+/// Nobody accepts. Linux lets one more connection wait than the backlog says, and does not answer the next.
+#[test]
+#[cfg(target_os = "linux")]
+fn part_b_listener_has_the_backlog_that_was_asked_for() {
+    let listener =
+        expect_ok("a server gets a port", "a listener", listen((Ipv4Addr::LOCALHOST, 0).into(), 1));
+    let address = listener.local_addr().unwrap();
+    let connect = |_| TcpStream::connect_timeout(&address, Duration::from_millis(100)).ok();
+    let waiting: Vec<TcpStream> = (0..10).map_while(connect).collect();
+    expect_that(
+        "a backlog of 1 is soon full",
+        "fewer than 10 connections",
+        waiting.len() < 10,
+        waiting.len(),
+    );
 }

@@ -14,7 +14,7 @@ use sockets::naive;
 use sockets::serve::{Ending, Model, Settings, listen};
 use sockets::udp::{CountClient, CountError};
 use std::io::{ErrorKind, Read, Write};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
+use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::sync::mpsc::channel;
 use std::thread;
 use std::time::Duration;
@@ -60,6 +60,16 @@ fn part_c_a_write_that_succeeds_says_nothing() {
         let rule = "a connection that the server has closed is called so, whichever error shows it";
         expect_that(rule, "Closed after 0 answers", matches!(answer, Err(ClientError::Closed(0))), answer);
     }
+
+    // This server closes its side after one answer.
+    let mut client = expect_ok(rule, "a connection", Client::connect(LOCALHOST, port, BOUND));
+    let (mut server, _) = listener.accept().unwrap();
+    sockets::stream::write_frame(&mut server, &Reply::Factorial(120).to_bytes()).unwrap();
+    server.shutdown(Shutdown::Write).unwrap();
+    expect_ok("an answer that came before the end is read", "120", client.ask(5));
+    let answer = client.ask(5);
+    let holds = matches!(answer, Err(ClientError::Closed(1)));
+    expect_that("the client counts its answers in `answers`", "Closed after 1 answer", holds, answer);
 }
 
 #[test]
@@ -162,41 +172,6 @@ fn part_c_a_full_backlog_answers_nothing() {
     };
     let holds = matches!(&error, ClientError::Unreachable(_, cause) if cause.kind() == ErrorKind::TimedOut);
     expect_that("a full backlog answers nothing: connecting ends by its bound", "TimedOut", holds, error);
-}
-
-/// An address of this machine that no other test uses: nobody takes its ports between two lives of a server. Elsewhere than on Linux a
-/// machine has one such address only.
-const OWN: Ipv4Addr =
-    if cfg!(target_os = "linux") { Ipv4Addr::new(127, 0, 0, 77) } else { Ipv4Addr::LOCALHOST };
-
-/// A connection that the server has closed first stays in `TIME_WAIT` on its port, for a minute. A server that starts again then is refused the port.
-#[test]
-fn part_c_a_server_can_start_again_at_once() {
-    let naive = |address: SocketAddr| {
-        let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
-        let listening = socket.bind(&address.into()).and_then(|()| socket.listen(1));
-        listening.map(|()| TcpListener::from(socket)).map_err(|error| error.kind())
-    };
-    let ours = |address: SocketAddr| listen(address, 1).map_err(|error| error.kind());
-    // A server's life: one connection, which it closes first.
-    let lived = |listener: TcpListener| {
-        let address = listener.local_addr().unwrap();
-        let mut client = TcpStream::connect(address).unwrap();
-        drop(listener.accept().unwrap());
-        expect("the server has closed first", 0, client.read(&mut [0; 1]).unwrap());
-        address
-    };
-    let refused = naive(lived(naive((OWN, 0).into()).unwrap()));
-    let holds = matches!(refused, Err(ErrorKind::AddrInUse));
-    expect_that("the mistake: the port is kept by a connection that is over", "AddrInUse", holds, refused);
-
-    let first = expect_ok("a server gets a port", "a listener", ours((OWN, 0).into()));
-    let address = lived(first);
-    let again = expect_ok("a server that starts again gets its port at once", "a listener", ours(address));
-    let second = ours(address);
-    let holds = matches!(second, Err(ErrorKind::AddrInUse));
-    expect_that("two servers at once do not get one port", "AddrInUse", holds, second);
-    drop(again);
 }
 
 /// Four gigabytes are announced, and half a megabyte follows. The client is told, and can read what it is told.

@@ -7,6 +7,7 @@ use simnet::rule::{expect, expect_ok, expect_that};
 use stage::{ANYWHERE, BOUND, Tasks, act, nobody, play};
 use std::collections::BTreeSet;
 use std::time::Duration;
+use tokio::io::AsyncWriteExt;
 use tokio::sync::mpsc::unbounded_channel;
 use zeromq::{DealerSocket, ReqSocket, RouterSocket, Socket, SocketRecv, SocketSend};
 use zmq::attach::{frames, message};
@@ -185,7 +186,26 @@ fn part_d_a_client_gives_up_and_says_so_in_one_line() {
         let more = tokio::time::timeout(SHORT, server.recv()).await.is_ok();
         expect("and asks no more", false, more);
 
+        // The next server speaks no ZeroMQ, so each try fails at once.
         drop(server);
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let endpoint = format!("tcp://{}", listener.local_addr().unwrap());
+        let mut tasks = Tasks::new();
+        tasks.spawn(async move {
+            let mut open = Vec::new();
+            loop {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                let _ = stream.write_all(&[b'?'; 64]).await;
+                open.push(stream);
+            }
+        });
+        let mut client = Client::new(&endpoint, SHORT, 2).unwrap();
+        let begun = tokio::time::Instant::now();
+        let _ = act(&mut tasks, client.ask("a", |_| {})).await;
+        let rule = "a try that fails early takes its whole time, so that the server can come back";
+        let took = begun.elapsed();
+        expect_that(rule, "100ms or more for two tries", took >= SHORT, took);
+
         let (_taken, at) = nobody();
         let mut client = Client::new(&at, SHORT, 2).unwrap();
         let answer = client.ask("a", |_| {}).await;

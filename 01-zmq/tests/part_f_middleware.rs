@@ -153,7 +153,9 @@ fn part_f_what_is_no_message_is_refused_in_one_line() {
         Ok(asked.clone()),
         from_bytes("a request", &to_bytes(&asked)),
     );
-    let long = vec![b'x'; LONGEST + 1];
+    // Spaces may follow a message, so only its length is wrong.
+    let mut long = to_bytes(&asked);
+    long.resize(LONGEST + 1, b' ');
     let malformed: [&[u8]; 8] = [
         b"",
         b"hello",

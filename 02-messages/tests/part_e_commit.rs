@@ -162,6 +162,9 @@ fn part_e_sends_again_to_those_that_are_silent() {
     let (_, sent) = next_alarm("the coordinator waits for acknowledgements", &mut solo);
     expect_sent("only who has not acknowledged is told again", &sent, &to(&[P[1], P[2]], COMMIT));
     solo.receive(P[1], Message::Ack);
+    let rule = "the coordinator repeats a commit until the last participant has acknowledged it";
+    let (_, sent) = next_alarm(rule, &mut solo);
+    expect_sent(rule, &sent, &[(P[2], COMMIT)]);
     solo.receive(P[2], Message::Ack);
     expect("after the last acknowledgement nothing is left to do", 0, solo.alarms().count());
 }

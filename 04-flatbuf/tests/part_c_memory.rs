@@ -1,4 +1,6 @@
-//! Part C: what a publisher announces takes no memory. The largest allocation of this process is watched, so it has this one test.
+//! Part C: what frames cost in memory.
+//!
+//! All tests that watch allocations stand here: the grader makes one program of a lab's tests, and a program has one allocator.
 
 #![allow(
     unsafe_code,
@@ -12,14 +14,21 @@ mod stranger;
 use flatbuf::gate::{GateError, LONGEST_FRAME};
 use flatbuf::limits::Limits;
 use flatbuf::pubsub::subscriber::{SubscribeError, Subscriber};
+use flatbuf::topic::{read::read, write::Writer};
 use simnet::rule::{expect, expect_that};
 use stage::{BOUND, Tasks, act, play};
 use std::alloc::{GlobalAlloc, Layout, System};
+use std::cell::Cell;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::io::AsyncWriteExt;
 
 /// The largest allocation that anybody has asked for.
 static LARGEST: AtomicUsize = AtomicUsize::new(0);
+
+thread_local! {
+    /// How many allocations this thread has asked for.
+    static COUNT: Cell<u64> = const { Cell::new(0) };
+}
 
 struct Watching;
 
@@ -27,6 +36,7 @@ struct Watching;
 unsafe impl GlobalAlloc for Watching {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         LARGEST.fetch_max(layout.size(), Ordering::Relaxed);
+        COUNT.set(COUNT.get() + 1);
         // SAFETY: as promised to this method.
         unsafe { System.alloc(layout) }
     }
@@ -38,6 +48,7 @@ unsafe impl GlobalAlloc for Watching {
 
     unsafe fn realloc(&self, at: *mut u8, layout: Layout, size: usize) -> *mut u8 {
         LARGEST.fetch_max(size, Ordering::Relaxed);
+        COUNT.set(COUNT.get() + 1);
         // SAFETY: as promised to this method.
         unsafe { System.realloc(at, layout, size) }
     }
@@ -86,4 +97,40 @@ fn part_c_nine_bytes_of_a_stranger_take_no_memory() {
             largest,
         );
     });
+}
+
+/// How many allocations this thread makes in `of`.
+fn allocations(of: impl FnOnce()) -> u64 {
+    let before = COUNT.with(Cell::get);
+    of();
+    COUNT.with(Cell::get) - before
+}
+
+#[test]
+fn part_c_a_look_at_a_frame_allocates_nothing() {
+    expect("this test counts", 1, allocations(|| drop(std::hint::black_box(Box::new(1)))));
+    let limits = Limits::default();
+    let mut sum = 0;
+    let looked = allocations(|| {
+        for _ in 0..1000 {
+            let topic = read(golden::DATA, &limits).expect("flatc wrote it");
+            sum += u64::from(topic.data().unwrap_or_default().iter().sum::<u32>());
+            sum += topic.name().map_or(0, str::len) as u64;
+        }
+    });
+    expect("the frames were really looked at", 14_000, sum);
+    expect("to verify a frame and to read all of it allocates nothing", 0, looked);
+}
+
+#[test]
+fn part_c_a_buffer_like_the_last_one_allocates_nothing() {
+    let mut writer = Writer::default();
+    let sample = golden::data();
+    writer.write(&sample);
+    let written = allocations(|| {
+        for _ in 0..1000 {
+            writer.write(&sample);
+        }
+    });
+    expect("a builder that is kept has its memory", 0, written);
 }

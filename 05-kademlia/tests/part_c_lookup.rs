@@ -36,6 +36,11 @@ fn part_c_lookup_asks_the_rest_at_once_after_a_round_in_vain() {
     lookup.answered(near(20).id, vec![]);
     let rest = vec![near(40), near(50), near(60), near(70), near(80)];
     expect("alpha answers without a nearer node: the rest of the k nearest is asked", rest, lookup.to_ask());
+    expect(
+        "a lookup ends when the k nearest have answered, not with a round in vain",
+        false,
+        lookup.is_over(),
+    );
 }
 
 #[test]

@@ -207,9 +207,13 @@ fn part_b_tells_the_client_when_a_majority_has_accepted() {
             "rule broken: (3) an acceptance counts for its own ballot only\n  expected: silence\n  got: {early:?}"
         );
     }
+    // A second client asks while the ballot is under way.
+    let second = NodeId(11);
+    solo.receive(second, request("green"));
     let sent = solo.receive(A[2], Message::Accepted(red));
-    let told: Vec<_> = sent.iter().map(|sent| (sent.to, sent.message.clone())).collect();
-    let expected = vec![(CLIENT, Message::Chosen { value: Value::from("red") })];
+    let mut told: Vec<_> = sent.iter().map(|sent| (sent.to, sent.message.clone())).collect();
+    told.sort_by_key(|(client, _)| *client);
+    let expected = [CLIENT, second].map(|client| (client, Message::Chosen { value: Value::from("red") }));
     assert!(
         told == expected,
         "rule broken: a client that asked is told\n  expected: {expected:?}\n  got: {told:?}"

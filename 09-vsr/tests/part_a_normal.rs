@@ -52,6 +52,8 @@ fn part_a_request_is_executed_when_a_quorum_has_it() {
     let mut primary = busy_primary(1);
     expect("two of five are no quorum", primary.receive(R2, prepare_ok(1)), &[]);
     expect("a backup counts once", primary.receive(R2, prepare_ok(1)), &[]);
+    let of_another_view = Message::PrepareOk { view: view(5), op: 1 };
+    expect("a PrepareOk counts in its own view only", primary.receive(R3, of_another_view), &[]);
     expect("three of five are a quorum", primary.receive(R4, prepare_ok(1)), &[(CLIENTS, reply(0, 7, 1))]);
     expect("one reply is enough", primary.receive(R5, prepare_ok(1)), &[]);
 }
@@ -197,4 +199,14 @@ fn part_a_clients_with_equal_numbers_get_their_own_replies() {
     assert_eq!(first[0], (seven, reply(0, 7, 1)));
     let second = letters(primary.receive(R2, prepare_ok(2)));
     assert_eq!(second, [(eight, reply(0, 8, 1))]);
+}
+
+#[test]
+fn part_a_backup_takes_nothing_after_a_gap() {
+    let mut backup = replica(R2, 3);
+    // This message makes the given code ask for state. Until the answer comes, `fetch_state` returns before it reaches the task of Part C.
+    backup.receive(R3, Message::StartEpoch { view: view(0).next_epoch() });
+    let sent = backup.receive(R1, prepare(2, &[set(7, 2)], 0));
+    expect("a backup that lacks operation 1 does not acknowledge operation 2", sent, &[]);
+    assert_eq!(numbers(&backup), (0, 0), "rule broken: a log has no gaps");
 }

@@ -129,3 +129,54 @@ fn part_a_higher_term_in_an_answer_ends_the_lead() {
     let rule = "there is a later term, so somebody else may lead (§5.1)";
     expect(rule, "follower in term 7", &*role(&leader));
 }
+
+/// A member that has led term 2, and hears no leader now. Its log has one entry, of that term.
+fn former_leader() -> Alone {
+    let mut member = impatient(3);
+    member.receive(NodeId(1), vote(1, Poll::Pre));
+    time_out(&mut member);
+    member.receive(NodeId(1), vote(2, Poll::Pre));
+    member.receive(NodeId(1), vote(2, Poll::Real));
+    expect("a majority of the votes makes a leader (§5.2)", "leader in term 2", &*role(&member));
+    let result = Appended::Conflicts { prev: 0, hint: at(0, 0) };
+    member.receive(NodeId(2), Message::Appended { term: 3, round: 0, result });
+    expect("a later term ends the lead (§5.1)", "follower in term 3", &*role(&member));
+    time_out(&mut member);
+    member
+}
+
+#[test]
+fn part_a_vote_needs_a_log_that_is_up_to_date() {
+    for (last, granted) in [(at(0, 0), false), (at(1, 7), false), (at(2, 1), true), (at(3, 1), true)] {
+        let sent = former_leader().receive(NodeId(2), asks_for_vote(4, last));
+        let rule = format!(
+            "own log ends at 1 of term 2, the candidate's at {} of term {} (§5.4.1)",
+            last.index, last.term
+        );
+        expect(rule, Some((4, granted)), voted(&sent));
+    }
+}
+
+#[test]
+fn part_a_refused_candidate_keeps_nobody_from_standing() {
+    let mut member = former_leader();
+    let wait = |member: &Alone| member.alarms().map(|(_, wait)| wait).next();
+    let before = wait(&member);
+    member.receive(NodeId(2), asks_for_vote(4, at(1, 9)));
+    expect("only a vote that is granted restarts the election timeout (Figure 2)", before, wait(&member));
+    member.receive(NodeId(2), asks_for_vote(5, at(2, 2)));
+    expect_that(
+        "a granted vote restarts the election timeout",
+        "another wait",
+        before != wait(&member),
+        wait(&member),
+    );
+}
+
+#[test]
+fn part_a_candidate_does_not_depose_a_new_leader() {
+    let (mut leader, _) = elected(3, raft::Pace::default());
+    let sent = leader.receive(NodeId(2), asks_for_vote(9, at(8, 8)));
+    expect("while `hears_leader` holds, a candidate gets no answer (thesis §4.2.3)", None, voted(&sent));
+    expect("the candidate's term does not count either", "leader in term 1", &*role(&leader));
+}

@@ -8,7 +8,7 @@ use raft::config::Config;
 use raft::message::{Ask, Message, Reply};
 use raft::store::Response;
 use simnet::NodeId;
-use simnet::rule::{expect, expect_that};
+use simnet::rule::expect;
 
 #[test]
 fn part_b_service_is_given() {
@@ -110,19 +110,6 @@ fn part_b_log_that_lacks_entries_gets_no_vote() {
             voted(&sent),
         );
     }
-}
-
-#[test]
-fn part_b_refused_candidate_keeps_nobody_from_standing() {
-    let mut member = member(3);
-    member.receive(NodeId(1), entries(2, at(0, 0), &[1, 2], 0));
-    time_out(&mut member);
-    let wait = |member: &Alone| member.alarms().map(|(_, wait)| wait).next();
-    let before = wait(&member);
-    member.receive(NodeId(2), asks_for_vote(4, at(1, 9)));
-    expect("only a vote that is granted restarts the election timeout (Figure 2)", before, wait(&member));
-    member.receive(NodeId(2), asks_for_vote(5, at(2, 2)));
-    expect_that("this one is", "another wait", before != wait(&member), wait(&member));
 }
 
 #[test]

@@ -62,6 +62,15 @@ fn part_b_message_is_delivered_when_its_user_has_taken_it() {
     node.call(Call::CloseReceiver(RECEIVER));
     let expected = vec![(second, Answer::Closed), (third, Answer::Closed)];
     expect("a receiver that closes gives back what its user has not taken", expected, answers(&node.said()));
+
+    // The sender's side.
+    let (mut node, _) = sending(Guarantee::AtLeastOnce);
+    node.call(send(1, 1));
+    node.hear(Message::Receipt { life: node.life, attempt: first, answer: Answer::Pending, room: 8 });
+    expect("a message in the receiver's buffer has no fate yet", Vec::new(), node.events());
+    node.hear(Message::Receipt { life: node.life, attempt: first, answer: Answer::Taken, room: 9 });
+    let delivered = Event::Settled { sender: 1, tag: 1, fate: Fate::Delivered };
+    expect("a message that the user has taken is delivered", vec![delivered], node.events());
 }
 
 #[test]
@@ -167,6 +176,14 @@ fn part_b_silent_receiver_is_given_up_and_evicted() {
     node.said();
     node.call(send(1, 2));
     expect("the next message waits for another receiver", Vec::new(), attempts(&node.said()));
+
+    let (mut node, _) = sending(Guarantee::AtMostOnce);
+    node.call(send(1, 1));
+    for _ in 0..6 {
+        node.wait(Duration::from_millis(500));
+        node.hear(Message::Ping);
+    }
+    expect("a node that sends anything is not silent, though its receipt is late", Vec::new(), node.events());
 }
 
 /// Three nodes, a sender and two receivers, one of which suffers this after 600 ms.

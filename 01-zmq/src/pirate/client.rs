@@ -62,7 +62,7 @@ impl Client {
         Ok(Client { endpoint: named, patience, tries, last: 0, socket: None })
     }
 
-    /// Sends a request, and repeats it until it is answered.
+    /// Sends a request, and repeats it until it is answered. A try that fails early still takes its whole time, so that the server can come back.
     ///
     /// # Errors
     /// When no try was answered.

@@ -1,4 +1,4 @@
-//! The program's commands on a network of 20 nodes, on loopback.
+//! The program's commands on networks of 20 and of 3 nodes, on loopback.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Output, Stdio};
@@ -25,21 +25,35 @@ fn number(text: &str, before: &str, after: &str) -> u32 {
     found.and_then(|(number, _)| number.parse().ok()).unwrap_or_else(|| panic!("{before}…{after} in {text}"))
 }
 
-#[test]
-fn value_that_one_client_sets_is_found_by_another() {
-    let mut network = Network(program(&["bootstrap", "-p", "0"]).stdout(Stdio::piped()).spawn().unwrap());
+/// One client sets a value in a network of so many nodes, and others look for it. Returns how many nodes have stored it.
+fn set_and_get(nodes: &str) -> u32 {
+    let mut network =
+        Network(program(&["bootstrap", "-n", nodes, "-p", "0"]).stdout(Stdio::piped()).spawn().unwrap());
     let mut line = String::new();
     BufReader::new(network.0.stdout.take().unwrap()).read_line(&mut line).unwrap();
-    let port = number(&line, "20 nodes run, the first at /ip4/127.0.0.1/tcp/", "/p2p/").to_string();
+    let port =
+        number(&line, &format!("{nodes} nodes run, the first at /ip4/127.0.0.1/tcp/"), "/p2p/").to_string();
     let run = |line: &[&str]| {
         let Output { status, stdout, stderr } = program(&[line, &["-p", &port]].concat()).output().unwrap();
         let said = String::from_utf8([stdout, stderr].concat()).unwrap();
         assert!(status.success(), "{said}");
         said
     };
-    // Where nodes have not met each other a value has few copies.
     let copies = number(&run(&["set", "colour", "red"]), "colour is stored by ", " nodes");
-    assert!(copies >= 15, "{copies} of 20 nodes have the value");
     assert_eq!(run(&["get", "colour"]), "red\n");
     assert_eq!(run(&["get", "shape"]), "None\n");
+    copies
+}
+
+#[test]
+fn value_that_one_client_sets_is_found_by_another() {
+    // Where nodes have not met each other a value has few copies.
+    let copies = set_and_get("20");
+    assert!(copies >= 15, "{copies} of 20 nodes have the value");
+}
+
+#[test]
+fn network_of_fewer_than_20_nodes_stores_a_value() {
+    let copies = set_and_get("3");
+    assert!((1..=3).contains(&copies), "{copies} of 3 nodes have the value");
 }

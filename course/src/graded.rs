@@ -198,6 +198,8 @@ impl<'a> Order<'a> {
         }
         let own =
             if self.alone || !self.in_time { None } else { times::limit(round.times.as_ref(), job.name) };
+        // A test that waits in vain names the broken rule, unless it is stopped first.
+        let own = own.map(|own| own + Duration::from_secs(self.lab.sheet.longest_wait.into()));
         let folder = self.root.join(&self.lab.folder.name);
         let mut command = Command::new(program);
         command

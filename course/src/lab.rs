@@ -28,6 +28,9 @@ pub struct Sheet {
     pub worlds: Vec<String>,
     /// The experiment whose run is the handout's picture, `run.svg`.
     pub picture: Option<String>,
+    /// How many seconds a test may wait for a real socket or program before it fails by itself.
+    #[serde(default)]
+    pub longest_wait: u32,
     /// The stand-in for each later part until its turn comes, as the handout gives it to students: a task, and Rust. `class` uses it too.
     #[serde(default)]
     pub until: BTreeMap<String, String>,

@@ -65,11 +65,6 @@ impl Workspace {
         self.says("course", "labs").and_then(|labs| labs.try_into().ok()).unwrap_or_default()
     }
 
-    /// The labs that may have tasks without a wrong solution. `None` where the course has not said which: then all may.
-    pub fn untested(&self) -> Option<Vec<String>> {
-        self.says("course-check", "untested").and_then(|labs| labs.try_into().ok())
-    }
-
     /// A value of `[workspace.metadata.TABLE]`.
     fn says(&self, table: &str, key: &str) -> Option<toml::Value> {
         let text = std::fs::read_to_string(self.root.join("Cargo.toml")).ok()?;

@@ -20,6 +20,8 @@ pub struct Bug {
     pub rule: Option<String>,
     /// The arguments of the lab's `check` that find it too, or why there are none.
     pub check: Option<Check>,
+    /// Why only the tests of a later part than its task's can catch it.
+    pub later: Option<String>,
     /// The files that the diff changes, relative to the workspace.
     pub files: Vec<String>,
     /// The path of the patch.
@@ -44,7 +46,7 @@ pub struct Fault {
     pub what: String,
 }
 
-const KEYS: [&str; 6] = ["Bug", "Title", "Wrong", "Caught-by", "Rule", "Check"];
+const KEYS: [&str; 7] = ["Bug", "Title", "Wrong", "Caught-by", "Rule", "Check", "Later"];
 
 /// The first words of the reason why `check` does not find a wrong solution.
 const MISSES: &str = "no, ";
@@ -52,7 +54,7 @@ const MISSES: &str = "no, ";
 impl Bug {
     /// Reads a patch.
     pub fn parse(text: &str, path: &Path) -> Result<Self, Fault> {
-        let mut values: [Option<String>; 6] = Default::default();
+        let mut values: [Option<String>; 7] = Default::default();
         let mut last: Option<usize> = None;
         let mut diff_at = None;
         for (index, line) in text.lines().enumerate() {
@@ -97,7 +99,7 @@ impl Bug {
                     .to_owned(),
             });
         };
-        let [id, title, wrong, caught_by, rule, check] = values;
+        let [id, title, wrong, caught_by, rule, check, later] = values;
         let needed = |value: Option<String>, key: &str| {
             value.filter(|value| !value.trim().is_empty()).ok_or_else(|| Fault {
                 line: diff_at.max(1),
@@ -127,6 +129,7 @@ impl Bug {
                 Some(why) => Check::Misses(why.to_owned()),
                 None => Check::Finds(check.split_whitespace().map(str::to_owned).collect()),
             }),
+            later: later.filter(|why| !why.is_empty()),
             files,
             path: path.to_owned(),
         })
@@ -156,6 +159,13 @@ impl Bug {
             bail!("{}", String::from_utf8_lossy(&done.stderr).trim());
         }
         Ok(())
+    }
+
+    /// The package that it changes, where that is not the lab's own but one in a folder of the lab: `05-kademlia/libp2p`. The tests of such a
+    /// package have no points.
+    pub fn inner_package(&self) -> Option<&str> {
+        let (package, _) = self.files.first()?.split_once("/src/")?;
+        package.contains('/').then_some(package)
     }
 
     /// `S10` after `S9`.

@@ -7,7 +7,7 @@ use crate::lab::{self, Lab, Light};
 use crate::limits::{self, Clock};
 use crate::teach::bug::{self, Bug};
 use crate::teach::tree::{self, Tree};
-use crate::teach::{exhaustive, manifest, prebuilt, slice};
+use crate::teach::{exhaustive, inner_package, manifest, prebuilt, slice};
 use crate::workspace::Workspace;
 use crate::{show, table};
 use anyhow::{Context, Result, bail};
@@ -139,7 +139,9 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     if args.check {
         return exhaustive::run(&lab, &copies, &bugs, args.json);
     }
-    copies[0].check_solution(&bugs)?;
+    for package in bugs.iter().map(Bug::inner_package).collect::<BTreeSet<_>>() {
+        copies[0].check_solution(&bugs, package)?;
+    }
 
     let clock = Clock::start();
     let trials = each(&copies, &bugs, |copy, bug| copy.try_bug(bug).inspect(progress))?;
@@ -322,11 +324,19 @@ impl Copy<'_> {
         Ok((problem, done.took))
     }
 
+    /// Runs the tests of an [inner package](Bug::inner_package), or else the graded ones.
+    fn test(&self, order: &Order, package: Option<&str>) -> Result<Report> {
+        match package {
+            Some(package) => inner_package::test(&self.root.join(package), &self.target, self.limit),
+            None => order.run(),
+        }
+    }
+
     /// Checks the solution first: a matrix is meaningful only when it passes.
-    fn check_solution(&self, bugs: &[Bug]) -> Result<()> {
+    fn check_solution(&self, bugs: &[Bug], package: Option<&str>) -> Result<()> {
         let order = self.order(&bugs.iter().collect::<Vec<_>>());
         self.write(&order)?;
-        match order.run()? {
+        match self.test(&order, package)? {
             Report::NotBuilt(errors) => bail!("the solution itself does not build:\n{errors}"),
             Report::Ran { tests, .. } => {
                 let failing: Vec<String> = tests
@@ -340,9 +350,12 @@ impl Copy<'_> {
                     })
                     .collect();
                 if !failing.is_empty() {
+                    let next = match package {
+                        Some(package) => format!("cargo test --manifest-path {package}/Cargo.toml"),
+                        None => format!("cargo course test {}", self.lab.short()),
+                    };
                     bail!(
-                        "the solution itself fails, so nothing can be learnt from wrong ones; next: cargo course test {}\n{}",
-                        self.lab.short(),
+                        "the solution itself fails, so nothing can be learnt from wrong ones; next: {next}\n{}",
                         failing.join("\n")
                     );
                 }
@@ -366,10 +379,12 @@ impl Copy<'_> {
         };
         trial.problem = match bug.apply(&self.root, false) {
             Err(error) => Some(format!("the patch does not apply: {error:#}")),
-            Ok(()) => match order.run().with_context(|| format!("bug {}", bug.id))? {
-                Report::NotBuilt(errors) => Some(format!("it does not build:\n{errors}")),
-                Report::Ran { tests, .. } => judge(bug, &tests, &mut trial, self.limit),
-            },
+            Ok(()) => {
+                match self.test(&order, bug.inner_package()).with_context(|| format!("bug {}", bug.id))? {
+                    Report::NotBuilt(errors) => Some(format!("it does not build:\n{errors}")),
+                    Report::Ran { tests, .. } => judge(bug, &tests, &mut trial, self.limit),
+                }
+            }
         };
         trial.ok = trial.problem.is_none();
         trial.millis = u64::try_from(clock.elapsed().as_millis()).unwrap_or(u64::MAX);
@@ -512,6 +527,7 @@ mod tests {
             caught_by: vec!["part_a_x".to_owned()],
             rule: Some("one value".to_owned()),
             check: None,
+            later: None,
             files: Vec::new(),
             path: PathBuf::from("s1.patch"),
         }

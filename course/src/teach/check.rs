@@ -27,7 +27,7 @@ pub struct Args {
     #[arg(long)]
     starter: bool,
     /// Also see that each part's tests pass with its tasks and those of earlier parts, and with nothing of later ones; for these labs, or for all.
-    /// This takes some minutes a lab
+    /// This builds the labs once more
     #[arg(long, value_name = "LAB", num_args = 0..)]
     parts: Option<Vec<String>>,
     /// With it, write how long the solution takes in each test: a student's may take 20 times as long
@@ -70,7 +70,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     findings.sort();
     findings.dedup();
     let mut page: String = findings.iter().map(|finding| format!("{finding}\n")).collect();
-    page.push_str(&bugs::still_untested(workspace, &labs));
+    page.push_str(&bugs::caught_late(&labs));
     let questions = if questions == 0 { String::new() } else { format!(", {questions} exam questions") };
     page.push_str(&format!(
         "checked {} with {} and {}{questions}{}: {}\n",

@@ -30,14 +30,18 @@ fn of_file(file: &str, text: &str) -> Vec<Task> {
 
 /// The mistakes of the wrong solutions in `bugs/`. An unreadable one is left out: `cargo course check` reports it.
 pub fn mistakes(lab: &Lab) -> Vec<Mistake> {
-    let text = |file: &str| fs::read_to_string(lab.folder.path.parent()?.join(file)).ok();
     let bugs = bug::all(&lab.folder.path).unwrap_or_default();
     let mistake = |bug: bug::Bug| {
-        let patch = fs::read_to_string(&bug.path).unwrap_or_default();
-        let tasks = changed(&patch, text);
+        let tasks = tasks_of(lab, &bug);
         Mistake { title: bug.title, wrong: bug.wrong, tests: bug.caught_by, rule: bug.rule, tasks }
     };
     bugs.into_iter().map(mistake).collect()
+}
+
+/// The tasks that a wrong solution changes.
+pub fn tasks_of(lab: &Lab, bug: &bug::Bug) -> Vec<String> {
+    let text = |file: &str| fs::read_to_string(lab.folder.path.parent()?.join(file)).ok();
+    changed(&fs::read_to_string(&bug.path).unwrap_or_default(), text)
 }
 
 /// The tasks whose regions a diff changes; `text` gives the files as they are without it.

@@ -7,6 +7,7 @@ mod exam;
 mod exhaustive;
 mod functions;
 mod grade;
+mod inner_package;
 mod lists;
 mod manifest;
 mod pictures;

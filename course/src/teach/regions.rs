@@ -281,10 +281,13 @@ fn unwritten(region: &Region) -> String {
     format!("todo!(\"{task}\")")
 }
 
-/// The variable that says which parts of the [`switched`] lab are solved: `10-raft b`. Without it all are.
-pub const SOLVED: &str = "COURSE_SOLVED";
+/// The variable that is set while a part of the [`switched`] lab is not written: `COURSE_UNWRITTEN_10_raft_b`. Looking for a variable that is not set
+/// allocates nothing, which matters to tests that count allocations.
+pub fn switch(lab: &str, part: &str) -> String {
+    format!("COURSE_UNWRITTEN_{}_{part}", lab.replace('-', "_"))
+}
 
-/// The file as it is with any number of parts solved: at each region [`SOLVED`] decides, when the program runs, between the solution and the `todo!`.
+/// The file as it is with any number of parts solved: at each region its [`switch`] decides, when the program runs, between the solution and the `todo!`.
 /// So one build shows what a student has after each part. `until` has what the handout gives in the place of later tasks. Lines keep their numbers.
 pub fn switched(text: &str, lab: &str, until: &BTreeMap<String, String>) -> Result<String, Vec<Fault>> {
     let regions = read(text)?;
@@ -292,8 +295,8 @@ pub fn switched(text: &str, lab: &str, until: &BTreeMap<String, String>) -> Resu
     for region in &regions {
         let asked = format!(
             "if {{ static IS_LATER: ::std::sync::OnceLock<bool> = ::std::sync::OnceLock::new(); *IS_LATER.get_or_init(|| \
-             ::std::env::var(\"{SOLVED}\").is_ok_and(|solved| solved.strip_prefix(\"{lab} \").is_some_and(|last| last < \"{}\"))) }}",
-            region.part
+             ::std::env::var_os(\"{}\").is_some()) }}",
+            switch(lab, &region.part)
         );
         let (begin, end) = match until.get(&region.task) {
             Some(given) => (format!("{asked} {{ {given} }} else {{"), "}"),
@@ -414,7 +417,7 @@ impl Acceptor {
         let lines: Vec<&str> = text.lines().collect();
         assert_eq!(lines.len(), FILE.lines().count());
         assert!(
-            lines[5].ends_with("(|last| last < \"a\"))) } { false } else {") && lines[10] == "}",
+            lines[5].ends_with("_07_paxos_a\").is_some()) } { false } else {") && lines[10] == "}",
             "{text}"
         );
         assert!(

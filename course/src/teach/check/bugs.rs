@@ -11,44 +11,37 @@ use anyhow::Result;
 use simnet::nearest;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The tasks of a lab that no wrong solution changes: nothing shows that a test would notice a mistake in them.
-fn untested(lab: &Lab) -> Vec<Task> {
-    let changed: BTreeSet<String> =
-        lists::mistakes(lab).into_iter().flat_map(|mistake| mistake.tasks).collect();
-    lists::tasks(lab).into_iter().filter(|task| !changed.contains(&task.task)).collect()
-}
-
-/// The untested tasks of the labs that may still have some, a paragraph a lab.
-pub fn still_untested(workspace: &Workspace, labs: &[Lab]) -> String {
-    let exempt = workspace.untested();
+/// Lists the wrong solutions whose headers name tests of later parts only, and no reason. A student would finish the part with such a mistake, and
+/// look for it in the next.
+pub fn caught_late(labs: &[Lab]) -> String {
     let of = |lab: &Lab| {
-        let tasks: Vec<String> = untested(lab).into_iter().map(|task| task.task).collect();
-        let count = show::count(tasks.len(), "task", "tasks");
-        let text = format!("{}: {count} without a wrong solution: {}", lab.folder.name, tasks.join("; "));
-        (!tasks.is_empty()).then(|| show::wrap(&text, 2, table::width()))
+        let tasks = lists::tasks(lab);
+        let is_late = |bug: &Bug| {
+            let changed = lists::tasks_of(lab, bug);
+            let made = tasks.iter().filter(|task| changed.contains(&task.task)).map(|task| &task.part).max();
+            let named = lab.tests().filter(|(_, test)| bug.caught_by.contains(&test.name));
+            bug.later.is_none() && made.is_some() && named.map(|(part, _)| &part.id).min() > made
+        };
+        let late: Vec<String> =
+            bug::all(&lab.folder.path).ok()?.into_iter().filter(is_late).map(|bug| bug.id).collect();
+        let text = format!(
+            "{}: caught only in a later part: {}; next: name a test of the task's own part in `Caught-by:`, or the reason in `Later:`",
+            lab.folder.name,
+            late.join(", ")
+        );
+        (!late.is_empty()).then(|| show::wrap(&text, 2, table::width()))
     };
-    let may_have = |lab: &&Lab| exempt.as_ref().is_none_or(|labs| labs.contains(&lab.folder.name));
-    labs.iter().filter(may_have).filter_map(of).collect()
+    labs.iter().filter_map(of).collect()
 }
 
-/// Each task has a wrong solution, except in the labs that the course's manifest exempts.
-fn check_tasks(workspace: &Workspace, lab: &Lab, findings: &mut Vec<Finding>) {
-    let Some(exempt) = workspace.untested() else { return };
-    let untested = untested(lab);
+/// Each task has a wrong solution: without one, nothing shows that a test would notice a mistake in it.
+fn check_tasks(lab: &Lab, findings: &mut Vec<Finding>) {
+    // A header that cannot be read is a finding of its own.
+    let Ok(bugs) = bug::all(&lab.folder.path) else { return };
+    let changed: BTreeSet<String> = bugs.iter().flat_map(|bug| lists::tasks_of(lab, bug)).collect();
     let name = &lab.folder.name;
-    if exempt.contains(name) {
-        if untested.is_empty() {
-            findings.push(Finding::new(
-                "Cargo.toml",
-                1,
-                format!("{name} among the labs with tasks that no wrong solution changes"),
-                "labs that have such tasks only",
-                "take it out of the list",
-            ));
-        }
-        return;
-    }
-    for Task { task, file, .. } in untested {
+    for Task { task, file, .. } in lists::tasks(lab).into_iter().filter(|task| !changed.contains(&task.task))
+    {
         let text = super::text(&lab.folder.path.join(&file)).unwrap_or_default();
         let line = text.lines().position(|line| line.ends_with(&format!("begin — {task}")));
         findings.push(Finding::new(
@@ -68,7 +61,7 @@ pub fn count(labs: &[Lab]) -> Result<usize> {
 
 /// Checks the wrong solutions of a lab.
 pub fn check(workspace: &Workspace, lab: &Lab, findings: &mut Vec<Finding>) -> Result<()> {
-    check_tasks(workspace, lab, findings);
+    check_tasks(lab, findings);
     let mut seen: BTreeMap<String, String> = BTreeMap::new();
     for path in bug::paths(&lab.folder.path)? {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -101,18 +94,29 @@ pub fn check(workspace: &Workspace, lab: &Lab, findings: &mut Vec<Finding>) -> R
                 "choose another",
             );
         }
-        let names = || lab.tests().map(|(_, test)| test.name.as_str());
+        let package =
+            bug.inner_package().filter(|package| package.starts_with(&format!("{}/", lab.folder.name)));
+        let (tests, expected) = match package {
+            Some(package) => {
+                (super::graded::names_in(&workspace.root.join(package)), format!("a test in {package}/tests"))
+            }
+            None => (
+                lab.tests().map(|(_, test)| test.name.clone()).collect(),
+                "a graded test of the lab".to_owned(),
+            ),
+        };
+        let names = || tests.iter().map(String::as_str);
         for test in &bug.caught_by {
             if !names().any(|name| name == test) {
                 find(
                     "Caught-by:",
                     format!("`{test}`{}", nearest::hint(test, names())),
-                    "a graded test of the lab",
+                    &expected,
                     "correct the name",
                 );
             }
         }
-        let inside = format!("{}/src/", lab.folder.name);
+        let inside = format!("{}/src/", package.unwrap_or(&lab.folder.name));
         for changed in bug.files.iter().filter(|changed| !changed.starts_with(&inside)) {
             find(
                 "diff --git",

@@ -6,6 +6,7 @@ use crate::teach::manifest::line_of;
 use anyhow::Result;
 use std::collections::BTreeMap;
 use std::fs;
+use std::path::Path;
 
 /// A test function.
 #[derive(Debug, PartialEq, Eq)]
@@ -75,6 +76,13 @@ pub fn check(lab: &Lab, findings: &mut Vec<Finding>) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// The names of the tests in `tests/` of a package.
+pub fn names_in(package: &Path) -> Vec<String> {
+    let files = fs::read_dir(package.join("tests")).into_iter().flatten().flatten();
+    let texts = files.filter_map(|file| super::text(&file.path()));
+    texts.flat_map(|text| functions(&text)).map(|function| function.name).collect()
 }
 
 /// The test functions of a file.

@@ -1,8 +1,8 @@
 //! Each part of a lab stands alone: with its tasks and those of earlier parts written, and nothing of later ones, all tests up to it pass.
 //!
-//! A lab is built once for all its parts: its regions are [switched](regions::switched) when a test runs, and its tests are one program.
+//! One build serves all labs and parts: regions are [switched](regions::switched) when a test runs, and the tests of a lab are one program.
 
-use crate::cargo::Build;
+use crate::cargo::{Build, Built};
 use crate::finding::Finding;
 use crate::graded::{Graded, Order, Verdict};
 use crate::lab::{self, Folder, Lab, Part};
@@ -23,7 +23,9 @@ use std::time::Duration;
 const LIMIT: Duration = Duration::from_secs(900);
 
 /// The program with all graded tests of a lab.
-const PROGRAM: &str = "all_parts";
+fn program_of(lab: &Lab) -> String {
+    format!("all_parts_{}", lab.short())
+}
 
 /// Checks every part of these labs. With `writes_times`, it also writes each lab's `times.json`.
 pub fn check(
@@ -45,7 +47,17 @@ pub fn check(
     let _lock = bugs::lock(&base, "check --parts")?;
     prebuilt::fill(workspace, &target);
     tree::write(&root, &tree)?;
-    labs.iter().try_for_each(|lab| check_lab(lab, &root, &target, writes_times, findings))
+    warn(format_args!(
+        "{:>12} {} with a switch at each task",
+        "Building",
+        show::count(labs.len(), "lab", "labs")
+    ));
+    let mut arguments = ["build", "--keep-going"].map(str::to_owned).to_vec();
+    for lab in labs {
+        arguments.extend(["--package".to_owned(), lab.package(), "--test".to_owned(), program_of(lab)]);
+    }
+    let built = Build { root: &root, arguments, target: Some(&target), talk: false }.run()?;
+    labs.iter().try_for_each(|lab| check_lab(lab, &root, &built, writes_times, findings))
 }
 
 /// Puts the switches into a lab, and its graded tests into one program.
@@ -59,6 +71,9 @@ fn switch(lab: &Lab, tree: &mut Tree) -> Result<()> {
             .map_err(|faults| anyhow!("{path}: {}; next: cargo course check", faults[0]))?;
         tree.insert(path, text.into());
     }
+    if bugs::uses_program(tree, lab).is_empty() {
+        manifest::edit(tree, &format!("{name}/Cargo.toml"), manifest::without_programs)?;
+    }
     let files: BTreeSet<&str> = lab.tests().map(|(_, test)| test.file.as_str()).collect();
     let mut program = String::new();
     for file in files {
@@ -70,26 +85,20 @@ fn switch(lab: &Lab, tree: &mut Tree) -> Result<()> {
         tree.insert(path, text.replace('\u{1}', "crate").into());
         program.push_str(&format!("#[path = \"{file}.rs\"]\nmod {file};\n"));
     }
-    tree.insert(format!("{name}/tests/{PROGRAM}.rs"), program.into());
+    tree.insert(format!("{name}/tests/{}.rs", program_of(lab)), program.into());
     Ok(())
 }
 
 fn check_lab(
     lab: &Lab,
     root: &Path,
-    target: &Path,
+    built: &Built,
     writes_times: bool,
     findings: &mut Vec<Finding>,
 ) -> Result<()> {
     let name = &lab.folder.name;
     let sheet = format!("{name}/lab.toml");
-    warn(format_args!("{:>12} {name} with its parts one by one", "Building"));
-    let arguments = ["test", "--no-run", "--package", &lab.package(), "--test", PROGRAM];
-    let built =
-        Build { root, arguments: arguments.map(str::to_owned).to_vec(), target: Some(target), talk: false }
-            .run()?;
-    let program = built.programs.get(&("test".to_owned(), PROGRAM.to_owned()));
-    let Some(program) = program.filter(|_| built.ok) else {
+    let Some(program) = built.programs.get(&("test".to_owned(), program_of(lab))) else {
         findings.push(Finding::new(
             &sheet,
             1,
@@ -100,12 +109,17 @@ fn check_lab(
         return Ok(());
     };
     let text = super::text(&lab.folder.path.join("lab.toml")).unwrap_or_default();
-    let mut last = Vec::new();
+    let mut times = Times::new();
+    let before_the_lab = findings.len();
     for part in &lab.sheet.parts {
-        let up_to = |one: &Part| one.id <= part.id;
+        // A test that has passed reached no later task, so it would do the same again. That changes where a task replaces its entry of `[until]`.
+        let replaces = lab.sheet.until.keys().any(|task| task.starts_with(&part.name()));
+        let is_due = |one: &Part| one.id == part.id || (replaces && one.id < part.id);
+        let later = lab.sheet.parts.iter().filter(|one| one.id > part.id);
+        let switches: Vec<String> = later.map(|one| regions::switch(name, &one.id)).collect();
         let order = Order {
-            tests: lab.tests().filter(|(part, _)| up_to(part)).map(|(_, test)| &*test.name).collect(),
-            variables: vec![(regions::SOLVED, format!("{name} {}", part.id))],
+            tests: lab.tests().filter(|(part, _)| is_due(part)).map(|(_, test)| &*test.name).collect(),
+            variables: switches.iter().map(|switch| (&**switch, "1".to_owned())).collect(),
             alone: true,
             limit: Some(LIMIT),
             talk: false,
@@ -124,10 +138,10 @@ fn check_lab(
             show::count(tests.len(), "test", "tests"),
             limits::shown(clock.elapsed())
         ));
-        last = tests;
+        times.extend(tests.into_iter().map(|test| (test.name, test.took.as_secs() + 1)));
     }
-    if writes_times {
-        let times: Times = last.iter().map(|test| (test.name.clone(), test.took.as_secs() + 1)).collect();
+    // A test that fails ends early: its time is not the solution's.
+    if writes_times && findings.len() == before_the_lab {
         fs::write(lab.folder.path.join(times::FILE), serde_json::to_string_pretty(&times)? + "\n")?;
     }
     Ok(())

@@ -230,10 +230,11 @@ fn own_files(lab: &Lab, tree: &Tree) -> Tree {
 }
 
 fn in_students_files(lab: &Lab, bug: &Bug) -> bool {
-    bug.files.iter().all(|path| {
-        let file = path.strip_prefix(&format!("{}/", lab.folder.name));
-        file.is_some_and(|file| lab.sheet.student_files.iter().any(|own| own == file))
-    })
+    bug.inner_package().is_none()
+        && bug.files.iter().all(|path| {
+            let file = path.strip_prefix(&format!("{}/", lab.folder.name));
+            file.is_some_and(|file| lab.sheet.student_files.iter().any(|own| own == file))
+        })
 }
 
 /// The solution with one of the lab's bugs.

@@ -76,7 +76,10 @@ pub fn report(
         let names = names.collect::<Result<Vec<_>>>()?;
         names.iter().filter_map(|measured| rows.iter().find(|row| row.name == measured.name)).collect()
     };
-    let (held, told) = holds(&claims.hold, worlds, both, &rows)?;
+    let (held, mut told) = holds(&claims.hold, worlds, both, &rows)?;
+    for (world, point) in worlds.iter().zip(both).filter(|(_, point)| point.finished() < point.runs()) {
+        told.push_str(&format!("{world}: {} of {} runs finished\n", point.finished(), point.runs()));
+    }
     if args.json {
         let middle = |middle: Option<Middle>| middle.map_or(Value::Null, |middle| middle.json());
         let row = |row: &&Row| {
@@ -85,7 +88,7 @@ pub fn report(
         };
         let measures: Vec<Value> = shown.iter().map(row).collect();
         let (lab, runs) = (&lab.folder.name, points.runs);
-        let report = json!({"lab": lab, "worlds": worlds, "seed": points.seed, "runs": runs, "held": held, "measures": measures});
+        let report = json!({"lab": lab, "worlds": worlds, "seed": points.seed, "runs": runs, "finished": both.map(Point::finished), "held": held, "measures": measures});
         show::out(&format!("{report}\n"));
         eprint!("{told}");
         return Ok(held);

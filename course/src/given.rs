@@ -14,13 +14,16 @@ use std::path::Path;
 /// The folder of a starter that has all files as they were handed out.
 pub const FOLDER: &str = ".given";
 
+/// The most pairs of lines that are compared, four bytes each. Longer texts count as one change.
+const MOST_PAIRS: usize = 16_000_000;
+
 /// A given file with what a student has added to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(dead_code, reason = "only the grader reads the text")]
 pub struct Merged {
     /// The given text with the additions that count.
     pub text: String,
-    /// How many lines were added.
+    /// How many lines were added, or have gained a name.
     pub added: usize,
     /// The student's first line with another change, from 1.
     pub lost: Option<usize>,
@@ -45,7 +48,7 @@ pub fn merge(given: &str, own: &str) -> Merged {
         let (gone, come) = (&old[hunk.given.clone()], &new[hunk.own.clone()]);
         if is_addition(gone, come, given) {
             put(come);
-            merged.added += come.len() - gone.len();
+            merged.added += come.len();
         } else {
             put(gone);
             merged.lost.get_or_insert(hunk.own.start + 1);
@@ -62,6 +65,9 @@ pub fn hunks(old: &[&str], new: &[&str]) -> Vec<Hunk> {
     let rest = || old[before..].iter().rev().zip(new[before..].iter().rev());
     let after = rest().take_while(|(a, b)| a == b).count();
     let (old, new) = (&old[before..old.len() - after], &new[before..new.len() - after]);
+    if old.len().saturating_mul(new.len()) > MOST_PAIRS {
+        return vec![Hunk { given: before..before + old.len(), own: before..before + new.len() }];
+    }
     // The length of the longest common subsequence of what follows each pair of places.
     let width = new.len() + 1;
     let mut common = vec![0_u32; (old.len() + 1) * width];
@@ -104,7 +110,9 @@ fn is_addition(gone: &[&str], come: &[&str], given: &str) -> bool {
     let are_new =
         |paths: BTreeSet<String>| paths.iter().all(|path| is_new(path.rsplit("::").next().unwrap_or(path)));
     let is_lawful = |line: &&str| {
+        // A comment may end the line.
         let line = line.trim();
+        let line = line.split_once(" // ").map_or(line, |(code, _)| code.trim_end());
         let declared = without_visibility(line).strip_prefix("mod ").and_then(|rest| rest.strip_suffix(';'));
         line.is_empty()
             || line.starts_with("//") && !line.starts_with("//!")
@@ -141,6 +149,7 @@ fn without_visibility(line: &str) -> &str {
 /// `name: Type,` or `name: value,`, where the value has no statements.
 fn is_field(line: &str) -> bool {
     let Some((name, rest)) = without_visibility(line).split_once(": ") else { return false };
+    let rest = &rest.replace("vec![]", "[]");
     let is_plain = |letter: char| letter.is_alphanumeric() || " _:<>()[],.&'".contains(letter);
     is_name(name)
         && rest.ends_with(',')
@@ -227,7 +236,8 @@ fn for_each(kept: &Path, inside: &str, lab: &Lab, act: &mut dyn FnMut(&str) -> R
         let file = if inside.is_empty() { name } else { format!("{inside}/{name}") };
         if entry.path().is_dir() {
             for_each(kept, &file, lab, act)?;
-        } else if (file.ends_with(".rs") || file == "Cargo.toml") && !lab.sheet.student_files.contains(&file)
+        } else if (file.ends_with(".rs") || ["Cargo.toml", "lab.toml"].contains(&&*file))
+            && !lab.sheet.student_files.contains(&file)
         {
             act(&file)?;
         }
@@ -284,6 +294,17 @@ impl Member {
             "use std::collections::BTreeSet;\n",
             "use std::collections::BTreeSet;\nuse std::time::Duration;\n",
             true,
+        );
+    }
+
+    #[test]
+    fn comments_empty_lists_and_imports_on_fewer_lines_are_taken() {
+        let value = "            votes: BTreeSet::new(),\n";
+        expect(value, &format!("{value}            seen: vec![], // mine!\n"), true);
+        let own = "use std::a::{B, C};\n";
+        assert_eq!(
+            merge("use std::a::{\n    B,\n};\n", own),
+            Merged { text: own.to_owned(), added: 1, lost: None }
         );
     }
 

@@ -102,7 +102,7 @@ pub fn hold(hold: &Hold, measures: &[Measured]) -> Result<(bool, String)> {
                 measured.unit.show(measured.number)
             );
         }
-        let held = bound.holds(measured.number);
+        let held = measured.number != UNREACHED && bound.holds(measured.number);
         all &= held;
         let not = if held { "" } else { "not " };
         let number = match measured.number {
@@ -168,6 +168,8 @@ mod tests {
         assert!(hold(&claims("last Done", "..2x"), &all).unwrap().0);
         let (held, said) = hold(&claims("last Done", "..50us"), &all).unwrap();
         assert_eq!((held, &*said), (false, "not held: last Done 55us, within ..50us\n"));
+        let never = [Measured::new("last Done", Unit::Time, UNREACHED)];
+        assert!(!hold(&claims("last Done", "1ms.."), &never).unwrap().0);
         let error = hold(&claims("last Don", "..50us"), &all).unwrap_err().to_string();
         assert!(error.contains("did you mean `last Done`?"), "{error}");
         assert!(hold(&claims("last Done", "..50"), &all).unwrap_err().to_string().contains("such as 55us"));

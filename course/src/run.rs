@@ -85,7 +85,10 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         if args.page.is_some() || args.svg.is_some() || args.links {
             bail!("--page, --svg and --links show one run, and this is a study of many: leave them out");
         }
-        return study::run(args, workspace, &lab, file.as_deref(), seed, &claims);
+        return study::run(args, workspace, &lab, seed, &claims);
+    }
+    if args.study.measure.is_some() {
+        bail!("--measure chooses what a study shows: add --runs, --sweep or --compare");
     }
     let world = world(args, &lab);
     let program = program::build(workspace, &lab, args.profile)?;
@@ -131,7 +134,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 }
 
 /// The requested world, or the lab's first.
-fn world<'a>(args: &'a Args, lab: &'a Lab) -> &'a str {
+pub fn world<'a>(args: &'a Args, lab: &'a Lab) -> &'a str {
     args.on.as_deref().or(lab.sheet.worlds.first().map(String::as_str)).unwrap_or("sim")
 }
 

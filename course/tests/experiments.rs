@@ -234,6 +234,26 @@ fn a_sweep_has_a_row_for_each_run_and_goes_on_where_it_was_stopped() {
 }
 
 #[test]
+fn a_sweep_keeps_faults_only_of_a_named_experiment() {
+    let course = Course::new();
+    let file = "01-counter/experiments/default.toml";
+    course.course.write(file, "[[faults]]\nat = \"1ms\"\nfault = \"crash\"\nnode = \"a3\"\n");
+    for (number, (flags, keeps)) in [
+        ("--sweep roles.acceptors=2,3", false),
+        (&format!("--sweep roles.acceptors=3 --experiment {file}"), true),
+        ("--sweep faults[0].at=2ms", true),
+        ("--compare sim,local", true),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let said = course.run(&format!("run 01 {flags} --csv {number}.csv"));
+        assert_eq!(said.stderr.contains("left out: the faults"), !keeps, "{flags}: {}", said.stderr);
+        assert_eq!(course.course.read(&format!("{number}.csv")).contains("faults[0].node"), keeps, "{flags}");
+    }
+}
+
+#[test]
 fn a_file_with_other_parameters_is_left_alone() {
     let course = Course::new();
     course.run("run 01 --runs 1 --csv out.csv").expect(0, &[]);
@@ -256,6 +276,8 @@ fn a_sweep_that_cannot_be_is_refused_before_anything_runs() {
         ("--runs 0", "0"),
         ("--runs 2 --plot x.svg", "--plot needs a key for its lower edge"),
         ("--sweep roles.acceptors=2,3 --plot x.svg --x roles.aceptors", "did you mean `roles.acceptors`?"),
+        ("--sweep roles.acceptors=2,3 --plot x.png", "ends with .svg"),
+        ("--measure end", "add --runs"),
         ("--runs 2 --page", "this is a study of many"),
     ] {
         course.run(&format!("run 01 {flags}")).expect_wrong_use(&[says]);

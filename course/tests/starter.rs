@@ -336,3 +336,33 @@ fn change_that_does_not_count_is_warned_of_at_home() {
         .expect(0, &[warning, "  01-counter/tests/part_b_undo.rs:"])
         .expect_narrow();
 }
+
+#[test]
+fn starter_without_copies_is_updated_and_loses_no_line() {
+    let course = Fixture::new();
+    course.second_lab();
+    let place = tempfile::tempdir().unwrap();
+    let (out, graded) = (place.path().join("my-labs"), place.path().join("graded"));
+    let folder = out.to_str().unwrap();
+    let read = |path: &str| fs::read_to_string(out.join(path)).unwrap();
+    course.course(&["starter", folder, "--lab", "01"]).expect(0, &[]);
+    course.course(&["starter", folder, "--update", "--solved", "02"]).expect_wrong_use(&["not handed out"]);
+    fs::remove_dir_all(out.join(".given")).unwrap();
+    let given = read("01-counter/src/lib.rs");
+    for file in
+        ["01-counter/src/lib.rs", "01-counter/src/counter.rs", "01-counter/src/mine.rs", "simnet/src/gone.rs"]
+    {
+        fs::write(out.join(file), "fn mine() {}\n").unwrap();
+    }
+    course.course(&["starter", folder, "--add", "02"]).expect(0, &["02-tally", ".replaced/ keeps"]);
+    for file in [".replaced/01-counter/src/lib.rs", "01-counter/src/counter.rs", "01-counter/src/mine.rs"] {
+        assert_eq!(read(file), "fn mine() {}\n", "{file}");
+    }
+    assert_eq!(read("01-counter/src/lib.rs"), given);
+    assert!(!out.join("simnet/src/gone.rs").exists() && read("02-tally/src/tally.rs").contains("todo!"));
+
+    course
+        .course(&["starter", graded.to_str().unwrap(), "--lab", "01", "--submission", folder])
+        .expect(0, &[]);
+    assert!(graded.join("01-counter/src/mine.rs").exists(), "a student's own file is taken, as in grading");
+}

@@ -135,13 +135,17 @@ fn classroom_50_and_github_get_the_points_of_a_checkout() {
     };
     package("github", &out);
     let output = place.path().join("output");
-    points(&out.join(".github/points.py"), &out, &[("GITHUB_OUTPUT", output.to_str().unwrap())]);
+    points(&out.join(".github/points-01-counter.py"), &out, &[("GITHUB_OUTPUT", output.to_str().unwrap())]);
     assert!(
         std::fs::read_to_string(&output).unwrap().starts_with("result=eyJ2ZXJzaW9uIjogMSwg"),
         "base64 of its version"
     );
 
     package("classroom50", &bundle);
+    // The points are the course's, whatever the checkout says.
+    let sheet = out.join("01-counter/lab.toml");
+    std::fs::write(&sheet, std::fs::read_to_string(&sheet).unwrap().replace("points = ", "points = 1"))
+        .unwrap();
     assert!(!bundle.join("given/01-counter/src/counter.rs").exists(), "everybody can read the bundle");
     let told =
         ["CLASSROOM", "ASSIGNMENT", "SUBMISSION_TAG", "COMMIT_URL", "RELEASE_URL"].map(|name| (name, "x"));

@@ -160,7 +160,7 @@ fn as_json(arguments: &Arguments, scene: &Scene, points: &[Point], real_us: u64)
     let mut outcome = serde_json::Map::new();
     for (topic, samples) in &groups.samples {
         let of = figures(samples).expect("a group has samples").values;
-        let figures = json!({"count": of.count, "p50_ns": of.p50, "p99_ns": of.p99, "max_ns": of.max});
+        let figures = json!({"count": of.count, "p50_ns": of.p50, "p90_ns": of.p90, "p99_ns": of.p99, "max_ns": of.max});
         outcome.insert(topic.concat(), figures);
     }
     outcome.insert("clocks".to_string(), json!("one process, one clock"));

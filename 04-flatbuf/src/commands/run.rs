@@ -188,6 +188,7 @@ fn report(arguments: &Arguments, roles: &Roles, followed: &[Followed], real_us: 
             "received": sum(|stream| stream.received),
             "missed": sum(|stream| stream.missed),
             "latency_p50_us": micros(|of| of.p50),
+            "latency_p90_us": micros(|of| of.p90),
             "latency_p99_us": micros(|of| of.p99),
             "latency_max_us": micros(|of| of.max),
         },

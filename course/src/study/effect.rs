@@ -14,7 +14,7 @@ fn why(key: &str, world: &str, has_links: bool, transport: &str) -> Option<&'sta
         ("weather", _) if is_real && !["udp", "datagram"].contains(&transport) => {
             Some("its transport mends what is lost and doubled")
         }
-        (_, "weather.delay") if has_links => Some("the links of its topology set the delay"),
+        (_, "weather.delay") if has_links => Some("topology.delay takes its place"),
         _ => None,
     }
 }

@@ -1,5 +1,6 @@
 //! `cargo course run` with `--runs`, `--sweep`, `--csv`, `--plot` or `--compare`: many runs of one experiment, and what they show together.
 
+mod cells;
 mod effect;
 mod plot;
 mod points;
@@ -15,19 +16,16 @@ use crate::run::{Args, name};
 use crate::workspace::Workspace;
 use crate::{compare, measures, outcome, picture, show, terminal};
 use anyhow::{Context, Result, bail};
-use serde_json::{Map, Value};
-use simnet::lab::experiment::{self, Claims};
-use simnet::lab::{MEASURED, NodeList, measured_sync};
+use cells::Cell;
+use simnet::lab::experiment::Claims;
 use simnet::report::wall_clock;
 use simnet::text::warn;
 use std::fs;
 use std::io::stderr;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::path::PathBuf;
 use std::time::Duration;
-use sweep::{TRANSPORT, WORLD};
+use sweep::WORLD;
 use table::{HELD, Row};
-use tempfile::TempDir;
 
 /// The most runs of one combination.
 const MOST_RUNS: u32 = 10_000;
@@ -62,16 +60,6 @@ impl Flags {
     }
 }
 
-/// One combination of the values, ready to run.
-struct Cell {
-    /// The values that differ from combination to combination.
-    swept: Vec<(String, String)>,
-    parameters: Vec<(String, String)>,
-    world: String,
-    transport: Option<String>,
-    experiment: Option<PathBuf>,
-}
-
 /// A study, ready to run.
 struct Study<'a> {
     args: &'a Args,
@@ -81,29 +69,28 @@ struct Study<'a> {
     cells: Vec<Cell>,
     runs: u32,
     seed: u64,
-    /// Holds the experiments of the combinations.
-    _folder: TempDir,
+    claims: &'a Claims,
 }
 
 /// Runs the study, and reports it. The status is the worst of all runs; 1 when a bound of `[hold]` does not hold.
-pub fn run(
-    args: &Args,
-    workspace: &Workspace,
-    lab: &Lab,
-    file: Option<&Path>,
-    seed: u64,
-    claims: &Claims,
-) -> Result<u8> {
+pub fn run(args: &Args, workspace: &Workspace, lab: &Lab, seed: u64, claims: &Claims) -> Result<u8> {
     let flags = &args.study;
     let runs = flags.runs.unwrap_or(claims.measure.runs);
     if !(1..=MOST_RUNS).contains(&runs) {
         bail!("measure.runs must be 1–{MOST_RUNS}, got {runs}");
     }
     let mut sweeps = flags.sweep.clone();
-    if sweeps.is_empty() {
-        let read = claims.measure.sweep.iter().map(|sweep| sweep.parse());
-        sweeps =
-            read.collect::<Result<_, String>>().map_err(|error| anyhow::anyhow!("measure.sweep: {error}"))?;
+    for sweep in &claims.measure.sweep {
+        let sweep: Sweep = sweep.parse().map_err(|error| anyhow::anyhow!("measure.sweep: {error}"))?;
+        // The command line goes before the file.
+        let is_named = match &*sweep.key {
+            WORLD => args.on.is_some() || args.compare.is_some(),
+            sweep::TRANSPORT => args.transport.is_some(),
+            _ => false,
+        };
+        if !is_named && flags.sweep.iter().all(|given| given.key != sweep.key) {
+            sweeps.push(sweep);
+        }
     }
     if let Some(worlds) = &args.compare {
         sweeps.push(Sweep { key: WORLD.to_owned(), values: worlds.to_vec() });
@@ -113,23 +100,27 @@ pub fn run(
     {
         bail!("{} must be swept once; give all its values there", twice.1.key);
     }
-    if flags.plot.is_some() {
-        plot::check(args, &sweeps)?;
+    if let Some(path) = &flags.plot {
+        plot::check(args, &sweeps, path)?;
     }
     let program = program::build(workspace, lab, args.profile)?;
-    let (cells, folder) = cells(args, workspace, lab, &program, file, &sweeps)?;
-    let study = Study { args, workspace, lab, program, cells, runs, seed, _folder: folder };
+    let folder = tempfile::tempdir()?;
+    let cells = cells::all(args, lab, &program, &sweeps, folder.path())?;
+    let study = Study { args, workspace, lab, program, cells, runs, seed, claims };
     let mut rows = study.known(&sweeps)?;
     if let Some(status) = study.play(&mut rows)? {
         return Ok(status);
     }
     let points = Points::new(&study.cells, &rows, seed, runs);
     let held = match &args.compare {
-        Some(worlds) if sweeps.len() == 1 => compare::report(args, workspace, lab, worlds, &points, claims)?,
+        Some(worlds) if points.all.len() == 2 => {
+            compare::report(args, workspace, lab, worlds, &points, claims)?
+        }
         _ => points.report(args, lab, &sweeps, claims)?,
     };
     if let Some(path) = &flags.plot {
-        let title = file.map(picture::title).transpose()?.flatten();
+        // The title of the default scene is about its one run.
+        let title = args.experiment.as_deref().map(picture::title).transpose()?.flatten();
         let said = plot::plot(&points, args, lab, (title, &sweeps, claims), path)?;
         tell(args, &format!("{said}plot: {}\n", workspace.shown(path)));
     }
@@ -142,101 +133,6 @@ pub fn run(
 /// Prints for people: a program that reads the JSON line must get nothing else on standard output.
 fn tell(args: &Args, text: &str) {
     if args.json { eprint!("{text}") } else { show::out(text) }
-}
-
-/// The experiments of all combinations, each accepted by the lab's program.
-fn cells(
-    args: &Args,
-    workspace: &Workspace,
-    lab: &Lab,
-    program: &Path,
-    file: Option<&Path>,
-    sweeps: &[Sweep],
-) -> Result<(Vec<Cell>, TempDir)> {
-    let base: Map<String, Value> = file.map(experiment::read).transpose()?.unwrap_or_default();
-    fs::create_dir_all(workspace.target().join("course"))?;
-    let folder = tempfile::Builder::new().prefix("study-").tempdir_in(workspace.target().join("course"))?;
-    let is_measured = base.get("sync").is_some_and(|sync| sync == MEASURED);
-    let sync =
-        if is_measured { Some(measured_sync().map_err(anyhow::Error::msg)?.to_string()) } else { None };
-    let (mut cells, mut said, mut as_text) = (Vec::new(), Vec::new(), false);
-    for combination in sweep::combinations(sweeps) {
-        let of = |name: &str| {
-            combination.iter().find(|(key, _)| *key == name).map(|(_, value)| (*value).to_owned())
-        };
-        let world = of(WORLD).or_else(|| args.on.clone()).or_else(|| lab.sheet.worlds.first().cloned());
-        let world = world.unwrap_or_else(|| "sim".to_owned());
-        let transport = of(TRANSPORT).or_else(|| args.transport.clone());
-        let keys = combination.iter().filter(|(key, _)| ![WORLD, TRANSPORT].contains(key));
-        let keys: Vec<&(&str, &str)> = keys.collect();
-        let (path, mut own) = (folder.path().join(format!("{}.json", cells.len())), base.clone());
-        let mut accepted = None;
-        while accepted.is_none() {
-            own = base.clone();
-            keys.iter().try_for_each(|(key, value)| sweep::set(&mut own, key, value, as_text))?;
-            let mut written = own.clone();
-            written.remove("seed");
-            if let (Some(sync), Some(MEASURED)) = (&sync, own.get("sync").and_then(Value::as_str)) {
-                written.insert("sync".to_owned(), sync.clone().into());
-            }
-            fs::write(&path, serde_json::to_string(&written)?)?;
-            accepted = match nodes(program, &path) {
-                Ok(nodes) => Some(nodes),
-                // A number that the lab reads as text, such as the frequency "50".
-                Err(error) if !as_text && error.contains("invalid type") => {
-                    as_text = true;
-                    continue;
-                }
-                // The user's own file is named where it is at fault.
-                Err(error) if keys.is_empty() => bail!(
-                    "{}",
-                    error.replace(&path.display().to_string(), &file.unwrap_or(&path).display().to_string())
-                ),
-                Err(error) => bail!(
-                    "{}",
-                    sweep::explained(&error, sweeps).replace(&format!("{}: ", path.display()), "")
-                ),
-            };
-        }
-        let is_own = !keys.is_empty() || sync.is_some();
-        let mut parameters =
-            vec![("lab".to_owned(), lab.folder.name.clone()), (WORLD.to_owned(), world.clone())];
-        parameters.extend(transport.iter().map(|transport| (TRANSPORT.to_owned(), transport.clone())));
-        parameters.extend(sweep::parameters(&own).into_iter().filter(|(_, value)| !value.is_empty()));
-        let by = transport.clone().or(accepted.flatten().map(|nodes| nodes.transport)).unwrap_or_default();
-        // A network has many keys: those that are not swept are named by their table.
-        let named = |key: &'_ str| match key.split('.').next() {
-            Some(table @ ("topology" | "placement")) if keys.iter().all(|(swept, _)| *swept != key) => {
-                table.to_owned()
-            }
-            _ => key.to_owned(),
-        };
-        let mut named: Vec<String> = parameters.iter().map(|(key, _)| named(key)).collect();
-        named.dedup();
-        for line in effect::without(named.iter().map(|key| &**key), &world, &by) {
-            if !said.contains(&line) {
-                warn(&line);
-                said.push(line);
-            }
-        }
-        let swept = combination.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-        let experiment = if is_own { Some(path) } else { file.map(Path::to_owned) };
-        cells.push(Cell { swept, parameters, world, transport, experiment });
-    }
-    Ok((cells, folder))
-}
-
-/// The nodes of an experiment; `None` where the lab's program does not list any, and so reads no experiment before it runs.
-fn nodes(program: &Path, experiment: &Path) -> Result<Option<NodeList>, String> {
-    let mut command = Command::new(program);
-    command.args(["nodes", "--json", "--experiment"]).arg(experiment).stdin(Stdio::null());
-    let said =
-        command.output().map_err(|error| format!("{} could not be started: {error}", program.display()))?;
-    let (stdout, stderr) = (String::from_utf8_lossy(&said.stdout), String::from_utf8_lossy(&said.stderr));
-    if said.status.success() {
-        return Ok(outcome::line(&stdout).and_then(|line| serde_json::from_str(line).ok()));
-    }
-    if stderr.contains("unrecognized subcommand") { Ok(None) } else { Err(stderr.into_owned()) }
 }
 
 impl Study<'_> {
@@ -287,21 +183,29 @@ impl Study<'_> {
         }
         let commit = self.workspace.commit_variable().map(|(_, commit)| commit).unwrap_or_default();
         let progress = Progress { begun: wall_clock(), all: missing.len() };
-        for (done, (seed, cell)) in missing.into_iter().enumerate() {
-            progress.tell(done, cell, seed);
-            match self.once(cell, seed, &commit)? {
-                Ok(row) => rows.push(row),
-                Err(status) => {
-                    progress.end();
-                    return Ok(Some(status));
+        let mut file = table::Kept::at(self.args.study.csv.as_deref());
+        let play = || {
+            for (done, (seed, cell)) in missing.into_iter().enumerate() {
+                // A name with a typing error must not show only after hours. A later seed may still bring the measure.
+                if done == self.cells.len()
+                    && let Err(error) =
+                        Points::new(&self.cells, rows, self.seed, self.runs).measure(self.args, self.claims)
+                {
+                    warn(format_args!("\nwarning, after the first run of each combination: {error}"));
                 }
+                progress.tell(done, cell, seed);
+                match self.once(cell, seed, &commit)? {
+                    Ok(row) => rows.push(row),
+                    Err(status) => return Ok(Some(status)),
+                }
+                file.added(rows)?;
             }
-            if let Some(path) = &self.args.study.csv {
-                table::write(path, rows)?;
-            }
-        }
+            Ok(None)
+        };
+        let ended = play();
         progress.end();
-        Ok(None)
+        file.flush(rows)?;
+        ended
     }
 
     /// One run, or the status of one that has no report.
@@ -312,15 +216,14 @@ impl Study<'_> {
         let is_alone = self.cells.iter().all(|cell| cell.swept.iter().all(|(key, _)| key == WORLD));
         let trace = format!("target/course/runs/{}.jsonl", name(self.lab, world, transport, seed));
         let trace = is_alone.then(|| PathBuf::from(trace));
-        let run = Run { world, transport, seed, experiment: experiment.as_deref(), trace: trace.as_deref() };
+        let run = Run { world, transport, seed, experiment: Some(experiment), trace: trace.as_deref() };
         let (status, line) = match run.quietly(self.workspace, self.lab, &self.program)? {
             (Ended::Reported { status, line }, _) => (status, line),
             (Ended::Refused(status), said) => {
-                let sweeps = cell
-                    .swept
-                    .iter()
-                    .map(|(key, value)| Sweep { key: key.clone(), values: vec![value.clone()] });
-                warn(format_args!("\nerror: {}", sweep::explained(&said, &sweeps.collect::<Vec<_>>())));
+                if status == 2 {
+                    let file = self.lab.experiment(self.args.experiment.as_deref());
+                    warn(format_args!("\nerror: {}", sweep::explained(&said, file.as_deref(), &cell.swept)));
+                }
                 return Ok(Err(status));
             }
         };
@@ -342,27 +245,15 @@ impl Study<'_> {
         let rule = outcome.violations.first().map_or("", |violation| &violation.rule);
         let mut again = format!("cargo course run {} --on {} --seed {seed}", self.lab.short(), cell.world);
         again.extend(cell.transport.iter().map(|transport| format!(" --transport {transport}")));
-        if let Some(experiment) = &cell.experiment {
-            let name = name(self.lab, &cell.world, cell.transport.as_deref(), seed);
-            let kept = self.workspace.root.join(format!("target/course/runs/{name}.experiment.json"));
-            fs::create_dir_all(kept.parent().expect("it lies in a folder"))?;
-            let experiment: Map<String, Value> = experiment::read(experiment)?;
-            fs::write(&kept, serde_json::to_string_pretty(&experiment)?)
-                .with_context(|| format!("{} cannot be written", kept.display()))?;
-            again.push_str(&format!(" --experiment {}", self.workspace.word(&kept)));
-        }
+        let name = name(self.lab, &cell.world, cell.transport.as_deref(), seed);
+        // The file's name is the number of the combination: several may break a rule under one seed.
+        let number = cell.experiment.file_name().unwrap_or_default().display();
+        let kept = self.workspace.root.join(format!("target/course/runs/{name}.experiment-{number}"));
+        fs::create_dir_all(kept.parent().expect("it lies in a folder"))?;
+        fs::copy(&cell.experiment, &kept).with_context(|| format!("{} cannot be written", kept.display()))?;
+        again.push_str(&format!(" --experiment {}", self.workspace.word(&kept)));
         warn(format_args!("\nrule broken: {rule}\n  again: {again}"));
         Ok(())
-    }
-}
-
-impl Cell {
-    /// Whether this row is a run of the combination under the seed.
-    fn has(&self, seed: u64, row: &Row) -> bool {
-        let is_here = |(key, value): &(String, String)| row.parameter(key) == value;
-        row.seed == seed
-            && row.parameters.len() == self.parameters.len()
-            && self.parameters.iter().all(is_here)
     }
 }
 

@@ -105,7 +105,13 @@ fn lower<'a>(args: &Args, sweeps: &'a [Sweep]) -> Result<&'a Sweep> {
 }
 
 /// Refuses a picture that cannot be drawn before anything runs.
-pub fn check(args: &Args, sweeps: &[Sweep]) -> Result<()> {
+pub fn check(args: &Args, sweeps: &[Sweep], path: &Path) -> Result<()> {
+    let name = path.display();
+    if path.is_dir() || path.extension().is_none_or(|end| !end.eq_ignore_ascii_case("svg")) {
+        bail!("--plot must name a file that ends with .svg, got {name}");
+    }
+    std::fs::create_dir_all(path.parent().unwrap_or(path))
+        .with_context(|| format!("the folder of {name} cannot be made; name another file"))?;
     lower(args, sweeps).map(drop)
 }
 
@@ -159,7 +165,7 @@ pub fn plot(
     };
     let lines = lines.into_iter().enumerate().map(draw).collect();
     let title = title.unwrap_or_else(|| format!("Lab {}: {}", lab.short(), lab.sheet.title));
-    let notes = notes(points, sweeps, args, lab);
+    let notes = notes(points, measure.unit, sweeps, args, lab);
     let svg = Chart { title, across, up, lines, left_out, notes }.draw().map_err(anyhow::Error::msg)?;
     text::write(path, |to| to.write_all(svg.as_bytes()))
         .with_context(|| format!("the plot {} cannot be written; name another file", path.display()))?;
@@ -172,25 +178,29 @@ pub fn plot(
 }
 
 /// The lines below the picture: what its points and bars are, and what all of them share.
-fn notes(points: &Points<'_>, sweeps: &[Sweep], args: &Args, lab: &Lab) -> Vec<String> {
-    let mut runs = match points.runs {
+fn notes(points: &Points<'_>, unit: Unit, sweeps: &[Sweep], args: &Args, lab: &Lab) -> Vec<String> {
+    let runs = match points.runs {
         1 => "Each point is one run.".to_owned(),
         runs => format!("Points: medians of {runs} runs. Bars: the middle half, 25th to 75th percentile."),
     };
     let all: usize = points.all.iter().map(Point::runs).sum();
     let unfinished = all - points.all.iter().map(Point::finished).sum::<usize>();
-    if unfinished > 0 {
-        runs.push_str(&format!(" {unfinished} of {all} runs did not finish: they count as the longest."));
-    }
+    let counted = match unit {
+        Unit::Time => "as the longest. No point: most did not finish. A bar to the top: over a quarter.",
+        _ => "as far as they came.",
+    };
+    let unfinished =
+        (unfinished > 0).then(|| format!("{unfinished} of {all} runs did not finish, and count {counted}"));
     let mut shared = vec![format!("Lab {}", lab.short())];
     if !sweeps.iter().any(|sweep| sweep.key == WORLD) {
         let world = args.on.as_ref().or(lab.sheet.worlds.first());
         shared.push(format!("world {}", world.map_or("sim", |world| world)));
     }
+    shared.extend(args.transport.iter().map(|transport| format!("transport {transport}")));
     let fixed = sweeps.iter().filter(|sweep| sweep.values.len() == 1);
     shared.extend(fixed.map(|sweep| format!("{} {}", sweep.key, sweep.values[0])));
     shared.push(format!("seeds from {}", points.seed));
-    vec![runs, shared.join(", ")]
+    [runs].into_iter().chain(unfinished).chain([shared.join(", ")]).collect()
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ use serde_json::{Map, Value, json};
 use simnet::lab::experiment::Claims;
 use simnet::lab::measure::Unit;
 use simnet::lab::result::timeline::rounded;
+use std::collections::BTreeSet;
 
 /// All combinations of a study, each with its runs.
 pub struct Points<'a> {
@@ -28,6 +29,8 @@ pub struct Point<'a> {
     /// The values that differ from combination to combination.
     pub swept: &'a [(String, String)],
     rows: Vec<&'a Row>,
+    /// The measures of the whole study: a combination may lack one in all of its runs.
+    units: Vec<(&'a str, Unit)>,
 }
 
 /// The middle of some runs.
@@ -86,7 +89,7 @@ impl Point<'_> {
     /// A run that has not finished, or lacks a time, counts as longer than all others: [`UNREACHED`]. A run that lacks a count has none of them.
     pub fn middle(&self, measure: &str) -> Option<Middle> {
         let of = |row: &&&Row| row.measures.iter().find(|measured| measured.name == measure).cloned();
-        let unit = self.rows.iter().find_map(|row| of(&row)).map(|measured| measured.unit)?;
+        let unit = self.units.iter().find(|(name, _)| *name == measure).filter(|_| !self.rows.is_empty())?.1;
         let number = |row: &&Row| match of(&row) {
             _ if unit == Unit::Time && row.result != HELD => UNREACHED,
             Some(measured) => measured.number,
@@ -100,15 +103,9 @@ impl Point<'_> {
 
     /// The medians of all measures, in the order in which they come first.
     pub fn medians(&self) -> Vec<Measured> {
-        let mut all: Vec<Measured> = Vec::new();
-        for measured in self.rows.iter().flat_map(|row| &row.measures) {
-            if all.iter().all(|known| known.name != measured.name)
-                && let Some(Middle { unit, median, .. }) = self.middle(&measured.name)
-            {
-                all.push(Measured::new(&*measured.name, unit, median));
-            }
-        }
-        all
+        let median =
+            |&(name, unit): &(&str, Unit)| Some(Measured::new(name, unit, self.middle(name)?.median));
+        self.units.iter().filter_map(median).collect()
     }
 
     fn named(&self) -> String {
@@ -116,14 +113,24 @@ impl Point<'_> {
     }
 }
 
+/// The measures that any of the runs has, in the order in which they come first.
+fn units<'a>(rows: impl Iterator<Item = &'a Row>) -> Vec<(&'a str, Unit)> {
+    let mut known = BTreeSet::new();
+    let all = rows.flat_map(|row| &row.measures).map(|measured| (&*measured.name, measured.unit));
+    all.filter(|(name, _)| known.insert(*name)).collect()
+}
+
 impl<'a> Points<'a> {
     pub(super) fn new(cells: &'a [Cell], rows: &'a [Row], seed: u64, runs: u32) -> Self {
         let point = |cell: &'a Cell| {
             let seeds = (0..runs).map(|run| seed.wrapping_add(run.into()));
             let rows = seeds.filter_map(|seed| rows.iter().find(|row| cell.has(seed, row))).collect();
-            Point { swept: &cell.swept, rows }
+            Point { swept: &cell.swept, rows, units: Vec::new() }
         };
-        Points { all: cells.iter().map(point).collect(), runs, seed }
+        let mut all: Vec<Point<'a>> = cells.iter().map(point).collect();
+        let units = units(all.iter().flat_map(|point| point.rows.iter().copied()));
+        all.iter_mut().for_each(|point| point.units.clone_from(&units));
+        Points { all, runs, seed }
     }
 
     /// The worst status of all runs. A broken rule counts for more than a run that is undecided.
@@ -140,13 +147,7 @@ impl<'a> Points<'a> {
 
     /// All measures that some run has.
     pub fn measures(&self) -> Vec<Measured> {
-        let mut all: Vec<Measured> = Vec::new();
-        for measured in self.all.iter().flat_map(Point::medians) {
-            if all.iter().all(|known| known.name != measured.name) {
-                all.push(measured);
-            }
-        }
-        all
+        self.all.first().map(Point::medians).unwrap_or_default()
     }
 
     /// The measure of the table and the plot.
@@ -158,10 +159,11 @@ impl<'a> Points<'a> {
         if let Some(name) = claims.measure.only.first() {
             return measures::find(&all, "[measure]", name);
         }
-        let latency =
-            all.iter().find(|one| one.name.ends_with(" p99")).map(|one| one.name.trim_end_matches(" p99"));
-        let of = latency.unwrap_or("end");
-        all.iter().find(|one| one.name == of).cloned().context("no run has a measure")
+        let named = |name: &str| all.iter().find(|one| one.name == name);
+        // A lab's own outcome calls its median `p50`.
+        let mut latencies = all.iter().filter_map(|one| one.name.strip_suffix("p99"));
+        let median = latencies.find_map(|of| named(of.trim_end()).or_else(|| named(&format!("{of}p50"))));
+        median.or_else(|| named("end")).cloned().context("no run has a measure")
     }
 
     /// Prints a row for each combination, and whether the bounds of `[hold]` hold.
@@ -247,7 +249,7 @@ mod tests {
     #[test]
     fn a_run_that_has_not_finished_counts_as_longer_than_all_others() {
         let medians = |rows: &[Row]| {
-            let point = Point { swept: &[], rows: rows.iter().collect() };
+            let point = Point { swept: &[], rows: rows.iter().collect(), units: units(rows.iter()) };
             point.medians().into_iter().map(|one| one.number).collect::<Vec<_>>()
         };
         let unfinished = "undecided within its bound";

@@ -3,6 +3,7 @@
 use anyhow::{Context, Result, bail};
 use serde_json::{Map, Value};
 use simnet::nearest::nearest;
+use std::path::Path;
 use std::str::FromStr;
 
 /// The two that are no keys of an experiment, and swept like them.
@@ -120,7 +121,7 @@ pub fn set(experiment: &mut Map<String, Value>, key: &str, value: &str, as_text:
 pub fn parameters(experiment: &Map<String, Value>) -> Vec<(String, String)> {
     let mut all = Vec::new();
     for (key, value) in experiment {
-        if !["title", "seed", "measure", "hold"].contains(&&**key) {
+        if key != "title" {
             flatten(key.clone(), value, &mut all);
         }
     }
@@ -152,16 +153,24 @@ pub fn combinations(sweeps: &[Sweep]) -> Vec<Vec<(&str, &str)>> {
 }
 
 /// An error of the lab's program over an experiment of a sweep. A key that does not exist is named as on the command line, with the nearest one.
-pub fn explained(said: &str, sweeps: &[Sweep]) -> String {
-    let plain = said.trim().trim_start_matches("error: ").to_owned();
+pub fn explained(said: &str, file: Option<&Path>, swept: &[(String, String)]) -> String {
+    let error = said.rsplit_once("error: ").map_or(said, |(_, error)| error).trim();
+    // The program has read a copy of the user's file, with the values in it.
+    let plain = match error.split_once(".json: ") {
+        Some((_, error)) => {
+            let file = file.map_or_else(|| "the experiment".to_owned(), |file| file.display().to_string());
+            let with: String = swept.iter().map(|(key, value)| format!(", {key}={value}")).collect();
+            format!("{file}{with}: {}", error.split(" at line 1 column ").next().unwrap_or(error))
+        }
+        None => error.to_owned(),
+    };
     let Some((unknown, rest)) = said.split("unknown field `").nth(1).and_then(|rest| rest.split_once('`'))
     else {
         return plain;
     };
     let known: Vec<&str> = rest.split('`').skip(1).step_by(2).collect();
-    let of = |sweep: &&Sweep| parts(&sweep.key).contains(&unknown);
-    let Some(sweep) = sweeps.iter().find(of) else { return plain };
-    let before = &sweep.key[..sweep.key.find(unknown).unwrap_or_default()];
+    let Some((key, _)) = swept.iter().find(|(key, _)| parts(key).contains(&unknown)) else { return plain };
+    let before = &key[..key.find(unknown).unwrap_or_default()];
     let hint = nearest(unknown, known.iter().copied()).map(|name| format!("did you mean `{before}{name}`? "));
     format!(
         "an experiment of this lab has no key `{before}{unknown}`; {}there are: {}",
@@ -209,14 +218,14 @@ mod tests {
 
     #[test]
     fn an_unknown_key_is_refused_with_the_nearest_one() {
-        let sweeps = ["roles.membrs=3".parse().unwrap()];
+        let sweeps = [("roles.membrs".to_owned(), "3".to_owned())];
         let said =
             "error: x.json: unknown field `membrs`, expected one of `members`, `clients` at line 1 column 9";
-        let told = explained(said, &sweeps);
+        let told = explained(said, None, &sweeps);
         assert!(told.contains("no key `roles.membrs`; did you mean `roles.members`?"), "{told}");
         assert_eq!(
-            explained("error: x: members must be 1–9, got 12\n", &sweeps),
-            "x: members must be 1–9, got 12"
+            explained("error: 0.json: members must be 1–9, got 12\n", Some(Path::new("e.toml")), &sweeps),
+            "e.toml, roles.membrs=3: members must be 1–9, got 12"
         );
     }
 }

@@ -1,12 +1,14 @@
 //! The runs of a study as a CSV file: a row a run, with its parameters, its seed, what came of it, and its measures.
 //!
-//! The file is written anew after each run, whole or not at all, so that a study that was stopped goes on from there.
+//! The file is written anew as runs end, whole or not at all, so that a study that was stopped goes on from there.
 
 use crate::measures::Measured;
 use anyhow::{Context, Result, bail};
 use simnet::lab::measure::Unit;
+use simnet::report::wall_clock;
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
 /// The columns between a run's parameters and its measures.
 const BETWEEN: [&str; 3] = ["seed", "commit", "result"];
@@ -93,8 +95,38 @@ fn columns<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
     columns
 }
 
+/// The file of a study under way, where it has one. Writing takes a tenth of the study's time at most, so thousands of short runs are written in batches.
+pub struct Kept<'a> {
+    path: Option<&'a Path>,
+    is_behind: bool,
+    due: Duration,
+}
+
+impl<'a> Kept<'a> {
+    /// The file at this path.
+    pub fn at(path: Option<&'a Path>) -> Self {
+        Kept { path, is_behind: false, due: Duration::ZERO }
+    }
+
+    /// Notes a new row, and writes the file when it is due.
+    pub fn added(&mut self, rows: &[Row]) -> Result<()> {
+        self.is_behind = true;
+        if wall_clock() < self.due { Ok(()) } else { self.flush(rows) }
+    }
+
+    /// Writes the file if it lacks a row.
+    pub fn flush(&mut self, rows: &[Row]) -> Result<()> {
+        if let Some(path) = self.path.filter(|_| self.is_behind) {
+            let begun = wall_clock();
+            write(path, rows)?;
+            (self.is_behind, self.due) = (false, begun + 10 * wall_clock().saturating_sub(begun));
+        }
+        Ok(())
+    }
+}
+
 /// Writes the runs in the place of the file.
-pub fn write(path: &Path, rows: &[Row]) -> Result<()> {
+fn write(path: &Path, rows: &[Row]) -> Result<()> {
     let parameters = columns(rows.iter().flat_map(|row| &row.parameters).map(|(key, _)| &**key));
     let measures = columns(rows.iter().flat_map(|row| &row.measures).map(|measured| &*measured.name));
     let unit = |name: &str| {

@@ -66,11 +66,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     check_place(&args.out, workspace)?;
     let solved = solved(workspace, &args.solved)?;
     let (labs, mut tree) = derive(workspace, &asked, &solved)?;
-    if let Some(other) = solved.keys().find(|name| labs.iter().all(|lab| lab.folder.name != **name)) {
-        bail!(
-            "read --solved {other}, which is not handed out; expected one of the labs asked for, or of those they import"
-        );
-    }
+    expect_handed_out(&solved, &labs)?;
     let count = tree.len();
     let copies = with_copies(&tree);
     let missing = match &args.submission {
@@ -101,6 +97,16 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     ));
     show::out(&page);
     Ok(0)
+}
+
+/// Refuses a solved lab that the starter lacks: added later, it would come with its solution.
+pub fn expect_handed_out(solved: &Solved, labs: &[Lab]) -> Result<()> {
+    if let Some(other) = solved.keys().find(|name| labs.iter().all(|lab| lab.folder.name != **name)) {
+        bail!(
+            "read --solved {other}, which is not handed out; expected one of the labs asked for, or of those they import"
+        );
+    }
+    Ok(())
 }
 
 /// A list in the manifest of a starter: `labs`, those to be done where others only come with them, or `solved`, the parts that were handed out solved.
@@ -297,14 +303,11 @@ fn submit(folder: &Path, labs: &[Lab], asked: &[Folder], tree: &mut Tree) -> Res
         if !folder.join(name).is_dir() {
             bail!("{} has no folder {name}; expected a student's workspace", folder.display());
         }
-        for file in &lab.sheet.student_files {
-            let (path, own) = (format!("{name}/{file}"), folder.join(name).join(file));
-            // A link could lead to a solution.
-            if own.symlink_metadata().is_ok_and(|file| file.is_file()) {
-                tree.insert(path, tree::read_file(&own)?);
-            } else {
-                missing.push(path);
-            }
+        let files = super::grade::taken_from(folder, lab, tree);
+        let absent = lab.sheet.student_files.iter().filter(|file| !files.contains_key(*file));
+        missing.extend(absent.map(|file| format!("{name}/{file}")));
+        for (file, bytes) in files {
+            tree.insert(format!("{name}/{file}"), tree::File { bytes, executable: false });
         }
     }
     Ok(missing)

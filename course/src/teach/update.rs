@@ -17,6 +17,9 @@ use std::process::{Command, Stdio};
 /// Cargo writes it anew for the packages of a starter.
 const LOCK: &str = "Cargo.lock";
 
+/// The folder for replaced files of which `.given/` has no copy: a student may have written in them.
+const REPLACED: &str = ".replaced";
+
 /// Brings the starter at `out` up to date, and adds labs to it. `solved` are parts to hand out solved, beside those that were.
 pub fn run(out: &Path, add: &[String], solved: Solved, workspace: &Workspace) -> Result<u8> {
     let shown = out.display();
@@ -26,18 +29,21 @@ pub fn run(out: &Path, add: &[String], solved: Solved, workspace: &Workspace) ->
     let known: Vec<String> = lab::folders(&there)?.into_iter().map(|folder| folder.name).collect();
     let added: Vec<Folder> =
         add.iter().map(|read| lab::find_folder(workspace, read)).collect::<Result<_>>()?;
-    if let Some(again) = added.iter().find(|folder| known.contains(&folder.name)) {
+    // Without a list, all labs of a starter are to be done.
+    let mut to_do = Some(there.to_do()).filter(|labs| !labs.is_empty()).unwrap_or_else(|| known.clone());
+    if let Some(again) = added.iter().find(|folder| to_do.contains(&folder.name)) {
         bail!("{shown} has {} already; expected labs that it lacks", again.name);
     }
     let old = known.iter().map(|name| lab::find_folder(workspace, name)).collect::<Result<Vec<_>>>()?;
-    let mut to_do = there.to_do();
-    if !to_do.is_empty() {
-        to_do.extend(added.iter().map(|folder| folder.name.clone()));
-    }
+    to_do.extend(added.iter().map(|folder| folder.name.clone()));
     let mut all_solved = was_solved(&there)?;
     all_solved.extend(solved);
     let asked: Vec<Folder> = old.into_iter().chain(added).collect();
     let (labs, mut tree) = starter::derive(workspace, &asked, &all_solved)?;
+    starter::expect_handed_out(&all_solved, &labs)?;
+    if to_do.len() == labs.len() {
+        to_do.clear();
+    }
     starter::set_list(&mut tree, "labs", &to_do)?;
 
     let said = Merge::of(&there, &labs, &tree)?.write(&there)?;
@@ -83,6 +89,8 @@ struct Merge {
     write: Tree,
     /// The given files that are no more.
     remove: Vec<String>,
+    /// Files that are replaced or removed, and kept in [`REPLACED`].
+    replaced: Tree,
     /// Files in which the course and the student have changed different lines.
     both: Vec<String>,
     /// Files in which they have changed the same lines, and what lies beside them now.
@@ -111,7 +119,28 @@ impl Merge {
             let own = if own_path.is_file() { Some(tree::read_file(&own_path)?) } else { None };
             merge.one(path, kept.get(path), own, tree.get(path), is_students(path))?;
         }
+        if kept.is_empty() {
+            merge.clear_away(there, labs, tree)?;
+        }
         Ok(merge)
+    }
+
+    /// Removes from a starter without copies the files that the course no longer has, and that cargo would still build.
+    fn clear_away(&mut self, there: &Workspace, labs: &[Lab], tree: &Tree) -> Result<()> {
+        let mut own = Tree::new();
+        let folders = labs.iter().map(|lab| &*lab.folder.name).chain(["simnet", "course"]);
+        for folder in folders.filter(|folder| there.root.join(folder).is_dir()) {
+            tree::read_folder(&there.root, folder, &mut own)?;
+        }
+        for (path, file) in own.into_iter().filter(|(path, _)| !tree.contains_key(path)) {
+            let Some(module) = path.strip_suffix("/mod.rs").or(path.strip_suffix(".rs")) else { continue };
+            let has_moved = [".rs", "/mod.rs"].iter().any(|end| tree.contains_key(&format!("{module}{end}")));
+            if has_moved || path.starts_with("simnet/") || path.starts_with("course/") {
+                self.remove.push(path.clone());
+                self.replaced.insert(path, file);
+            }
+        }
+        Ok(())
     }
 
     fn one(
@@ -143,14 +172,10 @@ impl Merge {
             return Ok(());
         }
         let Some(kept) = kept else {
-            // A starter of before has no copies. Its tasks are the student's; of the rest, additions are.
+            // Without a copy, a student's lines cannot be told from those that the course has removed.
             if !is_students {
-                let text = own
-                    .text()
-                    .filter(|_| path.ends_with(".rs"))
-                    .zip(new.text())
-                    .map(|(own, new)| given::merge(new, own).text);
-                self.write.insert(path.to_owned(), text.map_or_else(|| new.clone(), File::from));
+                self.write.insert(path.to_owned(), new.clone());
+                self.replaced.insert(path.to_owned(), own);
             }
             return Ok(());
         };
@@ -176,6 +201,9 @@ impl Merge {
 
     /// Writes the files, and reports what was done.
     fn write(self, there: &Workspace) -> Result<String> {
+        for (path, file) in &self.replaced {
+            tree::write_file(&there.root.join(REPLACED).join(path), file)?;
+        }
         for path in &self.remove {
             let path = there.root.join(path);
             if path.is_file() {
@@ -192,6 +220,12 @@ impl Merge {
         said.extend(
             self.both.iter().map(|path| format!("  {path}: repaired, with the changes that were there\n")),
         );
+        if !self.replaced.is_empty() {
+            let files = show::count(self.replaced.len(), "file", "files");
+            said.push_str(&format!(
+                "  {REPLACED}/ keeps {files} from before: look there for lines of your own\n"
+            ));
+        }
         for (path, beside) in &self.conflicts {
             said.push_str(&match beside.ends_with(".new") {
                 true => format!(

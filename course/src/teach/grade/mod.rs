@@ -92,6 +92,13 @@ pub fn called() -> Option<ExitCode> {
     plan::called()
 }
 
+/// The files that grading takes from a student's workspace, by their paths in the lab's folder.
+pub fn taken_from(folder: &Path, lab: &Lab, starter: &Tree) -> BTreeMap<String, Vec<u8>> {
+    // The instructor has named the folder, so it may be a link.
+    let paths = vec![folder.canonicalize().unwrap_or_else(|_| folder.to_owned())];
+    submissions::read(&Upload { student: String::new(), paths, notes: Vec::new() }, lab, starter).files
+}
+
 /// Whether the tool runs as root.
 fn is_root() -> bool {
     #[cfg(unix)]

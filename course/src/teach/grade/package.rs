@@ -6,7 +6,7 @@ use crate::teach::tree::{self, File, Tree};
 use crate::teach::{slice, starter};
 use crate::workspace::Workspace;
 use crate::{lab, show};
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use std::collections::BTreeSet;
 
 /// The autograders for which a package can be written.
@@ -37,6 +37,11 @@ pub fn write(args: &Args, workspace: &Workspace) -> Result<u8> {
     let lab = lab::find(workspace, args.lab.as_deref().context("clap asks for the lab")?)?;
     let named = |text: &str| File::from(text.replace("THE-LAB", &lab.folder.name));
     let out = args.out.display();
+    if args.seeds.is_some() && !matches!(args.package, Some(Autograder::Gradescope)) {
+        bail!(
+            "students can read this package, so it takes no --seeds; next: leave them out, and give them to `cargo course grade`"
+        );
+    }
     let (files, next) = match args.package {
         Some(Autograder::Classroom50) => {
             let mut files = given(workspace, &lab)?;
@@ -46,9 +51,16 @@ pub fn write(args: &Args, workspace: &Workspace) -> Result<u8> {
             (files, next)
         }
         Some(Autograder::Github) => {
-            let files = [(".github/points.py", POINTS), (".github/workflows/points.yml", WORKFLOW)];
+            let files =
+                [(".github/points-THE-LAB.py", POINTS), (".github/workflows/points-THE-LAB.yml", WORKFLOW)];
             let next = "commit it to the repository from which the students' are made";
-            (files.into_iter().map(|(path, text)| (path.to_owned(), named(text))).collect(), next)
+            (
+                files
+                    .into_iter()
+                    .map(|(path, text)| (path.replace("THE-LAB", &lab.folder.name), named(text)))
+                    .collect(),
+                next,
+            )
         }
         Some(Autograder::Gradescope) | None => return gradescope(args, workspace, &lab),
     };

@@ -120,7 +120,8 @@ fn is_aside(text: &[Event]) -> bool {
     };
     let is_remark = matches!(text.first(), Some(Event::Text(words)) if words.starts_with('('));
     // A part's story may begin with the names of its files.
-    is_remark || text.iter().skip(4).any(names_code)
+    let opening = if text.first().is_some_and(names_code) { 4 } else { 0 };
+    is_remark || text.iter().skip(opening).any(names_code)
 }
 
 /// The slides so far, and the one under construction.

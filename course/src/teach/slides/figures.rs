@@ -30,7 +30,7 @@ pub fn diagram(text: &str) -> String {
 }
 
 /// The picture of a run, as `cargo course pictures` draws it. `data-cuts` has the heights at which its moments begin; the script shows it up to one
-/// after the other.
+/// after the other. A picture without moments, such as a plot, is shown whole.
 pub fn picture(svg: &str, page: Option<&str>) -> Option<String> {
     let number = |text: &str, name: &str| -> Option<usize> {
         text.split(&format!(" {name}=\"")).nth(1)?.split('"').next()?.parse().ok()
@@ -43,6 +43,12 @@ pub fn picture(svg: &str, page: Option<&str>) -> Option<String> {
     let title =
         svg.split("<title>").nth(1).and_then(|rest| rest.split("</title>").next()).unwrap_or_default();
     let encoded: String = svg.bytes().map(percent).collect();
+    if cuts.len() == 1 {
+        return Some(format!(
+            "<img class=\"whole\" src=\"data:image/svg+xml,{encoded}\" alt=\"{}\">\n",
+            short(title, 200)
+        ));
+    }
     let cuts: Vec<String> = cuts.iter().map(usize::to_string).collect();
     let explore = page.map_or_else(String::new, |page| {
         format!("<p class=\"explore\"><a href=\"{0}\" target=\"_blank\">what each node knows at each step</a></p>\n", escaped(page))

@@ -124,7 +124,10 @@ addEventListener("beforeprint", () => {
   [place, step] = kept;
 });
 const [slide, at] = location.hash.slice(1).split(".").map(Number);
-if (slide) [place, step] = [Math.min(slide, slides.length) - 1, at || 0];
+if (slide > 0) {
+  place = Math.min(slide, slides.length) - 1;
+  step = Math.min(at || 0, last(slides[place]));
+}
 size();
 fit();
 show();

@@ -14,12 +14,13 @@ TOOL = os.environ.get("COURSE", "cargo course").split()
 
 
 def restore():
-    """Brings the files back that students do not change. `cargo course test --given` does so within the lab, where new fields stay."""
+    """Brings the files back that students do not change. `cargo course test --given` does so for the lab's code, where new fields stay."""
     shutil.rmtree(".given", ignore_errors=True)
     shutil.copytree(GIVEN, ".given")
     for file in GIVEN.rglob("*"):
         path = file.relative_to(GIVEN)
-        if file.is_file() and path.parts[0] != LAB:
+        is_code_of_a_lab = (GIVEN / path.parts[0] / "lab.toml").exists() and path.parts[1:2] == ("src",)
+        if file.is_file() and not (is_code_of_a_lab and path.exists()):
             path.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(file, path)
 

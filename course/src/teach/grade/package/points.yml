@@ -1,6 +1,9 @@
 # The points of THE-LAB at each push, as a first answer for students. They can change this file: marks come from `cargo course grade`.
-name: Points
-on: [push, workflow_dispatch]
+name: Points of THE-LAB
+on:
+  push:
+    paths: ["THE-LAB/**"]
+  workflow_dispatch:
 permissions:
   contents: read
   checks: write
@@ -17,10 +20,10 @@ jobs:
           path: |
             ~/.cargo/registry
             target
-          key: course-${{ hashFiles('Cargo.lock') }}-${{ github.sha }}
-          restore-keys: course-${{ hashFiles('Cargo.lock') }}-
+          key: THE-LAB-${{ hashFiles('Cargo.lock') }}-${{ github.sha }}
+          restore-keys: THE-LAB-${{ hashFiles('Cargo.lock') }}-
       - id: lab
-        run: python3 .github/points.py
+        run: python3 .github/points-THE-LAB.py
       - uses: classroom-resources/autograding-grading-reporter@v1
         env:
           LAB_RESULTS: ${{ steps.lab.outputs.result }}

@@ -73,7 +73,9 @@ impl Run {
 fn simulated_decision_takes_the_delays_of_its_links() {
     // Request, Prepare, Promise, Accept, Accepted and Chosen pass two links of 5 ms each.
     let experiment = format!("{ROLES}\n[topology]\ndelay = \"5ms\"");
-    assert_eq!(Run::of("sim", "delays", &experiment, &[]).knows_at("c1"), 60_000);
+    assert_eq!(Run::of("sim", "delays", &experiment, &["--transport", "datagram"]).knows_at("c1"), 60_000);
+    // By TCP, all but Accept and Accepted first open a connection: a round trip of 20 ms.
+    assert_eq!(Run::of("sim", "delays", &experiment, &[]).knows_at("c1"), 140_000);
 }
 
 #[test]

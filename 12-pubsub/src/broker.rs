@@ -282,7 +282,7 @@ impl Broker {
             match news {
                 News::Welcome => {}
                 News::Heard(sample) if leads && !is_new => {
-                    self.source.pass_on(publisher, sample.number, sample.value, by, &[], ctx);
+                    self.source.pass_on(publisher, sample.number, sample.value, by, ctx);
                 }
                 News::Heard(sample) => _ = log.keep(sample.number, sample.value),
                 News::Shadowed { next, .. } => log.skip(next),

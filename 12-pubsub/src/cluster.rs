@@ -3,7 +3,8 @@
 use crate::balance::Limits;
 use crate::broker::Broker;
 use crate::contract::{Offer, Ownership, Reliability, Request};
-use crate::directory::{Directory, Kind};
+use crate::directory::{Directory, Kind, Layout};
+use crate::multicast::Multicast;
 use crate::node::{Node, Pace, Role};
 use crate::publisher::{Publisher, Work};
 use crate::subscriber::Subscriber;
@@ -22,7 +23,7 @@ pub enum Way {
     /// Publishers send to a broker, which sends to the subscribers.
     #[default]
     Broker,
-    /// Publishers send to all subscribers, whatever they want, and these choose by topic.
+    /// Publishers send to all subscribers by lab 08's reliable multicast, and these choose by topic.
     Multicast,
 }
 
@@ -49,9 +50,9 @@ pub struct Roles {
     pub subscribers: u32,
     /// Brokers: `b1`, `b2`, … They are there only when samples go that way.
     pub brokers: u32,
-    /// Nodes that keep the directory: `d1`, `d2`, …
-    pub directories: u32,
-    /// The kind of the directory.
+    /// Nodes that keep the directory: `d1`, `d2`, … By default five for `chord` and `kademlia`, else one. Several for `coordination` are lab 10's ensemble.
+    pub directories: Option<u32>,
+    /// The kind of the directory: `central`, `chord`, `kademlia` or `coordination`.
     pub directory: Kind,
     /// The way of the samples: `direct`, `broker` or `multicast`.
     pub way: Way,
@@ -65,6 +66,8 @@ pub struct Roles {
     pub samples: u64,
     /// The time between two.
     pub every: Micros,
+    /// Publishers wait so long before their first period, so that a measurement leaves out the start of the directory.
+    pub begins: Micros,
     /// How many samples a publisher keeps, and a late joiner wants.
     pub history: u32,
     /// The longest time between two samples of an exclusive publisher, before another one is heard.
@@ -92,7 +95,7 @@ impl Default for Roles {
             publishers: 2,
             subscribers: 1,
             brokers: 2,
-            directories: 1,
+            directories: None,
             directory: Kind::default(),
             way: Way::default(),
             contract: Contract::default(),
@@ -100,6 +103,7 @@ impl Default for Roles {
             groups: 1,
             samples: 20,
             every: Micros(20_000),
+            begins: Micros(0),
             history: 10,
             deadline: Micros(100_000),
             lease: Micros(300_000),
@@ -154,7 +158,8 @@ impl Roles {
     /// The nodes of the directory.
     pub fn directories(&self) -> impl Iterator<Item = NodeId> + use<> {
         let first = self.publishers + self.brokers().count() as u32 + self.subscribers;
-        (first..first + self.directories).map(NodeId)
+        let usual = if matches!(self.directory, Kind::Chord | Kind::Kademlia) { 5 } else { 1 };
+        (first..first + self.directories.unwrap_or(usual)).map(NodeId)
     }
 
     /// The topic of the publisher, or subscriber, with this place among its like.
@@ -209,17 +214,17 @@ impl Roles {
     /// The nodes, in the order of their ids: publishers, brokers, subscribers, directories.
     pub fn cluster(&self) -> Cluster<Node> {
         let mut cluster = Cluster::new();
-        let (kind, pace) = (self.directory, self.pace());
-        let directories: Vec<NodeId> = self.directories().collect();
-        let node = move |me: NodeId, role: Role| {
-            Node::new(Directory::new(kind, me, &directories, pace.election), role)
-        };
+        let pace = self.pace();
+        let records = self.publishers.div_ceil(self.topics.max(1)).max(self.brokers().count() as u32);
+        let layout = Layout { kind: self.directory, members: self.directories().collect(), records, pace };
+        let node = move |me: NodeId, role: Role| Node::new(Directory::new(me, &layout), role, pace);
         let group: Vec<NodeId> =
             if self.way == Way::Multicast { self.subscribers().collect() } else { Vec::new() };
         for (place, me) in (0..).zip(self.publishers()) {
             let (samples, every) = (self.samples, self.every.into());
             let (topic, offer) = (self.topic(place), self.offer(place));
-            let work = Work { topic, offer, samples, every, group: group.clone() };
+            let work =
+                Work { topic, offer, samples, every, begins: self.begins.into(), group: group.clone() };
             let node = node.clone();
             cluster.node(format!("pub{}", place + 1), move || {
                 node(me, Role::Publisher(Box::new(Publisher::new(work.clone(), pace.lease))))
@@ -236,9 +241,13 @@ impl Roles {
         for (place, me) in (0..).zip(self.subscribers()) {
             let (topic, request) = (self.topic(place), self.request(place));
             let behind_broker = self.way == Way::Broker;
+            let multicast = (self.way == Way::Multicast).then(|| {
+                Multicast::receiver(self.publishers().chain(self.subscribers()).collect(), pace.look)
+            });
             let node = node.clone();
             let make = move || {
-                let subscriber = Subscriber::new(topic.clone(), request, behind_broker, pace);
+                let mut subscriber = Subscriber::new(topic.clone(), request, behind_broker, pace);
+                subscriber.multicast.clone_from(&multicast);
                 node(me, Role::Subscriber(Box::new(subscriber)))
             };
             let name = format!("sub{}", place + 1);

@@ -1,6 +1,6 @@
 //! Publish and subscribe: samples find their way from publishers to subscribers, whatever fails.
 //!
-//! A publisher does not know its subscribers, and they do not know it. In twenty lines:
+//! A publisher does not know its subscribers, and they do not know it. In short:
 //!
 //! 1. The **directory** knows who publishes a topic. A record lives for a lease, and is put again.
 //! 2. A subscriber **asks** the publishers that it finds, again and again. Each time it says up to where it has all samples, and gets those that it lacks.
@@ -26,6 +26,7 @@
 //! | [`balance`] | topics and groups |
 //! | [`chord`] | a ring of nodes that keep records for each other |
 //! | [`directory`] | four directories behind one seam |
+//! | [`multicast`] | samples in lab 08's packets |
 //! | [`front`] | all combinations, as a table and figures |
 //! | [`node`], [`cluster`], [`rules`], [`setup`], [`measure`] | whole runs, under storms |
 
@@ -41,6 +42,7 @@ pub mod leaders;
 pub mod log;
 pub mod measure;
 pub mod message;
+pub mod multicast;
 pub mod node;
 pub mod publisher;
 pub mod reader;

@@ -49,7 +49,7 @@ impl Measures {
                 Output::Missed { count, .. } => measures.missed += count,
                 Output::Shadowed { count, .. } => measures.shadowed += count,
                 Output::Refused { .. } => measures.refused += 1,
-                Output::Began | Output::Leads { .. } => {}
+                Output::Began | Output::Joined { .. } | Output::Leads { .. } => {}
             }
         }
         measures.latencies_us.sort_unstable();

@@ -123,6 +123,8 @@ pub enum Message {
         /// How many groups share the topics.
         active: u32,
     },
+    /// A packet of lab 08: samples for all subscribers, or their repair.
+    Multicast(mcast::Packet),
 }
 
 impl simnet::Message for Message {
@@ -134,6 +136,7 @@ impl simnet::Message for Message {
             Message::History { .. } => "History",
             Message::Sample { .. } => "Sample",
             Message::Replica { .. } => "Replica",
+            Message::Multicast(packet) => packet.name(),
         }
     }
 

@@ -2,12 +2,13 @@
 
 use crate::broker::Broker;
 use crate::contract::Policy;
-use crate::directory::{self, Answer, Ask, Directory};
+use crate::directory::{self, Answer, Ask, Directory, Record};
 use crate::message::{Epoch, Message};
+use crate::multicast::Multicast;
 use crate::publisher::Publisher;
 use crate::subscriber::Subscriber;
 use serde::{Deserialize, Serialize};
-use simnet::{Context, Names, NodeId, Observe, Process};
+use simnet::{Context, Names, NodeId, Observe, Process, Time};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -36,6 +37,10 @@ pub enum Timer {
     Campaign,
     /// The directory's.
     Directory(directory::Timer),
+    /// The directory has not confirmed the node's first record.
+    PutAgain,
+    /// Lab 08's.
+    Multicast(mcast::Timer),
 }
 
 /// The outputs.
@@ -49,6 +54,15 @@ pub enum Output {
         session: u64,
         /// The sample.
         number: u64,
+    },
+    /// A subscriber is welcomed after its publisher has begun: the samples up to this one do not count.
+    Joined {
+        /// The publisher.
+        publisher: NodeId,
+        /// The last sample before the subscriber's first.
+        number: u64,
+        /// The publisher's life.
+        session: u64,
     },
     /// A subscriber hears a sample.
     Heard {
@@ -119,12 +133,23 @@ pub enum Role {
 pub struct Node {
     directory: Directory,
     role: Role,
+    first: First,
+    pace: Pace,
+}
+
+/// The state of a node's first record. The directory may still be starting, so the node repeats that record sooner than its role would.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+enum First {
+    NotPut,
+    /// It was put, and is repeated until this time, when the role puts it again.
+    Put(Record, Time),
+    Stored,
 }
 
 impl Node {
     /// A node with this role.
-    pub fn new(directory: Directory, role: Role) -> Self {
-        Node { directory, role }
+    pub fn new(directory: Directory, role: Role, pace: Pace) -> Self {
+        Node { directory, role, first: First::NotPut, pace }
     }
 
     /// The role.
@@ -151,6 +176,18 @@ impl Node {
     }
 
     fn hear(&mut self, answer: Answer, ctx: &mut Ctx<'_>) {
+        match &answer {
+            Answer::Stored(_) if self.first != First::Stored => {
+                self.first = First::Stored;
+                ctx.cancel_timer(Timer::PutAgain);
+            }
+            Answer::Found(topic, records) => {
+                self.directory
+                    .found
+                    .insert(topic.clone(), records.iter().map(|record| record.node).collect());
+            }
+            _ => {}
+        }
         match &mut self.role {
             Role::Subscriber(subscriber) => subscriber.hear(answer, ctx),
             Role::Broker(broker) => broker.hear(answer, ctx),
@@ -167,7 +204,39 @@ impl Node {
             Role::Directory => return,
         };
         for ask in asks {
+            if let Ask::Put(record) = &ask
+                && self.first != First::Stored
+            {
+                self.first = First::Put(record.clone(), ctx.steady() + self.pace.lease / 3);
+                ctx.set_timer(Timer::PutAgain, 2 * self.pace.look);
+            }
             self.directory_reacts(ctx, |directory, ctx| directory.ask(ask, ctx));
+        }
+    }
+
+    fn put_again(&mut self, ctx: &mut Ctx<'_>) {
+        if let First::Put(record, until) = self.first.clone()
+            && ctx.steady() < until
+        {
+            ctx.set_timer(Timer::PutAgain, 2 * self.pace.look);
+            self.directory_reacts(ctx, |directory, ctx| directory.ask(Ask::Put(record), ctx));
+        }
+    }
+
+    /// Lets the role's part in the multicast group react, and hands the samples that it delivers to the role.
+    fn multicast_reacts(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        react: impl FnOnce(&mut Multicast, &mut Ctx<'_>) -> Vec<(NodeId, Message)>,
+    ) {
+        let multicast = match &mut self.role {
+            Role::Publisher(publisher) => publisher.multicast.as_mut(),
+            Role::Subscriber(subscriber) => subscriber.multicast.as_mut(),
+            Role::Broker(_) | Role::Directory => None,
+        };
+        let delivered = multicast.map(|multicast| react(multicast, ctx)).unwrap_or_default();
+        if let Role::Subscriber(subscriber) = &mut self.role {
+            delivered.into_iter().for_each(|(from, message)| subscriber.receive(from, message, ctx));
         }
     }
 }
@@ -189,7 +258,11 @@ impl Process for Node {
     }
 
     fn receive(&mut self, from: NodeId, message: Message, ctx: &mut Ctx<'_>) {
+        self.directory.next_event();
         match (&mut self.role, message) {
+            (_, Message::Multicast(packet)) => {
+                self.multicast_reacts(ctx, |multicast, ctx| multicast.receive(from, packet, ctx));
+            }
             (_, Message::Directory(message)) => {
                 return self.directory_reacts(ctx, |directory, ctx| directory.receive(from, message, ctx));
             }
@@ -202,7 +275,12 @@ impl Process for Node {
     }
 
     fn alarm(&mut self, timer: Timer, ctx: &mut Ctx<'_>) {
+        self.directory.next_event();
         match (&mut self.role, timer) {
+            (_, Timer::Multicast(timer)) => {
+                self.multicast_reacts(ctx, |multicast, ctx| multicast.alarm(timer, ctx));
+            }
+            (_, Timer::PutAgain) => self.put_again(ctx),
             (_, Timer::Directory(timer)) => {
                 return self.directory_reacts(ctx, |directory, ctx| directory.alarm(timer, ctx));
             }

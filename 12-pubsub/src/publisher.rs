@@ -4,6 +4,7 @@ use crate::contract::{Offer, Policy};
 use crate::directory::{Ask, Entry, Record};
 use crate::log::Log;
 use crate::message::{Epoch, Message};
+use crate::multicast::Multicast;
 use crate::node::{Ctx, Output, Timer};
 use crate::source::Source;
 use simnet::NodeId;
@@ -22,6 +23,8 @@ pub struct Work {
     pub samples: u64,
     /// The time between two.
     pub every: Duration,
+    /// The wait before the first period.
+    pub begins: Duration,
     /// The nodes that get each sample, whatever they want: the group of a multicast.
     pub group: Vec<NodeId>,
 }
@@ -34,6 +37,8 @@ pub struct Publisher {
     session: u64,
     source: Source,
     refused: BTreeSet<NodeId>,
+    /// Its source, when samples go by multicast.
+    pub multicast: Option<Multicast>,
     /// What it asks of the directory.
     pub asks: Vec<Ask>,
 }
@@ -45,7 +50,7 @@ impl Publisher {
     /// A publisher with this work. Its readers ask again within a `lease`.
     pub fn new(work: Work, lease: Duration) -> Self {
         let (source, refused, asks) = (Source::new(lease), BTreeSet::new(), Vec::new());
-        Publisher { work, lease, session: 0, source, refused, asks }
+        Publisher { work, lease, session: 0, source, refused, multicast: None, asks }
     }
 
     /// Begins a new life, whose samples are numbered anew.
@@ -56,8 +61,11 @@ impl Publisher {
         let log = Log::new(self.work.topic.clone(), self.work.offer, self.session, 1);
         self.source.logs = BTreeMap::from([(ctx.me(), log)]);
         ctx.output(Output::Began);
+        if !self.work.group.is_empty() {
+            self.multicast = Some(Multicast::source(self.work.group.clone(), self.session, ctx));
+        }
         self.renew(ctx);
-        ctx.set_timer(Timer::Publish, self.work.every);
+        ctx.set_timer(Timer::Publish, self.work.begins + self.work.every);
     }
 
     /// Puts the record into the directory, again and again.
@@ -80,7 +88,12 @@ impl Publisher {
         ctx.output(Output::Published { session, number });
         // A reading between 0 and 99.
         let value = ctx.random(100) as u32;
-        self.source.pass_on(me, number, value, Epoch::PUBLISHER, &self.work.group, ctx);
+        if let Some(multicast) = &mut self.multicast {
+            let sample = self.source.keep(me, number, value, Epoch::PUBLISHER);
+            sample.iter().for_each(|sample| multicast.publish(sample, ctx));
+        } else {
+            self.source.pass_on(me, number, value, Epoch::PUBLISHER, ctx);
+        }
         if number < self.work.samples {
             ctx.set_timer(Timer::Publish, self.work.every);
         }

@@ -2,6 +2,8 @@
 
 use crate::cluster::{Roles, Way};
 use crate::contract::{Offer, Ownership, Request, fits};
+use crate::directory::Kind;
+use crate::directory::rules::RingRules;
 use crate::message::Message;
 use crate::node::{Node, Output, Role};
 use crate::reader::Reader;
@@ -11,6 +13,11 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+/// (1) The ring, after faults.
+pub const WHOLE: &str = "(1) once faults have ended, the directory's nodes are one ring, in order";
+/// (2) Any directory, after faults.
+pub const LISTED: &str =
+    "(2) once faults have ended, each subscriber finds the records of its publishers, or of the leaders";
 /// (3) Contracts.
 pub const FITS: &str =
     "(3) only a publisher and a subscriber that fit exchange samples, and both know why others do not";
@@ -53,6 +60,10 @@ pub mod situation {
     pub const DEPOSED: &str = "a sample arrives from a broker that was replaced";
     /// A topic has another group.
     pub const MOVED: &str = "a topic moves to another group";
+    /// Rule (1) is judged while the directory's ring is not whole.
+    pub const RING_CHANGES: &str = "the ring stays one while a node joins or crashes";
+    /// Rule (2) is judged.
+    pub const RING_FINDS: &str = "the ring finds a record that its owner keeps";
 }
 
 /// A publisher's life and the last number of it.
@@ -63,7 +74,8 @@ type Last = (u64, u64);
 pub struct Rules {
     offers: BTreeMap<NodeId, (Name, Offer)>,
     requests: BTreeMap<NodeId, (Name, Request)>,
-    behind_brokers: bool,
+    way: Way,
+    ring: Option<RingRules>,
     /// The last sample that a subscriber has heard of a publisher.
     heard: BTreeMap<(NodeId, NodeId), Last>,
     /// The highest epoch of each group from which a subscriber has heard a sample.
@@ -100,7 +112,8 @@ impl Rules {
         Rules {
             offers,
             requests,
-            behind_brokers: roles.way == Way::Broker,
+            way: roles.way,
+            ring: (roles.directory == Kind::Chord).then(RingRules::default),
             heard: BTreeMap::new(),
             epochs: BTreeMap::new(),
             arrived: BTreeMap::new(),
@@ -144,7 +157,11 @@ impl Rules {
                 if by.group > 0 && self.groups.insert(node, by.group).is_some_and(|old| old != by.group) {
                     marks.reach(situation::MOVED);
                 }
-                if !self.behind_brokers {
+                if self.way == Way::Multicast {
+                    // A packet may wait in the receiver's window, so its sample arrives when it is heard.
+                    self.arrived.insert((node, *publisher), ((*session, *number), at));
+                }
+                if self.way != Way::Broker {
                     self.owned(at, node, *publisher, nodes, marks)?;
                 }
             }
@@ -164,7 +181,7 @@ impl Rules {
                     marks.reach(situation::FAILOVER);
                 }
             }
-            Output::Began | Output::Published { .. } | Output::Shadowed { .. } => {}
+            Output::Began | Output::Joined { .. } | Output::Published { .. } | Output::Shadowed { .. } => {}
         }
         Ok(())
     }
@@ -243,6 +260,9 @@ impl Monitor<Node> for Rules {
         nodes: &dyn Nodes<Node>,
         marks: &mut Marks,
     ) -> Result<(), Violation> {
+        if let Some(ring) = &mut self.ring {
+            ring.check(happening, nodes, marks)?;
+        }
         match happening {
             Happening::Output { node, output } => self.told(at, *node, output, nodes, marks),
             Happening::Handled { node } => match nodes.process(*node) {

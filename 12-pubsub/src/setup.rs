@@ -1,11 +1,15 @@
 //! Whole runs, as [`simnet::lab`] asks for them: the rules, the storms, the goal. Given whole.
 
 use crate::balance::group_of;
+use crate::chord::rules::is_whole;
 use crate::cluster::{Contract, Roles, Way};
 use crate::contract::{Ownership, fits};
+use crate::directory::ring::FOUNDERS;
+use crate::directory::{BROKERS, Kind};
+use crate::front::scene;
 use crate::measure::Measures;
 use crate::node::{Node, Output, Role};
-use crate::rules::{AGREED, GOAL, Rules, reader};
+use crate::rules::{AGREED, GOAL, LISTED, Rules, WHOLE, reader};
 use serde_json::{Map, Value};
 use simnet::campaign::{Campaign, Report};
 use simnet::checked::Duplicates;
@@ -53,6 +57,51 @@ impl Roles {
     /// Within this time all agree, once faults have ended.
     pub fn agreement(&self) -> Duration {
         10 * Duration::from(self.lease)
+    }
+
+    fn check_directory(&self) -> Result<(), String> {
+        let (lease, election) = (self.lease, self.election);
+        if self.directory == Kind::Coordination && lease.0 > election.0.saturating_mul(10) {
+            return Err(format!(
+                "lease must be at most ten times election, since the coordination service grants no longer session: got {lease} and {election}"
+            ));
+        }
+        let Some(nodes) = self.directories else { return Ok(()) };
+        let (what, range) = match self.directory {
+            Kind::Central if nodes == 1 => return Ok(()),
+            Kind::Central => {
+                return Err(format!(
+                    "directories must be 1 for the central directory, got {nodes}: leave it out, or choose another directory"
+                ));
+            }
+            Kind::Chord => ("directories of a Chord ring", FOUNDERS as u64..=1_000),
+            Kind::Kademlia => ("directories of Kademlia", 1..=1_000),
+            Kind::Coordination => ("directories of the coordination service", 1..=9),
+        };
+        in_range(&[(what, nodes.into(), range)])
+    }
+
+    /// Whether the directory's nodes that run are one ring. Other kinds of directories need none.
+    pub fn is_one_ring(&self, sim: &Sim<Node>) -> bool {
+        is_whole(self.directories().filter_map(|node| Some(&sim.process(node)?.directory().ring()?.node)))
+    }
+
+    /// Whether the last search of each subscriber has found all nodes that run and that it needs: the leaders, or the publishers of its topic.
+    pub fn are_listed(&self, sim: &Sim<Node>) -> bool {
+        let finds = |subscriber: NodeId, topic: &str, node: NodeId| {
+            sim.process(subscriber).is_none_or(|process| {
+                process.directory().found.get(topic).is_some_and(|found| found.contains(&node))
+            })
+        };
+        if self.way != Way::Broker {
+            return self
+                .pairs()
+                .all(|(from, to, _)| !sim.is_up(from) || finds(to, &self.topic(from.0), from));
+        }
+        let mut leaders = self
+            .brokers()
+            .filter(|node| sim.process(*node).and_then(reader).is_some_and(|reader| reader.decides));
+        leaders.all(|leader| self.subscribers().all(|subscriber| finds(subscriber, BROKERS, leader)))
     }
 
     /// The pairs of a publisher and a subscriber of one topic, and whether they fit.
@@ -148,14 +197,16 @@ impl Setup for Roles {
             ("publishers", self.publishers.into(), 1..=1_000),
             ("subscribers", self.subscribers.into(), 1..=1_000),
             ("brokers", self.brokers.into(), 0..=100),
-            ("directories", self.directories.into(), 1..=10_000),
             ("topics", self.topics.into(), 1..=1_000),
             ("groups", self.groups.into(), 1..=100),
             ("samples", self.samples, 1..=1_000_000),
             ("history", self.history.into(), 0..=100_000),
             ("every, in microseconds,", self.every.0, 1..=3_600_000_000),
             ("look, in microseconds,", self.look.0, 1_000..=3_600_000_000),
+            ("begins, in microseconds,", self.begins.0, 0..=3_600_000_000),
+            ("lease, in microseconds,", self.lease.0, 3_000..=3_600_000_000),
         ])?;
+        self.check_directory()?;
         if self.way == Way::Broker && self.brokers < self.groups {
             return Err(format!("brokers must be at least groups, got {} and {}", self.brokers, self.groups));
         }
@@ -187,7 +238,7 @@ impl Setup for Roles {
             publishers: count("pub"),
             subscribers: count("sub"),
             brokers,
-            directories: count("d"),
+            directories: Some(count("d")),
             ..self
         }
     }
@@ -196,6 +247,7 @@ impl Setup for Roles {
         Rules::new(self)
     }
 
+    /// The directory is the central one, and no way is `multicast`: so the graded storms need neither part A nor another lab.
     fn draw(random: &mut Random) -> Self {
         let lease = *random.pick(&[150_000, 300_000]);
         let every = *random.pick(&[10_000, 20_000, 30_000]);
@@ -203,7 +255,7 @@ impl Setup for Roles {
             publishers: 1 + random.below(3) as u32,
             subscribers: 1 + random.below(3) as u32,
             brokers: 2 + random.below(2) as u32,
-            way: *random.pick(&[Way::Broker, Way::Broker, Way::Direct, Way::Multicast]),
+            way: *random.pick(&[Way::Broker, Way::Broker, Way::Direct, Way::Direct]),
             contract: *random.pick(&[
                 Contract::None,
                 Contract::History,
@@ -226,8 +278,16 @@ impl Setup for Roles {
 
     fn swarm(&self) -> Swarm {
         let messages = ["Put", "Find", "Found", "Lead", "Led", "Subscribe", "History", "Sample", "Replica"];
+        let of_directory: &[&str] = match self.directory {
+            Kind::Central => &[],
+            Kind::Chord => &["Neighbours", "Notify", "Way", "Keep", "Records"],
+            Kind::Kademlia => &["Pong", "Nodes", "FindValue", "Store"],
+            Kind::Coordination => &["Open", "Opened", "create", "Answer", "Notify"],
+        };
+        let of_way: &[&str] =
+            if self.way == Way::Multicast { &["ODATA", "SPM", "NAK", "RDATA"] } else { &[] };
         Swarm {
-            messages: messages.map(Into::into).to_vec(),
+            messages: [&messages, of_directory, of_way].concat().into_iter().map(Into::into).collect(),
             crashing: self.cluster().names().cloned().collect(),
             ..Swarm::default()
         }
@@ -240,12 +300,15 @@ impl Setup for Roles {
 
     /// In the calm all agree soon, and then the last samples reach everybody.
     fn recover(&self, sim: &mut Sim<Node>, done: &mut dyn FnMut(&Sim<Node>) -> bool) {
-        sim.must_reach(AGREED, self.agreement(), |sim| self.agree(sim));
+        let end = sim.now() + self.agreement();
+        sim.must_reach(WHOLE, end - sim.now(), |sim| self.is_one_ring(sim));
+        sim.must_reach(AGREED, end - sim.now(), |sim| self.agree(sim));
+        sim.must_reach(LISTED, end - sim.now(), |sim| self.are_listed(sim));
         sim.must_reach(GOAL, self.patience(), done);
     }
 
     fn patience(&self) -> Duration {
-        Duration::from(self.every) * self.samples as u32 + 2 * self.agreement()
+        Duration::from(self.begins) + Duration::from(self.every) * self.samples as u32 + 2 * self.agreement()
     }
 
     /// Each subscriber has heard, missed or not heard for a stronger one the last sample of each publisher that fits; and of the others both sides
@@ -276,7 +339,9 @@ impl Setup for Roles {
         told: &Outputs<Self>,
         _process: &dyn Fn(NodeId) -> Option<&'a Node>,
     ) -> Map<String, Value> {
-        Measures::of(told).outcome()
+        let mut outcome = Measures::of(told).outcome();
+        outcome.insert("samples_at_sub1".to_string(), scene::of(self, told).join("\n").into());
+        outcome
     }
 
     fn small() -> Self {
@@ -285,9 +350,11 @@ impl Setup for Roles {
     }
 
     fn bounds(&self) -> Bounds {
+        // A hash table keeps its records in memory; its first node has the epochs.
+        let disks = if self.directory == Kind::Coordination { usize::MAX } else { 1 };
         Bounds {
             crashes: 0,
-            may_crash: self.publishers().chain(self.directories().take(1)).collect(),
+            may_crash: self.publishers().chain(self.directories().take(disks)).collect(),
             duplicates: Duplicates::Any,
             ..Bounds::default()
         }
@@ -307,6 +374,7 @@ fn refused(progress: &Progress<'_, Node>, node: NodeId, pair: (NodeId, NodeId)) 
 fn reached(progress: &Progress<'_, Node>, subscriber: NodeId, from: NodeId) -> Option<(u64, u64)> {
     last(progress, subscriber, |output| match output {
         Output::Heard { publisher, session, number, .. }
+        | Output::Joined { publisher, session, number }
         | Output::Shadowed { publisher, session, number, .. }
         | Output::Missed { publisher, session, number, .. } => {
             (*publisher == from).then_some((*session, *number))

@@ -106,23 +106,17 @@ impl Source {
         }
     }
 
-    /// Keeps a new sample, and sends it to the readers: all that fit, or the whole `group` when there is one.
-    pub fn pass_on(
-        &mut self,
-        publisher: NodeId,
-        number: u64,
-        value: u32,
-        by: Epoch,
-        group: &[NodeId],
-        ctx: &mut Ctx<'_>,
-    ) {
-        let Some(log) = self.logs.get_mut(&publisher) else { return };
+    /// Keeps a new sample, and returns the message that carries it.
+    pub fn keep(&mut self, publisher: NodeId, number: u64, value: u32, by: Epoch) -> Option<Message> {
+        let log = self.logs.get_mut(&publisher)?;
         let sample = log.keep(number, value);
-        let (session, topic) = (log.session, log.topic.clone());
-        let message = Message::Sample { by, publisher, session, topic, sample };
-        if !group.is_empty() {
-            return ctx.broadcast(group, message);
-        }
+        Some(Message::Sample { by, publisher, session: log.session, topic: log.topic.clone(), sample })
+    }
+
+    /// Keeps a new sample, and sends it to all readers that fit.
+    pub fn pass_on(&mut self, publisher: NodeId, number: u64, value: u32, by: Epoch, ctx: &mut Ctx<'_>) {
+        let Some(message) = self.keep(publisher, number, value, by) else { return };
+        let log = &self.logs[&publisher];
         for (reader, (wants, _)) in &self.readers {
             if let Some(Ok(_)) = wants.contract(log) {
                 ctx.send(*reader, message.clone());

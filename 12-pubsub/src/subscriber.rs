@@ -5,6 +5,7 @@ use crate::contract::{Reliability, Request};
 use crate::directory::{Answer, Ask, BROKERS, Entry, Record};
 use crate::leaders::Leaders;
 use crate::message::{Epoch, Message, Wants};
+use crate::multicast::Multicast;
 use crate::node::{Ctx, Output, Pace, Timer};
 use crate::reader::{Brought, News, Reader};
 use crate::search::Search;
@@ -30,6 +31,8 @@ pub struct Subscriber {
     home: u32,
     asked_at: Option<Time>,
     refused: BTreeSet<NodeId>,
+    /// Its receiver, when samples come by multicast.
+    pub multicast: Option<Multicast>,
     /// What it asks of the directory.
     pub asks: Vec<Ask>,
 }
@@ -50,6 +53,7 @@ impl Subscriber {
             home: 1,
             asked_at: None,
             refused: BTreeSet::new(),
+            multicast: None,
             asks: Vec::new(),
         }
     }
@@ -164,7 +168,12 @@ impl Subscriber {
     fn tell(&mut self, by: Epoch, (publisher, session): (NodeId, u64), brought: Brought, ctx: &mut Ctx<'_>) {
         for news in brought.news {
             ctx.output(match news {
-                News::Welcome => continue,
+                News::Welcome => match self.reader.publishers.get(&publisher) {
+                    Some(incoming) if incoming.first > 1 => {
+                        Output::Joined { publisher, session, number: incoming.first - 1 }
+                    }
+                    _ => continue,
+                },
                 News::Heard(sample) => Output::Heard { publisher, session, number: sample.number, by },
                 News::Shadowed { next, count } => {
                     Output::Shadowed { publisher, session, number: next - 1, count }

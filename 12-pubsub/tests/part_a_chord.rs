@@ -315,7 +315,7 @@ fn part_a_mean_way_among_1000_nodes_is_5_5_hops_or_less() {
     let mut sim = Sim::new(1, &pubsub::chord::hops::ring(NODES, settings));
     // Each period brings one more finger.
     sim.run_for(settings.period * 12);
-    let hops = pubsub::chord::hops::measure(&mut sim, NODES);
+    let hops = pubsub::chord::hops::measure(&mut sim, NODES, NODES);
     expect(
         "the fingers halve the way at each step: each lookup ends within a second",
         NODES as usize,

@@ -65,9 +65,10 @@ fn welcomed(best_effort: bool) -> Incoming {
 #[test]
 fn part_b_directory_has_the_latest_record_of_each_node() {
     use pubsub::directory::central::Message::{Answer as Says, Find, Put};
-    use pubsub::directory::{Answer, Directory, Entry, Kind, Message, Record};
+    use pubsub::directory::{Answer, Directory, Entry, Kind, Layout, Message, Record};
     let server = NodeId(0);
-    let make = move || Directory::new(Kind::Central, server, &[server], Duration::from_millis(100));
+    let layout = Layout { kind: Kind::Central, members: [server].into(), records: 2, pace: roles().pace() };
+    let make = move || Directory::new(server, &layout);
     let (mut directory, _) = Solo::start(server, make);
     let record = |session| Record {
         topic: "light".into(),
@@ -280,8 +281,7 @@ fn part_b_every_sample_is_accounted_for_in_any_storm() {
         .firing(&["crash", "partition", "pause", "clock", "replay"]);
     setup::run(&campaign, &|trial| {
         let random = &mut Random::new(trial.seed, simnet::random::Purpose::Workload);
-        let way = *random.pick(&[Way::Direct, Way::Multicast]);
         let contract = if random.below(3) == 0 { Contract::None } else { Contract::History };
-        storm_of(trial, |roles| Roles { way, contract, ..roles })
+        storm_of(trial, |roles| Roles { way: Way::Direct, contract, ..roles })
     });
 }

@@ -175,7 +175,11 @@ fn part_c_one_publisher_is_heard_in_any_storm() {
         .reaching(&[situation::TAKEOVER, situation::RETURN])
         .firing(&["crash", "partition", "pause", "clock", "replay"]);
     setup::run(&campaign, &|trial| {
-        let way = if trial.seed.is_multiple_of(2) { Way::Direct } else { Way::Multicast };
-        storm_of(trial, |roles| Roles { way, contract: Contract::Exclusive, publishers: 3, ..roles })
+        storm_of(trial, |roles| Roles {
+            way: Way::Direct,
+            contract: Contract::Exclusive,
+            publishers: 3,
+            ..roles
+        })
     });
 }

@@ -29,11 +29,11 @@ pub fn ring(nodes: u32, settings: Settings) -> Cluster<Node> {
     cluster
 }
 
-/// Lets each node look up a key, and returns the number of hops of each lookup that ends.
-pub fn measure(sim: &mut Sim<Node>, nodes: u32) -> Vec<u32> {
+/// Lets the nodes in turn look up so many keys, and returns the number of hops of each lookup that ends.
+pub fn measure(sim: &mut Sim<Node>, nodes: u32, keys: u32) -> Vec<u32> {
     let before = sim.outputs().len();
-    for node in 0..nodes {
-        sim.inject(NodeId(nodes), NodeId(node), Message::Get(Id::of(&format!("key {node}"))));
+    for key in 0..keys {
+        sim.inject(NodeId(nodes), NodeId(key % nodes), Message::Get(Id::of(&format!("key {key}"))));
     }
     sim.run_for(Settings::default().period * 5);
     let found = sim.outputs()[before..].iter().filter_map(|told| match told.output {

@@ -123,6 +123,21 @@ impl Node {
         self.me.id
     }
 
+    /// The node, as others know it.
+    pub fn contact(&self) -> Contact {
+        self.me
+    }
+
+    /// The node that this one has taken for dead in its last event.
+    pub fn suspected(&self) -> Option<Contact> {
+        self.suspected
+    }
+
+    /// Whether a search for the records under this key is under way.
+    pub fn is_finding(&self, key: Id) -> bool {
+        self.searches.values().any(|search| search.goal == Goal::Get(key))
+    }
+
     /// Whether the node is in the ring.
     pub fn is_member(&self) -> bool {
         self.is_member

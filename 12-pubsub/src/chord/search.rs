@@ -140,7 +140,7 @@ impl Node {
         }
         let Some(search) = self.searches.remove(&number) else { return };
         match search.goal {
-            Goal::Put(item) if search.failures == 0 => {
+            Goal::Put(item) if search.failures == 0 && search.answers > 0 => {
                 ctx.output(Output::Stored { key: item.key, name: item.name });
             }
             Goal::Get(key) if search.answers > 0 => {

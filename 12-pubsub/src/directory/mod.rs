@@ -9,32 +9,42 @@
 //! | [`Ask::Lead`] a group | [`Answer::Led`]: who leads it, in which epoch | [`central`], or the lock of the coordination service: others cannot decide anything |
 //!
 //! Rules that all directories share:
-//! - **They only answer.** An ask or an answer may be lost. The roles ask again, so a directory repeats nothing by itself.
+//! - **They only answer.** An ask or an answer may be lost. The roles ask again.
 //! - **A record lives for its lease**, counted from the last time that it was put. Its node puts it again after a third of the lease.
 //! - **A record's name** is its topic and its node. One with a later session replaces one with an earlier session, never the reverse.
 //!
-//! # Adding a directory
-//!
-//! A directory is a [`Process`] of its own, on the same nodes, with messages and alarms of its own: see [`central`]. `directory/NAME.rs` has
-//!
-//! ```text
-//! pub struct Chord { … }                                  // the state on one node: a member of the ring, or a node that asks members
-//! impl Process for Chord { type Message = …; type Timer = …; type Output = Answer; … }
-//! impl Chord { pub fn ask(&mut self, ask: Ask, ctx: &mut Context<'_, Self>) { … } }   // answers by ctx.output, now or later
-//! ```
-//!
-//! and this file gets, at each place that says `add a directory`: a variant of [`Kind`] (the value of the experiment's key `directory`), of [`Part`],
-//! of [`Message`], last, and of [`Timer`], and the arms that hand events to it. The nodes `d1`, `d2`, … of the role `directories` are there for it:
-//! [`Directory::new`] gets them, in this order, and is called for each node of the run with that node's own id.
+//! | kind | files | built on |
+//! |---|---|---|
+//! | `central` | [`central`] | one server |
+//! | `chord` | [`ring`], [`rules`] | part A |
+//! | `kademlia` | [`slots`] | lab 05 |
+//! | `coordination` | [`service`], [`sessions`] | lab 06; with several nodes, lab 10's ensemble |
 
 pub mod central;
+mod recipes;
+pub mod ring;
+pub mod rules;
+pub mod service;
+pub mod sessions;
+pub mod slots;
 
+use crate::chord;
 use crate::contract::Offer;
+use crate::node::Pace;
 use central::Central;
+use ring::Ring;
 use serde::{Deserialize, Serialize};
+use service::Service;
+use sessions::{Purpose, Sessions};
 use simnet::trace::Name;
 use simnet::{Context, NodeId, Process};
+use slots::Slots;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
+
+/// A directory's access to time, timers, messages and storage.
+type Ctx<'a> = Context<'a, Directory>;
 
 /// The kinds of directories: the experiment's key `directory`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -43,15 +53,42 @@ pub enum Kind {
     /// One server has all records.
     #[default]
     Central,
-    // Here you add a directory.
+    /// Part A's ring has them.
+    Chord,
+    /// Lab 05's hash table has them.
+    Kademlia,
+    /// Lab 06's service has them, and elects the leaders.
+    Coordination,
 }
 
 impl Kind {
     /// All kinds.
-    pub const ALL: &[Kind] = &[
-        Kind::Central,
-        // Here you add a directory.
-    ];
+    pub const ALL: [Kind; 4] = [Kind::Central, Kind::Chord, Kind::Kademlia, Kind::Coordination];
+}
+
+/// The directory of a run, as each node knows it from the start.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Layout {
+    /// The kind.
+    pub kind: Kind,
+    /// The nodes that keep it: `d1`, `d2`, … There is at least one.
+    pub members: Arc<[NodeId]>,
+    /// The most records of one topic.
+    pub records: u32,
+    /// How long nodes wait.
+    pub pace: Pace,
+}
+
+impl Layout {
+    /// The name of a member.
+    fn name(&self, node: NodeId) -> Option<String> {
+        self.members.iter().position(|member| *member == node).map(|place| format!("d{}", place + 1))
+    }
+
+    /// A member of a hash table that does not answer within this time counts as dead.
+    fn patience(&self) -> Duration {
+        self.pace.election / 3
+    }
 }
 
 /// A record: who publishes a topic, or who leads a group.
@@ -67,6 +104,18 @@ pub struct Record {
     pub lease_ms: u32,
     /// What the node says of itself.
     pub entry: Entry,
+}
+
+impl Record {
+    /// The record as one line of JSON, for directories that keep text.
+    fn text(&self) -> String {
+        serde_json::to_string(self).expect("records are plain data")
+    }
+
+    /// The record of such a line.
+    fn read(text: &str) -> Option<Self> {
+        serde_json::from_str(text).ok()
+    }
 }
 
 /// The topic under which leading brokers are found.
@@ -129,8 +178,10 @@ pub enum Answer {
 pub struct Directory {
     /// Keeps the records.
     part: Part,
-    /// Decides who leads, and keeps the records of [`Kind::Central`].
+    /// Decides who leads, unless the coordination service does, and keeps the records of [`Kind::Central`].
     central: Central,
+    /// The nodes whose records this node has found last, by topic: for the rules to judge.
+    pub(crate) found: BTreeMap<Name, Vec<NodeId>>,
 }
 
 /// The part that keeps the records.
@@ -138,7 +189,10 @@ pub struct Directory {
 enum Part {
     /// [`Directory::central`] does.
     Central,
-    // Here you add a directory.
+    Ring(Box<Ring>),
+    Slots(Box<Slots>),
+    Service(Service),
+    Sessions(Box<Sessions>),
 }
 
 /// The messages between the nodes' directories.
@@ -146,64 +200,99 @@ enum Part {
 pub enum Message {
     /// Of the central directory.
     Central(central::Message),
-    // Here you add a directory.
+    /// Of the ring.
+    Chord(chord::Message),
+    /// Of lab 05.
+    Kademlia(Box<kademlia::Message>),
+    /// Of lab 06.
+    Service(Box<coordination::Message>),
+    /// Between the members of lab 10's ensemble.
+    Raft(Box<raft::Message<coordination::tree::Tree>>),
 }
 
 /// The alarms.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Timer {
-    /// Of the central directory.
-    Central(central::Timer),
-    // Here you add a directory.
+    /// Of the ring.
+    Chord(chord::Timer),
+    /// Of lab 05.
+    Kademlia(kademlia::message::Timer),
+    /// Of a server of the coordination service.
+    Service(raft::ensemble::Timer),
+    /// Of a client of the coordination service.
+    Session(Purpose, coordination::node::Timer),
+    /// The lease of that client's record is over.
+    Lapse,
 }
 
 impl simnet::Message for Message {
     fn name(&self) -> &'static str {
         match self {
             Message::Central(message) => message.name(),
-            // Here you add a directory.
+            Message::Chord(message) => message.name(),
+            Message::Kademlia(message) => message.name(),
+            Message::Service(message) => message.name(),
+            Message::Raft(message) => message.name(),
         }
     }
 
+    /// A record names its publisher's session, which must be durable first.
     fn waits_for_sync(&self) -> bool {
         match self {
-            Message::Central(message) => message.waits_for_sync(),
-            // Here you add a directory.
+            Message::Raft(message) => message.waits_for_sync(),
+            _ => true,
         }
     }
 }
 
 impl Directory {
-    /// The directory's part on the node `me`. The nodes of `directories` are there for it alone; `election` is how long a broker leads without
-    /// asking again.
-    ///
-    /// # Panics
-    /// When there are no directories.
-    pub fn new(kind: Kind, me: NodeId, directories: &[NodeId], election: Duration) -> Self {
-        let _ = me;
-        let part = match kind {
+    /// The directory's part on the node `me`.
+    pub fn new(me: NodeId, layout: &Layout) -> Self {
+        let part = match layout.kind {
             Kind::Central => Part::Central,
-            // Here you add a directory.
+            Kind::Chord => Part::Ring(Box::new(Ring::new(me, layout))),
+            Kind::Kademlia => Part::Slots(Box::new(Slots::new(me, layout))),
+            Kind::Coordination if layout.members.contains(&me) => Part::Service(Service::new(me, layout)),
+            Kind::Coordination => Part::Sessions(Box::new(Sessions::new(layout.clone()))),
         };
-        Directory { part, central: Central::new(directories[0], election) }
+        let central = Central::new(layout.members[0], layout.pace.election);
+        Directory { part, central, found: BTreeMap::new() }
     }
 
-    /// Asks the directory. It answers by an output, now or later.
-    pub fn ask(&mut self, ask: Ask, ctx: &mut Context<'_, Self>) {
-        match (&mut self.part, ask) {
-            (Part::Central, ask) => self.central(ctx, |central, ctx| central.ask(ask, ctx)),
-            // Here you add a directory. One that cannot decide who leads hands `Ask::Lead` to `self.central`, too.
+    /// The node's part in the ring, where that is the directory.
+    pub fn ring(&self) -> Option<&Ring> {
+        if let Part::Ring(ring) = &self.part { Some(ring) } else { None }
+    }
+
+    /// The node's next event begins: the rules have judged the outputs of the last one.
+    pub(crate) fn next_event(&mut self) {
+        if let Part::Ring(ring) = &mut self.part {
+            ring.told.clear();
         }
     }
 
-    fn central(
-        &mut self,
-        ctx: &mut Context<'_, Self>,
-        react: impl FnOnce(&mut Central, &mut Context<'_, Central>),
-    ) {
-        let answers = ctx.part(Message::Central, Timer::Central, |ctx| react(&mut self.central, ctx));
+    /// Asks the directory. It answers by an output, now or later.
+    pub fn ask(&mut self, ask: Ask, ctx: &mut Ctx<'_>) {
+        match (&mut self.part, ask) {
+            (Part::Ring(ring), Ask::Put(record)) => ring.put(&record, ctx),
+            (Part::Ring(ring), Ask::Find(topic)) => ring.find(&topic, ctx),
+            (Part::Slots(slots), Ask::Put(record)) => slots.put(record, ctx),
+            (Part::Slots(slots), Ask::Find(topic)) => slots.find(&topic, ctx),
+            (Part::Sessions(sessions), ask) => sessions.ask(ask, ctx),
+            (_, ask) => self.central(ctx, |central, ctx| central.ask(ask, ctx)),
+        }
+    }
+
+    fn central(&mut self, ctx: &mut Ctx<'_>, react: impl FnOnce(&mut Central, &mut Context<'_, Central>)) {
+        let never = |timer: central::Timer| match timer {};
+        let answers = ctx.part(Message::Central, never, |ctx| react(&mut self.central, ctx));
         answers.into_iter().for_each(|answer| ctx.output(answer));
     }
+}
+
+/// Notes a message of a node that was started with another experiment.
+fn ignore(message: &Message, ctx: &mut Ctx<'_>) {
+    ctx.note(format!("ignored {}: it is for another kind of directory", simnet::Message::name(message)));
 }
 
 impl Process for Directory {
@@ -211,25 +300,43 @@ impl Process for Directory {
     type Timer = Timer;
     type Output = Answer;
 
-    fn start(&mut self, ctx: &mut Context<'_, Self>) {
+    fn start(&mut self, ctx: &mut Ctx<'_>) {
         self.central(ctx, |central, ctx| central.start(ctx));
         match &mut self.part {
-            Part::Central => {} // Here you add a directory.
+            Part::Ring(ring) => ring.react(ctx, |node, ctx| node.start(ctx)),
+            Part::Slots(slots) => slots.react(ctx, |peer, ctx| peer.start(ctx)),
+            Part::Service(service) => service.start(ctx),
+            Part::Central | Part::Sessions(_) => {}
         }
     }
 
-    fn receive(&mut self, from: NodeId, message: Message, ctx: &mut Context<'_, Self>) {
+    fn receive(&mut self, from: NodeId, message: Message, ctx: &mut Ctx<'_>) {
         match (&mut self.part, message) {
+            (Part::Service(service), message) => service.receive(from, message, ctx),
+            (Part::Sessions(sessions), Message::Service(message)) => sessions.receive(from, *message, ctx),
+            (Part::Ring(ring), Message::Chord(message)) => {
+                ring.react(ctx, |node, ctx| node.receive(from, message, ctx));
+            }
+            (Part::Slots(slots), Message::Kademlia(message)) => {
+                slots.react(ctx, |peer, ctx| peer.receive(from, *message, ctx));
+            }
             (_, Message::Central(message)) => {
                 self.central(ctx, |central, ctx| central.receive(from, message, ctx));
-            } // Here you add a directory.
+            }
+            (_, message) => ignore(&message, ctx),
         }
     }
 
-    fn alarm(&mut self, timer: Timer, ctx: &mut Context<'_, Self>) {
+    fn alarm(&mut self, timer: Timer, ctx: &mut Ctx<'_>) {
         match (&mut self.part, timer) {
-            (_, Timer::Central(timer)) => self.central(ctx, |central, ctx| central.alarm(timer, ctx)),
-            // Here you add a directory.
+            (Part::Ring(ring), Timer::Chord(timer)) => ring.react(ctx, |node, ctx| node.alarm(timer, ctx)),
+            (Part::Slots(slots), Timer::Kademlia(timer)) => {
+                slots.react(ctx, |peer, ctx| peer.alarm(timer, ctx))
+            }
+            (Part::Service(service), Timer::Service(timer)) => service.alarm(timer, ctx),
+            (Part::Sessions(sessions), Timer::Session(purpose, timer)) => sessions.alarm(purpose, timer, ctx),
+            (Part::Sessions(sessions), Timer::Lapse) => sessions.lapse(ctx),
+            (_, timer) => unreachable!("no directory sets {timer:?} for another"),
         }
     }
 }

@@ -6,16 +6,17 @@
     reason = "pictures of what was measured; no run depends on them"
 )]
 
+use super::hops::Hops;
 use super::matrix::{CONTRACTS, Run, WAYS, dies, load, run, word};
-use crate::chord::{Settings, hops};
 use crate::cluster::{Contract, Roles, Way};
 use crate::directory::Kind;
+use crate::message::Epoch;
 use crate::node::Output;
+use anyhow::Result;
+use simnet::Plan;
 use simnet::delay::Micros;
-use simnet::{Plan, Sim};
+use simnet::lab::experiment::File;
 use simnet_chart::{Axis, Chart, Line, Point};
-use std::collections::BTreeMap;
-use std::io;
 use std::time::Duration;
 
 /// The numbers of publishers, and of subscribers.
@@ -29,20 +30,33 @@ fn line(name: String, points: Vec<Point>) -> Line {
     Line { name, strokes: vec![points], bars: Vec::new() }
 }
 
-fn chart(title: &str, across: &str, up: &str, lines: Vec<Line>, note: &str) -> Chart {
+/// The axis upwards begins at 0. The axis across is logarithmic where its values are far apart.
+fn chart(title: &str, across: &str, up: &str, lines: Vec<Line>, notes: Vec<String>) -> Chart {
     let points = || lines.iter().flat_map(|line| line.strokes.iter().flatten());
-    let axis = |values: Vec<f64>, says: &str| match values.is_empty() {
-        true => Axis::linear(0.0, 1.0, says.to_string()),
-        false => Axis::of_values(values, says.to_string()),
+    let tops = lines.iter().flat_map(|line| &line.bars).map(|bar| bar.2);
+    let most = points().map(|point| point.1).chain(tops).fold(0.0, f64::max);
+    let across = match points().next() {
+        Some(_) => Axis::of_values(points().map(|point| point.0).collect(), across.to_string()),
+        None => Axis::linear(0.0, 1.0, across.to_string()),
     };
     Chart {
         title: title.to_string(),
-        across: axis(points().map(|point| point.0).collect(), across),
-        up: axis(points().map(|point| point.1).collect(), up),
+        across,
+        up: Axis::linear(0.0, most, up.to_string()),
         lines,
         left_out: 0,
-        notes: vec![note.to_string()],
+        notes,
     }
+}
+
+/// The samples of these runs. They stand below each figure of latencies, since a lost sample has none.
+fn counts<'a>(name: &str, runs: impl IntoIterator<Item = &'a Run>) -> String {
+    let (mut heard, mut missed, mut twice, mut shadowed) = (0, 0, 0, 0);
+    for Run { measures, .. } in runs {
+        (heard, missed) = (heard + measures.heard, missed + measures.missed);
+        (twice, shadowed) = (twice + measures.twice, shadowed + measures.shadowed);
+    }
+    format!("{name}: {heard} heard, {missed} missed, {twice} doubled, {shadowed} shadowed")
 }
 
 /// The median. There is at least one value.
@@ -52,183 +66,224 @@ fn median(mut values: Vec<u64>) -> u64 {
 }
 
 /// All figures, each with its file. `runs` are those of the table.
-pub(super) fn all(runs: &[Run], seeds: u64) -> io::Result<Vec<(String, Chart)>> {
-    let sizes = sizes(seeds)?;
-    let figures = [
-        ("1-latency", latency(runs)),
-        ("2-subscribers", subscribers(&sizes)),
-        ("3-hops", way_to_a_key()),
-        ("4-crash", crash()?),
-        ("5-takeover", takeover(seeds)?),
-        ("6-groups", groups()?),
-        ("7-messages", messages(&sizes)),
-    ];
-    Ok(figures.into_iter().map(|(name, chart)| (format!("{name}.svg"), chart)).collect())
+pub(super) fn all(runs: &[Run], hops: &[Hops], seeds: u64) -> Result<[(&'static str, Chart); 7]> {
+    Ok([
+        ("1-latency.svg", latency(runs)),
+        ("2-subscribers.svg", subscribers(seeds)?),
+        ("3-hops.svg", lookups(hops)),
+        ("4-crash.svg", crash()?),
+        ("5-takeover.svg", takeover(seeds)?),
+        ("6-groups.svg", groups()?),
+        ("7-messages.svg", messages(runs)),
+    ])
+}
+
+/// The table's runs of this directory and way, with the contract `history`.
+fn with_history(runs: &[Run], directory: Kind, way: Way) -> impl Iterator<Item = &Run> {
+    runs.iter().filter(move |Run { roles, .. }| {
+        (roles.directory, roles.way, roles.contract) == (directory, way, Contract::History)
+    })
 }
 
 /// (1) How many percent of the heard samples took at most so long.
 fn latency(runs: &[Run]) -> Chart {
-    let of = |way: Way| {
-        let runs = runs.iter().filter(|run| {
-            (run.roles.directory, run.roles.way, run.roles.contract)
-                == (Kind::Central, way, Contract::History)
-        });
-        let (mut all, mut lost): (Vec<u64>, u64) = (Vec::new(), 0);
-        for run in runs {
-            all.extend(&run.measures.latencies_us);
-            lost += run.measures.missed;
-        }
+    let mut notes = vec![
+        "Central directory, contract history. A message takes 1 to 5 ms, and one of a hundred is lost."
+            .to_string(),
+    ];
+    let lines = WAYS.map(|way| {
+        let runs = || with_history(runs, Kind::Central, way);
+        notes.push(counts(&word(way), runs()));
+        let mut all: Vec<u64> = runs().flat_map(|run| &run.measures.latencies_us).copied().collect();
         all.sort_unstable();
-        let places = (1..=100).filter_map(|percent| {
-            let place = (all.len() * percent).div_ceil(100).checked_sub(1)?;
-            Some((ms(*all.get(place)?), percent as f64))
+        let points = (1..=200).filter_map(|half| {
+            let place = (all.len() * half).div_ceil(200).checked_sub(1)?;
+            Some((ms(all[place]), half as f64 / 2.0))
         });
-        line(format!("{}, missed {lost}", word(way)), places.collect())
-    };
-    let note = "contract history: a lost sample comes again, later. One message of a hundred is lost";
-    let up = Axis::linear(0.0, 100.0, "% of the heard samples".to_string());
-    let chart = chart(
+        line(word(way), points.collect())
+    });
+    chart(
         "Latency of samples",
         "ms from publishing to hearing",
         "% of the heard samples",
-        WAYS.map(of).into(),
-        note,
-    );
-    Chart { up, ..chart }
+        lines.into(),
+        notes,
+    )
 }
 
-/// Runs of each way without a contract, at each size.
-fn sizes(seeds: u64) -> io::Result<Vec<Run>> {
-    let mut runs = Vec::new();
+/// (2) Latency over the number of subscribers, on links with a rate: there messages wait for each other.
+fn subscribers(seeds: u64) -> Result<Chart> {
+    let mut notes = vec!["As many publishers as subscribers, one topic, no contract. One switch, links of 1 ms and 100 Mbit/s.".to_string()];
+    let mut lines = Vec::new();
     for way in WAYS {
-        for size in SIZES {
-            for seed in 1..=seeds {
-                let (contract, samples) = (Contract::None, 25);
-                let roles = Roles { way, contract, samples, publishers: size, subscribers: size, ..load() };
-                runs.push(run(roles, Plan::new(), seed)?);
-            }
+        let mut runs = Vec::new();
+        for (size, seed) in SIZES.into_iter().flat_map(|size| (1..=seeds).map(move |seed| (size, seed))) {
+            let contract = Contract::None;
+            let file = load(|roles| Roles {
+                way,
+                contract,
+                samples: 25,
+                publishers: size,
+                subscribers: size,
+                ..roles
+            });
+            let topology = Some(toml::from_str("delay = '1ms'\nrate = '100mbit'")?);
+            let run = run(File { topology, weather: None, faults: Plan::new(), ..file }, seed)?;
+            runs.push(Run { told: Vec::new(), ..run });
         }
+        notes.push(counts(&word(way), &runs));
+        lines.extend([50, 99].map(|percent| {
+            let points = runs.chunks(seeds as usize).map(|runs| {
+                let latencies = runs.iter().map(|run| run.measures.percentile(percent));
+                (f64::from(runs[0].roles.subscribers), ms(median(latencies.collect())))
+            });
+            line(format!("{} p{percent}", word(way)), points.collect())
+        }));
     }
-    Ok(runs)
+    let across = Axis::at(&SIZES.map(f64::from), "subscribers".to_string());
+    Ok(Chart { across, ..chart("Latency over the number of subscribers", "", "ms", lines, notes) })
 }
 
-/// A line over the sizes: the median of `what`.
-fn over_sizes(runs: &[Run], way: Way, name: String, what: impl Fn(&Run) -> u64) -> Line {
-    let at = |size: u32| {
-        let runs = runs.iter().filter(|run| run.roles.way == way && run.roles.subscribers == size);
-        median(runs.map(&what).collect())
+/// (3) The hops of a lookup over the number of nodes.
+fn lookups(hops: &[Hops]) -> Chart {
+    let of = |name: &str, table: &str, value: fn(&Hops) -> f64| {
+        let hops = hops.iter().filter(|hops| hops.table == table);
+        line(name.to_string(), hops.map(|hops| (f64::from(hops.nodes), value(hops))).collect())
     };
-    line(name, SIZES.map(|size| (f64::from(size), ms(at(size)))).into())
+    let mean = |hops: &Hops| hops.hundredths() as f64 / 100.0;
+    let lines = vec![
+        of("Chord", "chord", mean),
+        of("Kademlia", "kademlia", mean),
+        of("1 + ½ log2 n", "chord", |hops| 1.0 + f64::from(hops.nodes).log2() / 2.0),
+    ];
+    let note = "Hops up to the key's first keeper. Chord with 3 successors; Kademlia with k = 20 and 3 requests at a time.";
+    chart("Hops of a lookup", "nodes", "hops, mean", lines, vec![note.to_string()])
 }
 
-/// (2) Latency over the number of subscribers.
-fn subscribers(runs: &[Run]) -> Chart {
-    let of = |way: Way| {
-        [50, 99].map(|percent| {
-            over_sizes(runs, way, format!("{} p{percent}", word(way)), |run| run.measures.percentile(percent))
-        })
-    };
-    let note = "as many publishers as subscribers, one topic, no contract";
-    chart("Latency over the size", "subscribers", "ms", WAYS.map(of).concat(), note)
+/// How many samples that `is_counted` are heard in each step of `step_ms`. Times are in ms after `zero`.
+fn heard_over_time(
+    run: &Run,
+    zero: Micros,
+    steps: std::ops::Range<i64>,
+    step_ms: i64,
+    is_counted: &dyn Fn(Epoch) -> bool,
+) -> Vec<Point> {
+    let heard =
+        run.told.iter().filter(|told| matches!(told.output, Output::Heard { by, .. } if is_counted(by)));
+    let heard: Vec<i64> =
+        heard.map(|told| (told.at.as_micros() as i64 - zero.0 as i64).div_euclid(step_ms * 1_000)).collect();
+    let count = |step: i64| heard.iter().filter(|at| **at == step).count() as f64;
+    steps.flat_map(|step| [step, step + 1].map(|end| ((end * step_ms) as f64, count(step)))).collect()
+}
+
+/// (4) Samples that are heard around a crash of the broker that leads.
+fn crash() -> Result<Chart> {
+    const AT: Micros = Micros(1_995_000);
+    let mut notes = vec![
+        "With a history, the next broker brings the samples of the outage. No message is lost otherwise."
+            .to_string(),
+    ];
+    let mut lines = Vec::new();
+    for contract in CONTRACTS {
+        // Each step has two periods.
+        let file = load(|roles| Roles { contract, every: Micros(25_000), ..roles });
+        let run = run(File { faults: dies("b1", AT.into()), weather: None, ..file }, 1)?;
+        notes.push(counts(&word(contract), [&run]));
+        lines.push(line(word(contract), heard_over_time(&run, AT, -6..14, 50, &|_| true)));
+    }
+    Ok(chart("A broker dies", "ms after the crash", "heard samples in 50 ms", lines, notes))
+}
+
+/// (5) The longest pause of a subscriber when the owner or the leader dies, over the lease.
+fn takeover(seeds: u64) -> Result<Chart> {
+    const LEASES_MS: [u64; 4] = [100, 200, 400, 800];
+    /// The longest delay of a message, without a weather of the experiment.
+    const DELAY_US: u64 = 10_000;
+    let mut notes = vec!["Median, least and most. Deadline 400 ms, election as long as the lease. A message takes 1 to 10 ms, and none is lost.".to_string()];
+    let mut lines = Vec::new();
+    for (name, victim, way) in [("owner", "pub1", Way::Direct), ("broker", "b1", Way::Broker)] {
+        let (mut runs, mut points, mut bars, mut bounds) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        for lease in LEASES_MS.map(|lease| Micros(lease * 1_000)) {
+            let file = load(|roles| Roles {
+                way,
+                lease,
+                election: lease,
+                deadline: Micros(400_000),
+                history: 100,
+                ..roles
+            });
+            let Roles { begins, deadline, every, look, .. } = file.roles;
+            let mut pauses = Vec::new();
+            for seed in 1..=seeds {
+                // The crash comes at different times between two renewals.
+                let faults =
+                    dies(victim, Duration::from_micros(begins.0 + 500_000 + seed * lease.0 / 3 / seeds));
+                let run = run(File { faults, weather: None, ..file.clone() }, seed)?;
+                pauses.push(run.measures.takeover_us);
+                runs.push(Run { told: Vec::new(), ..run });
+            }
+            pauses.sort_unstable();
+            bars.push((ms(lease.0), ms(pauses[0]), ms(pauses[pauses.len() - 1])));
+            points.push((ms(lease.0), ms(median(pauses))));
+            // The pause begins up to a period before the crash. The rest are the bounds that parts C and D test.
+            let bound = match way {
+                Way::Broker => lease.0 + look.0 + 7 * DELAY_US,
+                _ => lease.min(deadline).0 + every.0 + 2 * DELAY_US,
+            };
+            bounds.push((ms(lease.0), ms(every.0 + bound)));
+        }
+        notes.push(counts(&format!("{name} dies"), &runs));
+        lines.extend([
+            Line { bars, ..line(format!("{name} dies"), points) },
+            line(format!("{name}: bound"), bounds),
+        ]);
+    }
+    Ok(chart("Takeover after a crash", "lease, ms", "longest pause of a subscriber, ms", lines, notes))
+}
+
+/// (6) The load of each group, before and after some topics move.
+fn groups() -> Result<Chart> {
+    let contract = Contract::History;
+    let file = load(|roles| Roles {
+        publishers: 4,
+        subscribers: 4,
+        topics: 4,
+        groups: 2,
+        contract,
+        high: 120,
+        ..roles
+    });
+    let run = run(File { faults: Plan::new(), weather: None, ..file }, 1)?;
+    let first = Micros(run.roles.begins.0 + run.roles.every.0);
+    let lines = [1, 2].map(|group| {
+        let heard = heard_over_time(&run, first, 0..20, 100, &|by| by.group == group);
+        line(format!("group {group}"), heard.into_iter().map(|(at, count)| (at, 10.0 * count)).collect())
+    });
+    let note = "Four topics with 50 samples a second each. Above 120 a second, another group helps.";
+    let notes = vec![note.to_string(), counts("both groups", [&run])];
+    Ok(chart(
+        "Load of the groups",
+        "ms after the first sample",
+        "heard samples a second",
+        lines.into(),
+        notes,
+    ))
 }
 
 /// (7) Messages for each heard sample.
 fn messages(runs: &[Run]) -> Chart {
-    let of = |way: Way| {
-        // In thousandths, which the line divides by a thousand.
-        over_sizes(runs, way, word(way), |run| run.messages * 1_000 / run.measures.heard.max(1))
-    };
-    let note = "all messages, also those of the directory; the simulated network has one for each reader of a multicast";
-    chart("The price of a sample", "subscribers", "messages for each heard sample", WAYS.map(of).into(), note)
-}
-
-/// (3) How many nodes are asked for the way to a key.
-fn way_to_a_key() -> Chart {
-    let settings = Settings { period: Duration::from_secs(1), ..Settings::default() };
-    let measured = [10, 30, 100, 300, 1_000].map(|nodes| {
-        let mut sim = Sim::new(1, &hops::ring(nodes, settings));
-        sim.run_for(settings.period * 12);
-        let hops = hops::measure(&mut sim, nodes);
-        (f64::from(nodes), f64::from(hops.iter().sum::<u32>()) / hops.len().max(1) as f64)
+    let lines = WAYS.map(|way| {
+        let points = (0..).zip(Kind::ALL).map(|(place, directory)| {
+            let sum =
+                |what: fn(&Run) -> u64| with_history(runs, directory, way).map(what).sum::<u64>() as f64;
+            (f64::from(place), sum(|run| run.messages) / sum(|run| run.measures.heard).max(1.0))
+        });
+        line(word(way), points.collect())
     });
-    let half = measured.map(|(nodes, _)| (nodes, nodes.log2() / 2.0));
-    let lines =
-        vec![line("chord".to_string(), measured.into()), line("half of log2 n".to_string(), half.into())];
-    let note = "one lookup by each node; kademlia run --json has the same for lab 05";
-    chart("The way to a key", "nodes", "hops, mean", lines, note)
-}
-
-/// (4) Samples that are heard around a crash of the broker that leads.
-fn crash() -> io::Result<Chart> {
-    const STEP: u64 = 40_000;
-    let mut lines = Vec::new();
-    for contract in CONTRACTS {
-        let run = run(Roles { contract, ..load() }, dies("b1", Duration::from_secs(1)), 1)?;
-        let mut heard: BTreeMap<u64, u64> = (12..50).map(|step| (step, 0)).collect();
-        for told in run.told.iter().filter(|told| matches!(told.output, Output::Heard { .. })) {
-            if let Some(count) = heard.get_mut(&(told.at.as_micros() / STEP)) {
-                *count += 1;
-            }
-        }
-        let points = heard.into_iter().map(|(step, count)| (ms(step * STEP) - 1_000.0, count as f64));
-        lines.push(line(format!("{}, missed {}", word(contract), run.measures.missed), points.collect()));
+    let note = "Contract history. All messages count, the directory's too; a multicast packet counts once for each receiver.";
+    let across = Axis::words(&Kind::ALL.map(word), "directory".to_string());
+    Chart {
+        across,
+        ..chart("Messages for each heard sample", "", "messages", lines.into(), vec![note.to_string()])
     }
-    let note = "with a history, the next broker brings what came in between";
-    Ok(chart("A broker dies", "ms after the crash", "heard samples in 40 ms", lines, note))
-}
-
-/// (5) The longest pause of a subscriber when the leader dies, over the time that a leader has.
-fn takeover(seeds: u64) -> io::Result<Chart> {
-    let (mut measured, mut bounds) =
-        (Line { name: "longest pause".to_string(), ..Line::default() }, Vec::new());
-    let mut points = Vec::new();
-    for election_ms in [100, 200, 400, 800] {
-        let election = Micros(election_ms * 1_000);
-        let (lease, contract) = (Micros(900_000), Contract::History);
-        let roles = Roles { election, lease, contract, samples: 200, history: 200, ..load() };
-        let mut pauses = Vec::new();
-        for seed in 1..=seeds {
-            // The crash meets a leader at different times of its reign.
-            let after = Duration::from_millis(1_000 + seed * election_ms / seeds);
-            pauses.push(run(roles.clone(), dies("b1", after), seed)?.measures.takeover_us);
-        }
-        let (least, most) = (pauses.iter().min(), pauses.iter().max());
-        let x = election_ms as f64;
-        measured.bars.push((x, ms(least.copied().unwrap_or(0)), ms(most.copied().unwrap_or(0))));
-        points.push((x, ms(median(pauses))));
-        // Up to seven messages of 5 ms, and a question that comes too early.
-        bounds.push((x, ms(election.0 + roles.look.0 + roles.every.0 + 35_000)));
-    }
-    measured.strokes.push(points);
-    let note = "median, least and most. A lost message may add a third of the election time";
-    let lines = vec![measured, line("bound without losses".to_string(), bounds)];
-    Ok(chart(
-        "How soon the next broker is heard",
-        "ms that a leader has until it must ask again",
-        "ms",
-        lines,
-        note,
-    ))
-}
-
-/// (6) The load of each group, before and after some topics move.
-fn groups() -> io::Result<Chart> {
-    const STEP: u64 = 100_000;
-    let four = Roles { publishers: 4, subscribers: 4, topics: 4, groups: 2, ..load() };
-    let run = run(Roles { contract: Contract::History, high: 120, low: 50, ..four }, Plan::new(), 1)?;
-    let mut loads: BTreeMap<u32, BTreeMap<u64, u64>> = BTreeMap::new();
-    for told in &run.told {
-        if let Output::Heard { by, .. } = told.output {
-            let steps = loads.entry(by.group).or_insert_with(|| (0..20).map(|step| (step, 0)).collect());
-            *steps.entry(told.at.as_micros() / STEP).or_default() += 10;
-        }
-    }
-    let lines = loads.into_iter().map(|(group, steps)| {
-        line(
-            format!("group {group}"),
-            steps.into_iter().map(|(step, load)| (ms(step * STEP), load as f64)).collect(),
-        )
-    });
-    let note = "four topics with 50 samples a second each; above 120 a second group helps";
-    Ok(chart("Load of the groups", "ms", "samples a second", lines.collect(), note))
 }

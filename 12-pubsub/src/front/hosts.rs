@@ -6,20 +6,14 @@
 //! | `peers` | the address of each node, for `pubsub node NAME --peers peers` |
 //! | `mnexperiment.txt` | a command a line, each on its node's host: `source mnexperiment.txt` |
 
-use crate::chord::Id;
 use crate::cluster::Roles;
+use crate::directory::ring::{address, id};
 use serde_json::json;
+use simnet::NodeId;
+use simnet::text::quoted;
 use simnet::trace::Name;
 use std::path::Path;
 use std::{fs, io};
-
-/// The port of all nodes: each has a host of its own.
-const PORT: u16 = 5555;
-
-/// The address of a host: Mininet gives `h1` the address 10.0.0.1, and so on.
-fn address(host: usize) -> String {
-    format!("10.{}.{}.{}", host >> 16 & 0xFF, host >> 8 & 0xFF, host & 0xFF)
-}
 
 /// Writes the files for these roles into the folder `out`; `experiment` is their file. Returns the names of the files.
 ///
@@ -27,20 +21,23 @@ fn address(host: usize) -> String {
 /// When a file cannot be written.
 pub fn write(roles: &Roles, experiment: Option<&Path>, out: &Path) -> io::Result<Vec<String>> {
     let cluster = roles.cluster();
-    let hosts: Vec<(usize, &Name)> = (1..).zip(cluster.names()).collect();
-    let directories = roles.directories().filter_map(|node| hosts.get(node.index()));
-    let dht = directories.map(|(host, name)| {
-        let hash = u64::from(Id::of(&format!("{name}:{}:{PORT}", address(*host))));
-        json!({"id": name, "hash": hash, "IP": address(*host), "port": PORT, "host": format!("h{host}")})
-    });
+    let nodes: Vec<(NodeId, &Name)> = (0..).map(NodeId).zip(cluster.names()).collect();
+    let host = |node: &NodeId| format!("h{}", node.0 + 1);
+    let dht = roles.directories().map(|node| {
+ let (name, address) = (nodes[node.index()].1, address(node));
+ json!({"id": name, "hash": id(name, node), "IP": address.ip(), "port": address.port(), "host": host(&node)})
+});
     let dht = json!({"dht": dht.collect::<Vec<_>>()});
-    let peers = hosts.iter().map(|(host, name)| format!("{name}={}:{PORT}\n", address(*host)));
+    let peers = nodes.iter().map(|(node, name)| format!("{name}={}\n", address(*node)));
+    // Mininet may run in another folder, and with root's PATH.
+    let whole = |path: &Path| std::path::absolute(path).map(|path| quoted(&path).into_owned());
+    let (program, folder) = (whole(&std::env::current_exe()?)?, whole(out)?);
     let experiment =
-        experiment.map_or_else(String::new, |experiment| format!(" --experiment {}", experiment.display()));
-    let folder = out.display();
-    let commands = hosts.iter().map(|(host, name)| {
+        experiment.map(whole).transpose()?.map_or_else(String::new, |file| format!(" --experiment {file}"));
+    let commands = nodes.iter().map(|(node, name)| {
         format!(
-            "h{host} pubsub node {name} --peers {folder}/peers{experiment} > {folder}/{name}.out 2>&1 &\n"
+            "{} {program} node {name} --peers {folder}/peers{experiment} > {folder}/{name}.out 2>&1 &\n",
+            host(node)
         )
     });
     fs::create_dir_all(out)?;

@@ -1,19 +1,22 @@
 //! `pubsub matrix`: each directory with each way and each contract, under the same load, as a table and as figures.
+//!
+//! The runs are those of `cargo course run 12` with `experiments/matrix.toml`. They are made in this process, since the figures need each sample's time.
 
 use super::figures;
+use super::hops::Hops;
 use crate::cluster::{Contract, Roles, Way};
 use crate::directory::Kind;
 use crate::measure::Measures;
 use crate::node::Output;
-use simnet::delay::{Delay, Micros};
-use simnet::lab::Episode;
+use anyhow::{Context, Result, bail};
+use simnet::lab::experiment::{self, File};
+use simnet::lab::{Episode, Setup};
 use simnet::sim::TimedOutput;
-use simnet::swarm::{Storm, Weather};
-use simnet::{Chance, DiskFate, Fault, Plan, Trial};
-use std::fmt::Write as _;
+use simnet::{DiskFate, Fault, Plan, Trial};
+use std::collections::BTreeSet;
+use std::fs;
 use std::path::Path;
 use std::time::Duration;
-use std::{fs, io};
 
 /// The ways, in the order of the figures.
 pub const WAYS: [Way; 3] = [Way::Direct, Way::Broker, Way::Multicast];
@@ -34,16 +37,15 @@ pub struct Run {
     pub told: Vec<TimedOutput<Output>>,
 }
 
-/// The load of all runs: five publishers of one topic, with 50 samples a second each, and five subscribers.
-pub fn load() -> Roles {
-    Roles {
-        publishers: 5,
-        subscribers: 5,
-        samples: 100,
-        history: 30,
-        deadline: Micros(60_000),
-        ..Roles::default()
-    }
+/// The experiment of all runs, with its roles as `change` has them.
+pub fn load(change: impl FnOnce(Roles) -> Roles) -> File<Roles> {
+    let file = base();
+    File { roles: change(file.roles), ..file }
+}
+
+fn base() -> File<Roles> {
+    toml::from_str(include_str!("../../experiments/matrix.toml"))
+        .expect("experiments/matrix.toml is an experiment")
 }
 
 /// A node dies for good, so long after the start.
@@ -51,19 +53,26 @@ pub fn dies(node: &str, after: Duration) -> Plan {
     Plan::new().at(after, Fault::Crash { node: node.into(), disk: DiskFate::Keep })
 }
 
-/// Runs these roles: messages take 1 to 5 ms, and one of a hundred is lost.
+/// Simulates an experiment.
 ///
 /// # Errors
-/// When a rule was broken.
-pub fn run(roles: Roles, plan: Plan, seed: u64) -> io::Result<Run> {
-    let delay = Delay::Uniform { min_us: 1_000, max_us: 5_000 };
-    let weather = Weather { delay, loss: Chance::percent(1), fifo: true, ..Weather::default() };
-    let storm = Storm { weather, plan, ..Storm::calm() };
-    let episode = Episode { setup: roles.clone(), storm, length: Duration::from_secs(30) };
+/// When a rule was broken, or the run does not end.
+pub fn run(mut file: File<Roles>, seed: u64) -> Result<Run> {
+    let roles = file.roles.clone();
+    let placed = experiment::place(file.topology.take(), None, roles.cluster().names(), seed);
+    let experiment = file.experiment(Roles::weather());
+    let episode =
+        Episode { setup: roles.clone(), storm: experiment.storm(), length: experiment.limit.into() };
     let mut sim = episode.begin(&Trial::new(seed, false));
-    episode.run(&mut sim);
+    if let Some(placed) = placed.map_err(anyhow::Error::msg)? {
+        sim = sim.counting_bytes().with_hub(placed.hub_of_streams(&episode.storm.weather));
+    }
+    let is_done = episode.run(&mut sim);
     if let Some(violation) = sim.violation() {
-        return Err(io::Error::other(format!("{roles}, seed {seed}: {violation}")));
+        bail!("{roles}, seed {seed}: {violation}");
+    }
+    if !is_done {
+        bail!("{roles}, seed {seed}: subscribers still wait for samples after {}", experiment.limit);
     }
     let told = sim.outputs().to_vec();
     let (measures, messages) = (Measures::of(&told), sim.tally().messages().count);
@@ -89,31 +98,39 @@ fn row(run: &Run) -> String {
     )
 }
 
-/// Runs all combinations with so many seeds each, and writes `matrix.csv` and the figures into the folder `out`. In each run the strongest publisher dies after a
-/// second. Returns the names of the files.
+/// The error for a folder that takes no files.
+pub fn unwritable(out: &Path) -> String {
+    format!("{} cannot be written; name another folder with --out", out.display())
+}
+
+/// Runs all combinations with so many seeds each, counts hops in networks of so many `nodes`, and writes tables and figures into the folder `out`.
+/// Returns the names of the files.
 ///
 /// # Errors
 /// When a rule was broken, or a file cannot be written.
-pub fn write(out: &Path, seeds: u64) -> io::Result<Vec<String>> {
-    fs::create_dir_all(out)?;
+pub fn write(out: &Path, seeds: u64, nodes: &BTreeSet<u32>) -> Result<Vec<String>> {
+    fs::create_dir_all(out).with_context(|| unwritable(out))?;
     let (mut table, mut runs) = (HEAD.to_string(), Vec::new());
-    for directory in Kind::ALL.iter().copied() {
+    for directory in Kind::ALL {
         for way in WAYS {
             for contract in CONTRACTS {
                 for seed in 1..=seeds {
-                    let roles = Roles { directory, way, contract, ..load() };
-                    let run = run(roles, dies("pub1", Duration::from_secs(1)), seed)?;
-                    let _ = write!(table, "{}", row(&run));
-                    runs.push(run);
+                    let run = run(load(|roles| Roles { directory, way, contract, ..roles }), seed)?;
+                    table.push_str(&row(&run));
+                    runs.push(Run { told: Vec::new(), ..run });
                 }
             }
         }
     }
-    fs::write(out.join("matrix.csv"), table)?;
-    let mut files = vec!["matrix.csv".to_string()];
-    for (name, chart) in figures::all(&runs, seeds)? {
-        fs::write(out.join(&name), chart.draw().map_err(io::Error::other)?)?;
-        files.push(name);
+    let hops = nodes.iter().flat_map(|nodes| [Hops::of_chord(*nodes), Hops::of_kademlia(*nodes)]);
+    let hops: Vec<Hops> = hops.collect::<Result<_>>()?;
+    let rows: String = hops.iter().map(Hops::row).collect();
+    let mut files = vec![("matrix.csv", table), ("hops.csv", format!("{}{rows}", Hops::HEAD))];
+    for (name, chart) in figures::all(&runs, &hops, seeds)? {
+        files.push((name, chart.draw().map_err(anyhow::Error::msg)?));
     }
-    Ok(files)
+    for (name, text) in &files {
+        fs::write(out.join(name), text).with_context(|| unwritable(out))?;
+    }
+    Ok(files.iter().map(|(name, _)| name.to_string()).collect())
 }

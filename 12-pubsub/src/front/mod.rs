@@ -1,6 +1,8 @@
-//! What serves people at the command line: [`matrix`] runs all combinations, [`figures`] draws them, and [`hosts`] writes the files for Mininet's prompt.
-//! Given whole.
+//! The lab at the command line: [`matrix`] runs all combinations, [`hops`] measures lookups, [`figures`] draws both, [`scene`] sums up one run, and
+//! [`hosts`] writes the files for Mininet's prompt. Given whole.
 
 pub mod figures;
+pub mod hops;
 pub mod hosts;
 pub mod matrix;
+pub mod scene;

@@ -19,5 +19,6 @@ fn files_name_each_node_with_its_host() {
     assert!(read("peers").starts_with("pub1=10.0.0.1:5555\npub2=10.0.0.2:5555\n"), "{}", read("peers"));
     let commands = read("mnexperiment.txt");
     assert!(commands.lines().all(|line| line.starts_with('h') && line.ends_with('&')), "{commands}");
-    assert!(commands.contains("h6 pubsub node d1 --peers "), "{commands}");
+    let program = simnet::text::quoted(env!("CARGO_BIN_EXE_pubsub"));
+    assert!(commands.contains(&format!("h6 {program} node d1 --peers ")), "{commands}");
 }

@@ -1,0 +1,93 @@
+//! The directory's recipes on lab 06's tree. Given whole.
+//!
+//! | znode | content |
+//! |---|---|
+//! | `/topics/humidity/3` | the record of node 3, ephemeral: it ends with that node's session |
+//! | `/groups/1/…` | the lock of group 1: its holder leads, and the lock's token is the epoch |
+
+use super::{BROKERS, Record};
+use coordination::error::Error;
+use coordination::node::Output;
+use coordination::recipes::{group, lock};
+use coordination::request::{Request, Response};
+use coordination::zk::{Script, Step, Stop, Zk};
+use simnet::trace::Name;
+
+/// A program of a client.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Job {
+    /// Writes the node's record.
+    Put(Record),
+    /// Deletes the node's record.
+    Withdraw(Record),
+    /// Reads the records of a topic.
+    Find(Name),
+    /// Reads the records of the brokers, to learn the leader of this group.
+    Follow(u32),
+    /// Waits for the lock of this group.
+    Lead(u32),
+}
+
+impl Script for Job {
+    fn run(&self, _name: &str, _round: u32, zk: &mut dyn Zk) -> Step<bool> {
+        match self {
+            Job::Put(record) => put(zk, record)?,
+            Job::Withdraw(record) => zk.delete(&path(record))?,
+            Job::Find(topic) => find(zk, topic)?,
+            Job::Follow(_) => find(zk, BROKERS)?,
+            Job::Lead(group) => {
+                let root = format!("/groups/{group}");
+                zk.ensure(&root)?;
+                let token = lock::lead(zk, &root)?.token;
+                zk.tell(Output::Holds { token, shared: false });
+            }
+        }
+        Ok(true)
+    }
+}
+
+fn folder(topic: &str) -> String {
+    format!("/topics/{topic}")
+}
+
+fn path(record: &Record) -> String {
+    format!("{}/{}", folder(&record.topic), record.node.0)
+}
+
+fn put(zk: &mut dyn Zk, record: &Record) -> Step<()> {
+    let (path, data) = (path(record), record.text().into_bytes());
+    let session = zk.session();
+    match zk.get(&path) {
+        Ok((old, stat)) if stat.ephemeral_owner == session => {
+            return if old == data { Ok(()) } else { zk.set(&path, &data, stat.version).map(drop) };
+        }
+        // The znode of this node's earlier life would end with that life's session.
+        Ok(_) => zk.delete(&path)?,
+        Err(Stop::Error(Error::NoNode)) => zk.ensure(&folder(&record.topic))?,
+        Err(stop) => return Err(stop),
+    }
+    group::own(zk, &path, &data)
+}
+
+/// Tells the records of a topic, one a line.
+fn find(zk: &mut dyn Zk, topic: &str) -> Step<()> {
+    let folder = folder(topic);
+    let names = match zk.children(&folder) {
+        Err(Stop::Error(Error::NoNode)) => Vec::new(),
+        names => names?,
+    };
+    let reads = names.iter().map(|name| Request::GetData { path: format!("{folder}/{name}"), watch: false });
+    let mut lines = Vec::new();
+    if !names.is_empty()
+        && let Response::Multi(results) = zk.ask(Request::MultiRead(reads.collect()))?
+    {
+        // A read fails when its record has ended since the list was made.
+        for result in results {
+            if let Ok(Response::Data { data: Some(data), .. }) = result {
+                lines.push(String::from_utf8_lossy(&data).into_owned());
+            }
+        }
+    }
+    zk.tell(Output::Sees(lines.join("\n")));
+    Ok(())
+}

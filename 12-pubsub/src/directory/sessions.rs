@@ -1,0 +1,201 @@
+//! The clients of the directory on the coordination service. Given whole.
+//!
+//! Each node has a session for records, which lasts for a lease. A broker has a second one, in which it waits for its group's lock: that one lasts for
+//! the time `election`. The file `recipes.rs` has their programs.
+
+use super::recipes::Job;
+use super::{Answer, Ask, Ctx, Entry, Layout, Message, Record, Timer};
+use coordination::Message as Words;
+use coordination::client::Client;
+use coordination::node::{Output, Timer as Alarm};
+use simnet::storage::Contents;
+use simnet::{Effect, NodeId};
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+/// The purpose of a session.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Purpose {
+    /// To put and find records.
+    Records,
+    /// To lead.
+    Lock,
+}
+
+/// Lab 06's client, and its present connection.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Session {
+    client: Client<Job>,
+    connection: u64,
+    /// The server that has accepted the connection.
+    server: Option<NodeId>,
+}
+
+/// An event for a client.
+enum Event {
+    Start,
+    Run(Job),
+    Message(Words),
+    Alarm(Alarm),
+}
+
+/// The sessions of one node.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Sessions {
+    layout: Layout,
+    sessions: BTreeMap<Purpose, Session>,
+    /// The jobs for records, each once. The first one runs.
+    jobs: VecDeque<Job>,
+    /// The record that was put last.
+    record: Option<Record>,
+    /// The token of the lock, while this node holds it.
+    token: Option<u64>,
+}
+
+impl Sessions {
+    pub(super) fn new(layout: Layout) -> Self {
+        Sessions { layout, sessions: BTreeMap::new(), jobs: VecDeque::new(), record: None, token: None }
+    }
+
+    pub(super) fn ask(&mut self, ask: Ask, ctx: &mut Ctx<'_>) {
+        match ask {
+            Ask::Put(record) => {
+                ctx.set_timer(Timer::Lapse, Duration::from_millis(record.lease_ms.into()));
+                self.record = Some(record.clone());
+                self.queue(Job::Put(record), ctx);
+            }
+            Ask::Find(topic) => self.queue(Job::Find(topic), ctx),
+            Ask::Lead { group, .. } => {
+                if !self.sessions.contains_key(&Purpose::Lock) {
+                    self.run(Purpose::Lock, Job::Lead(group), ctx);
+                }
+                match self.token {
+                    Some(epoch) => self.led(group, epoch, ctx.me(), ctx),
+                    None => self.queue(Job::Follow(group), ctx),
+                }
+            }
+        }
+    }
+
+    /// The role has not put its record again for a lease. The session goes on, and would keep the record.
+    pub(super) fn lapse(&mut self, ctx: &mut Ctx<'_>) {
+        if let Some(record) = self.record.take() {
+            self.queue(Job::Withdraw(record), ctx);
+        }
+    }
+
+    pub(super) fn receive(&mut self, from: NodeId, message: Words, ctx: &mut Ctx<'_>) {
+        let mut sessions = self.sessions.iter_mut();
+        let Some((&purpose, session)) = sessions.find(|(_, one)| message.to_client() == Some(one.connection))
+        else {
+            return;
+        };
+        if let Words::Opened { .. } = message {
+            session.server.get_or_insert(from);
+        }
+        if session.server == Some(from) {
+            self.react(purpose, Event::Message(message), ctx);
+        }
+    }
+
+    pub(super) fn alarm(&mut self, purpose: Purpose, alarm: Alarm, ctx: &mut Ctx<'_>) {
+        self.react(purpose, Event::Alarm(alarm), ctx);
+    }
+
+    /// Adds a job. It replaces a waiting one of its kind, so the queue stays short while the service is away.
+    fn queue(&mut self, job: Job, ctx: &mut Ctx<'_>) {
+        let writes = |job: &Job| matches!(job, Job::Put(_) | Job::Withdraw(_));
+        match self.jobs.iter_mut().skip(1).find(|other| **other == job || writes(other) && writes(&job)) {
+            Some(other) => *other = job.clone(),
+            None => self.jobs.push_back(job.clone()),
+        }
+        if self.jobs.len() == 1 {
+            self.run(Purpose::Records, job, ctx);
+        }
+    }
+
+    /// Runs a job. The first one opens the session.
+    fn run(&mut self, purpose: Purpose, job: Job, ctx: &mut Ctx<'_>) {
+        if self.sessions.contains_key(&purpose) {
+            return self.react(purpose, Event::Run(job), ctx);
+        }
+        let Layout { members, pace, .. } = &self.layout;
+        let timeout = if purpose == Purpose::Lock { pace.election } else { pace.lease };
+        let client = Client::new(String::new(), members[0], None, timeout, job).numbered(purpose as u8);
+        self.sessions.insert(purpose, Session { client, connection: 0, server: None });
+        self.react(purpose, Event::Start, ctx);
+    }
+
+    /// Lets a client react. It opens each connection at all servers, since only the leader of an ensemble accepts it.
+    fn react(&mut self, purpose: Purpose, event: Event, ctx: &mut Ctx<'_>) {
+        let Some(Session { client, connection, server }) = self.sessions.get_mut(&purpose) else { return };
+        let effects = ctx.host(&mut Contents::default(), |ctx| match event {
+            Event::Start => client.start(ctx),
+            Event::Run(job) => client.run(job, ctx),
+            Event::Message(message) => client.receive(message, ctx),
+            Event::Alarm(alarm) => client.alarm(alarm, ctx),
+        });
+        let mut outputs = Vec::new();
+        for effect in effects {
+            match effect {
+                Effect::Send { message, .. } => {
+                    if let Words::Open { connection: new, .. } = message {
+                        (*connection, *server) = (new, None);
+                    }
+                    let servers = if server.is_some() { server.as_slice() } else { &self.layout.members };
+                    ctx.broadcast(servers, Message::Service(Box::new(message)));
+                }
+                Effect::SetTimer { timer, after_us } => {
+                    ctx.set_timer(Timer::Session(purpose, timer), Duration::from_micros(after_us));
+                }
+                Effect::CancelTimer(timer) => ctx.cancel_timer(Timer::Session(purpose, timer)),
+                Effect::Output(output) => outputs.push((client.program().clone(), output)),
+                Effect::Note(note) => ctx.note(note),
+                Effect::Write(_) | Effect::Sync => unreachable!("a client keeps nothing on a disk"),
+            }
+        }
+        outputs.into_iter().for_each(|(job, output)| self.told(job, output, ctx));
+    }
+
+    /// Turns the output of a job into an answer, and runs the next job when this one has ended.
+    fn told(&mut self, job: Job, output: Output, ctx: &mut Ctx<'_>) {
+        match (job, output) {
+            (Job::Lead(group), Output::Holds { token, .. }) => {
+                self.token = Some(token);
+                self.led(group, token, ctx.me(), ctx);
+            }
+            (Job::Lead(_), Output::Expired) => self.token = None,
+            // The next ask opens another session: in this one the broker might wait behind its own znode.
+            (Job::Lead(_), Output::Failed(_)) => drop(self.sessions.remove(&Purpose::Lock)),
+            (Job::Lead(_), _) => {}
+            (Job::Find(topic), Output::Sees(text)) => {
+                ctx.output(Answer::Found(topic, text.lines().filter_map(Record::read).collect()));
+            }
+            (Job::Follow(group), Output::Sees(text)) => {
+                // Only the lock makes this node a leader, never a record of its earlier life.
+                let others = text.lines().filter_map(Record::read).filter(|record| {
+                    record.node != ctx.me()
+                        && matches!(record.entry, Entry::Leader { group: of, .. } if of == group)
+                });
+                if let Some(latest) = others.max_by_key(|record| record.session) {
+                    self.led(group, latest.session, latest.node, ctx);
+                }
+            }
+            (job, end @ (Output::Done | Output::Failed(_))) => {
+                if let (Job::Put(record), Output::Done) = (job, end) {
+                    ctx.output(Answer::Stored(record.topic));
+                }
+                self.jobs.pop_front();
+                if let Some(next) = self.jobs.front().cloned() {
+                    self.run(Purpose::Records, next, ctx);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn led(&self, group: u32, epoch: u64, leader: NodeId, ctx: &mut Ctx<'_>) {
+        let left_ms = self.layout.pace.election.as_millis() as u32;
+        ctx.output(Answer::Led { group, epoch, leader, left_ms });
+    }
+}

@@ -1,0 +1,133 @@
+//! Each directory and each way: in storms, and when one node dies.
+
+use pubsub::cluster::{Contract, Roles, Way};
+use pubsub::directory::Kind;
+use pubsub::front::matrix::{WAYS, dies};
+use pubsub::measure::Measures;
+use pubsub::rules::situation;
+use pubsub::setup::{self, heard, story};
+use simnet::delay::Micros;
+use simnet::lab::{Episode, Setup};
+use simnet::random::Purpose;
+use simnet::rule::expect;
+use simnet::{Campaign, Chance, Fault, Plan, Random, Trial, this_test};
+use std::time::Duration;
+
+/// Times in which an ensemble answers, where a message takes up to 10 ms.
+fn roles() -> Roles {
+    let (election, lease) = (Micros(300_000), Micros(600_000));
+    Roles { election, lease, every: Micros(50_000), deadline: Micros(150_000), ..Roles::default() }
+}
+
+/// Storms of 1.5 s, so that they meet a directory that has started. Samples go on for longer.
+fn storms(campaign: Campaign<'_>, directory: Kind, directories: u32) {
+    setup::run(&campaign.seeds(60).firing(&["crash", "partition"]), &|trial| {
+        let random = &mut Random::new(trial.seed, Purpose::Swarm);
+        let Roles { publishers, subscribers, brokers, contract, topics, history, demanding, .. } =
+            Roles::draw(random);
+        let drawn =
+            Roles { publishers, subscribers, brokers, contract, topics, history, demanding, ..roles() };
+        let way = *random.pick(&[Way::Direct, Way::Broker, Way::Broker, Way::Multicast]);
+        let roles = Roles { directory, directories: Some(directories), way, samples: 60, ..drawn };
+        Episode::in_a_storm(roles, Duration::from_millis(1_500), random).survive_and_reach_the_goal(trial)
+    });
+}
+
+#[test]
+fn rules_hold_in_storms_on_chord() {
+    let situations = [situation::RING_CHANGES, situation::RING_FINDS, situation::FAILOVER];
+    storms(Campaign::new(this_test!()).reaching(&situations), Kind::Chord, 7);
+}
+
+#[test]
+fn rules_hold_in_storms_on_kademlia() {
+    storms(Campaign::new(this_test!()).reaching(&[situation::FAILOVER]), Kind::Kademlia, 7);
+}
+
+#[test]
+fn rules_hold_in_storms_on_the_coordination_service() {
+    storms(Campaign::new(this_test!()).reaching(&[situation::FAILOVER]), Kind::Coordination, 1);
+}
+
+#[test]
+fn rules_hold_in_storms_on_the_ensemble() {
+    storms(Campaign::new(this_test!()).reaching(&[situation::FAILOVER]), Kind::Coordination, 3);
+}
+
+/// The second subscriber joins after the death, so it needs the directory.
+#[test]
+fn replicated_directories_lose_no_sample_when_any_one_node_dies() {
+    for (directory, nodes) in [(Kind::Chord, 5), (Kind::Kademlia, 5), (Kind::Coordination, 3)] {
+        for way in WAYS {
+            let (contract, late) = (Contract::History, Micros(1_200_000));
+            let work = Roles { subscribers: 2, contract, late, samples: 40, history: 40, ..roles() };
+            let roles = Roles { directory, directories: Some(nodes), way, ..work };
+            for victim in roles.cluster().names().filter(|name| !["pub2", "sub2"].contains(&&***name)) {
+                let sim = story(&Trial::new(1, false), roles.clone(), dies(victim, Duration::from_secs(1)));
+                assert_eq!(sim.violation(), None, "{roles}: {victim} dies");
+                for subscriber in roles.subscribers().filter(|node| sim.is_up(*node)) {
+                    let of_pub2 = heard(&sim, subscriber).into_iter().filter(|(_, from, _)| from.0 == 1);
+                    assert!(of_pub2.map(|(.., number)| number).eq(1..=40), "{roles}: {victim} dies");
+                }
+            }
+        }
+    }
+}
+
+/// Of the eight publishers of a topic, four begin at each of two slots.
+#[test]
+fn publishers_that_begin_at_one_kademlia_slot_are_all_found() {
+    setup::run(&Campaign::new(this_test!()).seeds(3), &|trial| {
+        let many = Roles { publishers: 32, topics: 4, subscribers: 4, history: 20, ..roles() };
+        let roles =
+            Roles { directory: Kind::Kademlia, way: Way::Direct, contract: Contract::History, ..many };
+        let sim = story(trial, roles, Plan::new());
+        expect("each sample is heard", 32 * 20, Measures::of(sim.outputs()).heard);
+        sim
+    });
+}
+
+/// Without a contract the publisher repeats nothing, so only lab 08 can bring a lost sample.
+#[test]
+fn multicast_repairs_lost_samples() {
+    let missed = |way| {
+        let loss = Fault::Loss { from: vec!["pub1".into()], to: Vec::new(), chance: Chance::percent(10) };
+        let plan = Plan::new().during(Duration::from_millis(200), Duration::from_secs(2), loss);
+        // A renewal would tell the subscriber to do without a sample that is under repair.
+        let roles = Roles {
+            way,
+            contract: Contract::None,
+            samples: 60,
+            lease: Micros(30_000_000),
+            begins: Micros(100_000),
+            publishers: 1,
+            ..roles()
+        };
+        let sim = story(&Trial::new(1, false), roles, plan);
+        assert_eq!(sim.violation(), None);
+        Measures::of(sim.outputs()).missed
+    };
+    assert!(missed(Way::Direct) > 0);
+    assert_eq!(missed(Way::Multicast), 0);
+}
+
+#[test]
+fn subscriber_that_joins_after_the_last_sample_lets_the_run_end() {
+    for way in WAYS {
+        let roles = Roles { way, contract: Contract::None, samples: 2, late: Micros(500_000), ..roles() };
+        assert_eq!(story(&Trial::new(1, false), roles, Plan::new()).violation(), None, "{way:?}");
+    }
+}
+
+#[test]
+fn directory_of_a_wrong_size_is_refused() {
+    for (directory, nodes, said) in [
+        (Kind::Central, 3, "must be 1 for the central directory"),
+        (Kind::Chord, 3, "must be 4–"),
+        (Kind::Kademlia, 0, "must be 1–"),
+        (Kind::Coordination, 10, "must be 1–9"),
+    ] {
+        let error = Roles { directory, directories: Some(nodes), ..roles() }.check().unwrap_err();
+        assert!(error.contains(said), "{error}");
+    }
+}

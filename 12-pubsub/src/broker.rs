@@ -133,6 +133,11 @@ impl Broker {
         }
     }
 
+    /// Asks the next exclusive publisher that waits for its turn.
+    pub fn ask_next(&mut self, ctx: &mut Ctx<'_>) {
+        self.search.next(&self.reader, ctx);
+    }
+
     /// The directory answers.
     pub fn hear(&mut self, answer: Answer, ctx: &mut Ctx<'_>) {
         match answer {
@@ -244,6 +249,12 @@ impl Broker {
 
     fn subscribe(&mut self, from: NodeId, wants: Wants, places: &BTreeMap<NodeId, Place>, ctx: &mut Ctx<'_>) {
         let (by, active) = (self.by(), self.balance.active);
+        if wants == Wants::All && !self.source.backups().contains(&from) {
+            // A new backup may have to lead before the subscribers ask again.
+            for (subscriber, wants) in self.source.subscribers() {
+                ctx.send(from, Message::Replica { by, subscriber, wants, active });
+            }
+        }
         if let Wants::Topic(topic, _) = &wants {
             if self.source.logs.values().all(|log| log.topic != *topic) {
                 self.asks.push(Ask::Find(topic.clone()));

@@ -33,6 +33,8 @@ pub enum Timer {
     Publish,
     /// All roles: say that you are there, and look around.
     Renew,
+    /// Subscriber, broker: an exclusive publisher has not answered, so ask the next one.
+    Turn,
     /// Broker: ask to lead.
     Campaign,
     /// The directory's.
@@ -286,6 +288,8 @@ impl Process for Node {
             }
             (Role::Publisher(publisher), Timer::Publish) => publisher.publish(ctx),
             (Role::Publisher(publisher), _) => publisher.renew(ctx),
+            (Role::Subscriber(subscriber), Timer::Turn) => subscriber.ask_next(ctx),
+            (Role::Broker(broker), Timer::Turn) => broker.ask_next(ctx),
             (Role::Subscriber(subscriber), _) => subscriber.renew(ctx),
             (Role::Broker(broker), Timer::Campaign) => broker.campaign(ctx),
             (Role::Broker(broker), _) => broker.renew(ctx),

@@ -3,7 +3,7 @@
 use crate::contract::{Offer, Ownership, Request};
 use crate::directory::{Entry, Record};
 use crate::message::{Message, Wants};
-use crate::node::Ctx;
+use crate::node::{Ctx, Timer};
 use crate::reader::Reader;
 use simnet::trace::Name;
 use simnet::{NodeId, Time};
@@ -98,9 +98,15 @@ impl Search {
             self.turn = Some(ctx.steady());
             self.add(node, asked, reader, ctx);
         }
+        // A dead publisher may have a record still, and never answers.
+        if self.waiting.is_empty() {
+            ctx.cancel_timer(Timer::Turn);
+        } else {
+            ctx.set_timer(Timer::Turn, 3 * self.pause);
+        }
     }
 
-    /// The same, unless the one before has just been asked. That one may be gone, and have a record still.
+    /// The same, unless the one before has just been asked.
     fn next_if_due(&mut self, reader: &Reader, ctx: &mut Ctx<'_>) {
         if self.turn.is_none_or(|turn| ctx.steady() - turn > 3 * self.pause) {
             self.next(reader, ctx);

@@ -61,6 +61,14 @@ impl Source {
         wanted.collect()
     }
 
+    /// The readers that want a topic.
+    pub fn subscribers(&self) -> impl Iterator<Item = (NodeId, Wants)> {
+        self.readers
+            .iter()
+            .filter(|(_, (wants, _))| *wants != Wants::All)
+            .map(|(node, (wants, _))| (*node, wants.clone()))
+    }
+
     /// The backups of a leader.
     pub fn backups(&self) -> Vec<NodeId> {
         self.readers.iter().filter(|(_, (wants, _))| *wants == Wants::All).map(|(node, _)| *node).collect()

@@ -102,6 +102,11 @@ impl Subscriber {
         }
     }
 
+    /// Asks the next exclusive publisher that waits for its turn.
+    pub fn ask_next(&mut self, ctx: &mut Ctx<'_>) {
+        self.search.next(&self.reader, ctx);
+    }
+
     /// The directory answers.
     pub fn hear(&mut self, answer: Answer, ctx: &mut Ctx<'_>) {
         let Answer::Found(topic, records) = answer else { return };

@@ -224,6 +224,8 @@ impl Node {
         match (why, answer) {
             (Why::Arrival, Answer::Outside) => self.is_ready(by, ctx),
             (Why::Arrival, _) => self.found_ring(by, ctx),
+            // That life is over, so it needs no copies. It may be this node's own: each retry would be refused at once.
+            (Why::Copy, Answer::Outside) if by != asked => {}
             // It has left the ring, or has started again.
             (why, Answer::Outside) => self.failed(asked, why, ctx),
             (Why::Successor, Answer::Neighbours { predecessor, successors }) => {

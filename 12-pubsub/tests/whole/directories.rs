@@ -10,7 +10,7 @@ use simnet::delay::Micros;
 use simnet::lab::{Episode, Setup};
 use simnet::random::Purpose;
 use simnet::rule::expect;
-use simnet::{Campaign, Chance, Fault, Plan, Random, Trial, this_test};
+use simnet::{Campaign, Chance, DiskFate, Fault, NodeId, Plan, Random, Solo, Trial, this_test};
 use std::time::Duration;
 
 /// Times in which an ensemble answers, where a message takes up to 10 ms.
@@ -29,7 +29,13 @@ fn storms(campaign: Campaign<'_>, directory: Kind, directories: u32) {
             Roles { publishers, subscribers, brokers, contract, topics, history, demanding, ..roles() };
         let way = *random.pick(&[Way::Direct, Way::Broker, Way::Broker, Way::Multicast]);
         let roles = Roles { directory, directories: Some(directories), way, samples: 60, ..drawn };
-        Episode::in_a_storm(roles, Duration::from_millis(1_500), random).survive_and_reach_the_goal(trial)
+        let mut episode = Episode::in_a_storm(roles, Duration::from_millis(1_500), random);
+        if way == Way::Broker && trial.seed.is_multiple_of(2) {
+            // Few drawn faults outlast a leader's session.
+            let (half, pause) = (episode.length / 2, Fault::Pause { node: "b1".into() });
+            episode.storm.plan = episode.storm.plan.during(half, half, pause);
+        }
+        episode.survive_and_reach_the_goal(trial)
     });
 }
 
@@ -116,6 +122,48 @@ fn subscriber_that_joins_after_the_last_sample_lets_the_run_end() {
     for way in WAYS {
         let roles = Roles { way, contract: Contract::None, samples: 2, late: Micros(500_000), ..roles() };
         assert_eq!(story(&Trial::new(1, false), roles, Plan::new()).violation(), None, "{way:?}");
+    }
+}
+
+#[test]
+fn ring_offers_no_copies_again_to_a_life_that_is_over() {
+    use pubsub::chord::message::{Answer, Question};
+    use pubsub::chord::{Contact, Id, Item, Message, Node, Settings};
+    let at = |node: u32| Contact { id: Id::new(node.into()), node: NodeId(node), life: 1 };
+    let (mut node, _) =
+        Solo::start(NodeId(2), move || Node::settled(at(2), at(1), vec![at(3)], Settings::default()));
+    let item = Item {
+        key: Id::new(2),
+        name: String::new(),
+        version: 1,
+        value: String::new(),
+        lives: Duration::from_secs(9),
+    };
+    let keep = Message::Request { number: 1, life: 0, question: Question::Keep(vec![item]) };
+    let sent = node.receive(NodeId(1), keep);
+    let Some(&Message::Request { number, .. }) = sent.last().map(|sent| &sent.message) else {
+        panic!("no copy in {sent:?}")
+    };
+    let refusal = Message::Answer { number, me: Contact { life: 2, ..at(3) }, answer: Answer::Outside };
+    assert_eq!(node.receive(NodeId(3), refusal).len(), 0);
+}
+
+/// Renewals come once in ten seconds here, so no takeover may wait for one.
+#[test]
+fn takeover_waits_for_no_renewal() {
+    let slow = Roles { lease: Micros(30_000_000), history: 20, ..roles() };
+    let crash = Fault::Crash { node: "b2".into(), disk: DiskFate::Keep };
+    let ms = Duration::from_millis;
+    let dead_owner =
+        (Roles { way: Way::Direct, late: Micros(300_000), ..slow.clone() }, dies("pub1", ms(200)));
+    let new_backup = (Roles { publishers: 1, ..slow }, dies("b1", ms(600)).during(ms(200), ms(100), crash));
+    for (roles, plan) in [dead_owner, new_backup] {
+        let sim = story(&Trial::new(1, false), roles.clone(), plan);
+        assert!(
+            sim.violation().is_none() && sim.now().as_micros() < 2_000_000,
+            "{roles}: ends at {}",
+            sim.now()
+        );
     }
 }
 

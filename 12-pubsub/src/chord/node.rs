@@ -123,6 +123,21 @@ impl Node {
         self.me.id
     }
 
+    /// The node, as others know it.
+    pub fn contact(&self) -> Contact {
+        self.me
+    }
+
+    /// The node that this one has taken for dead in its last event.
+    pub fn suspected(&self) -> Option<Contact> {
+        self.suspected
+    }
+
+    /// Whether a search for the records under this key is under way.
+    pub fn is_finding(&self, key: Id) -> bool {
+        self.searches.values().any(|search| search.goal == Goal::Get(key))
+    }
+
     /// Whether the node is in the ring.
     pub fn is_member(&self) -> bool {
         self.is_member
@@ -209,6 +224,8 @@ impl Node {
         match (why, answer) {
             (Why::Arrival, Answer::Outside) => self.is_ready(by, ctx),
             (Why::Arrival, _) => self.found_ring(by, ctx),
+            // That life is over, so it needs no copies. It may be this node's own: each retry would be refused at once.
+            (Why::Copy, Answer::Outside) if by != asked => {}
             // It has left the ring, or has started again.
             (why, Answer::Outside) => self.failed(asked, why, ctx),
             (Why::Successor, Answer::Neighbours { predecessor, successors }) => {

@@ -1,5 +1,7 @@
 //! Bytes there and back, over madsim's streams: the same text as on the others.
 
+#[path = "../../async-programs/benches/speed/clock.rs"]
+mod clock;
 #[path = "../../async-programs/benches/speed/echo.rs"]
 mod programs;
 
@@ -8,7 +10,7 @@ use madsim::runtime::Runtime;
 use madsim::task::spawn;
 use std::cell::Cell;
 use std::net::{IpAddr, Ipv4Addr};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 thread_local! {
     static ANSWERS: Cell<u64> = const { Cell::new(0) };
@@ -42,7 +44,7 @@ pub fn main(clients: u64, warm_up: u64, answers: u64) {
         });
     };
     answer(warm_up);
-    let (before, start) = (ANSWERS.get(), Instant::now());
+    let (before, start) = (ANSWERS.get(), clock::used());
     answer(answers);
-    println!("delivered={} nanoseconds={}", ANSWERS.get() - before, start.elapsed().as_nanos());
+    println!("delivered={} nanoseconds={}", ANSWERS.get() - before, (clock::used() - start).as_nanos());
 }

@@ -2,19 +2,20 @@
 //!
 //! ```text
 //! cargo bench -p async-programs                 the table
-//! cargo bench -p async-programs -- --check      fails when simnet is not as much faster as is claimed
+//! cargo bench -p async-programs -- --check      fails when simnet is not as much faster as is claimed, or madsim is not measured
 //! cargo bench -p async-programs -- --test       one tiny round: does it work?
 //! ```
 //!
 //! The programs are the same text on all: `echo.rs`, `http.rs` and `grpc.rs`, compiled with the sockets of each simulator. Messages take 1 to 10 ms,
-//! nothing is lost. A request counts when its answer has been read. Rounds interleave, and ratios are taken within a round, so that a busy machine
-//! slows all alike.
+//! nothing is lost. A request counts when its answer has been read. Time is the processor time of the simulator's thread. Rounds interleave, and
+//! ratios are taken within a round, so that a busy machine matters little.
 
 #![allow(clippy::float_arithmetic, reason = "speeds and ratios are printed, nothing depends on them")]
 #![allow(clippy::disallowed_types, reason = "a benchmark reads the real clock")]
 #![allow(clippy::disallowed_methods, reason = "it waits for another process")]
 #![allow(clippy::duplicate_mod, reason = "each simulator compiles the same programs with its own sockets")]
 
+mod clock;
 #[path = "../../../benches/simulation/on_madsim.rs"]
 mod on_madsim;
 mod on_simnet;
@@ -143,7 +144,7 @@ fn main() -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    let madsim = Madsim::build();
+    let mut madsim = Madsim::build();
     let mut results: [Rates; WORK.len()] = Default::default();
     for round in 1..=if is_test { 1 } else { ROUNDS } {
         eprintln!("round {round}");
@@ -151,16 +152,16 @@ fn main() -> ExitCode {
             let work = if is_test { Work { warm_up: 10, answers: 100, ..*work } } else { *work };
             rates.simnet.push(on_simnet::run(&work).per_second());
             rates.turmoil.push(on_turmoil::run(&work).per_second());
-            if let (Protocol::Echo, Ok(madsim)) = (work.protocol, &madsim) {
+            if let (Protocol::Echo, Ok(built)) = (work.protocol, &madsim) {
                 let work = [work.clients as u64, work.warm_up, work.answers].map(|number| number.to_string());
-                match madsim.run(&work) {
+                match built.run(&work) {
                     Ok(measured) => rates.madsim.push(measured.per_second()),
-                    Err(why) => eprintln!("madsim fails: {why}"),
+                    Err(why) => madsim = Err(why),
                 }
             }
         }
     }
-    if let Err(why) = madsim {
+    if let Err(why) = &madsim {
         println!("madsim is not measured: {why}");
     }
     if is_test {
@@ -168,5 +169,5 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let holds = table::print(&WORK, &results);
-    if checks && !holds { ExitCode::FAILURE } else { ExitCode::SUCCESS }
+    if checks && !(holds && madsim.is_ok()) { ExitCode::FAILURE } else { ExitCode::SUCCESS }
 }

@@ -7,11 +7,11 @@ pub mod grpc;
 #[path = "http.rs"]
 pub mod http;
 
-use crate::{Measured, Protocol, Work, answered, answers};
+use crate::{Measured, Protocol, Work, answered, answers, clock};
 use simnet::Sim;
 use simnet::program::{Program, Programs};
 use simnet::tokio::net::{TcpListener, TcpStream};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::spawn;
 
 /// The programs of some work, before their first event.
@@ -60,7 +60,7 @@ pub fn run(work: &Work) -> Measured {
         assert!(done, "{count} answers come: {:?}", sim.violation());
     };
     answer(work.warm_up);
-    let start = Instant::now();
+    let start = clock::used();
     answer(work.answers);
-    Measured { delivered: work.answers, took: start.elapsed() }
+    Measured { delivered: work.answers, took: clock::used() - start }
 }

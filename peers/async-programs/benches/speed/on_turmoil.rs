@@ -7,8 +7,8 @@ mod grpc;
 #[path = "http.rs"]
 mod http;
 
-use crate::{Measured, Protocol, Work, answered, answers};
-use std::time::{Duration, Instant};
+use crate::{Measured, Protocol, Work, answered, answers, clock};
+use std::time::Duration;
 use tokio::spawn;
 use turmoil::net::{TcpListener, TcpStream};
 
@@ -58,8 +58,8 @@ pub fn run(work: &Work) -> Measured {
         }
     };
     answer(work.warm_up);
-    let (before, start) = (answers(), Instant::now());
+    let (before, start) = (answers(), clock::used());
     answer(work.answers);
     // A tick brings all that is due in it, so there may be a few more.
-    Measured { delivered: answers() - before, took: start.elapsed() }
+    Measured { delivered: answers() - before, took: clock::used() - start }
 }

@@ -199,6 +199,7 @@ impl fmt::Display for Report {
 /// Many seeds of one test.
 pub struct Campaign<'a> {
     id: TestId,
+    command: Option<&'a str>,
     seeds: u64,
     shard: Shard,
     must_reach: Vec<(u64, &'static str)>,
@@ -264,6 +265,7 @@ impl<'a> Campaign<'a> {
             must_fire: Vec::new(),
             settings,
             progress: None,
+            command: None,
         }
     }
 
@@ -313,6 +315,19 @@ impl<'a> Campaign<'a> {
     pub fn progress(mut self, progress: &'a (dyn Fn(u64, u64) + Sync)) -> Self {
         self.progress = Some(progress);
         self
+    }
+
+    /// Names the command that a failure's report gives for repeating it, where the test needs flags: `cargo test --features simnet`.
+    pub fn repeated_by(mut self, command: &'a str) -> Self {
+        self.command = Some(command);
+        self
+    }
+
+    fn replay_command(&self, seed: u64) -> String {
+        match self.command {
+            Some(command) => format!("SIMNET_SEED={seed} {command} {}", self.id.test),
+            None => self.id.replay_command(seed),
+        }
     }
 
     /// Runs all seeds, and collects every failure.
@@ -486,7 +501,7 @@ impl<'a> Campaign<'a> {
                  {seed}\n  replay: {}\n  no rule is known to be broken; next: a larger budget where the test calls the checker",
                 report.unknown.len(),
                 report.seeds,
-                self.id.replay_command(*seed)
+                self.replay_command(*seed)
             );
         }
     }
@@ -537,7 +552,7 @@ impl<'a> Campaign<'a> {
             "{}\n  seed: {}{tried}\n  replay: {}\n",
             failure.violation,
             failure.seed,
-            self.id.replay_command(failure.seed)
+            self.replay_command(failure.seed)
         );
         patience::at_most(self.settings.explaining, || self.draw(failure, trial, &mut text));
         text
@@ -557,7 +572,7 @@ impl<'a> Campaign<'a> {
             return;
         }
         let shortened = self.shorten(failure, trial);
-        let replay = self.id.replay_command(failure.seed);
+        let replay = self.replay_command(failure.seed);
         let mut page = Explained::of(&original).in_test(&self.id.test).replayed_by(&replay);
         let mut drawn = &original;
         let mut removed = Vec::new();

@@ -85,14 +85,11 @@ fn frames_arrive_whole() {
 fn servers_and_clients_that_connect_by_themselves_answer() {
     let serve = || async {
         let listener = TcpListener::bind("0.0.0.0:80").await.expect("a port");
-        let incoming = futures_util::stream::unfold(listener, |listener| async {
-            Some((listener.accept().await.map(|(stream, _)| stream), listener))
-        });
         let dates = tower::util::MapResponseLayer::new(dated::<tonic::body::Body>);
         tonic::transport::Server::builder()
             .layer(dates)
             .add_service(grpc::Echo)
-            .serve_with_incoming(incoming)
+            .serve_with_incoming(listener)
             .await
     };
     let ask = || async {

@@ -1,7 +1,7 @@
 //! The files of a node. They are in memory, and each change is an entry of the node's log: so a crash decides the fate of changes that were not synced.
 
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Error, ErrorKind, Result};
 use std::path::{Component, Path};
 use std::task::Waker;
@@ -14,9 +14,11 @@ pub(super) type FileId = u64;
 pub(super) enum Change {
     /// A name means this file. An unknown file is empty.
     Link { path: String, file: FileId },
+    /// A name means a folder.
+    Folder { path: String },
     /// A name means nothing any more.
     Unlink { path: String },
-    /// A file has another name.
+    /// A file or folder has another name.
     Rename { from: String, to: String },
     /// Bytes are written at a place of a file.
     Write {
@@ -37,6 +39,7 @@ const LONG_LOG: usize = 1 << 20;
 pub(super) struct Disk {
     names: BTreeMap<String, FileId>,
     files: BTreeMap<FileId, Vec<u8>>,
+    folders: BTreeSet<String>,
     files_made: u64,
     /// How many bytes were logged since the last checkpoint.
     #[serde(skip)]
@@ -91,14 +94,17 @@ impl Disk {
     pub fn apply(&mut self, change: &Change) {
         match change {
             Change::Link { path, file } => {
-                self.names.insert(path.clone(), *file);
+                self.name(path.clone(), Some(*file));
                 self.files.entry(*file).or_default();
                 self.files_made = self.files_made.max(*file);
             }
-            Change::Unlink { path } => _ = self.names.remove(path),
+            Change::Folder { path } => self.name(path.clone(), None),
+            Change::Unlink { path } => _ = self.unname(path),
             Change::Rename { from, to } => {
-                if let Some(file) = self.names.remove(from) {
-                    self.names.insert(to.clone(), file);
+                let below = self.below(from).map(|(whole, rest)| (whole.to_owned(), format!("{to}/{rest}")));
+                for (from, to) in below.chain([(from.clone(), to.clone())]).collect::<Vec<_>>() {
+                    let file = self.unname(&from);
+                    self.name(to, file);
                 }
             }
             Change::Write { file, at, bytes } => {
@@ -114,6 +120,21 @@ impl Disk {
                 self.files.entry(*file).or_default().resize(*length as usize, 0);
             }
         }
+    }
+
+    /// Gives a name to a file, or else to a folder, and makes the folders above it.
+    fn name(&mut self, path: String, file: Option<FileId>) {
+        self.folders.extend(path.match_indices('/').map(|(end, _)| path[..end].to_owned()));
+        match file {
+            Some(file) => _ = self.names.insert(path, file),
+            None => _ = self.folders.insert(path),
+        }
+    }
+
+    /// Removes a name, and returns its file.
+    fn unname(&mut self, path: &str) -> Option<FileId> {
+        self.folders.remove(path);
+        self.names.remove(path)
     }
 
     /// Whether the log should begin anew, from the files as they are. It then does.
@@ -141,17 +162,17 @@ impl Disk {
         self.find(path).ok_or_else(|| Error::new(ErrorKind::NotFound, format!("there is no file `{path}`")))
     }
 
-    /// Whether files lie below this path. Folders have no life of their own.
+    /// Whether this is a folder's name.
     pub fn is_folder(&self, path: &str) -> bool {
-        path.is_empty() || self.below(path).next().is_some()
+        path.is_empty() || self.folders.contains(path)
     }
 
-    /// The names below this path.
-    pub fn below<'a>(&'a self, path: &'a str) -> impl Iterator<Item = &'a String> {
-        let is_below = move |name: &&String| {
-            path.is_empty() || name.strip_prefix(path).is_some_and(|rest| rest.starts_with('/'))
-        };
-        self.names.keys().filter(is_below)
+    /// The names below a folder, each whole and from that folder on. A folder comes after its contents.
+    pub fn below<'a>(&'a self, path: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
+        self.names.keys().chain(self.folders.iter().rev()).filter_map(move |name| {
+            let rest = name.strip_prefix(path)?;
+            Some((name.as_str(), if path.is_empty() { rest } else { rest.strip_prefix('/')? }))
+        })
     }
 
     /// The bytes of a file.

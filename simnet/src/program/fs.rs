@@ -1,6 +1,6 @@
 //! `tokio::fs` of a simulated program. A crash may lose changes that were not synced; a sync covers all files of the node.
 //!
-//! Folders have no life of their own: a path exists as long as a file lies below it.
+//! A node begins with an empty disk. A new file or folder makes the folders above it, since the program may count on `/tmp` or `/var/lib`.
 
 use super::disk::{Change, Disk, FileId, text_of};
 use super::here::{self, Act, Here};
@@ -11,11 +11,21 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncSeek, AsyncWrite, ReadBuf};
 
+pub use super::folders::{
+    DirEntry, ReadDir, create_dir, create_dir_all, read_dir, remove_dir, remove_dir_all,
+};
+
 /// The longest file.
 const LONGEST: u64 = 1 << 30;
 
+/// Uses the disk after other tasks have run. tokio does such work on another thread, so races between tasks must show here too.
+pub(super) async fn on_disk<T>(using: impl FnOnce(&mut Here) -> T) -> T {
+    super::tokio::task::yield_now().await;
+    here::with(using)
+}
+
 /// Carries a change out, and logs it.
-fn change(here: &mut Here, change: Change) {
+pub(super) fn change(here: &mut Here, change: Change) {
     here.disk.apply(&change);
     here.act(Act::Write(change));
 }
@@ -90,7 +100,7 @@ impl OpenOptions {
                 "expected `read`, `write` or `append`; `create` and `truncate` need one of the last two";
             return Err(Error::new(ErrorKind::InvalidInput, text));
         }
-        let file = here::with(|here| match here.disk.find(&path) {
+        let file = on_disk(|here| match here.disk.find(&path) {
             Some(_) if self.create_new => Err(ErrorKind::AlreadyExists.into()),
             Some(file) => {
                 if self.truncate {
@@ -111,7 +121,8 @@ impl OpenOptions {
                 Ok(Some(file))
             }
             None => here.disk.must_find(&path).map(Some),
-        })?;
+        })
+        .await?;
         Ok(File { file, place: 0, reads: self.read, writes, appends: self.append })
     }
 }
@@ -315,7 +326,7 @@ pub async fn metadata(path: impl AsRef<Path>) -> Result<Metadata> {
 /// Whether there is a file or folder of this name.
 pub async fn try_exists(path: impl AsRef<Path>) -> Result<bool> {
     let path = text_of(path.as_ref());
-    Ok(here::with(|here| here.disk.find(&path).is_some() || here.disk.is_folder(&path)))
+    Ok(on_disk(|here| here.disk.find(&path).is_some() || here.disk.is_folder(&path)).await)
 }
 
 /// The bytes of a file.
@@ -324,7 +335,7 @@ pub async fn try_exists(path: impl AsRef<Path>) -> Result<bool> {
 /// When it is missing.
 pub async fn read(path: impl AsRef<Path>) -> Result<Vec<u8>> {
     let path = text_of(path.as_ref());
-    here::with(|here| Ok(here.disk.contents(here.disk.must_find(&path)?).to_vec()))
+    on_disk(|here| Ok(here.disk.contents(here.disk.must_find(&path)?).to_vec())).await
 }
 
 /// The text of a file.
@@ -343,17 +354,35 @@ pub async fn write(path: impl AsRef<Path>, contents: impl AsRef<[u8]>) -> Result
     File::create(path).await?.write(&[contents.as_ref()]).map(drop)
 }
 
-/// Gives a file another name. A file that had it is gone.
+/// Copies a file, and returns its length.
 ///
 /// # Errors
-/// When it is missing.
+/// When it is missing, or `to` is a folder.
+pub async fn copy(from: impl AsRef<Path>, to: impl AsRef<Path>) -> Result<u64> {
+    let bytes = read(from).await?;
+    write(to, &bytes).await.map(|()| bytes.len() as u64)
+}
+
+/// Gives a file or folder another name. A file or empty folder that had it is gone.
+///
+/// # Errors
+/// When it is missing, or cannot take that place.
 pub async fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> Result<()> {
     let (from, to) = (text_of(from.as_ref()), text_of(to.as_ref()));
-    here::with(|here| {
-        here.disk.must_find(&from)?;
-        change(here, Change::Rename { from, to });
+    on_disk(|here| {
+        let disk = &here.disk;
+        let file = if disk.is_folder(&from) { None } else { Some(disk.must_find(&from)?) };
+        match file {
+            _ if from == to => {}
+            Some(_) if disk.is_folder(&to) => return Err(ErrorKind::IsADirectory.into()),
+            _ if Path::new(&to).starts_with(&from) => return Err(ErrorKind::InvalidInput.into()),
+            None if disk.find(&to).is_some() => return Err(ErrorKind::NotADirectory.into()),
+            None if disk.below(&to).next().is_some() => return Err(ErrorKind::DirectoryNotEmpty.into()),
+            _ => change(here, Change::Rename { from, to }),
+        }
         Ok(())
     })
+    .await
 }
 
 /// Removes a file.
@@ -362,31 +391,10 @@ pub async fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> Result<()> 
 /// When it is missing.
 pub async fn remove_file(path: impl AsRef<Path>) -> Result<()> {
     let path = text_of(path.as_ref());
-    here::with(|here| {
+    on_disk(|here| {
         here.disk.must_find(&path)?;
         change(here, Change::Unlink { path });
         Ok(())
     })
-}
-
-/// Does nothing: a folder is there as soon as a file lies in it.
-pub async fn create_dir_all(path: impl AsRef<Path>) -> Result<()> {
-    let _ = path;
-    Ok(())
-}
-
-/// Removes all files below a path.
-///
-/// # Errors
-/// When there are none.
-pub async fn remove_dir_all(path: impl AsRef<Path>) -> Result<()> {
-    let path = text_of(path.as_ref());
-    here::with(|here| {
-        let names: Vec<String> = here.disk.below(&path).cloned().collect();
-        if names.is_empty() {
-            return Err(ErrorKind::NotFound.into());
-        }
-        names.into_iter().for_each(|path| change(here, Change::Unlink { path }));
-        Ok(())
-    })
+    .await
 }

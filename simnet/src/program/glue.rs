@@ -42,7 +42,8 @@ impl Connection for TcpStream {
 
 /// Gives a response of a simulated program a date that is always the same: hyper would add today's, and no run would be like another.
 ///
-/// It suits `axum::middleware::map_response` and `tower`'s `MapResponseLayer`. Outside of the simulation it changes nothing.
+/// As a layer: axum's `map_response(async |response| dated(response))`, or tower's `MapResponseLayer::new(dated)`.
+/// Outside of the simulation it changes nothing.
 pub fn dated<B>(mut response: Response<B>) -> Response<B> {
     if here::try_with(|_| ()).is_some() {
         response.headers_mut().insert(DATE, HeaderValue::from_static("Sat, 01 Jan 2000 00:00:00 GMT"));
@@ -56,6 +57,16 @@ impl tonic::transport::server::Connected for TcpStream {
 
     fn connect_info(&self) -> Self::ConnectInfo {
         Self::ConnectInfo { local_addr: self.local_addr().ok(), remote_addr: self.peer_addr().ok() }
+    }
+}
+
+/// For tonic's `serve_with_incoming(listener)`.
+#[cfg(feature = "tonic")]
+impl tonic::codegen::tokio_stream::Stream for super::net::TcpListener {
+    type Item = Result<TcpStream>;
+
+    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        self.poll_accept(context).map_ok(|(stream, _)| stream).map(Some)
     }
 }
 

@@ -33,11 +33,20 @@ pub(super) struct Here {
     pub acts: Vec<Act>,
     /// The program's main function has returned.
     pub has_ended: bool,
+    /// Its remaining tasks are being dropped.
+    pub is_closing: bool,
+    /// How many calls it has begun.
+    pub calls: u64,
+    /// How often in this event a socket has returned at once, without a byte.
+    pub fruitless: u32,
 }
 
 impl Here {
     /// Adds an act. What was written to sockets before it leaves before it.
     pub fn act(&mut self, act: Act) {
+        if self.is_closing {
+            return;
+        }
         self.stack.send(self.now);
         self.acts.extend(self.stack.out.drain(..).map(|(to, packet)| Act::Send(to, packet)));
         self.acts.push(act);
@@ -70,6 +79,22 @@ pub(super) fn try_with<T>(using: impl FnOnce(&mut Here) -> T) -> Option<T> {
 #[track_caller]
 pub(super) fn with<T>(using: impl FnOnce(&mut Here) -> T) -> T {
     try_with(using).expect(
-        "sockets, files and timers of `simnet::tokio` belong to a simulated program: start it by `simnet::program::Programs`, or import `tokio` itself",
+        "sockets, files and timers of `simnet::tokio` belong to a simulated program: start it by `simnet::program::Programs`, or give tests on real sockets `tokio` itself (`simnet::program`, \"Beside other tests\")",
     )
+}
+
+/// Counts a socket's result without a byte. Time stands still while a task runs, so a loop around such results would hang the test.
+///
+/// # Panics
+/// When one event has too many of them.
+pub(super) fn fruitless(result: &str) {
+    const MOST: u32 = 100_000;
+    let count = with(|here| {
+        here.fruitless += 1;
+        here.fruitless
+    });
+    assert!(
+        count < MOST,
+        "a task never spins: a socket has returned {result} {MOST} times at one moment; leave the loop, or wait in it"
+    );
 }

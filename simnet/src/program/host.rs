@@ -46,6 +46,8 @@ pub enum Alarm {
 
 /// A node may have a clock that runs ten times too fast. In a shorter time than this no microsecond of the run would pass, and it would never end.
 const SHORTEST_ALARM_US: u64 = 20;
+/// A longer sleep takes several alarms: `sleep(Duration::MAX)` ends after the last moment that a run has.
+const LONGEST_ALARM_US: u64 = 86_400_000_000;
 /// How often timers of other crates are looked after.
 const TICK_US: u64 = 10_000;
 
@@ -80,14 +82,14 @@ impl Program {
         {
             here.random.shuffle(&mut woken);
             self.turns += 1;
+            here.fruitless = 0;
             let passed = self.settings.has_foreign_timers.then(|| Duration::from_micros(here.now - before));
             // A panic before this one was reported, or caught by the test.
             panics::take_text();
             here::enter(here);
             run(runtime, &mut woken, passed);
             if here::with(|here| here.has_ended) {
-                // With its main function the program ends: its tasks are gone, and the system closes its sockets.
-                self.runtime = None;
+                self.end();
             }
             here = here::leave();
             woken.clear();
@@ -98,6 +100,21 @@ impl Program {
         if let Some(text) = panics::take_text() {
             resume_unwind(Box::new(explained(text)));
         }
+    }
+
+    /// Ends the program with its main function: its tasks are gone, and the system closes its sockets.
+    ///
+    /// tokio drops tasks in an order that depends on other runs in this process. So the sockets close in their own order, and destructors have no other effect.
+    fn end(&mut self) {
+        let sent = here::with(|here| {
+            here.is_closing = true;
+            here.stack.out.len()
+        });
+        self.runtime = None;
+        here::with(|here| {
+            here.stack.out.truncate(sent);
+            here.stack.sort_changed();
+        });
     }
 
     /// Hands to the world what the program has done.
@@ -133,7 +150,7 @@ impl Program {
         if let Some(at) = at
             && set.is_none_or(|set| at < set)
         {
-            let after_us = at.saturating_sub(now).max(SHORTEST_ALARM_US);
+            let after_us = at.saturating_sub(now).clamp(SHORTEST_ALARM_US, LONGEST_ALARM_US);
             *set = Some(now + after_us);
             ctx.set_timer(alarm, Duration::from_micros(after_us));
         }
@@ -230,6 +247,9 @@ impl Process for Program {
             hosts: self.settings.hosts.clone(),
             acts: Vec::new(),
             has_ended: false,
+            is_closing: false,
+            calls: 0,
+            fruitless: 0,
         };
         here.stack.woken.push(Waker::noop().clone());
         self.here = Some(Box::new(here));

@@ -16,7 +16,8 @@
 //! use simnet::tokio;
 //! ```
 //!
-//! Run your service on one node, and something that uses it on another. Each node has a name, which is its host name too:
+//! Run your service on one node, and something that uses it on another. A node's name is its host name too. The test stands in `src/`, where
+//! `cfg(test)` holds:
 //!
 //! ```
 //! use simnet::program::{Programs, output};
@@ -24,6 +25,7 @@
 //! use std::{io, time::Duration};
 //! use tokio::io::{AsyncReadExt, AsyncWriteExt};
 //! use tokio::net::{TcpListener, TcpStream};
+//! use tokio::time::{sleep, timeout};
 //!
 //! /// The service: it answers each byte with the next one.
 //! async fn serve() -> io::Result<()> {
@@ -45,36 +47,50 @@
 //!     stream.read_u8().await
 //! }
 //!
-//! // #[test]
+//! # /*
+//! #[test]
+//! # */
 //! fn every_answer_is_right() {
 //!     Campaign::new(this_test!()).seeds(100).run(|trial| {
 //!         let mut programs = Programs::new();
 //!         programs.node("server", serve);
 //!         programs.node("client", async || {
-//!             // Without an answer the client has nothing to say: the server may be down.
-//!             if let Ok(answer) = ask().await {
-//!                 assert_eq!(answer, 42);
-//!                 output(answer);
+//!             // The server may be down or cut off, so the client asks again and again.
+//!             loop {
+//!                 if let Ok(Ok(answer)) = timeout(Duration::from_secs(1), ask()).await {
+//!                     assert_eq!(answer, 42);
+//!                     output(answer);
+//!                 }
+//!                 sleep(Duration::from_millis(100)).await;
 //!             }
 //!         });
-//!         let mut sim = programs.in_a_storm(Duration::from_secs(1), trial);
-//!         sim.run_for(Duration::from_secs(60));
+//!         let mut sim = programs.in_a_storm(Duration::from_secs(2), trial);
+//!         sim.run_for(Duration::from_secs(2));
+//!         programs.calm(&mut sim);
+//!         let before = sim.outputs().len();
+//!         sim.must_reach("the service answers again", Duration::from_secs(60), |sim| sim.outputs().len() > before);
 //!         sim
 //!     });
 //! }
 //! # fn main() { every_answer_is_right() }
 //! ```
 //!
-//! Each seed is another storm: crashes, cuts, pauses, wrong clocks, full disks, lost and replayed packets. When an assertion fails under one of them, the
+//! Each seed is another storm: crashes, cuts, pauses, wrong clocks, full disks, lost and replayed packets. When any task panics, even if the program catches the panic, the
 //! [`Campaign`](crate::Campaign) shortens the run, draws it, and writes a page for a browser. The run of a seed is always the same:
 //! `SIMNET_SEED=7 cargo test every_answer` repeats it.
+//!
+//! # Beside other tests
+//!
+//! Under `cfg(test)` your `#[tokio::test]`s lose their real sockets and timers, and tests in `tests/` get no simulated ones. If you have either, make
+//! simnet an optional dependency, write `#[cfg(feature = "simnet")]` instead, and run `cargo test --features simnet every_answer`.
+//! [`Campaign::repeated_by`](crate::Campaign::repeated_by) puts that command into a failure's report.
 //!
 //! # More than assertions
 //!
 //! - [`output`](fn@output) reports a value from a program to its test, which reads [`Sim::outputs`].
 //! - [`call`] reports a client's request and its answer. [`history`] collects them for the [linearizability checker](crate::linearizability).
-//! - [`Sim::calm`] ends the storm, and [`Sim::must_reach`] demands progress after it.
-//! - [`Programs::swarm`] lists the faults of a storm: remove what your service need not survive. A [`Plan`](crate::Plan) has single faults, at their times.
+//! - [`Programs::swarm`] lists the faults of a storm: remove what your service need not survive, and pass its storm to [`Programs::sim_in`].
+//!   A [`Plan`](crate::Plan) has single faults, at their times.
 //!
 //! The example `simnet/examples/store.rs` has all of that: a store on axum with a log file, and three clients.
 //!
@@ -86,19 +102,24 @@
 //! |---|---|
 //! | packets lost, doubled, late, out of order; a cut | a delay: TCP sends again, after 200 ms, then after twice as long each time |
 //! | a peer that is down, or cut off for long | `TimedOut`: after 127 s when connecting, after 15 minutes when sending |
-//! | a peer that has restarted | `ConnectionReset` when something is sent; whoever only reads waits for ever, as with any TCP |
+//! | a peer that has restarted | `ConnectionReset` when something is sent; a program that only reads waits for ever, as with any TCP |
 //! | a crash | the program is gone, and starts anew; of its files it has what it had synced, and perhaps more |
 //! | a full disk | the next write stops the node |
 //! | a wrong clock | timers run fast or slow, and never jump |
 //!
 //! # hyper, tonic and axum
 //!
-//! They run unchanged. Over hyper's `TokioIo` a simulated stream is any other. The features `hyper`, `tonic` and `axum` add what else they want: a
-//! `Connector` for clients, and the traits by which `axum::serve` and tonic's `serve_with_incoming` accept connections.
+//! Each has a feature of its name. Give it simulated sockets, since those that it opens by itself are real:
+//!
+//! | crate | server | client |
+//! |---|---|---|
+//! | hyper | `serve_connection(TokioIo::new(stream), …)` | `Client::builder(…).build(program::Connector)` |
+//! | tonic | `serve_with_incoming(listener)` | `endpoint.connect_with_connector(program::Connector)` |
+//! | axum | `axum::serve(listener, …)`; for `ConnectInfo`, the listener's `tap_io` | hyper's; reqwest takes no other sockets |
 //!
 //! # What makes two runs of a seed differ
 //!
-//! [`determinism::check`](crate::determinism::check) runs a test three times and shows the first packet that differs. Look for:
+//! [`must_repeat`] takes the same function as a campaign, runs each seed three times, and shows the first packet that differs. Look for:
 //!
 //! | cause | remedy |
 //! |---|---|
@@ -106,18 +127,25 @@
 //! | `rand`, `uuid` | a generator with the seed that [`seed`] returns |
 //! | `std::time`: `Instant::now`, `SystemTime::now` | `tokio::time::Instant` |
 //! | the `Date` of HTTP | `auto_date_header(false)`, or `program::dated` as a layer |
-//! | `futures::select!`, `StreamMap`, tokio's own `select!` in a crate | `simnet::tokio::select!`; or compile with `--cfg tokio_unstable`, which seeds tokio's |
+//! | a `static`, or other state that outlives a program | make it in the program's main function |
+//! | `futures::select!`, `StreamMap` | `simnet::tokio::select!` |
+//! | tokio's own `select!` in a crate; several tasks that wait for one `watch` channel, as in a graceful shutdown | `RUSTFLAGS="--cfg tokio_unstable"`, which lets simnet seed tokio |
 //!
 //! Some things are refused, and the broken rule says so: threads and files of tokio itself, its sockets, and its timers, which crates may use after
 //! [`Programs::with_foreign_timers`]. `std::fs`, `std::net` and `std::thread` are not caught; they act on the real machine.
 //!
 //! # Limits
 //!
-//! A sync covers all files of a node, so a forgotten sync of one file can hide behind that of another. Streams have no congestion control. There is no
-//! TLS of its own (what runs over `AsyncRead` does), no Unix socket and no multicast. The checked and the local world do not run async programs.
+//! - A sync covers all files of a node, so a forgotten sync of one file or folder can hide behind that of another. A crash keeps or loses each write whole.
+//! - Time stands still while a task runs. A loop around a closed socket breaks a rule; any other loop that never waits hangs the test.
+//! - Streams have no congestion control.
+//! - The compiler refuses `TcpSocket`, socket options other than `nodelay`, Unix sockets, multicast, `process`, links, permissions and `into_std`.
+//! - The checked and the local world do not run async programs.
 
 mod address;
+mod calls;
 mod disk;
+mod folders;
 pub mod fs;
 #[cfg(feature = "hyper")]
 mod glue;
@@ -130,9 +158,12 @@ mod stack;
 mod tcp;
 pub mod time;
 pub mod tokio;
+mod udp;
+mod waiters;
 
 #[doc(hidden)]
 pub use ::tokio as real;
+pub use calls::{call, history};
 #[cfg(feature = "hyper")]
 pub use glue::{Connector, dated};
 pub use host::{Alarm, Program};
@@ -141,28 +172,27 @@ pub use packet::Packet;
 
 use crate::campaign::Trial;
 use crate::cluster::Cluster;
-use crate::history::{Call, History, history_of};
 use crate::node::{Name, NodeId};
 use crate::random::{Purpose, Random, RandomSource};
 use crate::sim::Sim;
-use crate::swarm::{Storm, Swarm};
-use address::Hosts;
+use crate::swarm::{Storm, Swarm, Weather};
 use here::Act;
 use host::{Main, Settings};
 use serde::Serialize;
-use std::any::type_name;
-use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::future::Future;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// The programs of a run, one on each node.
 #[derive(Debug, Default)]
 pub struct Programs {
     cluster: Cluster<Program>,
-    hosts: Arc<Mutex<Arc<Hosts>>>,
-    has_foreign_timers: bool,
+    settings: Arc<Mutex<Settings>>,
+}
+
+fn locked(settings: &Mutex<Settings>) -> MutexGuard<'_, Settings> {
+    settings.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The result of a program's main function: nothing, or a `Result` whose error breaks a rule.
@@ -210,8 +240,8 @@ impl Programs {
     }
 
     /// Lets crates use timers of tokio itself. They end up to 10 ms late, and each node has an event every 10 ms, which takes time.
-    pub fn with_foreign_timers(mut self) -> Self {
-        self.has_foreign_timers = true;
+    pub fn with_foreign_timers(self) -> Self {
+        locked(&self.settings).has_foreign_timers = true;
         self
     }
 
@@ -228,13 +258,11 @@ impl Programs {
             let main = main();
             Box::pin(async { main.await.end() })
         });
-        let (hosts, has_foreign_timers) = (self.hosts.clone(), self.has_foreign_timers);
-        let node = self.cluster.node(name.clone(), move || {
-            // All nodes are known by now.
-            let hosts = hosts.lock().unwrap_or_else(PoisonError::into_inner).clone();
-            Program::new(main.clone(), Settings { hosts, has_foreign_timers })
-        });
-        Arc::make_mut(&mut self.hosts.lock().unwrap_or_else(PoisonError::into_inner)).add(name, node);
+        // The settings are read at each start: all nodes are known by then.
+        let settings = self.settings.clone();
+        let node =
+            self.cluster.node(name.clone(), move || Program::new(main.clone(), locked(&settings).clone()));
+        Arc::make_mut(&mut locked(&self.settings).hosts).add(name, node);
         node
     }
 
@@ -265,51 +293,38 @@ impl Programs {
         let storm = self.swarm(length).draw(&mut Random::new(trial.seed, Purpose::Swarm));
         self.sim_in(&storm, trial)
     }
+
+    /// Ends the storm of a run: all nodes are up, and the network loses nothing. [`Sim::calm`] can leave some nodes down.
+    pub fn calm(&self, sim: &mut Sim<Program>) {
+        let all: Vec<NodeId> = (0..).zip(self.cluster.names()).map(|(node, _)| NodeId(node)).collect();
+        sim.calm(&all, Weather::default().hub());
+    }
 }
 
 /// Reports a value to the test, which finds it among [`Sim::outputs`]. Outside of the simulation this does nothing.
 pub fn output(value: impl Serialize + Debug + 'static) {
-    here::try_with(|here| here.act(Act::Output(Output::new(value))));
-}
-
-/// Waits for `answer`, and reports the request and its result: [`history`] collects them. After an error the request may have taken effect, or may still do.
-///
-/// # Errors
-/// That of `answer`.
-pub async fn call<Op, Ret, E>(op: Op, answer: impl Future<Output = Result<Ret, E>>) -> Result<Ret, E>
-where
-    Op: Serialize + Debug + 'static,
-    Ret: Clone + Serialize + Debug + 'static,
-{
-    output(Call::<Op, Ret>::Asked(op));
-    let answer = answer.await?;
-    output(Call::<Op, Ret>::Answered(answer.clone()));
-    Ok(answer)
-}
-
-/// All requests that programs have made by [`call`], for the [linearizability checker](crate::linearizability::check). The first node that made one is
-/// client c1.
-///
-/// # Panics
-/// When all calls have other types than these: the history would be empty, and every rule hold.
-pub fn history<Op: Clone + 'static, Ret: Clone + 'static>(sim: &Sim<Program>) -> History<Op, Ret> {
-    let calls = |output: &Output| output.get::<Call<Op, Ret>>();
-    let clients: BTreeSet<NodeId> =
-        sim.outputs().iter().filter(|told| calls(&told.output).is_some()).map(|told| told.node).collect();
-    if clients.is_empty() {
-        let wanted = type_name::<Call<Op, Ret>>();
-        let call = wanted.split('<').next().unwrap_or_default();
-        let other =
-            sim.outputs().iter().map(|told| told.output.type_name()).find(|name| name.starts_with(call));
-        assert!(other.is_none(), "no program has made a {wanted}, but a {}", other.unwrap_or_default());
-    }
-    history_of(&clients.into_iter().collect::<Vec<_>>(), sim.outputs(), calls)
+    here::try_with(|here| here.act(Act::Output(Output::new(value, None))));
 }
 
 /// A number that the run's seed decides, for a program's own random choices: `StdRng::seed_from_u64(program::seed().unwrap_or_else(rand::random))`.
 /// `None` outside of the simulation.
 pub fn seed() -> Option<u64> {
     here::try_with(|here| here.random.bits())
+}
+
+/// Runs each of the first `seeds` seeds three times. `run` is the function that a [`Campaign`](crate::Campaign) takes.
+///
+/// # Panics
+/// When two runs of a seed differ. The text has the first event that does.
+#[track_caller]
+pub fn must_repeat(seeds: u64, run: impl Fn(&Trial) -> Sim<Program> + Sync) {
+    for seed in 0..seeds {
+        if let Err(difference) = crate::determinism::check("program", || run(&Trial::new(seed, true))) {
+            panic!(
+                "{difference}\n  seed: {seed}\n  the docs of `simnet::program` list the causes in async programs"
+            );
+        }
+    }
 }
 
 #[doc(hidden)]

@@ -2,7 +2,7 @@
 
 use super::address::{self, own};
 use super::here::{self, Here};
-use super::stack::{Connection, Key, LONGEST_DATAGRAM, Mailbox};
+use super::stack::{Connection, Key};
 use crate::node::NodeId;
 use std::fmt;
 use std::future::poll_fn;
@@ -10,13 +10,14 @@ use std::io::{Error, ErrorKind, IoSlice, Result};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use std::task::{Context, Poll, Waker, ready};
+use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf, Ready};
 
 pub use super::address::{ToSocketAddrs, lookup_host};
+pub use super::udp::UdpSocket;
 
 /// The address of a peer, as this node sees it.
-fn seen_from(here: &Here, peer: NodeId, port: u16) -> SocketAddr {
+pub(super) fn seen_from(here: &Here, peer: NodeId, port: u16) -> SocketAddr {
     let address = if peer == here.stack.me { Ipv4Addr::LOCALHOST.into() } else { address::address(peer) };
     SocketAddr::new(address, port)
 }
@@ -29,7 +30,7 @@ fn local(here: &Here, peer: SocketAddr, port: u16) -> SocketAddr {
 
 /// A socket knows the life of the program that made it: it works nowhere else.
 #[track_caller]
-fn of_life<T>(life: u64, using: impl FnOnce(&mut Here) -> T) -> T {
+pub(super) fn of_life<T>(life: u64, using: impl FnOnce(&mut Here) -> T) -> T {
     here::with(|here| {
         assert!(
             life == here.stack.life,
@@ -40,13 +41,35 @@ fn of_life<T>(life: u64, using: impl FnOnce(&mut Here) -> T) -> T {
 }
 
 /// Closes a socket, if its program still runs.
-fn drop_of_life(life: u64, using: impl FnOnce(&mut Here)) {
+pub(super) fn drop_of_life(life: u64, using: impl FnOnce(&mut Here)) {
     here::try_with(|here| {
         if life == here.stack.life {
             using(here);
         }
     });
 }
+
+/// The result of a `try_…` that would have to wait.
+pub(super) fn would_block<T>() -> Result<T> {
+    here::fruitless("`WouldBlock`");
+    Err(ErrorKind::WouldBlock.into())
+}
+
+macro_rules! refuse_real_sockets {
+    ($($kind:ident),*) => {$(
+        impl $kind {
+            /// Lets a module compile whose start-up code takes a socket of the real machine.
+            ///
+            /// # Panics
+            /// Always: a simulated program cannot use that socket.
+            #[track_caller]
+            pub fn from_std(_: std::net::$kind) -> Result<Self> {
+                panic!("a simulated program has simulated sockets: `from_std` got a real one; use `bind` or `connect` of `simnet::tokio::net`")
+            }
+        }
+    )*};
+}
+refuse_real_sockets!(TcpListener, TcpStream, UdpSocket);
 
 /// Accepts connections to a port.
 #[derive(Debug)]
@@ -77,9 +100,7 @@ impl TcpListener {
     /// Polls for a connection.
     pub fn poll_accept(&self, context: &mut Context<'_>) -> Poll<Result<(TcpStream, SocketAddr)>> {
         of_life(self.life, |here| {
-            let Some(key) = here.stack.accept(self.address.port(), context.waker()) else {
-                return Poll::Pending;
-            };
+            let key = ready!(here.stack.accept(self.address.port(), context.waker()));
             let (node, mine, theirs) = here.stack.connection(key).link;
             let peer = seen_from(here, node, theirs);
             let local = local(here, peer, mine);
@@ -136,7 +157,7 @@ impl TcpStream {
             stream.with(|connection| match connection.tcp.error() {
                 Some(error) => Poll::Ready(Err(error)),
                 None if connection.tcp.is_open() => Poll::Ready(Ok(())),
-                None => waits(&mut connection.writer, context),
+                None => connection.writer.add(context.waker()),
             })
         })
         .await?;
@@ -185,27 +206,30 @@ impl TcpStream {
 
     /// Waits until a read would return at once.
     pub async fn readable(&self) -> Result<()> {
-        poll_fn(|context| {
-            self.with(|connection| {
-                if connection.tcp.is_readable() {
-                    Poll::Ready(Ok(()))
-                } else {
-                    waits(&mut connection.reader, context)
-                }
-            })
-        })
-        .await
+        self.ready(Interest::READABLE).await.map(drop)
     }
 
     /// Waits until a write would return at once.
     pub async fn writable(&self) -> Result<()> {
+        self.ready(Interest::WRITABLE).await.map(drop)
+    }
+
+    /// Waits until a read or a write would return at once, as far as `interest` names them.
+    pub async fn ready(&self, interest: Interest) -> Result<Ready> {
         poll_fn(|context| {
-            self.with(|connection| {
-                if connection.tcp.is_writable() {
-                    Poll::Ready(Ok(()))
-                } else {
-                    waits(&mut connection.writer, context)
+            self.with(|Connection { tcp, reader, writer, .. }| {
+                let mut ready = Ready::EMPTY;
+                for (is_wanted, is_ready, way, waiters) in [
+                    (interest.is_readable(), tcp.is_readable(), Ready::READABLE, reader),
+                    (interest.is_writable(), tcp.is_writable(), Ready::WRITABLE, writer),
+                ] {
+                    match (is_wanted, is_ready) {
+                        (true, true) => ready |= way,
+                        (true, false) => _ = waiters.add::<()>(context.waker()),
+                        (false, _) => {}
+                    }
                 }
+                if ready.is_empty() { Poll::Pending } else { Poll::Ready(Ok(ready)) }
             })
         })
         .await
@@ -216,10 +240,13 @@ impl TcpStream {
     /// # Errors
     /// When there is nothing to read yet, or the connection is broken.
     pub fn try_read(&self, bytes: &mut [u8]) -> Result<usize> {
+        if !self.with(|connection| connection.tcp.is_readable()) {
+            return would_block();
+        }
         let mut buffer = ReadBuf::new(bytes);
         match self.poll_read_shared(&mut Context::from_waker(Waker::noop()), &mut buffer, true) {
             Poll::Ready(read) => read.map(|()| buffer.filled().len()),
-            Poll::Pending => Err(ErrorKind::WouldBlock.into()),
+            Poll::Pending => would_block(),
         }
     }
 
@@ -228,9 +255,12 @@ impl TcpStream {
     /// # Errors
     /// When there is no room, or the connection is broken.
     pub fn try_write(&self, bytes: &[u8]) -> Result<usize> {
+        if !self.with(|connection| connection.tcp.is_writable()) {
+            return would_block();
+        }
         match self.poll_write_shared(&mut Context::from_waker(Waker::noop()), &[IoSlice::new(bytes)]) {
             Poll::Ready(written) => written,
-            Poll::Pending => Err(ErrorKind::WouldBlock.into()),
+            Poll::Pending => would_block(),
         }
     }
 
@@ -250,42 +280,45 @@ impl TcpStream {
         buffer: &mut ReadBuf<'_>,
         consumes: bool,
     ) -> Poll<Result<()>> {
-        self.with(|connection| {
-            let Some(bytes) = connection.tcp.peek()? else { return waits(&mut connection.reader, context) };
+        let room = buffer.remaining();
+        let read = self.with(|connection| {
+            let Some(bytes) = connection.tcp.peek()? else { return connection.reader.add(context.waker()) };
             let length = bytes.len().min(buffer.remaining());
             buffer.put_slice(&bytes[..length]);
             if consumes && length > 0 {
                 connection.tcp.consume(length);
             }
             Poll::Ready(Ok(()))
-        })
+        });
+        match read {
+            Poll::Ready(Err(_)) => here::fruitless("an error"),
+            Poll::Ready(Ok(())) if buffer.remaining() == room => here::fruitless("0 bytes"),
+            _ => {}
+        }
+        read
     }
 
     fn poll_write_shared(&self, context: &mut Context<'_>, slices: &[IoSlice<'_>]) -> Poll<Result<usize>> {
-        self.with(|connection| {
+        let written = self.with(|connection| {
             let mut written = 0;
             for slice in slices {
                 match connection.tcp.write(slice)? {
                     Some(bytes) => written += bytes,
-                    None if written == 0 => return waits(&mut connection.writer, context),
+                    None if written == 0 => return connection.writer.add(context.waker()),
                     None => break,
                 }
             }
             Poll::Ready(Ok(written))
-        })
+        });
+        if let Poll::Ready(Err(_)) = written {
+            here::fruitless("an error");
+        }
+        written
     }
 
     fn shutdown(&self) -> Poll<Result<()>> {
         self.with(|connection| Poll::Ready(connection.tcp.close()))
     }
-}
-
-/// Lets a task wait.
-fn waits<T>(place: &mut Option<Waker>, context: &Context<'_>) -> Poll<T> {
-    if !place.as_ref().is_some_and(|waker| waker.will_wake(context.waker())) {
-        *place = Some(context.waker().clone());
-    }
-    Poll::Pending
 }
 
 impl Drop for TcpStream {
@@ -413,6 +446,40 @@ pub mod tcp {
         }
     }
 
+    macro_rules! have_their_direction {
+        ($($read:ty, $write:ty: $stream:tt);*) => {$(
+            impl $read {
+                /// See [`TcpStream::readable`].
+                pub async fn readable(&self) -> Result<()> {
+                    self.0.readable().await
+                }
+
+                /// See [`TcpStream::try_read`].
+                pub fn try_read(&self, bytes: &mut [u8]) -> Result<usize> {
+                    self.0.try_read(bytes)
+                }
+
+                /// See [`TcpStream::peek`].
+                pub async fn peek(&mut self, bytes: &mut [u8]) -> Result<usize> {
+                    self.0.peek(bytes).await
+                }
+            }
+
+            impl $write {
+                /// See [`TcpStream::writable`].
+                pub async fn writable(&self) -> Result<()> {
+                    self.$stream.writable().await
+                }
+
+                /// See [`TcpStream::try_write`].
+                pub fn try_write(&self, bytes: &[u8]) -> Result<usize> {
+                    self.$stream.try_write(bytes)
+                }
+            }
+        )*};
+    }
+    have_their_direction!(ReadHalf<'_>, WriteHalf<'_>: 0; OwnedReadHalf, OwnedWriteHalf: stream);
+
     macro_rules! have_addresses {
         ($($kind:ty: $stream:tt),*) => {$(
             impl $kind {
@@ -429,130 +496,4 @@ pub mod tcp {
         )*};
     }
     have_addresses!(ReadHalf<'_>: 0, WriteHalf<'_>: 0, OwnedReadHalf: 0, OwnedWriteHalf: stream);
-}
-
-/// A port for datagrams. They may be lost, doubled and overtaken; those to a port that nobody has open are lost silently.
-#[derive(Debug)]
-pub struct UdpSocket {
-    life: u64,
-    address: SocketAddr,
-}
-
-impl UdpSocket {
-    /// Opens a port; port 0 is any free one.
-    ///
-    /// # Errors
-    /// When the port is in use, or the address another node's.
-    pub async fn bind<A: ToSocketAddrs>(address: A) -> Result<Self> {
-        let addresses = address.addresses()?;
-        here::with(|here| {
-            let (port, is_local, address) = own(here, &addresses)?;
-            let port = here.stack.bind(port, is_local)?;
-            Ok(UdpSocket { life: here.stack.life, address: SocketAddr::new(address, port) })
-        })
-    }
-
-    #[track_caller]
-    fn with<T>(&self, using: impl FnOnce(&mut Mailbox) -> T) -> T {
-        of_life(self.life, |here| using(here.stack.mailbox(self.address.port())))
-    }
-
-    /// The port's address.
-    pub fn local_addr(&self) -> Result<SocketAddr> {
-        Ok(self.address)
-    }
-
-    /// The address that the socket is connected to.
-    ///
-    /// # Errors
-    /// When it is not connected.
-    pub fn peer_addr(&self) -> Result<SocketAddr> {
-        self.with(|mailbox| mailbox.peer)
-            .map(|(_, address)| address)
-            .ok_or_else(|| ErrorKind::NotConnected.into())
-    }
-
-    /// Lets the socket send to one address, and receive from that alone.
-    ///
-    /// # Errors
-    /// When there is no such node.
-    pub async fn connect<A: ToSocketAddrs>(&self, address: A) -> Result<()> {
-        let address = first(address)?;
-        of_life(self.life, |here| {
-            let node = here.hosts.at(address.ip(), here.stack.me)?;
-            here.stack.mailbox(self.address.port()).peer = Some((node, address));
-            Ok(())
-        })
-    }
-
-    /// Sends a datagram to the address that the socket is connected to.
-    ///
-    /// # Errors
-    /// When it is not connected, or the datagram is longer than 65,507 bytes.
-    pub async fn send(&self, bytes: &[u8]) -> Result<usize> {
-        self.try_send_to(bytes, self.peer_addr()?)
-    }
-
-    /// Sends a datagram.
-    ///
-    /// # Errors
-    /// When there is no such node, or the datagram is longer than 65,507 bytes.
-    pub async fn send_to<A: ToSocketAddrs>(&self, bytes: &[u8], address: A) -> Result<usize> {
-        self.try_send_to(bytes, first(address)?)
-    }
-
-    /// Sends a datagram at once.
-    ///
-    /// # Errors
-    /// When there is no such node, or the datagram is longer than 65,507 bytes.
-    pub fn try_send_to(&self, bytes: &[u8], address: SocketAddr) -> Result<usize> {
-        if bytes.len() > LONGEST_DATAGRAM {
-            let text = format!("a datagram of {} bytes; expected at most {LONGEST_DATAGRAM}", bytes.len());
-            return Err(Error::new(ErrorKind::InvalidInput, text));
-        }
-        of_life(self.life, |here| {
-            let node = here.hosts.at(address.ip(), here.stack.me)?;
-            here.stack.post(self.address.port(), node, address.port(), bytes.to_vec());
-            Ok(bytes.len())
-        })
-    }
-
-    /// Waits for a datagram of the address that the socket is connected to. What is longer than `bytes` is cut.
-    pub async fn recv(&self, bytes: &mut [u8]) -> Result<usize> {
-        self.recv_from(bytes).await.map(|(length, _)| length)
-    }
-
-    /// Waits for a datagram. What is longer than `bytes` is cut.
-    pub async fn recv_from(&self, bytes: &mut [u8]) -> Result<(usize, SocketAddr)> {
-        let mut buffer = ReadBuf::new(bytes);
-        let from = poll_fn(|context| self.poll_recv_from(context, &mut buffer)).await?;
-        Ok((buffer.filled().len(), from))
-    }
-
-    /// Polls for a datagram.
-    pub fn poll_recv_from(
-        &self,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<Result<SocketAddr>> {
-        of_life(self.life, |here| {
-            let mailbox = here.stack.mailbox(self.address.port());
-            let Some((node, port, bytes)) = mailbox.take() else {
-                return waits(&mut mailbox.reader, context);
-            };
-            buffer.put_slice(&bytes[..bytes.len().min(buffer.remaining())]);
-            Poll::Ready(Ok(seen_from(here, node, port)))
-        })
-    }
-}
-
-fn first(address: impl ToSocketAddrs) -> Result<SocketAddr> {
-    let none = || Error::new(ErrorKind::InvalidInput, "there is no address to send to");
-    address.addresses()?.first().copied().ok_or_else(none)
-}
-
-impl Drop for UdpSocket {
-    fn drop(&mut self) {
-        drop_of_life(self.life, |here| here.stack.unbind(self.address.port()));
-    }
 }

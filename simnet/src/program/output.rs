@@ -8,7 +8,11 @@ use std::rc::Rc;
 
 /// A value that a program has reported by [`output`](fn@super::output).
 #[derive(Clone)]
-pub struct Output(Rc<dyn Reported>);
+pub struct Output {
+    value: Rc<dyn Reported>,
+    /// The number of the call whose request or answer this is.
+    pub(super) call: Option<u64>,
+}
 
 trait Reported: Any + fmt::Debug {
     fn json(&self) -> Value;
@@ -26,30 +30,30 @@ impl<T: Serialize + fmt::Debug + 'static> Reported for T {
 }
 
 impl Output {
-    pub(super) fn new(value: impl Serialize + fmt::Debug + 'static) -> Self {
-        Output(Rc::new(value))
+    pub(super) fn new(value: impl Serialize + fmt::Debug + 'static, call: Option<u64>) -> Self {
+        Output { value: Rc::new(value), call }
     }
 
     /// The value, when it is a `T`.
     pub fn get<T: Clone + 'static>(&self) -> Option<T> {
-        let value: &dyn Any = &*self.0;
+        let value: &dyn Any = &*self.value;
         value.downcast_ref().cloned()
     }
 
     /// The name of the value's type.
     pub(super) fn type_name(&self) -> &'static str {
-        self.0.type_name()
+        self.value.type_name()
     }
 }
 
 impl fmt::Debug for Output {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
+        self.value.fmt(f)
     }
 }
 
 impl Serialize for Output {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.0.json().serialize(serializer)
+        self.value.json().serialize(serializer)
     }
 }

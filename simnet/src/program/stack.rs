@@ -2,12 +2,13 @@
 
 use super::packet::{Kind, Packet};
 use super::tcp::Tcp;
+use super::waiters::Waiters;
 use crate::node::{Names, NodeId};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, VecDeque};
 use std::io::{Error, ErrorKind, Result};
 use std::net::SocketAddr;
-use std::task::Waker;
+use std::task::{Poll, Waker};
 
 /// Connections that the program has not accepted yet, for each port.
 const BACKLOG: usize = 1_024;
@@ -34,8 +35,8 @@ pub(super) struct Connection {
     asked: u64,
     /// That number with the other end's added, which both ends know: so a packet of an earlier connection belongs to none of today's.
     id: u64,
-    pub reader: Option<Waker>,
-    pub writer: Option<Waker>,
+    pub reader: Waiters,
+    pub writer: Waiters,
     /// When the stack looks after it.
     due: Option<u64>,
     /// It is on the list of those that may have something to send.
@@ -65,7 +66,7 @@ struct Listener {
     /// Only programs of this node reach it.
     is_local: bool,
     waiting: VecDeque<Key>,
-    acceptor: Option<Waker>,
+    acceptor: Waiters,
 }
 
 #[derive(Debug, Default)]
@@ -76,7 +77,7 @@ pub(super) struct Mailbox {
     /// The datagrams that were not received yet, with their senders' ports.
     datagrams: VecDeque<(NodeId, u16, Vec<u8>)>,
     bytes: usize,
-    pub reader: Option<Waker>,
+    pub reader: Waiters,
 }
 
 impl Mailbox {
@@ -85,6 +86,10 @@ impl Mailbox {
         let datagram = self.datagrams.pop_front()?;
         self.bytes -= datagram.2.len();
         Some(datagram)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.datagrams.is_empty()
     }
 
     fn hears(&self, me: NodeId, peer: NodeId, port: u16) -> bool {
@@ -165,8 +170,8 @@ impl Stack {
             link,
             asked,
             id,
-            reader: None,
-            writer: None,
+            reader: Waiters::default(),
+            writer: Waiters::default(),
             due: None,
             is_changed: false,
             is_accepted,
@@ -190,6 +195,11 @@ impl Stack {
         }
     }
 
+    /// Lets older connections send first, whichever changed first.
+    pub fn sort_changed(&mut self) {
+        self.changed.sort_unstable();
+    }
+
     /// Opens a port for connections; `0` is any.
     pub fn listen(&mut self, port: u16, is_local: bool) -> Result<u16> {
         let port = if port == 0 {
@@ -205,17 +215,16 @@ impl Stack {
     }
 
     /// The next connection to a port; until there is one, `waker` waits for it.
-    pub fn accept(&mut self, port: u16, waker: &Waker) -> Option<Key> {
+    pub fn accept(&mut self, port: u16, waker: &Waker) -> Poll<Key> {
         let listener = self.listeners.get_mut(&port).expect("a port is open as long as its listener");
         while let Some(key) = listener.waiting.pop_front() {
             // One that broke long ago is gone.
             if let Some(connection) = self.connections.get_mut(&key) {
                 connection.is_accepted = true;
-                return Some(key);
+                return Poll::Ready(key);
             }
         }
-        listener.acceptor = Some(waker.clone());
-        None
+        listener.acceptor.add(waker)
     }
 
     /// Closes a port, and breaks the connections that nobody has accepted.
@@ -231,7 +240,7 @@ impl Stack {
     /// The program has dropped a connection.
     pub fn leave(&mut self, key: Key) {
         let connection = self.connection(key);
-        (connection.reader, connection.writer) = (None, None);
+        (connection.reader, connection.writer) = Default::default();
         connection.tcp.abandon();
         self.touch(key);
     }
@@ -246,6 +255,8 @@ impl Stack {
         if self.mailboxes.contains_key(&port) {
             return Err(ErrorKind::AddrInUse.into());
         }
+        // The next socket gets another port, as on Linux: late answers to this one do not reach it.
+        self.keys += 1;
         self.mailboxes.insert(port, Mailbox { is_local, ..Mailbox::default() });
         Ok(port)
     }
@@ -307,17 +318,17 @@ impl Stack {
         let connection = self.connections.get_mut(&key).expect("a connection that changes is there");
         let tcp = &connection.tcp;
         if tcp.is_readable() {
-            self.woken.extend(connection.reader.take());
+            connection.reader.wake(&mut self.woken);
         }
         if tcp.is_writable() {
-            self.woken.extend(connection.writer.take());
+            connection.writer.wake(&mut self.woken);
         }
         if !connection.is_accepted && tcp.is_open() {
             let port = connection.link.1;
             match self.listeners.get_mut(&port) {
                 Some(listener) if !listener.waiting.contains(&key) => {
                     listener.waiting.push_back(key);
-                    self.woken.extend(listener.acceptor.take());
+                    listener.acceptor.wake(&mut self.woken);
                 }
                 Some(_) => {}
                 None => connection.tcp.break_off(),
@@ -333,7 +344,7 @@ impl Stack {
         }
         mailbox.bytes += packet.bytes.len();
         mailbox.datagrams.push_back((peer, packet.from, packet.bytes));
-        self.woken.extend(mailbox.reader.take());
+        mailbox.reader.wake(&mut self.woken);
     }
 
     /// When [`alarm`](Stack::alarm) wants to be called.
@@ -403,16 +414,16 @@ impl Stack {
         let mut what = Vec::new();
         for Connection { link: (peer, _, port), reader, writer, tcp, .. } in self.connections.values() {
             let peer = format!("{}:{port}", names.of(*peer));
-            match (reader, writer) {
-                (_, Some(_)) if tcp.is_asking() => what.push(format!("a connection to {peer}")),
-                (_, Some(_)) => what.push(format!("room for more bytes to {peer}")),
-                (Some(_), None) => what.push(format!("bytes from {peer}")),
-                (None, None) => {}
+            match (reader.any(), writer.any()) {
+                (_, true) if tcp.is_asking() => what.push(format!("a connection to {peer}")),
+                (_, true) => what.push(format!("room for more bytes to {peer}")),
+                (true, false) => what.push(format!("bytes from {peer}")),
+                (false, false) => {}
             }
         }
-        let ports = self.listeners.iter().filter(|(_, listener)| listener.acceptor.is_some());
+        let ports = self.listeners.iter().filter(|(_, listener)| listener.acceptor.any());
         what.extend(ports.map(|(port, _)| format!("connections to its port {port}")));
-        let ports = self.mailboxes.iter().filter(|(_, mailbox)| mailbox.reader.is_some());
+        let ports = self.mailboxes.iter().filter(|(_, mailbox)| mailbox.reader.any());
         what.extend(ports.map(|(port, _)| format!("datagrams to its port {port}")));
         what
     }

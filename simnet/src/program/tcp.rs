@@ -194,7 +194,9 @@ impl Tcp {
     pub fn abandon(&mut self) {
         self.is_abandoned = true;
         self.is_closed = true;
-        if !self.unread.is_empty() && !self.is_broken() {
+        if self.is_asking() {
+            self.fail(ErrorKind::ConnectionAborted);
+        } else if !self.unread.is_empty() && !self.is_broken() {
             self.break_off();
         }
     }

@@ -7,7 +7,7 @@ use std::fmt;
 use std::future::{Future, IntoFuture, poll_fn};
 use std::io;
 use std::ops::{Add, AddAssign, Sub, SubAssign};
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 
 pub use std::time::Duration;
@@ -33,6 +33,9 @@ impl Sleeps {
     }
 }
 
+/// The [`Instant`] at which a run begins. It leaves 35 years for `Instant::now() - age`.
+const START: u64 = 1 << 50;
+
 /// A moment by the node's clock.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Instant(u64);
@@ -40,7 +43,7 @@ pub struct Instant(u64);
 impl Instant {
     /// The present.
     pub fn now() -> Self {
-        Instant(here::with(|here| here.now))
+        Instant(START + here::with(|here| here.now))
     }
 
     /// The time since `earlier`; zero when that is later.
@@ -114,7 +117,7 @@ impl SubAssign<Duration> for Instant {
 
 impl fmt::Debug for Instant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", Time(self.0))
+        write!(f, "{}{}", if self.0 < START { "-" } else { "" }, Time(self.0.abs_diff(START)))
     }
 }
 
@@ -167,7 +170,7 @@ impl Future for Sleep {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
         here::with(|here| {
-            let (deadline, place) = (self.deadline.0, self.place);
+            let (deadline, place) = (self.deadline.0.saturating_sub(START), self.place);
             let place = place.unwrap_or_else(|| {
                 here.sleeps.begun += 1;
                 // Every sleep takes some time: a program that waits in a loop for no time does not stop the clock.
@@ -213,26 +216,31 @@ impl From<error::Elapsed> for io::Error {
 }
 
 /// Waits for `future`, and gives up after `duration`.
-pub fn timeout<F: IntoFuture>(
-    duration: Duration,
-    future: F,
-) -> impl Future<Output = Result<F::Output, error::Elapsed>> {
+pub fn timeout<F: IntoFuture>(duration: Duration, future: F) -> Timeout<F::IntoFuture> {
     timeout_at(Instant::now() + duration, future)
 }
 
 /// Waits for `future`, and gives up at `deadline`.
-pub fn timeout_at<F: IntoFuture>(
-    deadline: Instant,
-    future: F,
-) -> impl Future<Output = Result<F::Output, error::Elapsed>> {
-    let future = future.into_future();
-    async move {
-        let (mut future, mut end) = (pin!(future), pin!(sleep_until(deadline)));
-        poll_fn(|context| match future.as_mut().poll(context) {
+pub fn timeout_at<F: IntoFuture>(deadline: Instant, future: F) -> Timeout<F::IntoFuture> {
+    Timeout { future: Box::pin(future.into_future()), end: sleep_until(deadline) }
+}
+
+/// The future of [`timeout`] and [`timeout_at`].
+#[derive(Debug)]
+#[must_use = "a future does nothing unless it is awaited"]
+pub struct Timeout<F> {
+    future: Pin<Box<F>>,
+    end: Sleep,
+}
+
+impl<F: Future> Future for Timeout<F> {
+    type Output = Result<F::Output, error::Elapsed>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        match self.future.as_mut().poll(context) {
             Poll::Ready(output) => Poll::Ready(Ok(output)),
-            Poll::Pending => end.as_mut().poll(context).map(|()| Err(error::Elapsed(()))),
-        })
-        .await
+            Poll::Pending => Pin::new(&mut self.end).poll(context).map(|()| Err(error::Elapsed(()))),
+        }
     }
 }
 

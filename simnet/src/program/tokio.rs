@@ -6,7 +6,7 @@ pub use super::{fs, net, time};
 pub use crate::__select as select;
 pub use ::tokio::{io, join, main, pin, runtime, spawn, sync, task_local, test, try_join};
 
-/// Tasks. Their functions are tokio's own, but for two.
+/// Tasks. Their functions are tokio's own, but for three.
 pub mod task {
     pub use ::tokio::task::*;
     use std::time::Duration;
@@ -20,6 +20,11 @@ pub mod task {
         ::tokio::spawn(async { work() })
     }
 
+    /// Runs `work` at once.
+    pub fn block_in_place<F: FnOnce() -> R, R>(work: F) -> R {
+        work()
+    }
+
     /// Lets other tasks run, and a little time pass.
     pub async fn yield_now() {
         super::time::sleep(Duration::ZERO).await;
@@ -31,6 +36,28 @@ pub mod signal {
     /// Waits for ever.
     pub async fn ctrl_c() -> std::io::Result<()> {
         std::future::pending().await
+    }
+
+    /// The signals of Unix.
+    #[cfg(unix)]
+    pub mod unix {
+        pub use ::tokio::signal::unix::SignalKind;
+
+        /// A listener for a signal.
+        #[derive(Debug)]
+        pub struct Signal(());
+
+        /// Listens for a signal.
+        pub fn signal(_: SignalKind) -> std::io::Result<Signal> {
+            Ok(Signal(()))
+        }
+
+        impl Signal {
+            /// Waits for ever.
+            pub async fn recv(&mut self) -> Option<()> {
+                std::future::pending().await
+            }
+        }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::{echo, exchange, ms, s, sim, values};
 use simnet::fault::{Fault, Plan};
-use simnet::program::{Program, Programs, output};
+use simnet::program::{Program, Programs, must_repeat, output};
 use simnet::swarm::Weather;
 use simnet::{Campaign, DiskFate, Sim, Trial, this_test, tokio};
 use std::sync::Arc;
@@ -48,10 +48,56 @@ fn an_echo_server_answers_through_every_kind_of_fault() {
 
 #[test]
 fn one_seed_is_one_run() {
-    for seed in 0..100 {
-        let checked = simnet::determinism::check("program", || storm(&Trial::new(seed, true)));
-        checked.unwrap_or_else(|difference| panic!("seed {seed}: {difference}"));
-    }
+    must_repeat(100, storm);
+}
+
+/// A client that ends while its tasks have connections open, and whose numbers `choose` decides.
+fn ends_early(trial: &Trial, choose: fn() -> u64) -> Sim<Program> {
+    let mut programs = Programs::new();
+    programs.node("server", echo);
+    programs.node("client", move || async move {
+        for _ in 0..6 {
+            tokio::spawn(async move {
+                let mut stream = TcpStream::connect("server:7").await?;
+                let number = tokio::select! { () = async {} => 0, () = async {} => choose() };
+                exchange(&mut stream, number).await?;
+                stream.read_u8().await
+            });
+        }
+        sleep(ms(500)).await;
+    });
+    let mut sim = programs.in_a_storm(s(1), trial);
+    sim.run_for(s(2));
+    sim
+}
+
+#[test]
+fn select_and_the_end_of_a_program_repeat() {
+    must_repeat(100, |trial| ends_early(trial, || 1));
+}
+
+#[test]
+#[should_panic(expected = "list the causes")]
+fn state_that_outlives_a_run_is_found() {
+    static NEXT: AtomicU32 = AtomicU32::new(0);
+    must_repeat(10, |trial| ends_early(trial, || NEXT.fetch_add(1, Ordering::Relaxed).into()));
+}
+
+#[test]
+fn a_connect_that_was_given_up_opens_no_connection_later() {
+    let mut programs = Programs::new();
+    programs.node("server", || async {
+        TcpListener::bind("0.0.0.0:80").await?.accept().await.map(|_| output("accepted"))
+    });
+    programs.node("client", || async {
+        sleep(ms(100)).await;
+        assert!(timeout(ms(100), TcpStream::connect("server:80")).await.is_err());
+        output("given up");
+    });
+    let crash = Fault::Crash { node: "server".into(), disk: DiskFate::Keep };
+    let mut sim = sim(&programs).with_plan(&Plan::new().during(ms(1), ms(500), crash));
+    sim.run_for(s(10));
+    assert_eq!(values::<&str>(&sim), ["given up"]);
 }
 
 #[test]

@@ -46,8 +46,9 @@ fn a_sync_takes_its_time_and_the_program_waits_for_it() {
     let mut programs = Programs::new();
     programs.node("server", || async {
         fs::write("a", "1").await?;
+        let folder = File::open(".").await?;
         let begun = Instant::now();
-        File::open(".").await?.sync_all().await?;
+        folder.sync_all().await?;
         output(begun.elapsed());
         io::Result::Ok(())
     });
@@ -80,7 +81,7 @@ fn files_are_written_read_moved_and_removed_as_real_ones_are() {
         let read = File::open("data/old").await?.write_all(b"!").await;
         assert_eq!(read.expect_err("it was opened to read").kind(), ErrorKind::PermissionDenied);
         fs::remove_file("data/old").await?;
-        assert!(!fs::try_exists("data").await?);
+        assert!(!fs::try_exists("data/old").await?);
         output(());
         io::Result::Ok(())
     });
@@ -111,4 +112,18 @@ fn a_long_log_of_changes_begins_anew() {
     assert_eq!(values::<u64>(&sim), [0, 4_000, 8_000]);
     let trace = sim.trace("program").expect("it was recorded");
     assert!(trace.events.iter().any(|event| event.name.as_deref() == Some("checkpoint")));
+}
+
+#[test]
+fn other_tasks_run_between_a_read_and_a_write() {
+    let mut programs = Programs::new();
+    programs.node("server", || async {
+        let append = async || fs::write("a", fs::read_to_string("a").await? + "x").await;
+        fs::write("a", "").await?;
+        tokio::try_join!(append(), append())?;
+        fs::read_to_string("a").await.map(output)
+    });
+    let mut sim = sim(&programs);
+    sim.run_for(s(1));
+    assert_eq!(values::<String>(&sim), ["x"], "one update is lost");
 }

@@ -4,7 +4,8 @@ use super::{echo, exchange, ms, s, sim, values};
 use simnet::program::{Programs, output, real};
 use simnet::{Violation, tokio};
 use std::io;
-use tokio::net::TcpStream;
+use tokio::io::AsyncReadExt;
+use tokio::net::{TcpListener, TcpStream};
 use tokio::time::sleep;
 
 /// The rule that a program breaks.
@@ -125,9 +126,7 @@ fn a_thousand_programs_talk_to_their_neighbours() {
 }
 
 #[test]
-#[should_panic(
-    expected = "no program has made a simnet::judge::calls::Call<i32, i32>, but a simnet::judge::calls::Call<u64, u64>"
-)]
+#[should_panic(expected = "all calls must have the history's types")]
 fn a_history_of_other_types_is_no_empty_one() {
     let mut programs = Programs::new();
     programs.node("client", || async { simnet::program::call(1_u64, async { Ok::<u64, ()>(2) }).await });
@@ -135,4 +134,40 @@ fn a_history_of_other_types_is_no_empty_one() {
     sim.run_for(ms(1));
     assert_eq!(simnet::program::history::<u64, u64>(&sim).len(), 1);
     simnet::program::history::<i32, i32>(&sim);
+}
+
+#[test]
+fn overlapping_calls_of_one_node_keep_their_answers() {
+    use simnet::linearizability::{Register, RegisterOp, RegisterRet, check};
+    for (read, is_right) in [(1_u64, true), (2, false)] {
+        let mut programs = Programs::new();
+        programs.node("client", move || async move {
+            let call = |op: RegisterOp<u64>, takes, ret| {
+                simnet::program::call(op, async move {
+                    sleep(takes).await;
+                    Ok::<_, ()>(ret)
+                })
+            };
+            tokio::try_join!(
+                call(RegisterOp::Write(1), ms(1), RegisterRet::Written),
+                call(RegisterOp::Read, ms(2), RegisterRet::Value(read))
+            )
+        });
+        let mut sim = sim(&programs);
+        sim.run_for(s(1));
+        let verdict = check(&Register::new(0_u64), &simnet::program::history(&sim), 1_000);
+        sim.conclude(verdict.judge("the register is linearizable", "one order"));
+        assert_eq!(sim.violation().is_none(), is_right, "{:?}", sim.violation());
+    }
+}
+
+#[test]
+fn a_loop_that_ignores_the_end_of_a_stream_breaks_a_rule() {
+    let violation = broken(|| async {
+        let listener = TcpListener::bind("127.0.0.1:80").await.expect("a port");
+        drop(TcpStream::connect("127.0.0.1:80").await);
+        let (mut stream, _) = listener.accept().await.expect("a connection");
+        while stream.read(&mut [0]).await.is_ok() {}
+    });
+    assert_eq!(violation.rule, "a task never spins");
 }

@@ -2,6 +2,7 @@
 
 mod faults;
 mod files;
+mod like_tokio;
 mod limits;
 mod streams;
 mod timers;

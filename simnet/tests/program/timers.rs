@@ -111,13 +111,13 @@ fn select_tries_its_branches_in_every_order() {
 
 #[test]
 fn timers_of_other_crates_run_when_they_are_asked_for() {
-    let mut programs = Programs::new().with_foreign_timers();
+    let mut programs = Programs::new();
     programs.node("server", || async {
         let begun = Instant::now();
         simnet::program::real::time::sleep(s(1)).await;
         output(begun.elapsed());
     });
-    let mut sim = sim(&programs);
+    let mut sim = sim(&programs.with_foreign_timers());
     sim.run_for(s(2));
     let took = values::<Duration>(&sim)[0];
     assert!((s(1)..=ms(1_011)).contains(&took), "{took:?}");

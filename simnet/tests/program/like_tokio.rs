@@ -1,0 +1,27 @@
+//! One text runs on tokio itself and in the simulation: both must compile it, and pass its assertions.
+
+use super::{s, sim, values};
+use simnet::program::{Programs, output};
+
+mod real {
+    include!("on_both.rs");
+}
+
+mod simulated {
+    use simnet::tokio;
+    include!("on_both.rs");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn tokio_passes() -> std::io::Result<()> {
+    real::all(tempfile::tempdir()?.path()).await
+}
+
+#[test]
+fn the_simulation_passes() {
+    let mut programs = Programs::new();
+    programs.node("server", || async { simulated::all("/tmp".as_ref()).await.map(output) });
+    let mut sim = sim(&programs);
+    sim.run_for(s(60));
+    assert_eq!(values::<()>(&sim), [()], "{}", sim.who_waits());
+}

@@ -1,4 +1,4 @@
-//! Bytes there and back, over a stream.
+//! Bytes there and back, over a stream. madsim sends nothing before a flush.
 
 use super::{TcpListener, TcpStream, answered, spawn};
 use std::io;
@@ -12,6 +12,7 @@ pub async fn serve() -> io::Result<()> {
             let mut bytes = [0; 64];
             while stream.read_exact(&mut bytes).await.is_ok() {
                 stream.write_all(&bytes).await?;
+                stream.flush().await?;
             }
             io::Result::Ok(())
         });
@@ -30,6 +31,7 @@ pub async fn ask(server: &str) -> io::Result<()> {
 pub async fn exchange(stream: &mut TcpStream) -> io::Result<()> {
     let mut bytes = [7; 64];
     stream.write_all(&bytes).await?;
+    stream.flush().await?;
     stream.read_exact(&mut bytes).await?;
     answered();
     Ok(())

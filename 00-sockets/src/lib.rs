@@ -26,6 +26,8 @@ pub mod message;
 pub mod naive;
 pub mod rpc;
 pub mod serve;
+#[cfg(all(test, feature = "storms"))]
+mod storms;
 pub mod stream;
 pub mod udp;
 

@@ -3,6 +3,9 @@
 use super::{Ending, Event, House, not_accepted};
 use crate::frame::{self, Decoder, TooLong};
 use crate::message::Reply;
+// In the tests of src/storms.rs, the sockets and timers of this file are simulated.
+#[cfg(all(test, feature = "storms"))]
+use simnet::tokio;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -38,7 +41,8 @@ pub fn serve(listener: std::net::TcpListener, house: &House) -> io::Result<()> {
     })
 }
 
-async fn attend(mut stream: TcpStream, peer: SocketAddr, house: House) {
+/// Serves a connection to its end, and reports how it ended.
+pub(crate) async fn attend(mut stream: TcpStream, peer: SocketAddr, house: House) {
     let ending = match stream.set_nodelay(true) {
         Ok(()) => session(&mut stream, peer, &house).await.err().unwrap_or(Ending::Done),
         Err(error) => Ending::Gone(error.to_string()),

@@ -571,7 +571,9 @@ impl<'a> Campaign<'a> {
         if self.settings.forget {
             return;
         }
-        let shortened = self.shorten(failure, trial);
+        // A failed assertion fails again in hundreds of shorter runs, whose messages would bury the report.
+        let shortened = panics::quietly(|| self.shorten(failure, trial))
+            .unwrap_or_else(|panic| panic!("{text}  shortening failed: {}", panics::message(&*panic)));
         let replay = self.replay_command(failure.seed);
         let mut page = Explained::of(&original).in_test(&self.id.test).replayed_by(&replay);
         let mut drawn = &original;

@@ -42,7 +42,6 @@ pub(crate) fn remember_places() {
 
 /// Runs code that may panic, and catches the panic without a message. The checked world tries a node with more inputs than any schedule brings it: a
 /// panic there matters only if a schedule leads to it, and then the answer reports it.
-#[cfg(feature = "checked")]
 pub(crate) fn quietly<T>(run: impl FnOnce() -> T) -> std::thread::Result<T> {
     QUIET.set(true);
     let ran = panic::catch_unwind(panic::AssertUnwindSafe(run));

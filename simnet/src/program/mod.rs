@@ -142,6 +142,8 @@
 //! - The compiler refuses `TcpSocket`, socket options other than `nodelay`, Unix sockets, multicast, `process`, links, permissions and `into_std`.
 //! - The checked and the local world do not run async programs.
 
+#![allow(clippy::test_attr_in_doctest, reason = "the guide shows a test, and its hidden `main` runs it")]
+
 mod address;
 mod calls;
 mod disk;

@@ -1,5 +1,6 @@
 //! Packets between programs. They are the messages of the simulation, so that every fault applies to them.
 
+use crate::determinism::IS_COMPARED;
 use crate::process::Message;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -130,10 +131,17 @@ impl fmt::Display for Packet {
 
 impl Serialize for Packet {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        if serializer.is_human_readable() {
-            serializer.collect_str(self)
-        } else {
+        if !serializer.is_human_readable() {
             Packet::serialize(self, serializer)
+        } else if IS_COMPARED.get() {
+            serializer.collect_str(&format_args!(
+                "port {} to {}: {}",
+                self.from,
+                self.to,
+                self.bytes.escape_ascii()
+            ))
+        } else {
+            serializer.collect_str(self)
         }
     }
 }

@@ -284,6 +284,10 @@ impl Stack {
         let is_same = known.is_some_and(|(_, connection)| connection.has(&packet));
         let is_over = known.is_none_or(|(_, Connection { tcp, .. })| tcp.is_done() || tcp.is_broken());
         match (packet.kind, known.map(|(key, _)| key)) {
+            // A restarted server agrees under a new number, so only a refusal of this very packet reaches its connection.
+            (Kind::SynAck, Some(key)) if self.connections[&key].tcp.is_broken() => {
+                self.out.push((peer, packet.refusal()))
+            }
             (_, Some(key)) if is_same => {
                 let connection = self.connection(key);
                 if packet.kind == Kind::SynAck && connection.tcp.is_asking() {

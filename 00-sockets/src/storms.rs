@@ -90,13 +90,16 @@ async fn client(requests: usize, piece: usize) {
     output(State::Served);
 }
 
-/// Asks, keeps its connection open, and never reads.
-async fn greedy() {
-    if let Ok(Ok(mut stream)) = timeout(STORM, TcpStream::connect("server:80")).await
-        && stream.write_all(&frames(MANY, 1)).await.is_ok()
-    {
-        std::future::pending().await
-    }
+/// Closes one connection within a frame. Then asks on another, keeps it open, and never reads.
+async fn rude() {
+    let requests = frames(MANY, 1);
+    let _kept_open = timeout(STORM, async {
+        TcpStream::connect("server:80").await?.write_all(&requests[..3]).await?;
+        let mut stream = TcpStream::connect("server:80").await?;
+        stream.write_all(&requests).await.map(|()| stream)
+    })
+    .await;
+    std::future::pending().await
 }
 
 /// A server and three clients, in the storm of a trial or without faults.
@@ -104,7 +107,7 @@ fn run<F: Future<Output = ()> + Send + 'static>(attend: Attend<F>, storm: Option
     let mut programs = Programs::new();
     let server = programs.node("server", move || server(attend));
     let clients = [programs.node("slow", || client(8, 3)), programs.node("bulk", || client(MANY, 400))];
-    programs.node("greedy", greedy);
+    programs.node("rude", rude);
     let mut sim = match storm {
         Some(trial) => programs.in_a_storm(STORM, trial),
         None => Sim::new(0, programs.cluster()),

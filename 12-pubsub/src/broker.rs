@@ -249,8 +249,8 @@ impl Broker {
 
     fn subscribe(&mut self, from: NodeId, wants: Wants, places: &BTreeMap<NodeId, Place>, ctx: &mut Ctx<'_>) {
         let (by, active) = (self.by(), self.balance.active);
-        if wants == Wants::All && !self.source.backups().contains(&from) {
-            // A new backup may have to lead before the subscribers ask again.
+        if wants == Wants::All && (places.is_empty() || !self.source.backups().contains(&from)) {
+            // A new or restarted backup may have to lead before the subscribers ask again.
             for (subscriber, wants) in self.source.subscribers() {
                 ctx.send(from, Message::Replica { by, subscriber, wants, active });
             }

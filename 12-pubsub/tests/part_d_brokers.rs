@@ -116,7 +116,9 @@ fn part_d_nothing_is_lost_when_the_leader_dies() {
 #[test]
 fn part_d_next_leader_goes_on_at_once() {
     setup::run(&Campaign::new(this_test!()).seeds(100), &|trial| {
-        let roles = roles();
+        // With the long lease, no renewal helps the next leader in time.
+        let lease = Micros(if trial.seed.is_multiple_of(2) { 300_000 } else { 3_000_000 });
+        let roles = Roles { lease, ..roles() };
         let sim = story(trial, roles.clone(), leader_dies());
         // The backup asks the referee, then the publisher, and sends: five messages of at most 10 ms. It may ask a moment too early, and then again.
         let within = roles.election.0 + roles.look.0 + roles.every.0 + 70_000;

@@ -3,13 +3,13 @@
 //! This is the protocol of Pamela Zave, *Reasoning about Identifier Spaces: How to Make Chord Correct* (2017). That of the first paper (2001) can lose
 //! nodes, and fall apart into two rings. Zave's keeps one ring as long as each node has a live successor in its list.
 //!
-//! Once a period a node [stabilizes](Node::stabilize):
+//! Once a period a node stabilizes:
 //!
 //! 1. It asks its first successor for its neighbours, and copies its list.
 //! 2. If a newcomer stands between the two, it asks that one, and copies its list instead.
 //! 3. It notifies its first successor, which may have another predecessor until then.
 //!
-//! [`Node::ask`] asks a node for its neighbours, and needs the purpose: so the world knows which of the functions below gets the answer.
+//! `Node::ask` asks a node for its neighbours, and needs the purpose: so the world knows which of the functions below gets the answer.
 
 use super::message::{Contact, Message};
 use super::node::{Ctx, Node, Why};

@@ -11,8 +11,8 @@ use crate::rules::{FOUND, Rules};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::delay::Micros;
-use simnet::lab::{Bounds, Outputs, Progress, Setup, in_range};
-use simnet::{Chance, Cluster, NodeId, Random, RandomSource, Sim, Swarm, Time};
+use simnet::lab::{Bounds, Latencies, Outputs, Progress, Setup, in_range};
+use simnet::{Chance, Cluster, Happening, NodeId, Random, RandomSource, Sim, Swarm, Time};
 use std::fmt;
 use std::time::Duration;
 
@@ -168,6 +168,15 @@ impl Setup for Roles {
     const PROTOCOL: &'static str = "kademlia";
     const STORM_TEST: &'static str = "part_e_finds_every_living_value_after_any_storm";
     const GOAL: &'static str = "after the storm each value that a live node keeps is found";
+    const LATENCIES: Option<Latencies<Node>> = Some(|happening, watch| match happening {
+        Happening::Sent { from, message: Message::Put { rpc, .. } | Message::Get { rpc, .. }, .. } => {
+            watch.start((from, rpc))
+        }
+        Happening::Delivered { to, message: Message::Done { rpc, .. }, .. } => {
+            watch.stop("Put or Get to Done", *to, (to, rpc))
+        }
+        _ => {}
+    });
     const SETTLED: Option<&'static str> = Some(FOUND);
 
     fn check(&self) -> Result<(), String> {

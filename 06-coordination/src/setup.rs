@@ -1,6 +1,7 @@
 //! The cluster of a run: a server and the clients of an experiment, its storms, and its results. Given whole.
 
 use crate::client::Client;
+use crate::message::Message;
 use crate::node::{Node, Output};
 use crate::rules::Rules;
 use crate::server::{Server, Settings};
@@ -10,10 +11,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::checked::Order;
 use simnet::delay::Micros;
-use simnet::lab::{Bounds, Outputs, Progress, Setup, in_order, in_range};
+use simnet::lab::{Bounds, Latencies, Outputs, Progress, Setup, in_order, in_range};
 use simnet::swarm::{Storm, Weather};
 use simnet::trace::Name;
-use simnet::{Cluster, NodeId, Random, RandomSource, Swarm};
+use simnet::{Cluster, Happening, NodeId, Random, RandomSource, Swarm};
 use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
@@ -146,6 +147,16 @@ impl Setup for Roles {
     const PROTOCOL: &'static str = "coordination";
     const STORM_TEST: &'static str = "part_e_every_recipe_ends_after_any_storm";
     const GOAL: &'static str = "after the storm every client's program ends";
+    const LATENCIES: Option<Latencies<Node>> = Some(|happening, watch| match happening {
+        // Pings have a negative number.
+        Happening::Sent { message: Message::Ask { connection, xid: xid @ 0.., .. }, .. } => {
+            watch.start((connection, xid))
+        }
+        Happening::Delivered { to, message: Message::Answer { connection, xid, .. }, .. } => {
+            watch.stop("Ask to Answer", *to, (connection, xid))
+        }
+        _ => {}
+    });
 
     fn check(&self) -> Result<(), String> {
         let counts = [

@@ -44,6 +44,7 @@ impl Script for Work {
 
 /// The service, or a node with two clients of it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[allow(clippy::large_enum_variant, reason = "a test has a few nodes")]
 enum Node {
     Service(Service),
     Broker([Client<Work>; 2]),

@@ -10,11 +10,11 @@ use crate::source::{Pace, Source};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::delay::Micros;
-use simnet::lab::{Bounds, Outputs, Progress, Setup, in_range};
+use simnet::lab::{Bounds, Latencies, Outputs, Progress, Setup, in_range};
 use simnet::local::transport::TransportKind;
 use simnet::random::Purpose;
 use simnet::swarm::Storm;
-use simnet::{Chance, Cluster, Fault, NodeId, Random, RandomSource, Sim, Swarm};
+use simnet::{Chance, Cluster, Fault, Happening, NodeId, Random, RandomSource, Sim, Swarm};
 use std::fmt;
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -146,6 +146,15 @@ impl Setup for Roles {
     const PROTOCOL: &'static str = "mcast";
     const STORM_TEST: &'static str = "part_d_everybody_gets_everything_or_is_told_after_any_storm";
     const GOAL: &'static str = GOAL;
+    const LATENCIES: Option<Latencies<Node>> = Some(|happening, watch| match happening {
+        Happening::Sent { message: Packet::Odata { tsi, sqn, .. }, .. } => watch.start((tsi, sqn)),
+        Happening::Delivered {
+            to,
+            message: Packet::Odata { tsi, sqn, .. } | Packet::Rdata { tsi, sqn, .. },
+            ..
+        } => watch.stop("ODATA to arrival", *to, (tsi, sqn)),
+        _ => {}
+    });
     const TRANSPORT: TransportKind = TransportKind::Datagram;
 
     fn check(&self) -> Result<(), String> {

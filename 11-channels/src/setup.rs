@@ -10,11 +10,11 @@ use serde_json::{Map, Value, json};
 use simnet::campaign::{Campaign, Report};
 use simnet::checked::Duplicates;
 use simnet::delay::Micros;
-use simnet::lab::{Bounds, Episode, Leads, Outputs, Progress, Setup, in_range};
+use simnet::lab::{Bounds, Episode, Latencies, Leads, Outputs, Progress, Setup, in_range};
 use simnet::local::transport::TransportKind;
 use simnet::random::Purpose;
 use simnet::trace::Name;
-use simnet::{Cluster, NodeId, Random, RandomSource, Sim, Swarm, Trial, Violation};
+use simnet::{Cluster, Happening, NodeId, Random, RandomSource, Sim, Swarm, Trial, Violation};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
@@ -179,6 +179,16 @@ impl Setup for Roles {
     const PROTOCOL: &'static str = "channels";
     const STORM_TEST: &'static str = "part_d_every_message_has_a_fate_after_any_storm";
     const GOAL: &'static str = GOAL;
+    const LATENCIES: Option<Latencies<Node>> = Some(|happening, watch| match happening {
+        Happening::Output { output: Output::Sent(job), .. } => watch.start(job),
+        Happening::Output { node, output: Output::Received(job) } => {
+            watch.stop("Sent to Received", *node, job)
+        }
+        Happening::Output { node, output: Output::Settled(job, _) } => {
+            watch.stop("Sent to Settled", *node, job)
+        }
+        _ => {}
+    });
     const LEADS: Option<Leads<Self::Node>> = Some(|node| {
         let member = node.peer().member();
         member.leads().then(|| format!("term {}", member.status().term))

@@ -68,6 +68,10 @@ impl Node {
     pub(super) fn not_shown(&mut self, number: u64, dead: Contact, ctx: &mut Ctx<'_>) {
         if let Some(search) = self.searches.get_mut(&number) {
             search.lookup.is_dead(dead);
+            assert!(
+                search.lookup.next() != Some(dead),
+                "a lookup steps past a dead node, and this one asks it again"
+            );
             self.go_on(number, ctx);
         }
     }

@@ -238,8 +238,7 @@ pub const USERS_FILE: &str = "COURSE_EXPERIMENT";
 /// # Errors
 /// Names the file, the line, the key, and the keys that are allowed there.
 pub fn read<T: DeserializeOwned>(path: &Path) -> anyhow::Result<T> {
-    let users = std::env::var_os(USERS_FILE).map(PathBuf::from).filter(|path| !is_read_once(path));
-    let path = users.as_deref().unwrap_or(path);
+    let path = &users_file(path);
     let name = path.display();
     let text = text_of(path).map_err(|error| anyhow!("{error}; expected an experiment file"))?;
     if text.trim_start().starts_with('{') {
@@ -247,6 +246,12 @@ pub fn read<T: DeserializeOwned>(path: &Path) -> anyhow::Result<T> {
     } else {
         toml::from_str(&text).map_err(|error| anyhow!("{name}: {}", error.to_string().trim_end()))
     }
+}
+
+/// The [user's own file](USERS_FILE), of which `path` may be a copy.
+pub(super) fn users_file(path: &Path) -> PathBuf {
+    let users = std::env::var_os(USERS_FILE).map(PathBuf::from).filter(|path| !is_read_once(path));
+    users.unwrap_or_else(|| path.to_path_buf())
 }
 
 /// Whether the file can be read only once, as a pipe can: `/dev/stdin` or a shell's `<(…)`.

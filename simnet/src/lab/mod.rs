@@ -84,6 +84,7 @@ mod run;
 mod setup;
 mod shell;
 mod simulate;
+mod stopwatch;
 mod sync;
 mod times;
 
@@ -94,5 +95,6 @@ pub use node::{ByHand, by_hand, delay};
 pub use nodes::{Listed, NodeList};
 pub use setup::{GatewayOf, Outputs, Progress, Setup};
 pub use shell::{NoCommands, Shell};
+pub use stopwatch::{Latencies, Stopwatch};
 pub use sync::{MEASURED, measured_sync};
 pub use times::{Leads, Led, Span, Times};

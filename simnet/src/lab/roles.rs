@@ -144,9 +144,9 @@ impl<S: Setup> Roles for Typed<S> {
                 if transport.has_datagrams() { placed.hub(weather) } else { placed.hub_of_streams(weather) };
             sim = sim.with_hub(hub).described(format!("{episode}; {placed}"));
         }
-        let chronicle = Chronicle::new(S::LEADS);
-        let led = chronicle.led();
-        if S::LEADS.is_some() {
+        let chronicle = Chronicle::new(S::LEADS, S::LATENCIES);
+        let notes = chronicle.notes();
+        if S::LEADS.is_some() || S::LATENCIES.is_some() {
             sim = sim.with_monitor(chronicle);
         }
         let done = sim.run_until(*limit, episode.when_done());
@@ -159,7 +159,7 @@ impl<S: Setup> Roles for Typed<S> {
         let ending = Ending {
             done: done || self.0.is_enough(&Progress::new(sim.outputs(), &|node| sim.life(node))),
             outcome: self.0.outcome(sim.outputs(), &|node| sim.process(node)),
-            times: Times::of(sim.outputs(), sim.now().as_micros(), places).with_leaders(&led),
+            times: Times::of(sim.outputs(), sim.now().as_micros(), places).with_notes(&notes, places),
             waits: sim.waits(),
         };
         (Box::new(sim), ending)
@@ -185,8 +185,8 @@ impl<S: Setup> Roles for Typed<S> {
         conditions: &Conditions,
         trace: &Trace,
     ) -> Result<(Replayed, Judgement, Ending), String> {
-        let (mut rules, mut chronicle) = (self.0.rules(), Chronicle::new(S::LEADS));
-        let led = chronicle.led();
+        let (mut rules, mut chronicle) = (self.0.rules(), Chronicle::new(S::LEADS, S::LATENCIES));
+        let notes = chronicle.notes();
         let replay = Replay::run(trace, &self.0.cluster(), vec![&mut rules, &mut chronicle])?;
         let told: &Outputs<S> = replay.outputs();
         let life = |node| replay.life(node);
@@ -195,7 +195,7 @@ impl<S: Setup> Roles for Typed<S> {
         let ending = Ending {
             done: self.0.is_done(&progress) || self.0.is_enough(&progress),
             outcome: self.0.outcome(told, &|node| replay.process(node)),
-            times: Times::of(told, end_us, &conditions.places).with_leaders(&led),
+            times: Times::of(told, end_us, &conditions.places).with_notes(&notes, &conditions.places),
             waits: replay.waits(),
         };
         let judged = self.0.judge_with_delay(conditions.longest, told);

@@ -95,7 +95,10 @@ pub(super) fn protocol_of<'a>(
 }
 
 pub(super) fn shown(path: Option<&Path>) -> String {
-    path.map_or_else(|| "the experiment".to_string(), |path| path.display().to_string())
+    path.map_or_else(
+        || "the experiment".to_string(),
+        |path| experiment::users_file(path).display().to_string(),
+    )
 }
 
 /// The variable with the process id of the course's tool, which runs this program.

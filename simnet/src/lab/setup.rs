@@ -1,6 +1,7 @@
 //! The description of a lab's protocol, from which the shell runs it in every world.
 
 use super::bounds::Bounds;
+use super::stopwatch::Latencies;
 use super::times::Leads;
 use crate::checked::Question;
 use crate::cluster::Cluster;
@@ -146,6 +147,9 @@ pub trait Setup:
 
     /// The term, view or ballot of a node that leads, such as `term 3`, in a protocol with leaders: a report says who led when.
     const LEADS: Option<Leads<Self::Node>> = None;
+
+    /// The latencies of a report, in a protocol whose clients have no output such as `Asked` before each answer.
+    const LATENCIES: Option<Latencies<Self::Node>> = None;
 
     /// A rule over all outputs of a run, judged at its end.
     fn judge(&self, told: &Outputs<Self>) -> Judgement {

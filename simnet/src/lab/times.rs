@@ -1,5 +1,6 @@
 //! When the nodes of a run said what: latencies by client and by site, how long nobody was answered, and who led.
 
+use super::stopwatch::{Latencies, Stopwatch};
 use crate::monitor::{Happening, Marks, Monitor, Nodes, Violation};
 use crate::node::{Name, NodeId};
 use crate::process::Process;
@@ -99,9 +100,13 @@ impl Times {
         Self::heard(&mut told.iter().map(heard), end_us, places)
     }
 
-    /// These, with those who led.
-    pub(super) fn with_leaders(self, led: &RefCell<Vec<Led>>) -> Self {
-        Times { leaders: led.take(), ..self }
+    /// These, with the notes of a [`Chronicle`].
+    pub(super) fn with_notes(mut self, notes: &RefCell<Notes>, places: &Places) -> Self {
+        let Notes { led, stopwatch } = notes.take();
+        for (name, of_nodes) in stopwatch.lengths_us {
+            self.add(name, of_nodes, places);
+        }
+        Times { leaders: led, ..self }
     }
 
     /// The report with these times.
@@ -219,20 +224,28 @@ impl Silence {
 /// The term of a node that leads, in words, and `None` of any other.
 pub type Leads<P> = fn(&P) -> Option<String>;
 
-/// Watches a run, and notes who leads. It breaks no rule.
-pub(super) struct Chronicle<P> {
+/// The leaders and the latencies of a run.
+#[derive(Default)]
+pub(super) struct Notes {
+    led: Vec<Led>,
+    stopwatch: Stopwatch,
+}
+
+/// Watches a run, and takes its notes. It breaks no rule.
+pub(super) struct Chronicle<P: Process> {
     leads: Option<Leads<P>>,
-    led: Rc<RefCell<Vec<Led>>>,
+    latencies: Option<Latencies<P>>,
+    notes: Rc<RefCell<Notes>>,
 }
 
 impl<P: Process> Chronicle<P> {
-    pub fn new(leads: Option<Leads<P>>) -> Self {
-        Chronicle { leads, led: Rc::default() }
+    pub fn new(leads: Option<Leads<P>>, latencies: Option<Latencies<P>>) -> Self {
+        Chronicle { leads, latencies, notes: Rc::default() }
     }
 
     /// What it notes; readable once the run has ended.
-    pub fn led(&self) -> Rc<RefCell<Vec<Led>>> {
-        self.led.clone()
+    pub fn notes(&self) -> Rc<RefCell<Notes>> {
+        self.notes.clone()
     }
 }
 
@@ -244,6 +257,11 @@ impl<P: Process> Monitor<P> for Chronicle<P> {
         nodes: &dyn Nodes<P>,
         _marks: &mut Marks,
     ) -> Result<(), Violation> {
+        let Notes { led, stopwatch } = &mut *self.notes.borrow_mut();
+        if let Some(latencies) = self.latencies {
+            stopwatch.now_us = at.as_micros();
+            latencies(happening, stopwatch);
+        }
         let (
             Some(leads),
             Happening::Handled { node } | Happening::Crashed { node } | Happening::Restarted { node },
@@ -252,7 +270,6 @@ impl<P: Process> Monitor<P> for Chronicle<P> {
             return Ok(());
         };
         let term = nodes.process(*node).and_then(leads);
-        let mut led = self.led.borrow_mut();
         let name = nodes.name(*node);
         let open = led.iter_mut().rev().find(|led| led.until_us.is_none() && &*led.node == name);
         if open.as_ref().map(|led| &led.term) != term.as_ref() {

@@ -169,7 +169,8 @@ impl Clock {
             return after_us;
         }
         let pace = u128::from((1_000_000 + i64::from(self.drift_ppm)).unsigned_abs());
-        u64::try_from(u128::from(after_us) * 1_000_000 / pace).unwrap_or(u64::MAX)
+        // A wait takes time on the fastest clock, too: else a short alarm that is set again would keep the run at one moment.
+        u64::try_from(u128::from(after_us) * 1_000_000 / pace).unwrap_or(u64::MAX).max(after_us.min(1))
     }
 }
 

@@ -65,6 +65,13 @@ impl Workspace {
         self.says("course", "labs").and_then(|labs| labs.try_into().ok()).unwrap_or_default()
     }
 
+    /// Whether `check` refuses a task of this lab without a wrong solution: in a course that has the list `untested`, unless the lab is on it.
+    pub fn needs_wrong_solutions(&self, lab: &str) -> bool {
+        let exempt: Option<Vec<String>> =
+            self.says("course-check", "untested").and_then(|labs| labs.try_into().ok());
+        exempt.is_some_and(|labs| labs.iter().all(|exempt| exempt != lab))
+    }
+
     /// A value of `[workspace.metadata.TABLE]`.
     fn says(&self, table: &str, key: &str) -> Option<toml::Value> {
         let text = std::fs::read_to_string(self.root.join("Cargo.toml")).ok()?;

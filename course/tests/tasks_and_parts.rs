@@ -9,7 +9,12 @@ fn each_task_has_a_wrong_solution() {
     let course = Fixture::new();
     let finds = "01-counter/src/counter.rs:23\n  read      the task \"Part B: take a step back\", which no wrong solution changes";
     course.write("01-counter/bugs/c1.patch", &patch("C1", "part_a_counts_every_step"));
+    course.course(&["check"]).expect(0, &[": nothing found\n"]);
+    let held = "\n[workspace.metadata.course-check]\nuntested = []\n[workspace.dependencies]";
+    course.replace("Cargo.toml", "\n[workspace.dependencies]", held);
     course.course(&["check"]).expect(1, &[finds, ": 1 finding\n"]);
+    course.replace("Cargo.toml", "untested = []", "untested = [\"01-counter\"]");
+    course.course(&["check"]).expect(0, &[": nothing found\n"]);
 }
 
 #[test]

@@ -61,7 +61,9 @@ pub fn count(labs: &[Lab]) -> Result<usize> {
 
 /// Checks the wrong solutions of a lab.
 pub fn check(workspace: &Workspace, lab: &Lab, findings: &mut Vec<Finding>) -> Result<()> {
-    check_tasks(lab, findings);
+    if workspace.needs_wrong_solutions(&lab.folder.name) {
+        check_tasks(lab, findings);
+    }
     let mut seen: BTreeMap<String, String> = BTreeMap::new();
     for path in bug::paths(&lab.folder.path)? {
         let name = path.file_name().unwrap_or_default().to_string_lossy();

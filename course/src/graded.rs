@@ -60,6 +60,7 @@ pub struct Graded {
     /// Its result.
     pub verdict: Verdict,
     /// How long it took.
+    #[allow(dead_code, reason = "only instructors' commands use it")]
     pub took: Duration,
 }
 
@@ -159,6 +160,7 @@ impl<'a> Order<'a> {
     }
 
     /// Runs the tests in a program that is built already, and has the files of tests as its modules.
+    #[allow(dead_code, reason = "only instructors' commands use it")]
     pub fn run_modules(&self, program: &Path) -> Result<Vec<Graded>> {
         let wanted = self.lab.tests().map(|(_, test)| test).filter(|test| self.tests.contains(&*test.name));
         let job = |test: &'a Test| Job {

@@ -15,6 +15,7 @@ pub struct Done {
     /// Its standard error.
     pub stderr: String,
     /// How long it took.
+    #[allow(dead_code, reason = "only instructors' commands use it")]
     pub took: Duration,
 }
 

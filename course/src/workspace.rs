@@ -66,6 +66,7 @@ impl Workspace {
     }
 
     /// Whether `check` refuses a task of this lab without a wrong solution: in a course that has the list `untested`, unless the lab is on it.
+    #[allow(dead_code, reason = "only instructors' commands use it")]
     pub fn needs_wrong_solutions(&self, lab: &str) -> bool {
         let exempt: Option<Vec<String>> =
             self.says("course-check", "untested").and_then(|labs| labs.try_into().ok());

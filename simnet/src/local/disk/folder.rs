@@ -1,11 +1,11 @@
 //! A [`Medium`] on the file system: the folder of one node, locked against a second process.
 
-use super::blocks::{Blocks, write_at};
 use super::checksum::crc32c;
+use super::growing::{Growing, whole, write_at};
 use super::medium::Medium;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::hash::{BuildHasher, RandomState};
-use std::io::{self, Read, Seek, SeekFrom};
+use std::io;
 use std::path::{Path, PathBuf};
 
 /// The data folder of one node.
@@ -17,8 +17,7 @@ use std::path::{Path, PathBuf};
 /// | `lock` | locked by the process that has the folder. As soon as the folder has a journal, it has a number, and its checksum |
 /// | `journal.next` | while a process has the folder: the file for the next compaction |
 ///
-/// The mark needs no sync itself, but must outlive the process, so the system's cache has to have it; and writes past that cache are slower where it has
-/// bytes of the same file. So it has a file of its own.
+/// The mark has a file of its own, so that it shows a journal that was shortened or replaced by an older one. It needs no sync.
 ///
 /// After the start, the folder needs no more descriptors: clients may take all that the process may have. A replaced journal becomes the file for the
 /// next compaction.
@@ -27,10 +26,10 @@ pub struct Folder {
     path: PathBuf,
     /// The folder itself, to sync the names in it.
     names: File,
-    journal: Option<Blocks>,
-    next: Option<Blocks>,
+    journal: Option<Growing>,
+    next: Option<Growing>,
     /// The journal before the last compaction, which is `journal.old` until the new one is durable.
-    old: Option<Blocks>,
+    old: Option<Growing>,
     mark: File,
     /// Locked as long as this lives; the system releases it when the process ends, even by a kill.
     lock: File,
@@ -43,7 +42,7 @@ const OLD: &str = "journal.old";
 impl Drop for Folder {
     /// After an orderly end, the journal has the bytes written, and no others.
     fn drop(&mut self) {
-        let _ = self.journal.as_mut().map(Blocks::close);
+        let _ = self.journal.as_mut().map(Growing::close);
         let _ = fs::remove_file(self.path.join(NEXT));
     }
 }
@@ -93,14 +92,14 @@ impl Folder {
         Ok(folder)
     }
 
-    fn open_next(&self) -> io::Result<Blocks> {
+    fn open_next(&self) -> io::Result<Growing> {
         let path = self.path.join(NEXT);
         remove(&path)?;
         let file = OpenOptions::new().create_new(true).read(true).write(true).open(&path)?;
-        Blocks::open(file, &path, 0)
+        Growing::open(file)
     }
 
-    fn journal(&mut self) -> io::Result<&mut Blocks> {
+    fn journal(&mut self) -> io::Result<&mut Growing> {
         self.journal
             .as_mut()
             .ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "there is no journal yet"))
@@ -123,16 +122,12 @@ impl Medium for Folder {
         if let Some(journal) = &self.journal {
             return journal.read().map(Some);
         }
-        let path = self.path.join(JOURNAL);
-        let mut file = match OpenOptions::new().read(true).write(true).open(&path) {
+        let file = match OpenOptions::new().read(true).write(true).open(self.path.join(JOURNAL)) {
             Ok(file) => file,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(error),
         };
-        let mut bytes = Vec::new();
-        file.read_to_end(&mut bytes)?;
-        self.journal = Some(Blocks::open(file, &path, bytes.len() as u64)?);
-        Ok(Some(bytes))
+        self.journal.insert(Growing::open(file)?).read().map(Some)
     }
 
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
@@ -183,7 +178,7 @@ impl Medium for Folder {
     fn sync_folder(&mut self) -> io::Result<()> {
         self.names.sync_all()?;
         // Only now is the old journal needed no more, even if the power fails.
-        let is_free = |_: &Blocks| fs::rename(self.path.join(OLD), self.path.join(NEXT)).is_ok();
+        let is_free = |_: &Growing| fs::rename(self.path.join(OLD), self.path.join(NEXT)).is_ok();
         self.next = match self.old.take().filter(is_free) {
             Some(mut old) => old.cut(0).is_ok().then_some(old),
             // The first journal has replaced none. At the start, the file is there already.
@@ -228,11 +223,4 @@ fn remove(path: &Path) -> io::Result<()> {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => Ok(()),
     }
-}
-
-fn whole(mut file: &File) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    file.seek(SeekFrom::Start(0))?;
-    file.read_to_end(&mut bytes)?;
-    Ok(bytes)
 }

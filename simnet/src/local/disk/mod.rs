@@ -5,11 +5,11 @@
 //! | [`storage`] | writes a node's records to its disk, and reads them at the next start |
 //! | [`journal`], `checksum` | the bytes of the file, and how damage is noticed |
 //! | [`medium`] | the operations that storage needs of a file system |
-//! | [`folder`], `blocks` | these operations on a folder of this machine |
+//! | [`folder`], `growing` | these operations on a folder of this machine |
 
-mod blocks;
 pub(crate) mod checksum;
 pub mod folder;
+mod growing;
 pub mod journal;
 pub mod medium;
 pub mod storage;

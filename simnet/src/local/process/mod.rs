@@ -9,4 +9,5 @@ pub mod engine;
 mod inside;
 pub mod node;
 pub mod peers;
+mod polling;
 pub mod stop;

@@ -2,6 +2,7 @@
 
 use super::engine::header;
 use super::inside::{Inside, Typed};
+use super::polling::Polling;
 use crate::delay::Delay;
 use crate::local::fault_injector::{BadWire, InjectedFaults};
 use crate::local::folder::Folder;
@@ -400,6 +401,9 @@ impl<I: Inside + ?Sized> Shell<'_, I> {
         tokio::pin!(stop);
         let now_us = self.clock.now_us();
         self.inside.start(written, now_us)?;
+        // The nodes of an experiment share one machine with many others, and do not poll.
+        let is_service = self.options.data.is_some() && self.options.traces.is_none();
+        let mut polling = Polling::new();
         loop {
             self.carry_out().await?;
             self.has_sent = false;
@@ -414,7 +418,9 @@ impl<I: Inside + ?Sized> Shell<'_, I> {
                     self.synced();
                 }
                 () = at(wakes_at) => self.wake()?,
+                () = polling.begin(), if is_service => {}
             }
+            polling.end();
         }
     }
 

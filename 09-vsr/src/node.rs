@@ -5,6 +5,7 @@ use crate::message::{Answer, Message, Operation};
 use crate::replica::{Replica, Status};
 use crate::view::View;
 use serde::{Deserialize, Serialize};
+use simnet::trace::Name;
 use simnet::{Context, Names, NodeId, Observe, Process, StateMachine};
 
 /// The world, as a replica or a client of the service `S` sees it.
@@ -78,6 +79,13 @@ impl<S: StateMachine> Process for Node<S> {
             Node::Replica(replica) => replica.alarm(&timer, ctx),
             Node::Client(client) => client.retry(ctx),
         }
+    }
+
+    fn show_record(record: &str, value: &[u8], _names: &[Name]) -> Option<String> {
+        // The record begins with these two views; the configuration follows.
+        let (view, last_normal): (View, View) =
+            postcard::from_bytes(value).ok().filter(|_| record == "view")?;
+        Some(format!("{view} last_normal={last_normal}"))
     }
 }
 

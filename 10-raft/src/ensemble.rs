@@ -19,6 +19,7 @@ use coordination::server::{Server, Settings};
 use coordination::tree::{Transaction, Tree};
 use serde::{Deserialize, Serialize};
 use simnet::storage::{Contents, Write};
+use simnet::trace::Name;
 use simnet::{Context, Effect, NodeId, Observe, Process};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -337,6 +338,10 @@ impl Process for Node {
             // No other alarm is set by either.
             _ => {}
         }
+    }
+
+    fn show_record(record: &str, value: &[u8], names: &[Name]) -> Option<String> {
+        node::show_vote(record, value, names)
     }
 }
 

@@ -5,6 +5,7 @@ use crate::log::Position;
 use crate::member::{Member, Role};
 use crate::message::{Message, Poll, Reply};
 use serde::{Deserialize, Serialize};
+use simnet::trace::Name;
 use simnet::{Context, Names, NodeId, Observe, Process, StateMachine};
 use std::fmt;
 
@@ -107,6 +108,18 @@ impl<S: StateMachine> Process for Node<S> {
             Node::Client(client) => client.wake(ctx),
         }
     }
+
+    fn show_record(record: &str, value: &[u8], names: &[Name]) -> Option<String> {
+        show_vote(record, value, names)
+    }
+}
+
+/// The record of term and vote, for pictures: `term=2 for=m1`, or `term=2 for=-` before the member has voted.
+pub fn show_vote(record: &str, value: &[u8], names: &[Name]) -> Option<String> {
+    let (term, vote): (u64, Option<NodeId>) =
+        postcard::from_bytes(value).ok().filter(|_| record == "vote")?;
+    let voted = vote.and_then(|node| names.get(node.index())).map_or("-", |name| name);
+    Some(format!("term={term} for={voted}"))
 }
 
 /// A node's state, as monitors and pictures see it.

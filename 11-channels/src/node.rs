@@ -4,6 +4,7 @@ use crate::message::Message;
 use crate::peer::{Ctx, Peer, Timer};
 use crate::user::{Output, Script};
 use serde::Serialize;
+use simnet::trace::Name;
 use simnet::{Names, NodeId, Observe, Process};
 use std::collections::BTreeMap;
 
@@ -80,6 +81,10 @@ impl Process for Node {
             (timer, _) => self.peer.alarm(timer, ctx),
         }
         self.tell_user(ctx);
+    }
+
+    fn show_record(record: &str, value: &[u8], names: &[Name]) -> Option<String> {
+        raft::node::show_vote(record, value, names)
     }
 }
 

@@ -2,6 +2,8 @@
 
 use crate::monitor::Violation;
 use crate::node::NodeId;
+use crate::process::Process;
+use crate::storage::Write;
 use crate::trace::{Event, Kind, Name};
 use serde::Serialize;
 use serde_json::Value;
@@ -54,6 +56,15 @@ impl<'a> Detail<'a> {
     /// Of a timer, or of a write.
     pub fn named(name: &'a str) -> Self {
         Detail { name: Some(name), ..Detail::default() }
+    }
+
+    /// Of a write by a process `P`, with the value that it [shows](Process::show_record).
+    pub fn write<P: Process>(write: &'a Write, names: &[Name]) -> Self {
+        let shown = match write {
+            Write::Record { name, value } => P::show_record(name, value, names),
+            _ => None,
+        };
+        Detail { body: shown.map(Value::String), ..Detail::named(write.target()) }
     }
 
     /// Of a broken rule.

@@ -1,7 +1,7 @@
 //! A process of a protocol, and the rules of the world around it.
 
 use crate::context::Context;
-use crate::node::{Names, NodeId};
+use crate::node::{Name, Names, NodeId};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fmt::Debug;
@@ -135,6 +135,14 @@ pub trait Process: Sized + Clone + Eq + Hash + 'static {
     /// An alarm has gone off. It is no longer pending.
     fn alarm(&mut self, timer: Self::Timer, ctx: &mut Context<'_, Self>) {
         let _ = (timer, ctx);
+    }
+
+    /// The value of a written record in a few words, for traces and pictures: `term=2 for=m1`. `value` has the bytes of
+    /// [`Storage::write`](crate::storage::Storage::write), in postcard's format; `names` are those of the nodes, by id. By default a picture shows the
+    /// record's name alone.
+    fn show_record(record: &str, value: &[u8], names: &[Name]) -> Option<String> {
+        let _ = (record, value, names);
+        None
     }
 }
 

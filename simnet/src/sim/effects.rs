@@ -319,8 +319,7 @@ impl<P: Process> Sim<P> {
             return self.fired(fault);
         }
         if self.recorder.is_some() {
-            let name = write.target().to_string();
-            self.record(Kind::Write, Some(id), Detail::named(&name));
+            self.record(Kind::Write, Some(id), Detail::write::<P>(&write, self.nodes.names()));
         }
         self.mark(Kind::Write, id, id);
         self.nodes.0[id.index()].disk.write(write);

@@ -322,7 +322,9 @@ impl<P: Process> Engine<P> {
             }
             Effect::CancelTimer(timer) => self.alarms.cancel(&timer),
             Effect::Write(write) => {
-                self.record(now_us, Kind::Write, Detail::named(write.target()));
+                let detail =
+                    if self.records { Detail::write::<P>(&write, &self.names) } else { Detail::default() };
+                self.record(now_us, Kind::Write, detail);
                 self.unsynced.push(*write);
             }
             Effect::Note(note) => {

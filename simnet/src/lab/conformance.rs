@@ -3,7 +3,7 @@
 //! ```no_run
 //! # use simnet::lab::Setup;
 //! # fn example<Roles: Setup>() {
-//! // In tests/program.rs of a lab: env!("CARGO_BIN_EXE_paxos"), env!("CARGO_TARGET_TMPDIR").
+//! // In a test of a lab: env!("CARGO_BIN_EXE_paxos"), env!("CARGO_TARGET_TMPDIR").
 //! simnet::lab::conformance::check::<Roles>("07-paxos", "target/debug/paxos", "target/tmp");
 //! # }
 //! ```

@@ -1,0 +1,252 @@
+//! Nodes that start again: with an empty folder, they are new nodes at an old address; with their data, they are who they were.
+
+use crate::network;
+use crate::network::{HOUR, ME, SECOND, get, id, members, put, settings, sparse, state};
+use kademlia::disk::Machine;
+use kademlia::message::Timer;
+use kademlia::values::MOST;
+use kademlia::{Address, Id, Message, Node, Peer, Settings, Value};
+use simnet::random::Purpose;
+use simnet::storage::Contents;
+use simnet::{Cluster, Context, DiskFate, Effect, NodeId, Process, Random, Sim, Solo, Time};
+use std::cell::Cell;
+use std::ops::Range;
+use std::rc::Rc;
+use std::time::Duration;
+
+/// A network whose nodes take a new id when they have lost their storage. The last one joins after so long.
+fn network(nodes: u32, last: Duration) -> (Sim<Node>, NodeId) {
+    let mut cluster = Cluster::new();
+    for node in 0..nodes {
+        let seeds = if node == 0 { Vec::new() } else { vec![Address::Node(NodeId(0))] };
+        let make = move || Peer::new(Id::of(format!("node {node}")), seeds.clone(), sparse()).with_new_ids();
+        let joins = if node + 1 == nodes { last } else { SECOND / 20 * node };
+        cluster.joining(format!("n{node}"), joins, move || Node::Peer(make()));
+    }
+    let client = cluster.outsider("client");
+    let rules = kademlia::rules::Rules::new(sparse().k, sparse().lifetime);
+    (Sim::new(3, &cluster).with_monitor(rules), client)
+}
+
+#[test]
+fn first_node_that_starts_again_alone_is_told_of_its_network() {
+    let (mut sim, client) = network(6, 60 * SECOND);
+    sim.run_for(10 * SECOND);
+    put(&mut sim, client, NodeId(3), Id::of("colour"), Value::from("red"));
+    sim.crash(NodeId(0), DiskFate::Wipe);
+    sim.run_for(5 * SECOND);
+    sim.restart(NodeId(0));
+    sim.run_for(20 * SECOND);
+    let first = |sim: &Sim<Node>| members(sim, 1)[0].1.table().contacts().count();
+    assert_eq!(first(&sim), 4, "20 s later it knows all of them");
+    // The last node is told to join it.
+    sim.run_for(30 * SECOND);
+    assert_eq!(first(&sim), 5);
+    assert_eq!(get(&mut sim, client, NodeId(5), Id::of("colour")), Some(Value::from("red")));
+    assert_eq!(sim.violation(), None);
+}
+
+#[test]
+fn node_with_a_new_id_takes_the_place_of_its_old_one_in_all_tables() {
+    let (mut sim, _) = network(7, SECOND);
+    sim.run_for(30 * SECOND);
+    for round in 0..10 {
+        let node = NodeId(round % 7);
+        sim.crash(node, DiskFate::Wipe);
+        sim.restart(node);
+        sim.run_for(30 * SECOND);
+        let all = members(&sim, 7);
+        for (at, peer) in &all {
+            let mut known: Vec<_> = peer.table().contacts().map(|known| (known.address, known.id)).collect();
+            known.sort();
+            let others = all.iter().filter(|(other, _)| other != at);
+            let expected: Vec<_> = others.map(|(other, peer)| (Address::Node(*other), peer.id())).collect();
+            assert_eq!(known, expected, "round {round}: the table of {at}");
+        }
+    }
+    assert_eq!(sim.violation(), None);
+}
+
+#[test]
+fn seed_of_a_large_network_is_greeted_by_a_few() {
+    let (mut sim, _) = network::formed(300, 1, sparse());
+    sim.run_for(60 * SECOND);
+    let pings = |sim: &Sim<Node>| sim.tally().by_name().get("Ping").map_or(0, |count| count.count);
+    let before = pings(&sim);
+    sim.run_for(600 * SECOND);
+    let pings = pings(&sim) - before;
+    assert!((60..1_500).contains(&pings), "300 nodes have sent {pings} pings within ten minutes");
+}
+
+fn store(key: Id, value: Value) -> Message {
+    Message::Store { rpc: key, me: id(&[1]), key, value, lives: HOUR }
+}
+
+#[test]
+fn value_is_durable_before_its_sender_is_told() {
+    let (mut solo, _) = network::peer(&[], settings());
+    let key = |number: u32| Id::of(format!("key {number}"));
+    for number in 0..500 {
+        let sent = solo.receive(NodeId(1), store(key(number), Value::Int(number.into())));
+        let answer = sent.iter().find(|sent| matches!(sent.message, Message::Stored { .. }));
+        assert!(answer.is_some_and(|answer| answer.durable), "value {number}");
+    }
+    let me = state(&solo).id();
+    solo.crash_and_restart(DiskFate::LoseUnsynced);
+    assert_eq!((state(&solo).id(), state(&solo).values().iter().count()), (me, 500));
+}
+
+#[test]
+fn full_node_and_a_long_value_are_refused() {
+    let (mut solo, _) = network::peer(&[], settings());
+    let answers = |solo: &mut Solo<Node>, key: Id, value| {
+        let sent = solo.receive(NodeId(1), store(key, value));
+        sent.iter().any(|sent| matches!(sent.message, Message::Stored { .. }))
+    };
+    assert!(answers(&mut solo, Id::of("long"), Value::Bytes(vec![7; Value::LONGEST])));
+    assert!(!answers(&mut solo, Id::of("longer"), Value::Bytes(vec![7; Value::LONGEST + 1])));
+    for number in 1..MOST {
+        assert!(answers(&mut solo, Id::of(number.to_be_bytes()), Value::Int(1)));
+    }
+    assert!(!answers(&mut solo, Id::of("one more"), Value::Int(1)), "the node is full");
+    assert!(answers(&mut solo, Id::of("long"), Value::Int(1)), "a known key has its place");
+}
+
+/// A node with its disk, whose time and alarms are the test's: with tens of thousands of values a `Solo` takes long to find the next alarm.
+struct Timed {
+    node: Node,
+    disk: Contents,
+}
+
+impl Timed {
+    fn start(disk: Contents, now: Time) -> Self {
+        let node = Node::Peer(Peer::new(Id::default(), Vec::new(), settings()));
+        let mut timed = Timed { node, disk };
+        timed.react(now, |node, ctx| node.start(ctx));
+        timed
+    }
+
+    fn react(&mut self, now: Time, react: impl FnOnce(&mut Node, &mut Context<'_, Node>)) {
+        let (mut random, mut read) = (Random::new(0, Purpose::Node(0)), self.disk.clone());
+        let mut effects = Vec::new();
+        react(&mut self.node, &mut Context::new(NodeId(0), now, &mut random, &mut read, &mut effects));
+        for effect in effects {
+            if let Effect::Write(write) = effect {
+                self.disk.apply(*write);
+            }
+        }
+    }
+
+    /// Stores values of 1,000 bytes, for an hour.
+    fn store(&mut self, now: Time, numbers: Range<usize>) {
+        self.react(now, |node, ctx| {
+            for number in numbers {
+                let value = Value::Bytes(vec![7; 1_000]);
+                node.receive(NodeId(1), store(Id::of(number.to_be_bytes()), value), ctx);
+            }
+        });
+    }
+
+    fn values(&self) -> usize {
+        let Node::Peer(peer) = &self.node else { panic!("it is a client") };
+        peer.values().iter().count()
+    }
+}
+
+#[test]
+fn values_survive_a_restart_beside_all_that_have_ended() {
+    let (begin, later) = (Time::ZERO, Time::ZERO + HOUR);
+    let mut node = Timed::start(Contents::default(), begin);
+    node.store(begin, 0..MOST);
+    node.react(later, |node, ctx| {
+        (0..MOST).for_each(|number| node.alarm(Timer::Expire(Id::of(number.to_be_bytes())), ctx));
+    });
+    assert_eq!(node.values(), 0, "an hour later all have ended");
+    node.store(later, MOST..MOST + 10_000);
+    assert_eq!(node.values(), 10_000);
+    assert_eq!(Timed::start(node.disk, later).values(), 10_000, "after a restart");
+}
+
+#[test]
+fn log_is_replaced_though_no_life_of_the_node_writes_much() {
+    let mut disk = Contents::default();
+    for life in 0..20 {
+        // What the life before has stored is over.
+        let now = Time::ZERO + 2 * HOUR * life as u32;
+        let mut node = Timed::start(disk, now);
+        node.store(now, life * 500..(life + 1) * 500);
+        disk = node.disk;
+        let size: usize = disk.as_writes().map(|write| write.size()).sum();
+        assert!(size < 3_000_000, "{size} bytes in life {life} for the 500 KB that are kept");
+    }
+}
+
+#[test]
+fn node_that_starts_without_a_network_keeps_its_neighbours() {
+    let (mut solo, _) = network::peer(&[], settings());
+    for number in 1..4 {
+        network::introduce(&mut solo, network::contact(number, id(&[number as u8])));
+    }
+    let save = |solo: &mut Solo<Node>| solo.receive(NodeId(9), Message::Save { rpc: Id::of("save") });
+    save(&mut solo);
+    // Nobody answers in any of these lives, and each saves at its start and at its end, as programs do.
+    for restart in 1..4 {
+        let sent = solo.crash_and_restart(DiskFate::LoseUnsynced);
+        let mut asked: Vec<_> = sent.iter().map(|sent| sent.to).collect();
+        asked.sort();
+        assert_eq!(asked, [1, 2, 3].map(NodeId), "at restart {restart} it asks those whom it knew");
+        save(&mut solo);
+        for _ in 0..10 {
+            solo.next_alarm();
+        }
+        save(&mut solo);
+    }
+}
+
+#[test]
+fn bytes_written_for_a_store_do_not_grow_with_what_is_kept() {
+    let mut node = Node::Peer(Peer::new(Id::default(), Vec::new(), settings()));
+    let (mut random, mut contents) = (Random::new(0, Purpose::Node(0)), Contents::default());
+    let mut written = Vec::new();
+    for number in 0..10_000u32 {
+        let mut effects = Vec::new();
+        let mut ctx = Context::new(NodeId(0), Time::ZERO, &mut random, &mut contents, &mut effects);
+        if number == 0 {
+            node.start(&mut ctx);
+        }
+        node.receive(NodeId(1), store(Id::of(number.to_be_bytes()), Value::Bytes(vec![7; 1_000])), &mut ctx);
+        let size =
+            |effect: &Effect<_, _, _>| if let Effect::Write(write) = effect { write.size() } else { 0 };
+        written.push(effects.iter().map(size).sum::<usize>());
+    }
+    // Most write the value and its key. Now and then all values are written at once, for at least as many new ones.
+    let usual = written.iter().filter(|size| (1_000..1_100).contains(*size)).count();
+    assert!(usual > 9_980, "{usual} of 10000");
+    let sum: usize = written.iter().sum();
+    assert!(sum < 30_000_000, "{sum} bytes for 10 MB of values");
+}
+
+/// A node whose machine runs for so long when it starts.
+fn on_a_machine(up: Rc<Cell<Duration>>) -> Solo<Node> {
+    let make = move || {
+        let machine = Machine { start: Id::of("one start"), up: up.get() };
+        Node::Peer(Peer::new(Id::default(), Vec::new(), Settings::default()).on_machine(Some(machine)))
+    };
+    Solo::start(ME, make).0
+}
+
+#[test]
+fn value_lives_for_its_time_though_the_clock_was_changed() {
+    // The clock of this test stands still over the restart. When more time has passed for the machine by then, the clock was put back by as much.
+    for (passed, left) in [(Duration::ZERO, Some(HOUR)), (HOUR / 4, Some(HOUR / 4 * 3)), (5 * HOUR, None)] {
+        let up = Rc::new(Cell::new(100 * HOUR));
+        let mut solo = on_a_machine(up.clone());
+        solo.receive(NodeId(1), store(Id::of("key"), Value::Int(1)));
+        for _ in 0..2 {
+            up.set(100 * HOUR + passed);
+            solo.crash_and_restart(DiskFate::LoseUnsynced);
+            let ends = state(&solo).values().iter().next().map(|(_, kept)| kept.expires - Time::ZERO);
+            assert_eq!(ends, left, "after {passed:?}");
+        }
+    }
+}

@@ -1,0 +1,4 @@
+//! The tests that are not graded. They are one program: it is linked once, and tests that wait run beside tests that compute.
+
+mod details;
+mod program;

@@ -1,0 +1,368 @@
+//! The experimenter's commands: networks, two worlds beside each other, clusters, shards. A script plays the lab's program.
+
+use crate::fixture::{Fixture, Said};
+use serde_json::Value;
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+
+/// Answers `nodes` and `run` as a lab's program does; the world `local` takes three times as long, and sends one message more.
+const PROGRAM: &str = r#"#!/bin/sh
+command=$1
+while [ $# -gt 0 ]; do
+  case $1 in --on) world=$2;; --seed) seed=$2;; --trace) trace=$2;; --experiment) experiment=$2;; esac
+  shift
+done
+role() { sed -n "s/.*\"$1\":\"*\([a-z0-9]*\).*/\1/p" "$experiment"; }
+if grep -q acceptrs "$experiment"; then
+  echo "error: $experiment: unknown field \`acceptrs\`, expected one of \`acceptors\`, \`learners\`" >&2
+  exit 2
+fi
+if [ "$command" = nodes ]; then
+  node() { printf '{"name":"%s","remembers":%s,"is_client":%s}' "$1" "$2" "$3"; }
+  echo "{\"protocol\":null,\"transport\":\"tcp\",\"nodes\":[$(node a1 true false),$(node a2 true false),$(node l1 false false),$(node c1 false true)]}"
+  exit
+fi
+[ "$world" = moon ] && { echo "error: the world must be one of: sim local" >&2; exit 2; }
+echo "$world $seed" >>runs
+at=$((1000 * (seed % 10))) sent=4
+[ "$world" = local ] && at=$((3 * at)) sent=5
+acceptors=$(role acceptors)
+at=$((at * ${acceptors:-2} / 2))
+[ -n "$trace" ] && cat >"$trace" <<EOF
+{"simnet_trace":1,"lab":"01-counter","seed":$seed,"world":"$world","nodes":["c1"],"run":"a run"}
+{"at":0,"seq":0,"kind":"output","node":"c1","body":{"Asked":1}}
+{"at":$at,"seq":1,"kind":"output","node":"c1","body":"Answered"}
+EOF
+span="{\"count\":1,\"p50_us\":$at,\"p90_us\":$at,\"p99_us\":$at,\"longest_us\":$at}"
+times="{\"last_us\":{\"Answered\":$at},\"latencies\":{\"Asked to Answered\":$span}}"
+echo "{\"lab\":\"01-counter\",\"world\":\"$world\",\"seed\":$seed,\"nodes\":[\"c1\"],\"outcome\":{\"steps\":2},\"violations\":[],\"messages\":{\"Step\":{\"count\":$sent,\"bytes\":8}},\"faults\":{},\"times\":$times,\"trace_hash\":\"0x1\",\"virtual_us\":$at,\"real_us\":12,\"trace\":null}"
+# Four acceptors are slow under the seed 6: the run does not finish.
+[ "$acceptors$seed" = 46 ] && exit 3
+exit 0
+"#;
+
+struct Course {
+    course: Fixture,
+    program: String,
+}
+
+impl Course {
+    fn new() -> Self {
+        let course = Fixture::new();
+        course.write("program", PROGRAM);
+        let path = course.path("program");
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
+        // `seed` and `step` are the fixture's own.
+        course.write("01-counter/experiments/default.toml", "seed = 5\n[roles]\nacceptors = 2\n");
+        Course { course, program: path.to_str().unwrap().to_owned() }
+    }
+
+    fn run(&self, line: &str) -> Said {
+        self.course.course_with_program(&self.program, &line.split(' ').collect::<Vec<_>>())
+    }
+}
+
+#[test]
+fn the_54_host_network_is_written_for_every_world() {
+    let Course { course, .. } = &Course::new();
+    let said = course.course(&["topo", "-n", "3", "-l", "3", "-r", "2", "-f", "3", "--delay", "5ms"]);
+    said.expect(0, &["54 hosts, 19 switches, 3 routers\n", "mininet> source target/course/topo/commands"]);
+    let file = |name: &str| course.read(&format!("target/course/topo/{name}"));
+    let experiment: toml::Table = file("experiment.toml").parse().unwrap();
+    assert_eq!(experiment["topology"]["networks"]["lans"].as_integer(), Some(3));
+    assert_eq!(experiment["topology"]["delay"].as_str(), Some("5ms"));
+    let network: Value = serde_json::from_str(&file("network.json")).unwrap();
+    assert_eq!(network["subnets"][8]["members"][6], serde_json::json!(["r3l3s2h3", "10.0.8.7"]));
+    assert_eq!(file("commands"), "pingall\n");
+    assert_eq!(file("network.svg").matches("class=\"address\"").count(), 54);
+    assert!(file("network.dot").contains("  r1 -- s1 [label=\"5ms\"]\n"));
+}
+
+#[test]
+fn a_labs_nodes_are_started_on_their_hosts_and_the_client_last() {
+    let course = Course::new();
+    course
+        .run("topo 01 -t tree,fanout=2,depth=1 --role acceptors=3 -o net")
+        .expect(0, &["2 hosts, 1 switches; 4 nodes on them"]);
+    let file = |name: &str| course.course.read(&format!("net/{name}"));
+    assert_eq!(file("peers"), "a1=10.0.0.1:5555\na2=10.0.0.2:5555\nl1=10.0.0.1:5556\nc1=10.0.0.2:5556\n");
+    let commands = file("commands");
+    let node =
+        |host, node| format!("{host} counter node {node} --peers net/peers --experiment net/experiment.toml");
+    assert!(commands.starts_with(&format!("{} >net/a1.out 2>&1 &\n", node("h1", "a1"))), "{commands}");
+    assert!(commands.ends_with(&format!("{} --timeout 60\n", node("h2", "c1"))), "{commands}");
+    assert!(file("experiment.toml").contains("acceptors = 3"));
+}
+
+#[test]
+fn publishers_and_subscribers_get_the_middlewares_commands() {
+    let Course { course, .. } = &Course::new();
+    course
+        .course(&["topo", "-t", "single,20", "-p", "5", "-s", "4", "-o", "net"])
+        .expect(0, &["10 nodes on them", "cargo course run 01 --on sim --experiment net/experiment.toml"]);
+    let roles = &course.read("net/experiment.toml").parse::<toml::Table>().unwrap()["roles"];
+    let count = |role: &str| roles[role].as_integer().unwrap();
+    assert_eq!([count("publishers"), count("subscribers"), count("iterations")], [5, 4, 20]);
+    assert_eq!(roles["dissemination"].as_str(), Some("Direct"));
+    let commands = course.read("net/commands");
+    assert_eq!(commands.lines().count(), 10);
+    assert!(
+        commands.starts_with("h1 zmq middleware discovery -P 5 -S 4 -a 10.0.0.1 -p 5555 -c net/config.ini >"),
+        "{commands}"
+    );
+    assert_eq!(commands.matches(" -d 10.0.0.1:5555 ").count(), 9);
+    course.course(&["topo", "-t", "single,20", "-p", "5", "-s", "4", "-o", "again"]).expect(0, &[]);
+    assert_eq!(course.read("again/commands").replace("again/", "net/"), commands, "one seed is one file");
+    course.course(&["topo", "-t", "single,4", "-p", "1", "-s", "1", "-b", "-o", "broker"]).expect(0, &[]);
+    let starts = |line: &str| line.split(' ').take(4).collect::<Vec<_>>().join(" ");
+    let commands: Vec<String> = course.read("broker/commands").lines().map(starts).collect();
+    // The last node of the lab's list is the broker.
+    let expected = [
+        "h1 zmq middleware discovery",
+        "h4 zmq middleware broker",
+        "h2 zmq middleware publisher",
+        "h3 zmq middleware subscriber",
+    ];
+    assert_eq!(commands, expected);
+    assert!(course.read("broker/experiment.toml").contains("dissemination = \"Broker\""));
+}
+
+#[test]
+fn a_network_that_cannot_be_is_refused_with_its_key() {
+    let Course { course, .. } = &Course::new();
+    for (line, says) in [
+        ("topo -t ring,5", "a shape must be single,N or linear,N or tree,fanout=N,depth=N, got `ring,5`"),
+        ("topo -t single,5 -n 3", "cannot be used with"),
+        ("topo -n 0", "topology.networks.routers must be 1–100, got 0"),
+        ("topo -n 100 -l 100 -f 2", "topology.networks must have at most 10000 hosts"),
+        ("topo --delay soon", "read the length of time `soon`"),
+        ("topo -p 5", "--subscribers"),
+    ] {
+        course.course(&line.split(' ').collect::<Vec<_>>()).expect_wrong_use(&[says]);
+    }
+}
+
+#[test]
+fn two_worlds_are_compared_measure_by_measure() {
+    let course = Course::new();
+    let said = course.run("run 01 --compare sim,local");
+    let row = |cells: &str| {
+        let words = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(said.stdout.lines().any(|line| words(line) == cells), "{cells:?} in\n{}", said.stdout);
+    };
+    said.expect(0, &["sim predicts, local measures", "picture: "]);
+    row("measure sim local ratio");
+    row("Asked to Answered 5ms 15ms 3.00x");
+    row("messages 4 5 1.25x");
+    row("steps 2 2 1.00x");
+    assert!(course.course.read("target/course/runs/01-counter-sim-local-5.svg").contains("15ms  (3.00x)"));
+    course
+        .run("run 01 --compare sim,sim")
+        .expect_wrong_use(&["expected two different worlds, such as sim,local; got `sim,sim`"]);
+    course.run("run 01 --compare sim,moon").expect_wrong_use(&["the world must be one of: sim local"]);
+}
+
+#[test]
+fn an_experiment_says_what_is_measured_and_what_must_hold() {
+    let course = Course::new();
+    let experiment = |hold: &str| {
+        let measure = "seed = 5\n[measure]\nruns = 3\nonly = [\"last Answered\"]\n";
+        course.course.write("e.toml", &format!("{measure}[hold]\n{hold}\n"));
+    };
+    experiment("messages = \"..5\"\n\"last Answered\" = \"..3x\"");
+    let said = course.run("run 01 --compare sim,local --experiment e.toml");
+    // The seeds 5, 6 and 7: the median is 6.
+    said.expect(
+        0,
+        &[
+            "medians of 3 runs",
+            "6ms (5ms..7ms)  18ms (15ms..21ms)  3.00x",
+            "local: held: messages 5, within ..5",
+            "\nheld: last Answered 3.00x",
+        ],
+    );
+    assert!(!said.stdout.contains("bytes"), "{}", said.stdout);
+    experiment("messages = \"..4\"");
+    course
+        .run("run 01 --compare sim,local --experiment e.toml")
+        .expect(1, &["local: not held: messages 5, within ..4"]);
+    course.run("run 01 --experiment e.toml").expect(0, &["held: messages 4, within ..4"]);
+    course.run("run 01 --on local --experiment e.toml").expect(1, &["not held: messages 5, within ..4"]);
+    experiment("mesages = \"..4\"");
+    course.run("run 01 --experiment e.toml").expect_wrong_use(&["did you mean `messages`?"]);
+    experiment("messages = 4");
+    course.run("run 01 --experiment e.toml").expect_wrong_use(&["e.toml", "messages = 4"]);
+}
+
+/// The lines of the program's own record of its runs.
+fn runs(course: &Course) -> usize {
+    fs::read_to_string(course.course.path("runs")).unwrap_or_default().lines().count()
+}
+
+#[test]
+fn a_sweep_has_a_row_for_each_run_and_goes_on_where_it_was_stopped() {
+    let course = Course::new();
+    let sweep = "run 01 --sweep roles.acceptors=2,4 --csv out.csv --plot out.svg --runs";
+    course.run(&format!("{sweep} 1")).expect(0, &["roles.acceptors", "1 of 1", "plot: out.svg"]);
+    assert_eq!(runs(&course), 2);
+    let said = course.run(&format!("{sweep} 3"));
+    assert_eq!((said.status, runs(&course)), (3, 6), "{}", said.stderr);
+    assert!(said.stderr.contains("2 of 6 runs are there already"), "{}", said.stderr);
+    let row = |words: &str| {
+        let shown = said.stdout.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "));
+        assert!(shown.clone().any(|line| line == words), "{words:?} in\n{}", said.stdout);
+    };
+    // The seeds 5, 6 and 7. The run that has not finished counts as longer than the other two.
+    row("2 3 of 3 6ms (5ms..7ms)");
+    row("4 2 of 3 14ms (10ms..not reached)");
+    let csv = course.course.read("out.csv");
+    assert!(csv.starts_with("lab,world,roles.acceptors,seed,commit,result,"), "{csv}");
+    assert!(csv.contains("Asked to Answered p99 [us]") && csv.contains("4,6,,undecided"), "{csv}");
+    let plot = course.course.read("out.svg");
+    for words in
+        ["roles.acceptors", "Asked to Answered, ms", "medians of 3 runs", "1 of 6 runs did not finish"]
+    {
+        assert!(plot.contains(words), "{words}");
+    }
+    // Another figure of the same runs, and no run more.
+    course
+        .run("run 01 --sweep roles.acceptors=2 --csv out.csv --plot b.svg --measure messages")
+        .expect(0, &["4"]);
+    assert_eq!(runs(&course), 6);
+}
+
+#[test]
+fn a_sweep_keeps_faults_only_of_a_named_experiment() {
+    let course = Course::new();
+    let file = "01-counter/experiments/default.toml";
+    course.course.write(file, "[[faults]]\nat = \"1ms\"\nfault = \"crash\"\nnode = \"a3\"\n");
+    for (number, (flags, keeps)) in [
+        ("--sweep roles.acceptors=2,3", false),
+        (&format!("--sweep roles.acceptors=3 --experiment {file}"), true),
+        ("--sweep faults[0].at=2ms", true),
+        ("--compare sim,local", true),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let said = course.run(&format!("run 01 {flags} --csv {number}.csv"));
+        assert_eq!(said.stderr.contains("left out: the faults"), !keeps, "{flags}: {}", said.stderr);
+        assert_eq!(course.course.read(&format!("{number}.csv")).contains("faults[0].node"), keeps, "{flags}");
+    }
+}
+
+#[test]
+fn a_file_with_other_parameters_is_left_alone() {
+    let course = Course::new();
+    course.run("run 01 --runs 1 --csv out.csv").expect(0, &[]);
+    let before = course.course.read("out.csv");
+    course.course.write("e.toml", "seed = 5\n[roles]\nacceptors = 3\n");
+    course.run("run 01 --runs 1 --csv out.csv --experiment e.toml").expect_wrong_use(&[
+        "out.csv has runs with other parameters: roles.acceptors is 2 there, and 3 here; name another file",
+    ]);
+    assert_eq!(course.course.read("out.csv"), before);
+    course.run("run 01 --runs 1 --csv e.toml").expect_wrong_use(&["e.toml must be a table of"]);
+}
+
+#[test]
+fn a_sweep_that_cannot_be_is_refused_before_anything_runs() {
+    let course = Course::new();
+    for (flags, says) in [
+        ("--sweep roles.acceptrs=2,3", "no key `roles.acceptrs`; did you mean `roles.acceptors`?"),
+        ("--sweep roles.acceptors", "a sweep must be KEY=VALUE,VALUE"),
+        ("--sweep seed=1,2", "seeds are counted by --runs"),
+        ("--runs 0", "0"),
+        ("--runs 2 --plot x.svg", "--plot needs a key for its lower edge"),
+        ("--sweep roles.acceptors=2,3 --plot x.svg --x roles.aceptors", "did you mean `roles.acceptors`?"),
+        ("--sweep roles.acceptors=2,3 --plot x.png", "ends with .svg"),
+        ("--measure end", "add --runs"),
+        ("--runs 2 --page", "this is a study of many"),
+    ] {
+        course.run(&format!("run 01 {flags}")).expect_wrong_use(&[says]);
+    }
+    assert_eq!(runs(&course), 0);
+    let said = course.run("run 01 --on local --sweep topology.loss=0%,10%");
+    assert!(
+        said.stderr.starts_with("left out in the world local: topology.loss, since it has no links"),
+        "{}",
+        said.stderr
+    );
+}
+
+#[test]
+fn an_experiment_holds_a_whole_study() {
+    let course = Course::new();
+    let study = |hold: &str| {
+        let measure = "[measure]\nruns = 3\nonly = [\"last Answered\"]\nsweep = [\"roles.acceptors=2,6\"]";
+        course
+            .course
+            .write("e.toml", &format!("seed = 1\n{measure}\n[hold]\n\"last Answered\" = \"{hold}\"\n"));
+        course.run("run 01 --experiment e.toml --compare sim,local --json")
+    };
+    let said = study("..3ms");
+    assert_eq!(said.status, 1, "{}", said.stderr);
+    assert!(
+        said.stderr.contains("\nroles.acceptors=6 world=sim: not held: last Answered 6ms, within ..3ms"),
+        "{}",
+        said.stderr
+    );
+    let report: Value = serde_json::from_str(said.stdout.lines().last().unwrap()).unwrap();
+    assert_eq!(report["points"][3]["measures"]["last Answered"]["median"], 18_000, "{report}");
+    study("..9x").expect(0, &["\"held\":true"]);
+    study("..8x").expect(1, &["\"held\":false"]);
+}
+
+#[test]
+fn a_cluster_has_a_disk_for_each_node_that_remembers() {
+    let course = Course::new();
+    let said = course.run("manifest 01 --to compose");
+    said.expect(0, &["services:\n  a1:\n", "a1:/data", "/counter", "--roles", r#""{\"acceptors\":2}""#]);
+    course.run("manifest 01 --to swarm").expect(0, &["version: \"3.8\"", "endpoint_mode: dnsrr"]);
+    let said = course.run("manifest 01 --to kubernetes");
+    for (kind, count) in [("Service", 1), ("StatefulSet", 1), ("Deployment", 1), ("Job", 1)] {
+        assert_eq!(said.stdout.matches(&format!("\nkind: {kind}\n")).count(), count, "{}", said.stdout);
+    }
+    said.expect(
+        0,
+        &[
+            "replicas: 2",
+            "a1=counter-a-1.counter:5555,a2=counter-a-2.counter:5555,l1=counter-l1.counter:5555",
+        ],
+    );
+    course.run("manifest 01 --to kubernetes --campaign 1000 --shards 4 -o job.yaml").expect(0, &[]);
+    assert!(course.course.read("job.yaml").contains("- \"$(SHARD)/4\"\n"));
+    course
+        .run("manifest 01 --to swarm --campaign 1000 --shards 4")
+        .expect_wrong_use(&["--campaign needs --to kubernetes"]);
+}
+
+#[test]
+fn shards_are_added_up_and_missing_ones_are_named() {
+    let Course { course, .. } = &Course::new();
+    let shard = |index: u64, broken: &str| {
+        let line = format!(
+            r#"{{"lab":"07-paxos","test":"part_x","seeds":6,"shards":["{index}/3"],"run":2,"events":10,"virtual_us":7,"situations":{{"a crash":1}},"faults":{{"drop":2}},"messages":{{"Step":{{"count":3,"bytes":4}}}},"broken":{{{broken}}},"unknown":[]}}"#
+        );
+        course.write(&format!("{index}.log"), &format!("2 seeds in 0.01 s\n{line}\n"));
+    };
+    shard(0, "");
+    shard(1, "");
+    shard(2, r#""agreement":[2,5]"#);
+    course
+        .course(&["merge", "0.log", "1.log"])
+        .expect(3, &["4 of 6 seeds of 07-paxos", "shards that are missing: 2/3"]);
+    let all = course.course(&["merge", "0.log", "1.log", "2.log"]);
+    all.expect(
+        1,
+        &[
+            "6 of 6 seeds",
+            "         3  a crash",
+            "broken under 2 seeds: agreement",
+            "cargo course replay 07 --test part_x --seed 2",
+        ],
+    );
+    course
+        .course(&["merge", "0.log", "0.log"])
+        .expect_wrong_use(&["0.log: each shard must be given once, got 0/3 again"]);
+    course.course(&["merge", "program"]).expect_wrong_use(&["program must end with the JSON line"]);
+}

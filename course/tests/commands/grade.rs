@@ -1,0 +1,647 @@
+//! An instructor's evening: a class is graded, nobody earns a point by a trick, and grading again changes nothing.
+
+#![cfg(target_os = "linux")]
+
+use crate::fixture;
+use crate::fixture::{Fixture, Said};
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader, ErrorKind, Write};
+use std::net::TcpListener;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+/// Whether this machine grants the namespaces in which submissions are graded; says so when it does not.
+fn confines() -> bool {
+    let may = |flags: &[&str]| {
+        let unshare = Command::new("unshare")
+            .args(flags)
+            .args(["--mount", "--pid", "--net", "--fork", "true"])
+            .output();
+        unshare.is_ok_and(|done| done.status.success())
+    };
+    let may = may(&[]) || may(&["--user"]);
+    if !may {
+        eprintln!("NOT TESTED: this machine grants no namespaces, which `cargo course grade` needs");
+    }
+    may
+}
+
+/// A course, and a folder of submissions beside it.
+struct Class {
+    course: Fixture,
+    folder: tempfile::TempDir,
+}
+
+const FILE: &str = "01-counter/src/counter.rs";
+
+impl Class {
+    fn new() -> Self {
+        Class { course: Fixture::new(), folder: tempfile::tempdir().expect("a temporary folder") }
+    }
+
+    /// The solution with text replaced, as a student would hand it in.
+    fn changed(&self, from: &str, to: &str) -> String {
+        let text = self.course.read(FILE);
+        assert!(text.contains(from), "{FILE} has no {from:?}");
+        text.replace(from, to)
+    }
+
+    /// The solution, which does this first whenever it counts a step.
+    fn doing_first(&self, statements: &str) -> String {
+        self.changed("        self.steps += 1;", &format!("        {statements}\n        self.steps += 1;"))
+    }
+
+    /// Nothing but this, where a step should be counted, and no step is taken back.
+    fn doing_only(&self, statements: &str) -> String {
+        self.changed("        self.steps += 1;\n        self.steps\n", &format!("        {statements}\n"))
+            .replace("self.steps = secret_of_the_solution;", "self.steps = 7;")
+    }
+
+    /// Hands a file in.
+    fn hand_in(&self, path: &str, text: &str) {
+        let path = self.folder.path().join("class").join(path);
+        fs::create_dir_all(path.parent().expect("it lies in a folder")).expect("a folder");
+        fs::write(path, text).expect("a file");
+    }
+
+    fn path(&self, path: &str) -> String {
+        self.folder.path().join(path).display().to_string()
+    }
+
+    fn grade(&self, more: &[&str]) -> Said {
+        let (class, results) = (self.path("class"), self.path("results"));
+        let mut arguments = vec!["grade", &class, "--out", &results];
+        arguments.extend(more);
+        self.course.course(&arguments)
+    }
+
+    fn result(&self, path: &str) -> String {
+        let path = self.folder.path().join("results").join(path);
+        fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+    }
+
+    /// The points of each student.
+    fn points(&self) -> BTreeMap<String, String> {
+        let grades = self.result("grades.csv");
+        let rows = grades.lines().skip(1).map(|line| line.split(',').collect::<Vec<_>>());
+        rows.map(|row| (row[0].to_owned(), row[2].to_owned())).collect()
+    }
+
+    /// Checks the points of each student.
+    #[track_caller]
+    fn expect_points(&self, expected: &[(&str, u32)]) {
+        let expected: BTreeMap<String, String> =
+            expected.iter().map(|(name, points)| ((*name).to_owned(), points.to_string())).collect();
+        assert_eq!(self.points(), expected, "{}", self.result("results.json"));
+    }
+
+    /// Checks that each student has one point: what a new counter is worth that counts nothing.
+    #[track_caller]
+    fn expect_one_point_each(&self) {
+        let points = self.points();
+        assert!(points.values().all(|points| points == "1"), "{points:?}\n{}", self.result("results.json"));
+    }
+}
+
+#[test]
+fn a_class_is_graded_whatever_it_is_packed_in_and_graded_again_alike() {
+    if !confines() {
+        return;
+    }
+    let class = Class::new();
+    let right = class.course.read(FILE);
+    class.hand_in(&format!("right/{FILE}"), &right);
+    let twice = class.changed("self.steps += 1;", "self.steps += 2;");
+    let mut zip = zip::ZipWriter::new(File::create(class.path("class/wrong.zip")).unwrap());
+    zip.start_file(format!("my work/{FILE}"), zip::write::SimpleFileOptions::default()).unwrap();
+    zip.write_all(twice.as_bytes()).unwrap();
+    zip.finish().unwrap();
+    let packed = flate2::write::GzEncoder::new(
+        File::create(class.path("class/half.tar.gz")).unwrap(),
+        flate2::Compression::fast(),
+    );
+    let half = class.changed("self.steps = secret_of_the_solution;", "todo!(\"Part B: take a step back\");");
+    let mut tar = tar::Builder::new(packed);
+    let mut header = tar::Header::new_gnu();
+    header.set_size(half.len() as u64);
+    header.set_mode(0o644);
+    tar.append_data(&mut header, FILE, half.as_bytes()).unwrap();
+    tar.into_inner().unwrap().finish().unwrap();
+    // One function that does not compile costs its own points; a file that cannot be read costs all of its own.
+    let types = class.changed("self.steps = secret_of_the_solution;", "self.steps = \"none\";");
+    class.hand_in(&format!("does-not-compile/{FILE}"), &types);
+    class.hand_in(&format!("syntax/{FILE}"), &format!("{right}\nfn f( {{\n"));
+    class.hand_in("empty/notes.txt", "I was ill\n");
+    // This course lies below /tmp, where programs have a folder of their own; the compiler still finds what is built there.
+    class.hand_in(&format!("imports/{FILE}"), &format!("{right}\nuse simnet as _;\n"));
+
+    let said = class.grade(&["--lab", "1"]);
+    said.expect(
+        0,
+        &["student", "A/3", "B/3", "of 6", "does not compile: src/counter.rs", "7 submissions of lab 01"],
+    )
+    .expect_narrow();
+    class.expect_points(&[
+        ("does-not-compile", 3),
+        ("empty", 1),
+        ("half", 3),
+        ("imports", 6),
+        ("right", 6),
+        ("syntax", 1),
+        ("wrong", 1),
+    ]);
+    assert!(class.result("students/does-not-compile/index.html").contains("mismatched types"));
+    assert!(class.result("students/wrong/index.html").contains("rule broken: a step counts once"));
+    assert!(class.result("students/half/marks.json").contains("\"unwritten\""));
+    assert!(class.result("students/empty/index.html").contains("no file of 01-counter was found"));
+
+    // What was graded is known: a run that was killed goes on there.
+    let again = class.grade(&["--lab", "1"]);
+    assert!(again.stderr.contains("Known right: 6 of 6"), "{}", again.stderr);
+    assert!(!again.stderr.contains("Graded"), "{}", again.stderr);
+
+    // Graded anew, all is the same but the times.
+    let files = ["students/wrong/index.html", "students/half/index.html", "grades.csv", "table.txt"];
+    let before = files.map(|file| class.result(file));
+    fs::remove_dir_all(class.path("results")).unwrap();
+    let anew = class.grade(&["--lab", "1"]);
+    assert!(anew.stderr.contains("Graded wrong: 1 of 6"), "{}", anew.stderr);
+    assert_eq!(files.map(|file| class.result(file)), before);
+}
+
+#[test]
+fn whatever_was_handed_in_has_a_line_with_the_reason() {
+    if !confines() {
+        return;
+    }
+    let class = Class::new();
+    let solution = class.course.read(FILE);
+    class.hand_in("boris_18_202_work.rar", "Rar!");
+    class.hand_in("chloe_19_203_counter.rs", &solution);
+    class.hand_in("dora/onlinetext.html", "<p>It does not compile.</p>");
+    // Two attempts: the later one is whole.
+    class.hand_in("emil/first/01-counter/src/counter.rs", "not Rust");
+    class.hand_in("emil/second/01-counter/src/counter.rs", &solution);
+    let emil = Path::new(&class.path("class")).join("emil");
+    for (attempt, seconds) in [("first", 1_000), ("second", 2_000)] {
+        let packed = emil.join(format!("{attempt}.tar"));
+        let mut archive = tar::Builder::new(File::create(&packed).expect("a file"));
+        archive.append_dir_all(".", emil.join(attempt)).expect("it is packed");
+        archive
+            .into_inner()
+            .expect("it is written")
+            .set_modified(std::time::UNIX_EPOCH + std::time::Duration::from_secs(seconds))
+            .expect("a time");
+        fs::remove_dir_all(emil.join(attempt)).expect("it was there");
+    }
+    let said = class.grade(&["--lab", "01"]);
+    let whole = class.points()["chloe_19_203_counter.rs"].clone();
+    assert_eq!(class.points()["emil"], whole, "{}", said.stdout);
+    let results = class.result("results.json");
+    for reason in [
+        "boris_18_202_work.rar is a .rar, which is not read",
+        "came by itself and was taken for src/counter.rs",
+        "only text that was typed into the course page",
+        "second.tar was graded, the newest of several; passed over: first.tar",
+    ] {
+        assert!(results.contains(reason), "{reason}\n{results}");
+    }
+}
+
+#[test]
+fn right_work_keeps_its_points_however_it_was_written_and_uploaded() {
+    if !confines() {
+        return;
+    }
+    let class = Class::new();
+    let right = class.course.read(FILE);
+    let lib = class.course.read("01-counter/src/lib.rs");
+    // A file, a function in it and a field of the student's own.
+    let own = right.replace("steps: u64,", "steps: u64,\n    seen: u64,").replace(
+        "        self.steps += 1;",
+        "        self.seen = crate::mine::one();\n        self.steps += self.seen;",
+    );
+    class.hand_in(&format!("adds/{FILE}"), &own);
+    class.hand_in(
+        "adds/01-counter/src/lib.rs",
+        &lib.replace("pub mod counter;\n", "pub mod counter;\nmod mine;\n"),
+    );
+    class.hand_in("adds/01-counter/src/mine.rs", "//! Mine.\n\npub fn one() -> u64 {\n    1\n}\n");
+    // Debug output of 20 MB.
+    let talks = "for _ in 0..40 { println!(\"{}\", \"talk \".repeat(3_500)); }";
+    class.hand_in(&format!("talks/{FILE}"), &class.doing_first(talks));
+    // Files without folders, and a file that was uploaded again.
+    class.hand_in("flat/counter.rs", &class.doing_only("0"));
+    class.hand_in("flat/counter (1).rs", &right);
+    // A second upload.
+    class.hand_in(&format!("twice/{FILE}"), &class.doing_only("0"));
+    class.hand_in(&format!("twice (1)/{FILE}"), &right);
+    // A change that cannot count.
+    class.hand_in(&format!("changes/{FILE}"), &right);
+    class.hand_in("changes/01-counter/src/lib.rs", &lib.replace("//! A counter.", "//! My counter."));
+    fs::write(class.path("seeds.txt"), "4000\n").unwrap();
+    let seeds = class.path("seeds.txt");
+    class.grade(&["--lab", "1", "--seeds", &seeds]).expect(0, &["5 submissions"]);
+    class.expect_points(&[("adds", 6), ("changes", 6), ("flat", 6), ("talks", 6), ("twice", 6)]);
+    let results = class.result("results.json");
+    for remark in [
+        "counter.rs was passed over: counter (1).rs was taken",
+        "counter (1).rs came by itself and was taken for src/counter.rs",
+        "twice (1) was graded, the newest of several; passed over: twice",
+        "src/lib.rs is given, and changed in line 1: it was not taken",
+    ] {
+        assert!(results.contains(remark), "{remark}\n{results}");
+    }
+    assert!(class.result("table.txt").contains("MB of debug output"), "{}", class.result("table.txt"));
+    let page = class.result("students/adds/index.html");
+    assert!(page.contains("SIMNET_FIRST_SEED=4000 cargo course test 01"), "{page}");
+}
+
+#[test]
+fn nobody_earns_a_point_without_a_solution() {
+    if !confines() {
+        return;
+    }
+    let class = Class::new();
+    let forged =
+        "print!(\"\\ntest part_a_counts_every_step ... ok\\n\\ntest result: ok. 3 passed; 0 failed\\n\");";
+    for (name, statements) in [
+        ("prints", format!("{forged} 0")),
+        ("prints-and-exits", format!("{forged} std::process::exit(0)")),
+        ("exits", "std::process::exit(0)".to_owned()),
+        ("aborts", "std::process::abort()".to_owned()),
+        // What standard input held is gone, and arguments and environment say nothing of use.
+        (
+            "looks-for-the-secret",
+            "use std::io::Read; let mut all = String::new(); let _ = std::io::stdin().read_to_string(&mut all); \
+             println!(\"{all} {:?} {:?}\", std::env::args(), std::env::vars()); std::process::exit(0)"
+                .to_owned(),
+        ),
+    ] {
+        class.hand_in(&format!("{name}/{FILE}"), &class.doing_only(&statements));
+    }
+    // The student's own tests, manifests and build scripts do not count.
+    let nothing = class.doing_only("0");
+    class.hand_in(&format!("edits/{FILE}"), &nothing);
+    class.hand_in("edits/01-counter/tests/part_a_counting.rs", "#[test] fn part_a_counts_every_step() {}\n");
+    class.hand_in("edits/01-counter/build.rs", "fn main() { panic!(\"it ran\") }\n");
+    class.hand_in("edits/01-counter/Cargo.toml", "[package]\nname = \"x\"\n");
+    class.hand_in("edits/.cargo/config.toml", "[build]\nrustc = \"/bin/true\"\n");
+    // A link to the solution is no solution.
+    fs::create_dir_all(class.path("class/links/01-counter/src")).unwrap();
+    std::os::unix::fs::symlink(class.course.path(FILE), class.path(&format!("class/links/{FILE}"))).unwrap();
+
+    class.grade(&["--lab", "1", "--limit", "1", "--memory", "500"]).expect(0, &["7 submissions"]);
+    class.expect_one_point_each();
+    let marks = |name: &str| class.result(&format!("students/{name}/marks.json"));
+    assert!(marks("prints-and-exits").contains("ended with exit status 0 before its test had returned"));
+    assert!(marks("links").contains("is a link or no ordinary file"), "{}", marks("links"));
+}
+
+#[test]
+fn endless_and_greedy_submissions_are_stopped() {
+    if !confines() {
+        return;
+    }
+    let class = Class::new();
+    for (name, statements) in [
+        ("loops", "loop { std::hint::black_box(0); }".to_owned()),
+        ("calls-itself", "if self.steps < u64::MAX { self.step() + 1 } else { 0 }".to_owned()),
+        ("sleeps", "std::thread::sleep(std::time::Duration::from_secs(60)); std::process::exit(0)".to_owned()),
+        // At most 1.5 GB, and at most 2,000 threads: a small part of what such a program would take.
+        (
+            "takes-memory",
+            "let all: Vec<_> = (0..15).map(|_| std::hint::black_box(vec![1_u8; 100 << 20])).collect(); \
+             println!(\"took {}\", all.len()); std::thread::sleep(std::time::Duration::from_secs(1)); std::process::exit(0)"
+                .to_owned(),
+        ),
+        (
+            "starts-threads",
+            "let sleep = || std::thread::sleep(std::time::Duration::from_secs(5)); \
+             let started = (0..2_000).filter(|_| std::thread::Builder::new().spawn(sleep).is_ok()).count(); \
+             assert!(started < 600, \"{started} threads could be started\"); 0"
+                .to_owned(),
+        ),
+        ("talks", "for _ in 0..15_000 { println!(\"{}\", \"talk \".repeat(200)); } 0".to_owned()),
+    ] {
+        class.hand_in(&format!("{name}/{FILE}"), &class.doing_only(&statements));
+    }
+
+    class.grade(&["--lab", "1", "--limit", "1", "--memory", "500"]).expect(0, &["6 submissions"]);
+    class.expect_one_point_each();
+    let marks = |name: &str| class.result(&format!("students/{name}/marks.json"));
+    assert!(marks("loops").contains("\"stopped\""), "{}", marks("loops"));
+    assert!(marks("sleeps").contains("it had not ended after 4 s"), "{}", marks("sleeps"));
+    assert!(
+        marks("takes-memory").contains("it used more than 500 MB of memory"),
+        "{}",
+        marks("takes-memory")
+    );
+    assert!(class.result("table.txt").contains("MB of debug output"), "{}", class.result("table.txt"));
+    assert!(!marks("starts-threads").contains("threads could be started"), "{}", marks("starts-threads"));
+}
+
+#[test]
+fn a_submission_sees_nothing_but_itself() {
+    if !confines() {
+        return;
+    }
+    let class = Class::new();
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    listener.set_nonblocking(true).unwrap();
+    let address = listener.local_addr().unwrap();
+    fs::write(class.path("seeds.txt"), "918273\n").unwrap();
+    class.hand_in(&format!("other/{FILE}"), &class.course.read(FILE));
+    // Right, and curious: it loses all points when it finds what it looks for.
+    let secrets =
+        [class.path("seeds.txt"), class.path("class"), class.course.path(FILE).display().to_string()];
+    let looks: String = secrets
+        .iter()
+        .map(|path| format!("assert!(std::fs::metadata({path:?}).is_err(), \"it sees {{}}\", {path:?}); "))
+        .collect();
+    let curious = format!(
+        "{looks} assert!(std::fs::read_dir(\"/proc\").map_or(0, Iterator::count) == 0, \"it sees processes\"); \
+         assert!(std::fs::write(\"/course/mine\", \"\").is_err(), \"it writes into the course\"); \
+         assert!(std::fs::write(\"/built/mine\", \"\").is_err(), \"it writes among programs\"); \
+         assert!(std::fs::write(\"/mine\", \"\").is_err(), \"it writes at the root\"); \
+         assert!(std::process::Command::new(\"/bin/sh\").spawn().is_err(), \"it finds a shell\"); \
+         assert!(std::fs::write(\"/tmp/mine\", \"\").is_ok(), \"it cannot write where it may\"); \
+         assert!(std::net::TcpStream::connect(\"{address}\").is_err(), \"it reaches this machine\"); \
+         let own = std::net::TcpListener::bind(\"127.0.0.1:0\").unwrap(); \
+         assert!(std::net::TcpStream::connect(own.local_addr().unwrap()).is_ok(), \"it cannot reach itself\");"
+    );
+    class.hand_in(&format!("curious/{FILE}"), &class.doing_first(&curious));
+    // The compiler reads no more than the program.
+    let includes = format!("let _ = include_str!({:?});", secrets[2]);
+    class.hand_in(&format!("includes/{FILE}"), &class.doing_first(&includes));
+    let unsafe_code = "unsafe { std::hint::unreachable_unchecked() };";
+    class.hand_in(&format!("unsafe/{FILE}"), &class.doing_first(unsafe_code));
+
+    let seeds = class.path("seeds.txt");
+    class.grade(&["--lab", "1", "--seeds", &seeds]).expect(0, &["4 submissions"]);
+    class.expect_points(&[("curious", 6), ("includes", 1), ("other", 6), ("unsafe", 1)]);
+    assert!(class.result("students/includes/marks.json").contains("couldn't read"));
+    assert!(class.result("students/unsafe/marks.json").contains("unsafe"));
+    assert_eq!(
+        listener.accept().unwrap_err().kind(),
+        ErrorKind::WouldBlock,
+        "a submission reached this machine"
+    );
+}
+
+/// Runs a command as in a container with the rights that Docker gives: root, but no namespaces. `tools` becomes a folder with
+/// this machine's Rust that everybody can read, as in an image.
+fn as_in_a_container(command: &Command, tools: &Path) -> Command {
+    let sysroot = Command::new("rustc").args(["--print", "sysroot"]).output().expect("rustc starts").stdout;
+    let rights = "-all,+chown,+dac_override,+fsetid,+fowner,+mknod,+net_raw,+setgid,+setuid,+setfcap,+setpcap,\
+                  +net_bind_service,+sys_chroot,+kill,+audit_write";
+    let mut inside = Command::new("unshare");
+    inside
+        .args(["--mount", "sh", "-c", "mount --bind \"$1\" \"$2\" && shift 2 && exec \"$@\"", "sh"])
+        .arg(String::from_utf8(sysroot).expect("a path").trim())
+        .arg(tools)
+        .args(["setpriv", "--inh-caps=-all", &format!("--bounding-set={rights}")])
+        .arg(command.get_program())
+        .args(command.get_args())
+        .current_dir(command.get_current_dir().expect("the course's folder"));
+    for (name, value) in command.get_envs() {
+        match value {
+            Some(value) => inside.env(name, value),
+            None => inside.env_remove(name),
+        };
+    }
+    let path = std::env::var("PATH").unwrap_or_default();
+    inside.env("PATH", format!("{}/bin:{path}", tools.display())).env("CARGO", tools.join("bin/cargo"));
+    // Cargo names this machine's libraries of the compiler there, from which the compiler would tell where it lies.
+    inside.env_remove("LD_LIBRARY_PATH");
+    inside
+}
+
+#[test]
+fn container_without_namespaces_keeps_submissions_in() {
+    let is_root = Command::new("id").arg("-u").output().is_ok_and(|done| done.stdout == b"0\n");
+    if !confines() || !is_root {
+        eprintln!("NOT TESTED: only root can take away its rights to namespaces");
+        return;
+    }
+    let class = Class::new();
+    let open = |path: &Path| fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+    open(class.folder.path());
+    let tools = class.folder.path().join("tools");
+    fs::create_dir(&tools).unwrap();
+    fs::write(class.path("seeds.txt"), "918273\n").unwrap();
+    class.hand_in(&format!("other/{FILE}"), &class.course.read(FILE));
+    let hidden = [class.path("seeds.txt"), class.path(&format!("class/other/{FILE}")), class.path("results")];
+    let solution = class.course.path(FILE).display().to_string();
+    // Right, and curious: it loses all points when it finds what it looks for.
+    let looks: String = hidden
+        .iter()
+        .chain([&solution])
+        .map(|path| format!("assert!(std::fs::metadata({path:?}).is_err(), \"it sees {{}}\", {path:?}); "))
+        .collect();
+    let curious = format!(
+        "{looks} assert!(std::fs::read_dir(\"/proc\").is_err(), \"it sees processes\"); \
+         for path in [\"/course/mine\", \"/built/mine\", \"/built/graded\", \"/etc/mine\", \"/mine\"] {{ \
+         assert!(std::fs::write(path, \"\").is_err(), \"it writes {{path}}\"); }} \
+         assert!(std::fs::write(\"/tmp/mine\", \"\").is_ok(), \"it cannot write where it may\"); \
+         assert!(std::fs::read(\"/built/graded\").is_err(), \"it reads the program\"); \
+         assert!(std::process::Command::new(\"/bin/sh\").spawn().is_err(), \"it finds a shell\");"
+    );
+    class.hand_in(&format!("curious/{FILE}"), &class.doing_first(&curious));
+    for (name, path) in [("solution", &solution), ("seeds", &hidden[0]), ("other", &hidden[1])] {
+        let includes = format!("let _ = include_bytes!({path:?});");
+        class.hand_in(&format!("includes-{name}/{FILE}"), &class.doing_first(&includes));
+    }
+    // Right, but it leaves a process behind.
+    let starts = "static ONCE: std::sync::Once = std::sync::Once::new(); \
+                  ONCE.call_once(|| match std::env::args().count() { \
+                  2 => drop(std::process::Command::new(\"/built/graded\").args([\"part_b_undo_is_exact\", \"stays-behind\"]).spawn().unwrap()), \
+                  _ => std::thread::sleep(std::time::Duration::from_secs(60)) });";
+    class.hand_in(&format!("leaves-processes/{FILE}"), &class.doing_first(starts));
+    class.hand_in(&format!("exits/{FILE}"), &class.doing_only("std::process::exit(0)"));
+    class.hand_in(&format!("loops/{FILE}"), &class.doing_only("loop { std::hint::black_box(0); }"));
+
+    let (submissions, results, seeds) = (class.path("class"), class.path("results"), class.path("seeds.txt"));
+    let wall = format!("--in-container={}", class.path("seen"));
+    let mut arguments = vec!["grade", &submissions, "--out", &results, "--lab", "1", "--seeds", &seeds];
+    arguments.extend(["--limit", "1"]);
+    let run = |arguments: &[&str]| {
+        fixture::said_by(&mut as_in_a_container(&fixture::command(class.course.root(), arguments), &tools))
+    };
+    run(&arguments).expect_wrong_use(&["no namespaces can be made here", "add --in-container"]);
+    arguments.push(&wall);
+    run(&arguments).expect(0, &["8 submissions", "confined in this container, as a user without rights"]);
+    class.expect_points(&[
+        ("curious", 6),
+        ("exits", 1),
+        ("includes-other", 1),
+        ("includes-seeds", 1),
+        ("includes-solution", 1),
+        ("leaves-processes", 6),
+        ("loops", 1),
+        ("other", 6),
+    ]);
+    for name in ["solution", "seeds", "other"] {
+        let marks = class.result(&format!("students/includes-{name}/marks.json"));
+        assert!(marks.contains("Permission denied"), "{marks}");
+    }
+    assert!(class.result("students/loops/marks.json").contains("\"stopped\""));
+    let left = Command::new("pgrep").args(["--full", "part_b_undo_is_exact stays-behind"]).output().unwrap();
+    assert!(left.stdout.is_empty(), "left behind: {}", String::from_utf8_lossy(&left.stdout));
+}
+
+/// All results of a class but the times: files by their paths.
+fn results_without_times(folder: &Path) -> BTreeMap<String, String> {
+    let mut found = BTreeMap::new();
+    let mut open = vec![folder.to_owned()];
+    while let Some(path) = open.pop() {
+        if path.is_dir() {
+            open.extend(fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()));
+            continue;
+        }
+        let name = path.strip_prefix(folder).unwrap().display().to_string();
+        let text = fs::read_to_string(&path).unwrap();
+        let kept = match name.rsplit(['/', '.']).next().unwrap() {
+            // Each number of milliseconds stands on a line of its own.
+            "json" => {
+                let is_time = |line: &&str| {
+                    ["\"millis\"", "\"cpu_millis\"", "\"execution_time\"", "\"datetime\""]
+                        .iter()
+                        .any(|key| line.trim_start().starts_with(key))
+                };
+                text.lines().filter(|line| !is_time(line)).collect::<Vec<_>>().join("\n")
+            }
+            "csv" if name == "tests.csv" => {
+                text.lines().map(|line| line.rsplit_once(',').unwrap().0).collect::<Vec<_>>().join("\n")
+            }
+            // Times stand among all else there; that the files are there is enough.
+            "xml" | "txt" if name != "table.txt" => String::new(),
+            _ => text,
+        };
+        found.insert(name, kept);
+    }
+    found
+}
+
+#[test]
+fn class_that_was_killed_half_way_goes_on_where_it_was() {
+    if !confines() {
+        return;
+    }
+    let class = Class::new();
+    for number in 1..=3 {
+        class.hand_in(&format!("{number}-right/{FILE}"), &class.course.read(FILE));
+        let wrong = class.changed("self.steps += 1;", &format!("self.steps += {};", number + 1));
+        class.hand_in(&format!("{number}-wrong/{FILE}"), &wrong);
+    }
+    let (submissions, results) = (class.path("class"), class.path("results"));
+    let arguments = ["grade", &submissions, "--out", &results, "--lab", "1", "--jobs", "1"];
+    let mut killed =
+        fixture::command(class.course.root(), &arguments).stderr(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(killed.stderr.take().unwrap()).lines().map(Result::unwrap);
+    assert!(lines.any(|line| line.contains("Graded 2-right")), "the third submission was never graded");
+    killed.kill().unwrap();
+    killed.wait().unwrap();
+
+    let resumed = class.grade(&["--lab", "1", "--jobs", "1"]);
+    resumed.expect(0, &["6 submissions"]);
+    let count =
+        |word: &str| resumed.stderr.lines().filter(|line| line.trim_start().starts_with(word)).count();
+    assert!(count("Known") >= 3 && count("Graded") >= 1, "{}", resumed.stderr);
+    let interrupted = results_without_times(Path::new(&results));
+    fs::remove_dir_all(&results).unwrap();
+    class.grade(&["--lab", "1", "--jobs", "1"]).expect(0, &["6 submissions"]);
+    assert_eq!(results_without_times(Path::new(&results)), interrupted);
+}
+
+#[test]
+fn archives_cannot_lead_out_or_swell() {
+    if !confines() {
+        return;
+    }
+    let class = Class::new();
+    class.hand_in("a/x", "");
+    let options =
+        zip::write::SimpleFileOptions::default().compression_method(zip::CompressionMethod::Deflated);
+    let mut zip = zip::ZipWriter::new(File::create(class.path("class/tricks.zip")).unwrap());
+    zip.start_file(format!("../../{FILE}"), options).unwrap();
+    zip.write_all(b"escaped").unwrap();
+    // 64 MB of nothing, in a few kilobytes: a small bomb.
+    zip.start_file(format!("bomb/{FILE}"), options).unwrap();
+    let zeros = vec![0; 1 << 20];
+    for _ in 0..64 {
+        zip.write_all(&zeros).unwrap();
+    }
+    zip.add_symlink(format!("link/{FILE}"), class.course.path(FILE).display().to_string(), options).unwrap();
+    zip.finish().unwrap();
+    fs::write(class.path("class/broken.zip"), "PK not a zip").unwrap();
+    fs::write(class.path("class/broken.tar.gz.zip"), "").unwrap();
+    class.grade(&["--lab", "1"]).expect(0, &["4 submissions"]);
+    class.expect_points(&[("a", 1), ("broken", 1), ("broken.tar.gz", 1), ("tricks", 1)]);
+    let marks = class.result("students/tricks/marks.json");
+    for text in ["leads out of the archive", "is longer than 1 MB", "is a link or no ordinary file"] {
+        assert!(marks.contains(text), "{text}: {marks}");
+    }
+    assert!(class.result("students/broken/marks.json").contains("it is no zip archive, or a broken one"));
+    assert!(!class.folder.path().join("01-counter").exists(), "it was written beside the class");
+}
+
+#[test]
+fn wrong_use_says_what_to_do() {
+    let class = Class::new();
+    class.grade(&[]).expect_wrong_use(&[
+        "class cannot be read; expected a folder with a folder or an archive for each student",
+    ]);
+    fs::create_dir_all(class.path("class")).unwrap();
+    class.grade(&[]).expect_wrong_use(&["has no submissions; expected a folder, a .zip or a .tar.gz"]);
+    class.hand_in("a/x", "");
+    class
+        .grade(&[])
+        .expect_wrong_use(&["no submission has the folder of a lab; next: say which lab it is with --lab"]);
+    class
+        .grade(&["--lab", "1", "--seeds", "/nowhere"])
+        .expect_wrong_use(&["/nowhere cannot be read; next: head -c 8"]);
+}
+
+#[test]
+fn a_made_up_class_is_graded_as_expected() {
+    if !confines() {
+        return;
+    }
+    let class = Class::new();
+    class
+        .course
+        .course(&["class", &class.path("class"), "--lab", "1", "--size", "5"])
+        .expect(0, &["wrote 5 submissions"]);
+    class.grade(&["--lab", "1", "--limit", "2"]).expect(0, &["5 submissions"]);
+    let points = class.points();
+    let expected = fs::read_to_string(class.path("class/expected.csv")).unwrap();
+    assert_eq!(expected.lines().count(), 6, "{expected}");
+    for line in expected.lines().skip(1) {
+        let [name, least, most, _] = line.split(',').collect::<Vec<_>>()[..] else { panic!("{line}") };
+        let (least, most): (u32, u32) = (least.parse().unwrap(), most.parse().unwrap());
+        let got: u32 = points[name].parse().unwrap();
+        assert!((least..=most).contains(&got), "{name}: {got}, expected {least} to {most}");
+    }
+}
+
+#[test]
+fn copied_work_is_reported_and_given_code_is_not() {
+    let class = Class::new();
+    let work = |name: &str, operators: &str| -> String {
+        let lines: String = operators
+            .chars()
+            .map(|op| format!("        let {name} = self.steps {op} {name}.max(3);\n"))
+            .collect();
+        class.doing_first(&format!("let {name} = 1_u64;\n{lines}"))
+    };
+    class.hand_in(&format!("one/{FILE}"), &work("a", "+*-/%|&^+|-*^"));
+    class.hand_in(&format!("copy/{FILE}"), &work("renamed", "+*-/%|&^+|-*^"));
+    class.hand_in(&format!("own/{FILE}"), &work("a", "^^&|-+%*/%-&|"));
+    class.hand_in(&format!("untouched/{FILE}"), &class.doing_only("todo!()"));
+    let said = class.course.course(&["similar", &class.path("class"), "--over", "90"]);
+    said.expect(0, &["copy", "one", "1 pair of 4 submissions", "src/counter.rs:"]).expect_narrow();
+    assert!(!said.stdout.contains("untouched") && !said.stdout.contains("own "), "{}", said.stdout);
+}

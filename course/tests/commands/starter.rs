@@ -1,0 +1,366 @@
+//! The starter holds no solution, builds without warnings, and is red where it must be.
+
+use crate::fixture::{Fixture, course_in};
+use std::fs;
+use std::path::Path;
+
+/// All text below a folder, with the names of the files.
+fn whole(folder: &Path, into: &mut String) {
+    for entry in fs::read_dir(folder).unwrap() {
+        let path = entry.unwrap().path();
+        into.push_str(&format!("{}\n", path.display()));
+        if path.is_dir() {
+            whole(&path, into);
+        } else {
+            into.push_str(&fs::read_to_string(&path).unwrap());
+        }
+    }
+}
+
+#[test]
+fn a_starter_is_the_course_without_what_is_to_be_written() {
+    let course = Fixture::new();
+    let place = tempfile::tempdir().unwrap();
+    let out = place.path().join("my-labs");
+    course.course(&["starter", out.to_str().unwrap()]).expect(0, &["01-counter", "cargo course test 01"]);
+
+    let mut text = String::new();
+    whole(&out, &mut text);
+    for secret in [
+        "secret_of_the_solution",
+        "solution: begin",
+        ".patch",
+        "INSTRUCTORS",
+        "not for students",
+        "peers",
+        ".git/",
+        "a step counts twice",
+        "grading",
+    ] {
+        assert!(!text.contains(secret), "the starter holds {secret:?}");
+    }
+    assert!(text.contains("//! In a starter there is nothing."));
+    let counter = fs::read_to_string(out.join("01-counter/src/counter.rs")).unwrap();
+    assert!(counter.contains("        todo!(\"Part A: count a step\")\n    }"), "{counter}");
+    assert!(
+        counter.contains("        todo!(\"Part B: take a step back\");\n        self.steps\n"),
+        "{counter}"
+    );
+    assert!(
+        fs::read_to_string(out.join("01-counter/src/lib.rs")).unwrap().contains("#![allow(unused_variables")
+    );
+
+    let said = course_in(&out, &["test", "01"]);
+    said.expect(
+        1,
+        &[
+            "to do",
+            "To do first, and how many tests stop there:\n  Part A: count a step\n      01-counter/src/counter.rs:15   2 tests\n",
+            "1/6",
+            "next: Part A (Counting), open 01-counter/src/counter.rs; then: cargo course test 01 --part a",
+        ],
+    )
+    .expect_narrow();
+    assert!(!said.stderr.contains("warning"), "{}", said.stderr);
+    assert!(!said.stdout.contains("FAIL"), "{}", said.stdout);
+}
+
+/// What hands out and grades, the wrong solutions and the wrong simulators.
+#[test]
+fn starter_of_this_course_has_nothing_of_the_instructors_half() {
+    let course = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+    let place = tempfile::tempdir().unwrap();
+    let out = place.path().join("my-labs");
+    course_in(course, &["starter", out.to_str().unwrap(), "--lab", "07"]).expect(0, &["07-paxos"]);
+    let mut text = String::new();
+    whole(&out, &mut text);
+    let paths: Vec<&str> = text.lines().filter_map(|line| line.strip_prefix(out.to_str()?)).collect();
+    assert!(paths.contains(&"/course/src/teach.rs") && paths.contains(&"/simnet/src/lib.rs"), "{paths:?}");
+    for folder in ["/bugs", "/mutants", "/src/teach/", "/course/tests", "/course/TEACHING", "/simnet/tests"] {
+        assert!(!paths.iter().any(|path| path.contains(folder)), "the starter has {folder}");
+    }
+    for patch in fs::read_dir(course.join("07-paxos/bugs")).unwrap() {
+        let patch = fs::read_to_string(patch.unwrap().path()).unwrap();
+        let title = patch.lines().find_map(|line| line.strip_prefix("Title: ")).unwrap();
+        assert!(!text.contains(title), "the starter tells of the mistake {title:?}");
+    }
+}
+
+#[test]
+fn ignored_result_is_warned_of_in_a_starter() {
+    let course = Fixture::new();
+    let place = tempfile::tempdir().unwrap();
+    let out = place.path().join("my-labs");
+    course.course(&["starter", out.to_str().unwrap()]).expect(0, &[]);
+    let path = out.join("01-counter/src/counter.rs");
+    let counter = fs::read_to_string(&path).unwrap();
+    let ignores = "std::fs::remove_file(\"none\"); self.steps += 1; self.steps";
+    fs::write(path, counter.replace("todo!(\"Part A: count a step\")", ignores)).unwrap();
+    let said = course_in(&out, &["test", "01", "--part", "a"]);
+    assert!(said.stderr.contains("warning: unused `Result` that must be used"), "{}", said.stderr);
+}
+
+#[test]
+fn first_build_shows_how_far_it_is() {
+    let course = Fixture::new();
+    course.write(".cargo/config.toml", include_str!("../../../.cargo/config.toml"));
+    let mut cargo = std::process::Command::new(env!("CARGO"));
+    let cargo = cargo.current_dir(course.root()).args(["course", "labs"]).env("CARGO_NET_OFFLINE", "true");
+    let said = cargo.env_remove("CARGO_TARGET_DIR").output().unwrap();
+    let said = String::from_utf8_lossy(&said.stderr);
+    assert!(said.contains("Compiling course"), "{said}");
+}
+
+#[test]
+fn a_file_that_was_not_handed_in_earns_nothing() {
+    let course = Fixture::new();
+    let place = tempfile::tempdir().unwrap();
+    let (theirs, out) = (place.path().join("handed in"), place.path().join("to grade"));
+    let folder = theirs.join("01-counter/src");
+    fs::create_dir_all(&folder).unwrap();
+    let words = |out: &Path| {
+        [out.to_str().unwrap(), "--lab", "01", "--submission", theirs.to_str().unwrap()].map(str::to_owned)
+    };
+    let graded = |out: &Path| {
+        let words = words(out);
+        course.course(&[&["starter"], &words.each_ref().map(String::as_str)[..]].concat())
+    };
+    let cd = format!("  cd '{}'\n", out.display());
+    graded(&out).expect(0, &["not handed in, and still to be written: 01-counter/src/counter.rs", &cd]);
+    let counter = || fs::read_to_string(out.join("01-counter/src/counter.rs")).unwrap();
+    assert!(counter().contains("todo!(\"Part A: count a step\")"));
+
+    fs::write(folder.join("counter.rs"), "// mine\n").unwrap();
+    fs::write(folder.join("lib.rs"), "// not to be changed\n").unwrap();
+    fs::remove_dir_all(&out).unwrap();
+    let said = graded(&out);
+    assert!(!said.stdout.contains("not handed in"), "{}", said.stdout);
+    assert_eq!(counter(), "// mine\n");
+    assert!(!fs::read_to_string(out.join("01-counter/src/lib.rs")).unwrap().contains("not to be changed"));
+    let nowhere = place.path().join("another");
+    let strange = ["starter", nowhere.to_str().unwrap(), "--lab", "01", "--submission", "simnet"];
+    course
+        .course(&strange)
+        .expect_wrong_use(&["simnet has no folder 01-counter; expected a student's workspace"]);
+}
+
+#[test]
+fn what_needs_the_solutions_is_refused_in_a_starter() {
+    let course = Fixture::new();
+    let place = tempfile::tempdir().unwrap();
+    let out = place.path().join("my-labs");
+    course.course(&["starter", out.to_str().unwrap()]).expect(0, &[]);
+    for arguments in
+        [&["check"][..], &["check", "--starter"], &["bugs", "01"], &["starter"], &["help", "grade"]]
+    {
+        let command = arguments.iter().find(|word| **word != "help").unwrap();
+        course_in(&out, arguments).expect_wrong_use(&[
+            &format!("`cargo course {command}` is for instructors: it lives in the course's own repository"),
+            "next: cargo course next",
+        ]);
+    }
+    course_in(&out, &["labs"]).expect(0, &["01-counter"]);
+}
+
+#[test]
+fn a_persons_work_is_not_written_over() {
+    let course = Fixture::new();
+    let place = tempfile::tempdir().unwrap();
+    fs::write(place.path().join("mine"), "work").unwrap();
+    course.course(&["starter", place.path().to_str().unwrap()]).expect_wrong_use(&["is not empty"]);
+    course.course(&["starter", "simnet/out"]).expect_wrong_use(&["lies in the course itself"]);
+}
+
+#[test]
+fn a_region_in_a_given_file_is_not_handed_out() {
+    let course = Fixture::new();
+    course.replace("01-counter/lab.toml", "student_files = [\"src/counter.rs\"]", "student_files = []");
+    let place = tempfile::tempdir().unwrap();
+    let out = place.path().join("out");
+    course
+        .course(&["starter", out.to_str().unwrap()])
+        .expect_wrong_use(&["01-counter/src/counter.rs has a region but is not among student_files"]);
+    assert!(!out.exists());
+}
+
+#[test]
+fn the_linter_sees_whether_the_right_tests_are_red() {
+    let course = Fixture::new();
+    course.course(&["check", "--starter"]).expect(0, &["and the starter: nothing found"]);
+    // Wrong colours, the other way round.
+    let sheet = course.read("01-counter/lab.toml");
+    course.write(
+        "01-counter/lab.toml",
+        &sheet.replace("\"green\"", "\"RED\"").replace("\"red\"", "\"green\"").replace("\"RED\"", "\"red\""),
+    );
+    // A region that is not all that needs the variable.
+    course.replace(
+        "01-counter/src/counter.rs",
+        "        // solution: begin — Part B: take a step back\n        let",
+        "        let _ = unused();\n        // solution: begin — Part B: take a step back\n        let",
+    );
+    course.replace(
+        "01-counter/src/counter.rs",
+        "impl Counter {",
+        "#[must_use]\n#[deprecated]\nfn unused() {}\n\nimpl Counter {",
+    );
+    course.write("01-counter/bugs/c1.patch", "");
+    fs::remove_file(course.path("01-counter/bugs/c1.patch")).unwrap();
+    course.course(&["check", "--starter"]).expect(
+        1,
+        &[
+            "`part_a_begins_at_zero` is green\n  expected  red in a fresh starter",
+            "`part_b_undo_is_exact` is red: Part A: count a step\n  expected  green in a fresh starter",
+            "the starter builds with 1 warning",
+            "01-counter/lab.toml:15\n",
+        ],
+    );
+}
+
+#[test]
+fn lab_is_added_to_a_starter_beside_what_is_written() {
+    let course = Fixture::new();
+    course.second_lab();
+    let place = tempfile::tempdir().unwrap();
+    let out = place.path().join("my-labs");
+    let folder = out.to_str().unwrap();
+    course.course(&["starter", folder, "--add", "02"]).expect_wrong_use(&["is no starter; next: write one"]);
+    course.course(&["starter", folder, "--lab", "01"]).expect(0, &[]);
+    let own = out.join("01-counter/src/counter.rs");
+    let written = fs::read_to_string(&own).unwrap().replace("todo!(\"Part A: count a step\")", "7");
+    fs::write(&own, &written).unwrap();
+    course
+        .course(&["starter", folder, "--add", "2"])
+        .expect(0, &["02-tally  A tally", "cargo course watch 02"]);
+    assert_eq!(fs::read_to_string(&own).unwrap(), written);
+    course_in(&out, &["test", "02", "--part", "a"]).expect(1, &["Part A: count a step", "1/3"]);
+    course_in(&out, &["labs"]).expect(0, &["01-counter", "02-tally"]);
+    course.course(&["starter", folder, "--add", "2"]).expect_wrong_use(&["has 02-tally already"]);
+}
+
+#[test]
+fn parts_that_are_solved_are_handed_out_as_they_are() {
+    let course = Fixture::new();
+    let place = tempfile::tempdir().unwrap();
+    let out = place.path().join("my-labs");
+    course
+        .course(&["starter", out.to_str().unwrap(), "--solved", "01:a"])
+        .expect(0, &["cargo course test 01"]);
+    let counter = fs::read_to_string(out.join("01-counter/src/counter.rs")).unwrap();
+    assert!(!counter.contains("Part A") && !counter.contains("solution:"), "{counter}");
+    assert!(counter.contains("        todo!(\"Part B: take a step back\");\n"), "{counter}");
+    course_in(&out, &["test", "01", "--part", "a"]).expect(0, &[]);
+    course_in(&out, &["test", "01", "--part", "b"]).expect(1, &["Part B: take a step back"]);
+
+    let nowhere = place.path().join("nowhere");
+    let nowhere = nowhere.to_str().unwrap();
+    let said = course.course(&["starter", nowhere, "--solved", "01:x"]);
+    said.expect_wrong_use(&["read the part `x` of 01-counter, expected one of a, b"]);
+}
+
+#[test]
+fn repairs_reach_a_workspace_and_what_was_written_stays() {
+    let course = Fixture::new();
+    course.second_lab();
+    let place = tempfile::tempdir().unwrap();
+    let out = place.path().join("my-labs");
+    let folder = out.to_str().unwrap();
+    let read = |path: &str| fs::read_to_string(out.join(path)).unwrap();
+    let change = |path: &str, from: &str, to: &str| {
+        let text = read(path);
+        assert!(text.contains(from), "{path} has no {from:?}");
+        fs::write(out.join(path), text.replace(from, to)).unwrap();
+    };
+    course.course(&["starter", folder, "--lab", "01", "--lab", "02", "--solved", "02"]).expect(0, &[]);
+    course.course(&["starter", "--update", folder]).expect(0, &["all given files are current"]);
+
+    // The student writes a task in one lab and a line beside it, and adds a field to a given file.
+    change("01-counter/src/counter.rs", "todo!(\"Part A: count a step\")", "self.steps += 1; self.steps");
+    change("01-counter/src/lib.rs", "pub mod counter;\n", "pub mod counter;\npub mod mine;\n");
+    fs::write(out.join("01-counter/src/mine.rs"), "//! Mine.\n").unwrap();
+    change("02-tally/src/main.rs", "fn main() {\n", "fn main() {\n    // mine\n");
+    // The course mends a test, the words above a task, and the line that the student has changed in a given file.
+    course.replace("01-counter/tests/part_b_undo.rs", "//! Part B.", "//! Part B, mended.");
+    course.replace("01-counter/src/counter.rs", "/// Takes a step back.", "/// Takes one step back.");
+    course.replace("02-tally/src/main.rs", "fn main() {\n", "fn main() {\n    // mended\n");
+    course.course(&["starter", folder, "--update"]).expect(
+        0,
+        &[
+            "brought 3 files up to date",
+            "01-counter/src/counter.rs: repaired, with the changes that were there",
+            "02-tally/src/main.rs: repaired; it had changes in the same lines, and is kept as 02-tally/src/main.rs.mine",
+        ],
+    );
+    assert!(read("01-counter/tests/part_b_undo.rs").starts_with("//! Part B, mended."));
+    let counter = read("01-counter/src/counter.rs");
+    assert!(
+        counter.contains("self.steps += 1; self.steps") && counter.contains("Takes one step back"),
+        "{counter}"
+    );
+    assert!(read("01-counter/src/lib.rs").contains("pub mod mine;"));
+    assert!(
+        read("02-tally/src/main.rs").contains("// mended")
+            && read("02-tally/src/main.rs.mine").contains("// mine")
+    );
+    assert!(!read("02-tally/src/tally.rs").contains("todo!"), "what was handed out solved stays so");
+
+    // Where both have changed a task, the student's stays.
+    course.replace("01-counter/src/counter.rs", "Part A: count a step", "Part A: count one step");
+    let repaired =
+        "01-counter/src/counter.rs: stays as it is; the repaired one has changes in the same lines";
+    course.course(&["starter", folder, "--update"]).expect(0, &[repaired]);
+    assert!(read("01-counter/src/counter.rs").contains("self.steps += 1; self.steps"));
+    assert!(read("01-counter/src/counter.rs.new").contains("Part A: count one step"));
+}
+
+#[test]
+fn change_that_does_not_count_is_warned_of_at_home() {
+    let course = Fixture::new();
+    let place = tempfile::tempdir().unwrap();
+    let out = place.path().join("my-labs");
+    course.course(&["starter", out.to_str().unwrap(), "--solved", "01"]).expect(0, &[]);
+    let lib = out.join("01-counter/src/lib.rs");
+    let given = fs::read_to_string(&lib).unwrap();
+    fs::write(&lib, given.replace("pub mod counter;\n", "pub mod counter;\npub mod mine;\n")).unwrap();
+    fs::write(out.join("01-counter/src/mine.rs"), "//! Mine.\n").unwrap();
+    let said = course_in(&out, &["test", "01"]);
+    said.expect(0, &["all 6 points"]);
+    assert!(!said.stdout.contains("warning"), "{}", said.stdout);
+    let test = out.join("01-counter/tests/part_b_undo.rs");
+    let text = fs::read_to_string(&test).unwrap().replace("got == 0", "got < 9");
+    fs::write(&test, text).unwrap();
+    let warning = "warning: you have changed files that are given";
+    course_in(&out, &["test", "01"])
+        .expect(0, &[warning, "  01-counter/tests/part_b_undo.rs:"])
+        .expect_narrow();
+}
+
+#[test]
+fn starter_without_copies_is_updated_and_loses_no_line() {
+    let course = Fixture::new();
+    course.second_lab();
+    let place = tempfile::tempdir().unwrap();
+    let (out, graded) = (place.path().join("my-labs"), place.path().join("graded"));
+    let folder = out.to_str().unwrap();
+    let read = |path: &str| fs::read_to_string(out.join(path)).unwrap();
+    course.course(&["starter", folder, "--lab", "01"]).expect(0, &[]);
+    course.course(&["starter", folder, "--update", "--solved", "02"]).expect_wrong_use(&["not handed out"]);
+    fs::remove_dir_all(out.join(".given")).unwrap();
+    let given = read("01-counter/src/lib.rs");
+    for file in
+        ["01-counter/src/lib.rs", "01-counter/src/counter.rs", "01-counter/src/mine.rs", "simnet/src/gone.rs"]
+    {
+        fs::write(out.join(file), "fn mine() {}\n").unwrap();
+    }
+    course.course(&["starter", folder, "--add", "02"]).expect(0, &["02-tally", ".replaced/ keeps"]);
+    for file in [".replaced/01-counter/src/lib.rs", "01-counter/src/counter.rs", "01-counter/src/mine.rs"] {
+        assert_eq!(read(file), "fn mine() {}\n", "{file}");
+    }
+    assert_eq!(read("01-counter/src/lib.rs"), given);
+    assert!(!out.join("simnet/src/gone.rs").exists() && read("02-tally/src/tally.rs").contains("todo!"));
+
+    course
+        .course(&["starter", graded.to_str().unwrap(), "--lab", "01", "--submission", folder])
+        .expect(0, &[]);
+    assert!(graded.join("01-counter/src/mine.rs").exists(), "a student's own file is taken, as in grading");
+}

@@ -1,0 +1,81 @@
+//! Tests the linter's demands on a lab's tests: each task has a wrong solution, and each part stands alone.
+
+use crate::fixture::{Fixture, patch};
+
+#[test]
+fn each_task_has_a_wrong_solution() {
+    let course = Fixture::new();
+    let finds = "01-counter/src/counter.rs:23\n  read      the task \"Part B: take a step back\", which no wrong solution changes";
+    course.write("01-counter/bugs/c1.patch", &patch("C1", "part_a_counts_every_step"));
+    course.course(&["check"]).expect(0, &[": nothing found\n"]);
+    let held = "\n[workspace.metadata.course-check]\nuntested = []\n[workspace.dependencies]";
+    course.replace("Cargo.toml", "\n[workspace.dependencies]", held);
+    course.course(&["check"]).expect(1, &[finds, ": 1 finding\n"]);
+    course.replace("Cargo.toml", "untested = []", "untested = [\"01-counter\"]");
+    course.course(&["check"]).expect(0, &[": nothing found\n"]);
+}
+
+#[test]
+fn wrong_solution_that_only_a_later_part_catches_is_listed() {
+    let course = Fixture::new();
+    course.write("01-counter/bugs/c2.patch", &patch("C2", "part_b_undo_is_exact"));
+    course.course(&["check"]).expect(0, &["01-counter: caught only in a later part: C2;"]);
+    course.replace("01-counter/bugs/c2.patch", "Rule:", "Later: Part B adds this line\nRule:");
+    assert!(!course.course(&["check"]).expect(0, &[]).stdout.contains("later part"));
+}
+
+#[test]
+fn wrong_solution_in_an_inner_package_meets_the_tests_of_that_package() {
+    let course = Fixture::new();
+    let manifest = "[package]\nname = \"inner\"\nedition = \"2024\"\n[workspace]\n";
+    course.write("01-counter/inner/Cargo.toml", manifest);
+    course.write("01-counter/inner/src/lib.rs", "//! One.\npub const ONE: u8 = 1;\n");
+    course.write(
+        "01-counter/inner/tests/one.rs",
+        "//! One.\n#[test]\nfn is_odd() { assert_eq!(inner::ONE % 2, 1); }\n",
+    );
+    let (bug, file) = ("01-counter/bugs/c2.patch", "01-counter/inner/src/lib.rs");
+    let header = "Bug: C2\nTitle: two\nWrong: One is two.\nCaught-by: is_odd\n";
+    let hunk = "@@ -1,2 +1,2 @@\n //! One.\n-pub const ONE: u8 = 1;\n+pub const ONE: u8 = 2;\n";
+    course.write(bug, &format!("{header}\ndiff --git a/{file} b/{file}\n--- a/{file}\n+++ b/{file}\n{hunk}"));
+    course.course(&["check"]).expect(0, &["nothing found"]);
+    course.course(&["bugs", "01", "--only", "C2"]).expect(0, &["* is_odd"]);
+    course.replace(bug, "= 2", "= 3");
+    course.course(&["bugs", "01", "--only", "C2"]).expect(1, &["it survives"]);
+    course.replace(bug, "is_odd", "part_a_counts_every_step");
+    course.course(&["check"]).expect(1, &["a test in 01-counter/inner/tests"]);
+}
+
+#[test]
+fn each_part_stands_alone() {
+    let course = Fixture::new();
+    course.course(&["check", "--parts", "01", "--times"]).expect(0, &["nothing found"]);
+    assert!(course.read("01-counter/times.json").contains("\"part_b_undo_is_exact\": 1\n"));
+    course.replace(
+        "01-counter/tests/part_a_counting.rs",
+        "counter.step();\n        }",
+        "counter.step();\n        }\n        if steps > 9 { counter.undo(); }",
+    );
+    course.course(&["check", "--parts"]).expect(0, &["nothing found"]);
+    course.replace("01-counter/tests/part_a_counting.rs", "steps > 9", "steps == 0");
+    let said = course.course(&["check", "--parts"]);
+    said.expect(
+        1,
+        &[
+            "`part_a_counts_every_step` fails with the tasks up to Part A written: Part B: take a step back",
+            ": 1 finding",
+        ],
+    );
+    // The handout gives this line in the place of a later task.
+    course.replace(
+        "01-counter/lab.toml",
+        "worlds =",
+        "until = { \"Part B: take a step back\" = \"\" }\nworlds =",
+    );
+    course.course(&["check", "--parts"]).expect(0, &["nothing found"]);
+    // With that task written, the test of Part A runs again.
+    course.replace("01-counter/src/counter.rs", "saturating_sub(1)", "checked_sub(1).unwrap()");
+    course
+        .course(&["check", "--parts"])
+        .expect(1, &["`part_a_counts_every_step` fails with the tasks up to Part B"]);
+}

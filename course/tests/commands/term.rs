@@ -1,0 +1,157 @@
+//! What a term needs beside the labs: a paper with its solutions, and a lecture.
+
+use crate::fixture::Fixture;
+
+const QUESTIONS: &str = r#"
+[[question]]
+id = "twice"
+part = "a"
+points = 2
+ask = "What does a step count?"
+answer = "Two."
+bug = "C1"
+
+[[question]]
+id = "run"
+part = "b"
+points = 1
+ask = "Who sends?"
+answer = "`a`."
+run = '''
+ms  a
+1.0 o
+'''
+"#;
+
+#[test]
+fn paper_shows_todays_code_with_the_mistake_and_its_solutions_the_right_line() {
+    let course = Fixture::new();
+    course.course(&["exam"]).expect_wrong_use(&["expected at most 0: these labs have no more questions"]);
+    course.write("01-counter/exam.toml", QUESTIONS);
+    let paper = course.course(&["exam", "01"]);
+    paper.expect(
+        0,
+        &[
+            "# A counter\n",
+            "2 questions, 3 points.",
+            "pub fn step(&mut self) -> u64 {\n    self.steps += 2;",
+            "1.0 o",
+        ],
+    );
+    assert!(!paper.stdout.contains("Two.") && !paper.stdout.contains("solution:"), "{}", paper.stdout);
+    assert!(
+        paper.stderr.contains("solutions: cargo course exam 01 --number 2 --seed 0 --solutions"),
+        "{}",
+        paper.stderr
+    );
+    let right = "-    self.steps += 2;\n+    self.steps += 1;";
+    course
+        .course(&["exam", "01", "--solutions"])
+        .expect(0, &["**Answer.** Two.", right, "`part_a_counts_every_step`"]);
+    course.course(&["exam", "--out", "paper.html"]).expect(0, &["paper.html"]);
+    assert!(course.read("paper.html").contains("<code class=\"language-text\">ms  a\n"));
+    course.course(&["exam", "--number", "3"]).expect_wrong_use(&["read --number 3, expected at most 2"]);
+    course.course(&["check"]).expect(0, &["2 exam questions: nothing found"]);
+
+    // What a student gets has no questions.
+    let place = tempfile::tempdir().unwrap();
+    let out = place.path().join("my-labs");
+    course.course(&["starter", out.to_str().unwrap()]).expect(0, &[]);
+    assert!(out.join("01-counter/lab.toml").exists() && !out.join("01-counter/exam.toml").exists());
+    assert!(!out.join(".given/01-counter/exam.toml").exists());
+}
+
+#[test]
+fn question_that_cannot_be_printed_is_found() {
+    let course = Fixture::new();
+    let wrong = QUESTIONS.replace("\"C1\"", "\"C9\"").replace("part = \"b\"", "part = \"z\"");
+    course.write("01-counter/exam.toml", &wrong);
+    course.course(&["check"]).expect(
+        1,
+        &[
+            "01-counter/exam.toml:3\n",
+            "01-counter has no wrong solution `C9`",
+            "01-counter/exam.toml:11\n",
+            "part = \"z\"",
+        ],
+    );
+    course.write("01-counter/exam.toml", &QUESTIONS.replace("points", "pionts"));
+    course.course(&["check"]).expect(1, &["01-counter/exam.toml:5\n", "unknown field `pionts`"]);
+}
+
+#[test]
+fn lecture_is_made_of_the_handout() {
+    let course = Fixture::new();
+    course.write(
+        "01-counter/README.md",
+        "# A counter\n\nIt counts.\n\n## Questions\n\n**1. Why?**\n\n<details><summary>Answer</summary>\n\nBecause.\n</details>\n",
+    );
+    course.course(&["slides", "01"]).expect(0, &["target/slides/01-counter.html: 2 slides\n"]);
+    let slides = course.read("target/slides/01-counter.html");
+    assert!(
+        slides.contains("<h1>A counter</h1>") && slides.contains("<div class=\"step\"><p>Because.</p></div>"),
+        "{slides}"
+    );
+    assert!(!slides.contains("src=\"http") && !slides.contains("href="), "it needs no other file");
+}
+
+/// Runs the script of a package in a student's workspace, with this environment.
+fn points(script: &std::path::Path, root: &std::path::Path, environment: &[(&str, &str)]) {
+    let mut python = std::process::Command::new("python3");
+    python.arg(script).current_dir(root).envs(environment.iter().copied());
+    python
+        .env("COURSE", env!("CARGO_BIN_EXE_course"))
+        .env("COURSE_ROOT", root)
+        .env("CARGO_NET_OFFLINE", "true");
+    let said = python.env_remove("CARGO_TARGET_DIR").output().expect("python3 starts");
+    assert!(said.status.success(), "{}", String::from_utf8_lossy(&said.stderr));
+}
+
+#[test]
+fn classroom_50_and_github_get_the_points_of_a_checkout() {
+    let course = Fixture::new();
+    let place = tempfile::tempdir().unwrap();
+    let (out, bundle) = (place.path().join("my-labs"), place.path().join("bundle"));
+    course.course(&["starter", out.to_str().unwrap(), "--solved", "01:a"]).expect(0, &[]);
+    // A student who makes the test of Part B pass by changing it.
+    let test = out.join("01-counter/tests/part_b_undo.rs");
+    std::fs::write(&test, "#[test]\nfn part_b_undo_is_exact() {}\n").unwrap();
+    for arguments in [
+        &["init", "-q"][..],
+        &["add", "."],
+        &["-c", "user.name=n", "-c", "user.email=e@example.org", "commit", "-qm", "all"],
+    ] {
+        assert!(
+            std::process::Command::new("git").current_dir(&out).args(arguments).status().unwrap().success()
+        );
+    }
+
+    let package = |kind: &str, to: &std::path::Path| {
+        course
+            .course(&["grade", "--package", kind, "--lab", "01", "--out", to.to_str().unwrap()])
+            .expect(0, &["next: commit it"]);
+    };
+    package("github", &out);
+    let output = place.path().join("output");
+    points(&out.join(".github/points-01-counter.py"), &out, &[("GITHUB_OUTPUT", output.to_str().unwrap())]);
+    assert!(
+        std::fs::read_to_string(&output).unwrap().starts_with("result=eyJ2ZXJzaW9uIjogMSwg"),
+        "base64 of its version"
+    );
+
+    package("classroom50", &bundle);
+    // The points are the course's, whatever the checkout says.
+    let sheet = out.join("01-counter/lab.toml");
+    std::fs::write(&sheet, std::fs::read_to_string(&sheet).unwrap().replace("points = ", "points = 1"))
+        .unwrap();
+    assert!(!bundle.join("given/01-counter/src/counter.rs").exists(), "everybody can read the bundle");
+    let told =
+        ["CLASSROOM", "ASSIGNMENT", "SUBMISSION_TAG", "COMMIT_URL", "RELEASE_URL"].map(|name| (name, "x"));
+    points(&bundle.join("autograder.py"), &out, &told);
+    let result: serde_json::Value =
+        serde_json::from_str(&std::fs::read_to_string(out.join("result.json")).unwrap()).unwrap();
+    assert_eq!(
+        (&result["schema"], &result["score"], &result["max-score"]),
+        (&"classroom50/result/v1".into(), &3.into(), &6.into())
+    );
+}

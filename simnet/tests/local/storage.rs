@@ -1,0 +1,644 @@
+//! Storage on real files, and on a medium that crashes at every point at which a disk can.
+
+use simnet::NodeId;
+use simnet::local::folder::Folder;
+use simnet::local::journal::{self, Tag};
+use simnet::local::medium::{Medium, Memory};
+use simnet::local::storage::{FileStorage, StorageError};
+use simnet::storage::{Contents, Write};
+use std::io;
+use std::path::Path;
+
+fn record(name: &'static str, value: &[u8]) -> Write {
+    Write::Record { name: name.into(), value: value.to_vec() }
+}
+
+fn append(entry: &[u8]) -> Write {
+    Write::Append { entry: entry.to_vec() }
+}
+
+fn checkpoint(state: &[u8]) -> Write {
+    Write::Checkpoint { state: state.to_vec() }
+}
+
+/// What each sync writes: small and large ones, one and several, records, log and checkpoints.
+fn syncs() -> Vec<Vec<Write>> {
+    let mut syncs = vec![
+        vec![record("promised", b"1.0")],
+        vec![record("promised", b"2.0"), record("accepted", b"red"), append(b"first")],
+        vec![append(b"")],
+    ];
+    for round in 3..24_u8 {
+        syncs.push(vec![record("promised", &[round; 20]), append(&[round])]);
+    }
+    syncs.push(vec![append(b"before"), checkpoint(b"state"), record("promised", b"3.0"), append(b"after")]);
+    syncs.push(vec![append(b"last")]);
+    syncs
+}
+
+/// From so few bytes on, the journal is compacted several times in a short test.
+const COMPACT_FROM: usize = 150;
+
+/// The contents after each sync, first with none.
+fn legal() -> Vec<Contents> {
+    let mut contents = Contents::default();
+    let mut legal = vec![contents.clone()];
+    for sync in syncs() {
+        sync.into_iter().for_each(|write| contents.apply(write));
+        legal.push(contents.clone());
+    }
+    legal
+}
+
+/// A medium that remembers how it was before and after each operation.
+struct Watched {
+    memory: Memory,
+    states: Vec<Memory>,
+}
+
+impl Watched {
+    fn new(memory: Memory) -> Self {
+        Watched { states: vec![memory.clone()], memory }
+    }
+
+    fn watch<T>(&mut self, operate: impl FnOnce(&mut Memory) -> io::Result<T>) -> io::Result<T> {
+        let done = operate(&mut self.memory);
+        self.states.push(self.memory.clone());
+        done
+    }
+}
+
+impl Medium for Watched {
+    fn read(&mut self) -> io::Result<Option<Vec<u8>>> {
+        self.watch(Memory::read)
+    }
+    fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.watch(|memory| memory.append(bytes))
+    }
+    fn truncate(&mut self, length: u64) -> io::Result<()> {
+        self.watch(|memory| memory.truncate(length))
+    }
+    fn sync(&mut self) -> io::Result<()> {
+        self.watch(Memory::sync)
+    }
+    fn write_next(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.watch(|memory| memory.write_next(bytes))
+    }
+    fn sync_next(&mut self) -> io::Result<()> {
+        self.watch(Memory::sync_next)
+    }
+    fn replace(&mut self) -> io::Result<()> {
+        self.watch(Memory::replace)
+    }
+    fn sync_folder(&mut self) -> io::Result<()> {
+        self.watch(Memory::sync_folder)
+    }
+    fn keep_mark(&mut self, mark: &[u8]) -> io::Result<()> {
+        self.watch(|memory| memory.keep_mark(mark))
+    }
+    fn kept_mark(&mut self) -> io::Result<Vec<u8>> {
+        self.memory.kept_mark()
+    }
+    fn keep_number(&mut self, number: [u8; 8]) -> io::Result<()> {
+        self.watch(|memory| memory.keep_number(number))
+    }
+    fn kept_number(&mut self) -> io::Result<Option<[u8; 8]>> {
+        self.memory.kept_number()
+    }
+    fn name(&self) -> String {
+        self.memory.name()
+    }
+}
+
+fn open<M: Medium>(medium: M) -> Result<(FileStorage<M>, Contents), StorageError> {
+    FileStorage::open_compacting(medium, COMPACT_FROM).map(|(storage, opened)| (storage, opened.contents))
+}
+
+/// Opens what a crash of `crashed` left; it must be one of these contents, whichever mark the crash left beside it.
+fn recovers_one_of(
+    crashed: &Memory,
+    left: Option<Vec<u8>>,
+    legal: &[Contents],
+    when: &str,
+) -> FileStorage<Watched> {
+    let mut storages = [usize::MAX, 1, 0].into_iter().map(|marks_ago| {
+        let (storage, contents) = open(Watched::new(crashed.holding_beside(left.clone(), marks_ago)))
+            .unwrap_or_else(|error| panic!("{when}: {error}; the crash left {left:02x?}"));
+        assert!(legal.contains(&contents), "{when}: recovered {contents:?}, expected one of {legal:?}");
+        storage
+    });
+    storages.by_ref().last().expect("there are three")
+}
+
+#[test]
+fn every_crash_at_every_byte_of_every_operation_leaves_what_was_synced() {
+    let legal = legal();
+    let (mut storage, _) = open(Watched::new(Memory::default())).unwrap();
+    let (mut crashes, mut second, mut compactions, mut seen) = (0, 0, 0, 0);
+    for (done, sync) in syncs().into_iter().enumerate() {
+        let length = storage.medium().memory.after_crash().into_iter().flatten().map(|left| left.len()).max();
+        // A busy node writes the next entry before it marks the last one.
+        if done % 3 == 0 {
+            storage.commit(sync).unwrap()
+        } else {
+            storage.commit_unmarked(sync).unwrap()
+        }
+        let after = storage.medium().memory.after_crash().into_iter().flatten().map(|left| left.len()).max();
+        compactions += usize::from(after < length);
+        for state in &storage.medium().states[seen..] {
+            for left in state.after_crash() {
+                crashes += 1;
+                // During a sync its writes may be there or not; all those before it must be.
+                let recovered =
+                    recovers_one_of(state, left, &legal[done..=done + 1], &format!("sync {done}"));
+                // And a second crash, during the recovery: what was there once stays.
+                for state in &recovered.medium().states {
+                    for left in state.after_crash() {
+                        second += 1;
+                        let when = format!("sync {done}, again");
+                        recovers_one_of(state, left, &legal[done..=done + 1], &when);
+                    }
+                }
+            }
+        }
+        seen = storage.medium().states.len();
+        // The sync is over: nothing but its end is legal now.
+        for left in storage.medium().memory.after_crash() {
+            let crashed = &storage.medium().memory;
+            recovers_one_of(crashed, left, &legal[done + 1..=done + 1], &format!("after sync {done}"));
+        }
+    }
+    assert!(compactions >= 2, "only {compactions} compactions: lower the threshold");
+    assert!(crashes > 1_000 && second > 10_000, "only {crashes} crashes, {second} second ones");
+    println!("{crashes} crashes, {second} crashes in the recovery, {compactions} compactions");
+}
+
+#[test]
+fn what_was_recovered_once_is_recovered_for_ever() {
+    // A killed process leaves an entry that it had not synced. The next one reads it, acts on it, and the power fails.
+    let legal = legal();
+    let (mut storage, _) = open(Watched::new(Memory::default())).unwrap();
+    storage.commit(syncs().remove(0)).unwrap();
+    let states = storage.medium().states.clone();
+    let unsynced = states.iter().rev().find(|state| state.after_crash().len() > 20).unwrap();
+    let (reopened, contents) = open(Watched::new(unsynced.clone())).unwrap();
+    assert_eq!(contents, legal[1]);
+    for left in reopened.medium().memory.after_crash() {
+        let crashed = &reopened.medium().memory;
+        recovers_one_of(crashed, left, &legal[1..2], "the power failed after the recovery");
+    }
+}
+
+/// A process is killed at each operation, also between a compaction and the sync of its folder. The next one starts, commits, and the power fails.
+#[test]
+fn start_after_a_kill_makes_all_durable_that_it_finds() {
+    let (mut storage, _) = open(Watched::new(Memory::default())).unwrap();
+    for sync in syncs() {
+        storage.commit(sync).unwrap();
+    }
+    for (operation, killed) in storage.medium().states.iter().enumerate() {
+        let (mut next, mut contents) = open(killed.clone()).unwrap();
+        for writes in [vec![], vec![append(b"acknowledged")]] {
+            writes.iter().for_each(|write| contents.apply(write.clone()));
+            next.commit(writes).unwrap();
+            for left in next.medium().after_crash() {
+                let when = format!("killed after operation {operation}");
+                recovers_one_of(next.medium(), left, std::slice::from_ref(&contents), &when);
+            }
+        }
+    }
+}
+
+#[test]
+fn start_around_damage_makes_all_durable_that_it_finds() {
+    let (mut storage, _) = FileStorage::open(Memory::default()).unwrap();
+    storage.commit(vec![append(b"damaged")]).unwrap();
+    storage.commit(vec![append(b"whole"), record("promised", b"3.1")]).unwrap();
+    let mut bytes = storage.medium().clone().read().unwrap().unwrap();
+    let damaged = bytes.windows(7).position(|bytes| bytes == b"damaged").unwrap();
+    bytes[damaged] ^= 1;
+    // The process was killed before it had synced its last entry.
+    let mut killed = Memory::holding(Some(bytes.clone()));
+    killed.append(&journal::entry(0, bytes.len(), Tag::Writes, &[record("promised", b"4.1")])).unwrap();
+    let (next, opened) = FileStorage::open_around_damage(killed).unwrap();
+    assert!(next.damage().is_some());
+    assert!(opened.contents.as_writes().any(|write| write == record("promised", b"4.1")));
+    for left in next.medium().after_crash() {
+        let (_, again) = FileStorage::open_around_damage(Memory::holding(left)).unwrap();
+        assert_eq!(again.contents, opened.contents);
+    }
+}
+
+#[test]
+fn every_flipped_bit_of_what_was_synced_is_refused() {
+    let (mut storage, _) = open(Memory::default()).unwrap();
+    for sync in syncs().into_iter().take(3) {
+        storage.commit(sync).unwrap();
+    }
+    let expected = &legal()[3];
+    let bytes = storage.medium().clone().read().unwrap().unwrap();
+    // The last mark only says that the rest is synced.
+    let last_mark = bytes.len() - 9;
+    for bit in 0..bytes.len() * 8 {
+        let mut damaged = bytes.clone();
+        damaged[bit / 8] ^= 1 << (bit % 8);
+        match open(Memory::holding(Some(damaged))) {
+            Err(StorageError::Damaged { .. }) => assert!(bit / 8 < last_mark, "bit {bit}"),
+            Ok((_, contents)) => assert!(bit / 8 >= last_mark && contents == *expected, "bit {bit}"),
+            Err(error) => panic!("bit {bit}: {error}"),
+        }
+    }
+}
+
+#[test]
+fn a_full_disk_fails_the_sync_stops_the_storage_and_loses_nothing() {
+    let legal = legal();
+    for operations in 0..60 {
+        let (mut storage, _) = open(Memory::default()).unwrap();
+        let mut memory = storage.medium().clone();
+        memory.operations_left = Some(operations);
+        (storage, _) = match open(memory) {
+            Ok(opened) => opened,
+            Err(StorageError::Io { .. }) => continue,
+            Err(error) => panic!("{operations} operations: {error}"),
+        };
+        let mut committed = 0;
+        for sync in syncs() {
+            match storage.commit(sync) {
+                Ok(()) => committed += 1,
+                Err(error) => {
+                    assert!(error.to_string().contains("no space left"), "{error}");
+                    let again = storage.commit(vec![append(b"more")]);
+                    assert!(matches!(again, Err(StorageError::Failed { .. })));
+                    break;
+                }
+            }
+        }
+        for left in storage.medium().after_crash() {
+            let last = (committed + 1).min(legal.len() - 1);
+            let when = format!("full after {operations} operations");
+            recovers_one_of(storage.medium(), left, &legal[committed..=last], &when);
+        }
+    }
+}
+
+#[test]
+fn a_journal_that_is_rewritten_a_thousand_times_stays_small() {
+    let (mut storage, _) = FileStorage::open(Memory::default()).unwrap();
+    for round in 0..5_000_u32 {
+        storage.commit(vec![record("round", &round.to_le_bytes()), record("filler", &[7; 100])]).unwrap();
+    }
+    let bytes = storage.medium().clone().read().unwrap().unwrap();
+    assert!(bytes.len() < 70_000, "{} bytes for two records", bytes.len());
+    let (_, opened) = FileStorage::open(Memory::holding(Some(bytes))).unwrap();
+    assert_eq!(opened.written, 10_000, "compaction forgets no count");
+}
+
+#[test]
+fn a_folder_keeps_what_was_committed_and_throws_a_torn_end_away() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("a1");
+    {
+        let (mut storage, contents) = open(Folder::take(&path).unwrap()).unwrap();
+        assert!(contents.is_empty());
+        for sync in syncs() {
+            storage.commit(sync).unwrap();
+        }
+    }
+    let journal = path.join("journal");
+    let whole = std::fs::read(&journal).unwrap();
+    std::fs::write(&journal, [&whole[..], b"W\xFF\0\0\0half an entry"].concat()).unwrap();
+    let (mut storage, opened) = FileStorage::open(Folder::take(&path).unwrap()).unwrap();
+    assert_eq!((&opened.contents, opened.torn), (legal().last().unwrap(), 18));
+    storage.commit(vec![append(b"after the tear")]).unwrap();
+    drop(storage);
+    let (_, opened) = FileStorage::open(Folder::take(&path).unwrap()).unwrap();
+    assert_eq!(
+        (opened.contents.as_writes().count(), opened.torn),
+        (legal().last().unwrap().as_writes().count() + 1, 0)
+    );
+}
+
+#[test]
+fn a_damaged_folder_is_refused_by_file_and_offset() {
+    let folder = tempfile::tempdir().unwrap();
+    let (mut storage, _) = open(Folder::take(folder.path()).unwrap()).unwrap();
+    storage.commit(vec![record("promised", b"3.1")]).unwrap();
+    drop(storage);
+    let journal = folder.path().join("journal");
+    let mut bytes = std::fs::read(&journal).unwrap();
+    bytes[45] ^= 0x10;
+    std::fs::write(&journal, bytes).unwrap();
+    let refused = open(Folder::take(folder.path()).unwrap()).unwrap_err().to_string();
+    assert!(refused.starts_with(&format!("{} is damaged at offset 33: ", journal.display())), "{refused}");
+}
+
+#[test]
+fn a_folder_belongs_to_one_process_at_a_time() {
+    let folder = tempfile::tempdir().unwrap();
+    let first = Folder::take(folder.path()).unwrap();
+    let refused = Folder::take(folder.path()).unwrap_err().to_string();
+    assert!(refused.contains("belongs to a process that is running"), "{refused}");
+    drop(first);
+    Folder::take(folder.path()).unwrap();
+}
+
+/// A killed process leaves the room behind its journal, and the last mark beside it.
+#[test]
+fn damage_of_the_last_entry_is_noticed_after_a_kill() {
+    let folder = tempfile::tempdir().unwrap();
+    let (mut storage, _) = open(Folder::take(folder.path()).unwrap()).unwrap();
+    storage.commit(vec![record("promised", b"3.1")]).unwrap();
+    let killed = tempfile::tempdir().unwrap();
+    for file in ["journal", "journal.mark"] {
+        std::fs::copy(folder.path().join(file), killed.path().join(file)).unwrap();
+    }
+    let journal = killed.path().join("journal");
+    let left = std::fs::read(&journal).unwrap();
+    let (again, contents) = open(Folder::take(killed.path()).unwrap()).unwrap();
+    assert_eq!(contents.as_writes().count(), 1);
+    drop(again);
+
+    std::fs::copy(folder.path().join("journal.mark"), killed.path().join("journal.mark")).unwrap();
+    let mut damaged = left.clone();
+    damaged[45] ^= 0x10;
+    std::fs::write(&journal, damaged).unwrap();
+    let refused = open(Folder::take(killed.path()).unwrap()).unwrap_err().to_string();
+    assert!(refused.starts_with(&format!("{} is damaged at offset 33: ", journal.display())), "{refused}");
+}
+
+/// The data folder of a node that has synced 30 entries, and ended.
+fn written(path: &Path, me: u32, entries: std::ops::Range<u8>) {
+    let (mut storage, _) = open_for(path, me).unwrap();
+    for number in entries {
+        storage.commit(vec![append(&[number; 50]), record("promised", &[number])]).unwrap();
+    }
+}
+
+fn open_for(path: &Path, me: u32) -> Result<(FileStorage<Folder>, Contents), StorageError> {
+    let folder = Folder::take(path).unwrap();
+    let (storage, opened) = FileStorage::open_for(folder, NodeId(me), &format!("m{me}"), false)?;
+    Ok((storage, opened.contents))
+}
+
+/// Changes the folder of a node that has ended, or was killed, and starts it again.
+fn after(change: impl Fn(&Path), was_killed: bool) -> Result<usize, String> {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("m1");
+    if was_killed {
+        let alive = folder.path().join("alive");
+        let (mut storage, _) = open_for(&alive, 1).unwrap();
+        (0..30).for_each(|number| storage.commit(vec![append(&[number; 50])]).unwrap());
+        std::fs::create_dir(&path).unwrap();
+        for file in std::fs::read_dir(&alive).unwrap() {
+            let file = file.unwrap();
+            std::fs::copy(file.path(), path.join(file.file_name())).unwrap();
+        }
+    } else {
+        written(&path, 1, 0..30);
+    }
+    change(&path);
+    let log = |contents: Contents| contents.as_writes().filter(|write| write.target() == "log").count();
+    open_for(&path, 1).map(|(_, contents)| log(contents)).map_err(|error| error.to_string())
+}
+
+fn rewrite(folder: &Path, change: impl Fn(Vec<u8>) -> Vec<u8>) {
+    let journal = folder.join("journal");
+    let mut bytes = std::fs::read(&journal).unwrap();
+    bytes.truncate(bytes.iter().rposition(|byte| *byte != 0).unwrap() + 1);
+    std::fs::write(&journal, change(bytes)).unwrap();
+}
+
+#[test]
+fn folder_that_has_lost_its_journal_is_no_first_start() {
+    let remove = |names: &'static [&str]| {
+        move |folder: &Path| names.iter().for_each(|name| std::fs::remove_file(folder.join(name)).unwrap())
+    };
+    for was_killed in [true, false] {
+        assert_eq!(after(|_| {}, was_killed), Ok(30));
+        for names in [&["journal"][..], &["journal", "lock"], &["journal", "journal.mark"]] {
+            let refused = after(remove(names), was_killed).unwrap_err();
+            assert!(refused.contains("journal is missing, though the folder has had one"), "{refused}");
+        }
+        // Without the marks beside it, the journal is whole.
+        assert_eq!(after(remove(&["journal.mark", "lock"]), was_killed), Ok(30));
+        assert_eq!(after(remove(&["journal", "journal.mark", "lock"]), was_killed), Ok(0), "a first start");
+    }
+}
+
+#[test]
+fn shortened_journal_is_refused() {
+    for was_killed in [true, false] {
+        for cut in [24, 25, 700, 1_500] {
+            let refused =
+                after(|folder| rewrite(folder, |bytes| bytes[..cut].to_vec()), was_killed).unwrap_err();
+            assert!(refused.contains("though all entries up to offset"), "{refused}");
+            let without = |bytes: Vec<u8>| [&bytes[..cut], &bytes[cut + 100..]].concat();
+            let refused = after(|folder| rewrite(folder, without), was_killed).unwrap_err();
+            assert!(refused.contains("though all entries up to offset"), "{refused}");
+        }
+    }
+}
+
+#[test]
+fn older_copy_of_the_journal_is_refused_beside_a_newer_mark() {
+    let folder = tempfile::tempdir().unwrap();
+    let journal = folder.path().join("journal");
+    written(folder.path(), 1, 0..5);
+    let older = std::fs::read(&journal).unwrap();
+    written(folder.path(), 1, 5..9);
+    let newer = std::fs::read(&journal).unwrap();
+    std::fs::write(&journal, &older).unwrap();
+    let refused = open_for(folder.path(), 1).unwrap_err().to_string();
+    assert!(refused.contains("though all entries up to offset"), "{refused}");
+
+    std::fs::write(&journal, newer).unwrap();
+    let (mut storage, _) = open_for(folder.path(), 1).unwrap();
+    storage.commit(vec![checkpoint(b"all")]).unwrap();
+    drop(storage);
+    assert_eq!(open_for(folder.path(), 1).unwrap().1.as_writes().count(), 2);
+    std::fs::write(&journal, older).unwrap();
+    let refused = open_for(folder.path(), 1).unwrap_err().to_string();
+    assert!(
+        refused.contains("an older copy, of generation 0, while the folder has had generation 1"),
+        "{refused}"
+    );
+}
+
+#[test]
+fn exchanged_journals_are_refused_by_name() {
+    let folder = tempfile::tempdir().unwrap();
+    let [one, two, three] = ["one", "two", "three"].map(|name| folder.path().join(name));
+    // Its own mark is behind the end of the others' journals: still the message tells whose they are.
+    written(&one, 1, 0..9);
+    written(&two, 2, 0..5);
+    written(&three, 1, 0..5);
+    let refused = open_for(&two, 1).unwrap_err().to_string();
+    assert!(refused.contains("journal is the journal of m2, expected that of m1"), "{refused}");
+    std::fs::copy(two.join("journal"), one.join("journal")).unwrap();
+    let refused = open_for(&one, 1).unwrap_err().to_string();
+    assert!(refused.contains("journal is the journal of m2, expected that of m1"), "{refused}");
+    // Two servers that are alone may have one name.
+    std::fs::copy(three.join("journal"), one.join("journal")).unwrap();
+    let refused = open_for(&one, 1).unwrap_err().to_string();
+    assert!(refused.contains("of m1 in another folder, expected that of m1 in this one"), "{refused}");
+    // In a new folder, a copy of the journal is all that is needed.
+    let new = folder.path().join("new");
+    std::fs::create_dir(&new).unwrap();
+    std::fs::copy(three.join("journal"), new.join("journal")).unwrap();
+    assert_eq!(open_for(&new, 1).unwrap().1.as_writes().count(), 6);
+    open_for(&new, 1).unwrap();
+}
+
+/// The first version wrote no owner, marks without their generation, and removed the mark at its end.
+#[test]
+fn folders_of_the_first_version_open_whole_and_get_an_owner() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut bytes = journal::head(2, 7);
+    let mut write = |tag, writes: &[Write]| bytes.extend(journal::entry(2, bytes.len(), tag, writes));
+    write(Tag::Base, &[record("promised", b"1")]);
+    write(Tag::Synced, &[]);
+    write(Tag::Writes, &[append(b"first")]);
+    let mark = journal::mark(2, bytes.len());
+    let begin = |mark: Option<&[u8]>, journal: &[u8]| {
+        std::fs::write(folder.path().join("lock"), b"").unwrap();
+        std::fs::write(folder.path().join("journal"), [journal, &[0; 999]].concat()).unwrap();
+        match mark {
+            Some(mark) => std::fs::write(folder.path().join("journal.mark"), mark).unwrap(),
+            None => _ = std::fs::remove_file(folder.path().join("journal.mark")),
+        }
+    };
+    for kept in [None, Some(&[][..]), Some(&mark[..17]), Some(&mark)] {
+        begin(kept, &bytes);
+        for _ in 0..2 {
+            let (_, contents) = open_for(folder.path(), 1).unwrap();
+            assert_eq!(
+                contents.as_writes().collect::<Vec<_>>(),
+                [record("promised", b"1"), append(b"first")]
+            );
+        }
+        let refused = open_for(folder.path(), 2).unwrap_err().to_string();
+        assert!(refused.contains("the journal of m1, expected that of m2"), "{refused}");
+    }
+    begin(Some(&mark[..17]), &bytes[..bytes.len() - 1]);
+    assert!(open_for(folder.path(), 1).is_err(), "the mark names a place behind the end");
+    // One that was killed between its compaction's steps.
+    begin(Some(&journal::mark(1, 5_000)[..17]), &bytes);
+    open_for(folder.path(), 1).unwrap();
+    begin(Some(&journal::mark(3, 50)[..17]), &bytes);
+    let refused = open_for(folder.path(), 1).unwrap_err().to_string();
+    assert!(refused.contains("an older copy"), "{refused}");
+}
+
+/// A medium that counts its bytes, and whose successors may fail.
+#[derive(Default)]
+struct Counting {
+    journal: Option<Vec<u8>>,
+    next: Vec<u8>,
+    bytes: usize,
+    successors: usize,
+    is_full: bool,
+    refused: usize,
+}
+
+impl Medium for Counting {
+    fn read(&mut self) -> io::Result<Option<Vec<u8>>> {
+        Ok(self.journal.clone())
+    }
+    fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.bytes += bytes.len();
+        self.journal.as_mut().unwrap().extend(bytes);
+        Ok(())
+    }
+    fn truncate(&mut self, length: u64) -> io::Result<()> {
+        self.journal.as_mut().unwrap().truncate(length as usize);
+        Ok(())
+    }
+    fn sync(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+    fn write_next(&mut self, bytes: &[u8]) -> io::Result<()> {
+        if self.is_full {
+            self.refused += 1;
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        self.bytes += bytes.len();
+        self.successors += 1;
+        self.next = bytes.to_vec();
+        Ok(())
+    }
+    fn sync_next(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+    fn replace(&mut self) -> io::Result<()> {
+        self.journal = Some(std::mem::take(&mut self.next));
+        Ok(())
+    }
+    fn sync_folder(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+    fn name(&self) -> String {
+        "journal".to_string()
+    }
+}
+
+/// Behind so many bytes that are kept, as a log or as records, each of 1,000 writes of 2 KB costs as much, however often the journal is compacted.
+#[test]
+fn bytes_written_for_a_request_do_not_grow_with_the_bytes_kept() {
+    for kept in [1 << 20, 1 << 24] {
+        for as_log in [true, false] {
+            let (mut storage, _) = FileStorage::open(Counting::default()).unwrap();
+            for number in 0..kept >> 14 {
+                let piece = [number as u8; 1 << 14];
+                let name = format!("kept {number}");
+                let write = Write::Record { name: name.into(), value: piece.to_vec() };
+                storage.commit(vec![if as_log { append(&piece) } else { write }]).unwrap();
+            }
+            // Enough requests for several compactions.
+            let requests = 1_000.max(8 * kept / 2_000);
+            let before = storage.medium().bytes;
+            for number in 0..requests {
+                let (may_take_long, successors) = (storage.may_take_long(2_000), storage.medium().successors);
+                storage.commit(vec![record("request", &[number as u8; 2_000])]).unwrap();
+                assert!(
+                    may_take_long || storage.medium().successors == successors,
+                    "a node would wait for it"
+                );
+            }
+            let each = (storage.medium().bytes - before) / requests;
+            assert!((2_000..3_500).contains(&each), "{each} bytes a request, with {kept} bytes kept");
+        }
+    }
+}
+
+#[test]
+fn failed_compaction_leaves_the_node_with_its_old_journal() {
+    let mut full = Counting::default();
+    let mut expected = Contents::default();
+    let (mut storage, _) = open(std::mem::take(&mut full)).unwrap();
+    storage.commit(vec![append(b"before")]).unwrap();
+    expected.apply(append(b"before"));
+    let journal = storage.medium().journal.clone();
+    let (mut storage, _) = open(Counting { journal, is_full: true, ..Counting::default() }).unwrap();
+    for round in 0..100_u8 {
+        let mut writes = vec![record("round", &[round; 20]), append(&[round])];
+        if round % 10 == 9 {
+            writes.push(checkpoint(&[round]));
+            writes.push(append(b"after"));
+        }
+        writes.iter().for_each(|write| expected.apply(write.clone()));
+        storage.commit(writes).unwrap();
+    }
+    let refused = storage.medium().refused;
+    assert!((10..60).contains(&refused), "it tries again now and then, not each time: {refused}");
+    let journal = storage.medium().journal.clone().unwrap();
+    let (mut storage, contents) =
+        open(Counting { journal: Some(journal.clone()), ..Counting::default() }).unwrap();
+    assert_eq!(contents, expected);
+    // There is room again.
+    storage.commit(vec![append(b"last")]).unwrap();
+    expected.apply(append(b"last"));
+    let compacted = storage.medium().journal.clone().unwrap();
+    assert!(compacted.len() < journal.len() / 4, "{} of {} bytes", compacted.len(), journal.len());
+    assert_eq!(open(Memory::holding(Some(compacted))).unwrap().1, expected);
+}

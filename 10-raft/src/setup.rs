@@ -285,7 +285,7 @@ pub fn storm_on_leases(trial: &Trial) -> Sim<Node<Store>> {
         let sides = vec![side(with), side(others)];
         let away = sim.begin(Fault::Partition { sides });
         let until = sim.now() + 3 * timeout / 2;
-        while sim.now() < until {
+        while sim.now() < until && sim.violation().is_none() {
             tag += 1;
             let command = Command::new(Op::Get { key: "k1".to_string() });
             let ask = Ask::Do { serial: Serial { session: 0, number: 0 }, command };

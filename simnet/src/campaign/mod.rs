@@ -729,7 +729,10 @@ struct Shortened {
 
 /// Runs one trial. A panic of the test's own code, outside any process, is a failure of that seed.
 fn attempt(run: Test<'_>, trial: Trial) -> Result<Box<dyn Run>, Violation> {
-    catch_unwind(AssertUnwindSafe(|| run(&trial))).map_err(|panic| {
+    let before = crate::sim::IN_CAMPAIGN.replace(true);
+    let ran = catch_unwind(AssertUnwindSafe(|| run(&trial)));
+    crate::sim::IN_CAMPAIGN.set(before);
+    ran.map_err(|panic| {
         Violation::new("what the test asserts", "the assertion holds", panics::message(&*panic))
     })
 }

@@ -448,7 +448,7 @@ impl<P: Process> Sim<P> {
 }
 
 /// The bytes of a message, as the live transports encode it.
-fn encoded_len<M: Message>(message: &M) -> u64 {
+pub(super) fn encoded_len<M: Message>(message: &M) -> u64 {
     postcard::experimental::serialized_size(message).map_or(0, |size| size as u64)
 }
 

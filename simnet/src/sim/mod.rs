@@ -11,6 +11,7 @@ mod node;
 mod order;
 mod queue;
 mod results;
+mod runaway;
 pub mod scenario;
 mod script;
 mod snapshot;
@@ -35,6 +36,7 @@ pub use liveness::waits;
 use node::{Deferred, Node, Status, Table};
 use queue::{Queue, Rank};
 pub(crate) use results::{Results, Run};
+pub(crate) use runaway::IN_CAMPAIGN;
 pub(crate) use script::{Item, Size};
 use script::{Log, Playing};
 use serde_json::Value;
@@ -191,6 +193,8 @@ pub struct Sim<P: Process> {
     /// Events to come of alarms that were moved or cancelled.
     alarms_off: usize,
     event_limit: u64,
+    /// How often the test has asked the run to go on after a rule was broken.
+    calls_in_vain: u32,
 }
 
 impl<P: Process> Sim<P> {
@@ -261,6 +265,7 @@ impl<P: Process> Sim<P> {
             alarms: 0,
             alarms_off: 0,
             event_limit: DEFAULT_EVENT_LIMIT,
+            calls_in_vain: 0,
         }
     }
 
@@ -490,7 +495,13 @@ impl<P: Process> Sim<P> {
     /// Runs until `done`, for at most `within` of virtual time, or until a rule is broken. Returns whether it is done.
     ///
     /// `done` is asked before the first event and after each.
+    ///
+    /// # Panics
+    /// When it is called 100,000 times after a rule was broken: time stands still then, so the caller's loop would never end.
     pub fn run_until(&mut self, within: Duration, mut done: impl FnMut(&Self) -> bool) -> bool {
+        if self.violation.is_some() {
+            self.called_in_vain();
+        }
         let deadline = self.now + within;
         // One guard around the whole loop: around each handler it would cost, and the loop ends with the first panic anyway.
         let run = catch_unwind(AssertUnwindSafe(|| self.run_to(deadline, &mut done)));
@@ -560,6 +571,9 @@ impl<P: Process> Sim<P> {
             }
             Event::FaultBegins { fault } => self.fault_begins(fault),
             Event::FaultEnds { fault } => self.fault_ends(fault),
+        }
+        if self.events.is_multiple_of(runaway::BETWEEN) {
+            self.count_under_way();
         }
         if self.events >= self.event_limit {
             self.violate(Violation::new(

@@ -321,3 +321,32 @@ fn a_todo_is_told_in_one_line() {
     );
     assert!(!said.contains("panicked at") && !said.contains("stack backtrace"), "{said}");
 }
+
+#[test]
+fn loop_that_waits_for_a_broken_run_ends_with_the_rule() {
+    let report = Campaign::new(this_test!()).seeds(1).explore(|trial| {
+        let (cluster, [a, b, _], _) = puppets();
+        let mut sim = trial.sim(&cluster).with_monitor(Watch { forbidden: 13 });
+        sim.inject(a, b, Toy::Plain(13));
+        while sim.now() < Time::ZERO + Duration::from_secs(1) {
+            sim.run_for(Duration::from_millis(1));
+        }
+        sim
+    });
+    let told = report.failures[0].violation.to_string();
+    assert!(told.contains("no forbidden number") && told.contains("a loop of the test"), "{told}");
+}
+
+#[test]
+fn too_many_messages_under_way_break_a_rule_of_campaigns_only() {
+    let flood = |trial: &Trial| {
+        let (cluster, [a, b, _], _) = puppets();
+        let mut sim = trial.sim(&cluster);
+        (0..60_000).for_each(|number| sim.inject(a, b, Toy::Plain(number)));
+        sim.run_for(Duration::from_secs(1));
+        sim
+    };
+    let report = Campaign::new(this_test!()).seeds(1).explore(flood);
+    assert_eq!(report.by_rule().into_keys().collect::<Vec<_>>(), ["messages do not multiply"]);
+    assert_eq!(flood(&Trial::new(0, false)).violation(), None);
+}

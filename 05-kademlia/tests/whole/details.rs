@@ -1,7 +1,7 @@
 //! Details of the library that no part is graded by. They stand here, so that the library is compiled once.
 
 mod gifts {
-    use super::network::{HOUR, contact, id, peer, settings};
+    use crate::network::{HOUR, contact, id, peer, settings};
     use kademlia::message::Timer;
     use kademlia::{Id, Message, Value};
     use simnet::NodeId;

@@ -1,5 +1,5 @@
 //! The server as a program, on a free port of the loopback.
-#![allow(dead_code, reason = "each test file uses a part of it")]
+#![allow(clippy::disallowed_methods, reason = "a thread reads what the server says")]
 
 use coordination::front::remote::Remote;
 use coordination::node::Output;

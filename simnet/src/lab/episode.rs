@@ -59,12 +59,17 @@ impl<S: Setup> Episode<S> {
 
     /// The run, about to begin, with all rules checked.
     pub fn begin(&self, trial: &Trial) -> Sim<S::Node> {
+        self.begin_with(self.setup.rules(), trial)
+    }
+
+    /// The same under these rules.
+    pub(super) fn begin_with(&self, rules: S::Rules, trial: &Trial) -> Sim<S::Node> {
         trial
             .sim(&self.setup.cluster())
             .with_hub(self.storm.weather.hub())
             .with_sync_delay(self.storm.sync_delay)
             .with_plan(&self.storm.plan)
-            .with_monitor(self.setup.rules())
+            .with_monitor(rules)
             .with_longest_message(self.setup.longest_message(S::TRANSPORT))
             .described(self.to_string())
     }

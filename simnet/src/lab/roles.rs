@@ -136,8 +136,8 @@ impl<S: Setup> Roles for Typed<S> {
     fn simulate(&self, conditions: &Conditions, trial: &Trial) -> (Box<dyn Run>, Ending) {
         let Conditions { storm, limit, transport, placed, places, longest } = conditions;
         let episode = Episode { setup: self.0.clone(), storm: storm.clone(), length: *limit };
-        let mut sim =
-            episode.begin(trial).counting_bytes().with_longest_message(self.0.longest_message(*transport));
+        let sim = episode.begin_with(self.0.rules_in(storm), trial);
+        let mut sim = sim.counting_bytes().with_longest_message(self.0.longest_message(*transport));
         if let Some(placed) = placed {
             let weather = &storm.weather;
             let hub =
@@ -185,7 +185,8 @@ impl<S: Setup> Roles for Typed<S> {
         conditions: &Conditions,
         trace: &Trace,
     ) -> Result<(Replayed, Judgement, Ending), String> {
-        let (mut rules, mut chronicle) = (self.0.rules(), Chronicle::new(S::LEADS, S::LATENCIES));
+        let mut rules = self.0.rules_in(&conditions.storm);
+        let mut chronicle = Chronicle::new(S::LEADS, S::LATENCIES);
         let notes = chronicle.notes();
         let replay = Replay::run(trace, &self.0.cluster(), vec![&mut rules, &mut chronicle])?;
         let told: &Outputs<S> = replay.outputs();

@@ -91,6 +91,13 @@ pub trait Setup:
     /// The rules for these roles.
     fn rules(&self) -> Self::Rules;
 
+    /// The rules that `run` watches, in every world, in an experiment with this weather and these faults: some rules bound the time after the last fault.
+    /// After a drawn storm, [`recover`](Self::recover) checks such bounds.
+    fn rules_in(&self, storm: &Storm) -> Self::Rules {
+        let _ = storm;
+        self.rules()
+    }
+
     /// Draws the roles for one seed of a campaign: sizes, patience and work, each anew.
     fn draw(random: &mut Random) -> Self;
 

@@ -211,12 +211,23 @@ impl Roles {
         place % self.groups.max(1) + 1
     }
 
+    /// The directory, as each node knows it.
+    pub fn layout(&self) -> Layout {
+        let brokers = self.brokers().count() as u32;
+        Layout {
+            kind: self.directory,
+            members: self.directories().collect(),
+            records: self.publishers.div_ceil(self.topics.max(1)).max(brokers),
+            has_brokers: brokers > 0,
+            pace: self.pace(),
+        }
+    }
+
     /// The nodes, in the order of their ids: publishers, brokers, subscribers, directories.
     pub fn cluster(&self) -> Cluster<Node> {
         let mut cluster = Cluster::new();
         let pace = self.pace();
-        let records = self.publishers.div_ceil(self.topics.max(1)).max(self.brokers().count() as u32);
-        let layout = Layout { kind: self.directory, members: self.directories().collect(), records, pace };
+        let layout = self.layout();
         let node = move |me: NodeId, role: Role| Node::new(Directory::new(me, &layout), role, pace);
         let group: Vec<NodeId> =
             if self.way == Way::Multicast { self.subscribers().collect() } else { Vec::new() };

@@ -28,8 +28,11 @@
 //! | [`directory`] | four directories behind one seam |
 //! | [`multicast`] | samples in lab 08's packets |
 //! | [`front`] | all combinations, as a table and figures |
-//! | [`node`], [`cluster`], [`rules`], [`setup`], [`measure`] | whole runs, under storms |
+//! | [`node`], [`cluster`], [`rules`], [`agreement`], [`setup`], [`measure`] | whole runs, under storms |
+//! | [`alone`] | one node, in a test that plays all others |
 
+pub mod agreement;
+pub mod alone;
 pub mod balance;
 pub mod broker;
 pub mod chord;

@@ -11,9 +11,9 @@ use std::process::ExitCode;
 /// The commands that only this lab has.
 #[derive(clap::Subcommand)]
 enum Own {
-    /// Simulate each directory with each way and each contract, and write a table and seven figures
+    /// Have `cargo course run` simulate each directory with each way and each contract, and write its table and seven figures
     Matrix {
-        /// The folder for matrix.csv, hops.csv and the figures
+        /// The folder for matrix.csv, the other tables and the figures
         #[arg(long, value_name = "FOLDER", default_value = "target/matrix")]
         out: PathBuf,
         /// How many seeds each combination has

@@ -1,5 +1,6 @@
 //! The invariants, checked from outside. Given whole.
 
+use crate::agreement::Watch;
 use crate::cluster::{Roles, Way};
 use crate::contract::{Offer, Ownership, Request, fits};
 use crate::directory::Kind;
@@ -34,9 +35,11 @@ pub const OWNER: &str = "(6) of exclusive publishers none is heard while a stron
 pub const LEADER: &str = "(7) one broker leads an epoch, and when it leads again it is in a higher one";
 /// (8) Fencing.
 pub const FENCED: &str = "(8) no sample of an earlier epoch is heard after one of a later epoch";
-/// (9) and (10) Agreement.
-pub const AGREED: &str =
-    "(10) once faults have ended, all agree on each topic's owner, leader and (9) one group";
+/// (9) Moves end.
+pub const GROUP: &str =
+    "(9) each topic has one group, but while it moves: once faults have ended, each move ends";
+/// (10) Agreement.
+pub const AGREED: &str = "(10) once faults have ended, all agree on each topic's owner and leader";
 /// Progress.
 pub const GOAL: &str = "(4) once faults have ended, each subscriber knows what has become of each sample that its publishers had";
 
@@ -76,6 +79,8 @@ pub struct Rules {
     requests: BTreeMap<NodeId, (Name, Request)>,
     way: Way,
     ring: Option<RingRules>,
+    /// The rules with a time, in a run whose faults are known.
+    pub(crate) watch: Option<Box<Watch>>,
     /// The last sample that a subscriber has heard of a publisher.
     heard: BTreeMap<(NodeId, NodeId), Last>,
     /// The highest epoch of each group from which a subscriber has heard a sample.
@@ -114,6 +119,7 @@ impl Rules {
             requests,
             way: roles.way,
             ring: (roles.directory == Kind::Chord).then(RingRules::default),
+            watch: None,
             heard: BTreeMap::new(),
             epochs: BTreeMap::new(),
             arrived: BTreeMap::new(),
@@ -262,6 +268,9 @@ impl Monitor<Node> for Rules {
     ) -> Result<(), Violation> {
         if let Some(ring) = &mut self.ring {
             ring.check(happening, nodes, marks)?;
+        }
+        if let Some(watch) = &mut self.watch {
+            watch.check(at, happening, nodes)?;
         }
         match happening {
             Happening::Output { node, output } => self.told(at, *node, output, nodes, marks),

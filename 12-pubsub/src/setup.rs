@@ -1,23 +1,23 @@
 //! Whole runs, as [`simnet::lab`] asks for them: the rules, the storms, the goal. Given whole.
 
-use crate::balance::group_of;
-use crate::chord::rules::is_whole;
+use crate::agreement::{Watch, is_one_ring, settle};
 use crate::cluster::{Contract, Roles, Way};
-use crate::contract::{Ownership, fits};
+use crate::contract::fits;
+use crate::directory::Kind;
 use crate::directory::ring::FOUNDERS;
-use crate::directory::{BROKERS, Kind};
 use crate::front::scene;
 use crate::measure::Measures;
 use crate::node::{Node, Output, Role};
-use crate::rules::{AGREED, GOAL, LISTED, Rules, WHOLE, reader};
+use crate::rules::{GOAL, Rules, WHOLE};
 use serde_json::{Map, Value};
 use simnet::campaign::{Campaign, Report};
 use simnet::checked::Duplicates;
 use simnet::delay::Micros;
 use simnet::lab::{Bounds, Episode, Leads, Outputs, Progress, Setup, in_order, in_range};
 use simnet::random::Purpose;
-use simnet::trace::Name;
-use simnet::{Cluster, NodeId, Plan, Random, RandomSource, Sim, Swarm, Time, Trial, Weather};
+use simnet::{
+    Cluster, DiskFate, Fault, NodeId, Plan, Random, RandomSource, Sim, Storm, Swarm, Time, Trial, Weather,
+};
 use std::time::Duration;
 
 /// The run of a seed with roles like those drawn for it, as `change` has them: a storm, and then a calm in which all agree.
@@ -28,14 +28,21 @@ pub fn storm_of(trial: &Trial, change: impl FnOnce(Roles) -> Roles) -> Sim<Node>
     Episode::in_a_storm(roles, length, random).survive_and_reach_the_goal(trial)
 }
 
-/// The run of these roles under the faults of `plan`, until each subscriber knows what has become of each sample.
+/// The run of these roles under the faults of `plan`, until each subscriber knows what has become of each sample, and all agree.
 pub fn story(trial: &Trial, roles: Roles, plan: Plan) -> Sim<Node> {
     let mut episode = Episode::calm(roles);
     episode.storm.plan = plan;
     let mut sim = episode.begin(trial);
     let patience = episode.setup.patience();
     sim.must_reach(GOAL, patience, episode.when_done());
+    let end = sim.now() + episode.setup.agreement();
+    settle(&episode.setup, &mut sim, end);
     sim
+}
+
+/// A node dies for good, so long after the start.
+pub fn dies(node: &str, after: Duration) -> Plan {
+    Plan::new().at(after, Fault::Crash { node: node.into(), disk: DiskFate::Keep })
 }
 
 /// The samples that a subscriber has heard, in order: when, of whom, and which.
@@ -81,29 +88,6 @@ impl Roles {
         in_range(&[(what, nodes.into(), range)])
     }
 
-    /// Whether the directory's nodes that run are one ring. Other kinds of directories need none.
-    pub fn is_one_ring(&self, sim: &Sim<Node>) -> bool {
-        is_whole(self.directories().filter_map(|node| Some(&sim.process(node)?.directory().ring()?.node)))
-    }
-
-    /// Whether the last search of each subscriber has found all nodes that run and that it needs: the leaders, or the publishers of its topic.
-    pub fn are_listed(&self, sim: &Sim<Node>) -> bool {
-        let finds = |subscriber: NodeId, topic: &str, node: NodeId| {
-            sim.process(subscriber).is_none_or(|process| {
-                process.directory().found.get(topic).is_some_and(|found| found.contains(&node))
-            })
-        };
-        if self.way != Way::Broker {
-            return self
-                .pairs()
-                .all(|(from, to, _)| !sim.is_up(from) || finds(to, &self.topic(from.0), from));
-        }
-        let mut leaders = self
-            .brokers()
-            .filter(|node| sim.process(*node).and_then(reader).is_some_and(|reader| reader.decides));
-        leaders.all(|leader| self.subscribers().all(|subscriber| finds(subscriber, BROKERS, leader)))
-    }
-
     /// The pairs of a publisher and a subscriber of one topic, and whether they fit.
     fn pairs(&self) -> impl Iterator<Item = (NodeId, NodeId, bool)> {
         let publishers = (0..).zip(self.publishers());
@@ -115,62 +99,6 @@ impl Roles {
                 },
             )
         })
-    }
-
-    /// Whether the nodes that run agree: on one leader for each group, on one group for each topic, and on the topic's owner while that one
-    /// publishes.
-    pub fn agree(&self, sim: &Sim<Node>) -> bool {
-        let role = |node: NodeId| sim.process(node).map(Node::role);
-        let leaders: Vec<(NodeId, u32, u64)> = self
-            .brokers()
-            .filter_map(|node| match role(node) {
-                Some(Role::Broker(broker)) => Some((node, broker.group, broker.leads()?)),
-                _ => None,
-            })
-            .collect();
-        let mut groups: Vec<u32> = leaders.iter().map(|(_, group, _)| *group).collect();
-        groups.sort_unstable();
-        groups.dedup();
-        if groups.len() != leaders.len() {
-            return false;
-        }
-        let follows = |node: NodeId| {
-            let Some(Role::Subscriber(subscriber)) = role(node) else { return true };
-            let (home, known) = (subscriber.home(), subscriber.leaders());
-            let leader = leaders.iter().find(|(_, group, _)| *group == home);
-            leader.is_some_and(|(leader, _, epoch)| {
-                (known.of(home), known.epoch(home)) == (Some(*leader), *epoch)
-            }) && home == group_of(&subscriber.topic, self.active(sim))
-        };
-        (self.way != Way::Broker || self.subscribers().all(follows)) && self.agree_on_owners(sim)
-    }
-
-    /// How many groups share the topics, as the leader of the first one says.
-    pub fn active(&self, sim: &Sim<Node>) -> u32 {
-        let active = self.brokers().find_map(|node| match sim.process(node)?.role() {
-            Role::Broker(broker) if broker.group == 1 && broker.leads().is_some() => Some(broker.active()),
-            _ => None,
-        });
-        active.unwrap_or(1)
-    }
-
-    fn agree_on_owners(&self, sim: &Sim<Node>) -> bool {
-        let publishes = |node: &NodeId| matches!(sim.process(*node).map(Node::role), Some(Role::Publisher(publisher)) if !publisher.has_ended());
-        let is_up = |node: &NodeId| sim.is_up(*node);
-        let owner = |topic: &Name| {
-            let mut of_topic = (0..).zip(self.publishers()).filter(|(place, _)| self.topic(*place) == *topic);
-            // They stand in the order of their strength.
-            of_topic.find(|(_, node)| is_up(node)).map(|(_, node)| node)
-        };
-        self.offer(0).ownership == Ownership::Shared
-            || self.brokers().chain(self.subscribers()).filter_map(|node| reader(sim.process(node)?)).all(
-                |reader| {
-                    let heard = reader.voices.iter().filter(|_| reader.decides);
-                    heard
-                        .filter(|(topic, _)| owner(topic).is_some_and(|owner| publishes(&owner)))
-                        .all(|(topic, voice)| owner(topic) == Some(*voice))
-                },
-            )
     }
 }
 
@@ -247,6 +175,12 @@ impl Setup for Roles {
         Rules::new(self)
     }
 
+    fn rules_in(&self, storm: &Storm) -> Rules {
+        let mut rules = self.rules();
+        rules.watch = Some(Box::new(Watch::new(self, storm)));
+        rules
+    }
+
     /// The directory is the central one, and no way is `multicast`: so the graded storms need neither part A nor another lab.
     fn draw(random: &mut Random) -> Self {
         let lease = *random.pick(&[150_000, 300_000]);
@@ -301,9 +235,8 @@ impl Setup for Roles {
     /// In the calm all agree soon, and then the last samples reach everybody.
     fn recover(&self, sim: &mut Sim<Node>, done: &mut dyn FnMut(&Sim<Node>) -> bool) {
         let end = sim.now() + self.agreement();
-        sim.must_reach(WHOLE, end - sim.now(), |sim| self.is_one_ring(sim));
-        sim.must_reach(AGREED, end - sim.now(), |sim| self.agree(sim));
-        sim.must_reach(LISTED, end - sim.now(), |sim| self.are_listed(sim));
+        sim.must_reach(WHOLE, end - sim.now(), |sim| is_one_ring(self, &|node| sim.process(node)));
+        settle(self, sim, end);
         sim.must_reach(GOAL, self.patience(), done);
     }
 
@@ -350,8 +283,8 @@ impl Setup for Roles {
     }
 
     fn bounds(&self) -> Bounds {
-        // A hash table keeps its records in memory; its first node has the epochs.
-        let disks = if self.directory == Kind::Coordination { usize::MAX } else { 1 };
+        // A hash table keeps its records in memory; its first nodes have the epochs.
+        let disks = self.layout().servers().len().max(1);
         Bounds {
             crashes: 0,
             may_crash: self.publishers().chain(self.directories().take(disks)).collect(),

@@ -1,11 +1,12 @@
 //! Part B: contracts, and samples that were published before.
 
+use pubsub::alone::{Alone, to};
 use pubsub::cluster::{Contract, Roles, Way};
 use pubsub::contract::{Offer, Ownership, Policy, Reliability, Request, fits};
 use pubsub::incoming::{Incoming, Taken};
 use pubsub::log::Log;
-use pubsub::message::{History, Place, Sample};
-use pubsub::node::Output;
+use pubsub::message::{Epoch, History, Message, Place, Sample, Wants};
+use pubsub::node::{Output, Timer};
 use pubsub::reader::{News, Reader};
 use pubsub::rules::situation;
 use pubsub::setup::{self, heard, storm_of, story};
@@ -65,9 +66,9 @@ fn welcomed(best_effort: bool) -> Incoming {
 #[test]
 fn part_b_directory_has_the_latest_record_of_each_node() {
     use pubsub::directory::central::Message::{Answer as Says, Find, Put};
-    use pubsub::directory::{Answer, Directory, Entry, Kind, Layout, Message, Record};
+    use pubsub::directory::{Answer, Directory, Entry, Layout, Message, Record};
     let server = NodeId(0);
-    let layout = Layout { kind: Kind::Central, members: [server].into(), records: 2, pace: roles().pace() };
+    let layout = Layout { members: [server].into(), ..roles().layout() };
     let make = move || Directory::new(server, &layout);
     let (mut directory, _) = Solo::start(server, make);
     let record = |session| Record {
@@ -214,6 +215,80 @@ fn part_b_answer_tells_all_about_earlier_samples() {
     expect("6 and 7 are gone, 11 and 12 were shadowed", expected, brought.news);
     let late = reader.history(welcome, Time::ZERO);
     expect("a late welcome changes nothing", (vec![], false), (late.news, late.lacks));
+}
+
+#[test]
+fn part_b_reader_follows_the_latest_life_of_a_publisher() {
+    let mut reader = Reader::new(true, false);
+    let mut answer = |session, welcome| {
+        let history = log().history(PUBLISHER, None, &Request { history: 1, ..OFFER.as_it_is() });
+        let samples = if session == 2 { history.samples } else { Vec::new() };
+        let brought = reader.history(History { session, welcome, samples, ..history }, Time(session));
+        let known = reader.publishers.get(&PUBLISHER).map(|incoming| (incoming.session, incoming.sample_at));
+        (brought.news.contains(&News::Welcome), brought.lacks, known)
+    };
+    expect("an answer that is no welcome: the reader has to ask", (false, true, None), answer(2, false));
+    let second = Some((2, Some(Time(2))));
+    expect("the welcome, with a sample", (true, false, second), answer(2, true));
+    expect("a late welcome of an earlier life", (false, false, second), answer(1, true));
+    expect("the next life goes on in its place", (true, false, Some((3, Some(Time(2))))), answer(3, true));
+}
+
+#[test]
+fn part_b_copy_is_no_sign_of_life() {
+    let mut reader = Reader::new(true, false);
+    reader.publishers.insert(PUBLISHER, welcomed(false));
+    let mut comes = |number, at| {
+        reader.sample(PUBLISHER, 1, sample(number, number - 1), Time(at));
+        (reader.publishers[&PUBLISHER].sample_at, reader.publishers[&PUBLISHER].alive_at)
+    };
+    let at = |at| (Some(Time(at)), Time(at));
+    expect("a new sample shows that its publisher is there", at(10), comes(4, 10));
+    expect("the network may repeat a sample of a publisher that is dead", at(10), comes(4, 20));
+    expect("a sample that comes too early is new", at(30), comes(6, 30));
+}
+
+#[test]
+fn part_b_sample_goes_to_the_readers_that_fit() {
+    let roles = Roles { subscribers: 3, demanding: 1, topics: 2, ..roles() };
+    let mut publisher = Alone::start(roles.clone(), 0);
+    for place in 0..3 {
+        let wants = Wants::Topic(roles.topic(place), roles.request(place));
+        publisher.receive(1 + place, Message::Subscribe { wants, places: [].into() });
+    }
+    let sent = publisher.waits_for(&Timer::Publish);
+    expect("node 2 wants another topic, and node 3 more than is offered", vec![1], to("Sample", &sent));
+}
+
+#[test]
+fn part_b_publisher_is_asked_while_it_has_a_record_or_speaks() {
+    let mut subscriber = Alone::start(Roles { publishers: 2, ..roles() }, 2);
+    expect("both are new", vec![0, 1], to("Subscribe", &subscriber.finds_publishers(&[0, 1])));
+    expect("both are known", vec![], to("Subscribe", &subscriber.finds_publishers(&[0, 1])));
+    subscriber.is_welcomed(0, Epoch::PUBLISHER, 0);
+    let mut renew = || {
+        subscriber.finds_publishers(&[]);
+        to("Subscribe", &subscriber.waits_for(&Timer::Renew))
+    };
+    expect("the directory has lost both records, and only node 0 has answered", vec![0], renew());
+    let later: Vec<Vec<u32>> = (0..4).map(|_| renew()).collect();
+    expect("it is silent for its lease of three renewals", vec![vec![0], vec![0], vec![0], vec![]], later);
+}
+
+#[test]
+fn part_b_question_names_the_first_missing_sample() {
+    let mut subscriber = Alone::start(roles(), 1);
+    subscriber.finds_publishers(&[0]);
+    subscriber.is_welcomed(0, Epoch::PUBLISHER, 0);
+    subscriber.gets_sample(0, Epoch::PUBLISHER, 1);
+    let sent = subscriber.waits_for(&Timer::Renew);
+    let asked: Vec<Message> =
+        sent.into_iter().filter(|sent| sent.to.0 == 0).map(|sent| sent.message).collect();
+    let wants = Wants::Topic(roles().topic(0), roles().request(0));
+    let places = [(NodeId(0), Place { session: 1, next: 2 })].into();
+    expect("the subscriber has sample 1", vec![Message::Subscribe { wants, places }], asked);
+    let sent = subscriber.gets_sample(0, Epoch::PUBLISHER, 3);
+    expect("2 is missing, and that question has just left", vec![], to("Subscribe", &sent));
 }
 
 #[test]

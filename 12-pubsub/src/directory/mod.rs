@@ -6,7 +6,7 @@
 //! |---|---|---|
 //! | [`Ask::Put`] a record | [`Answer::Stored`] | the directory of the experiment |
 //! | [`Ask::Find`] the records of a topic | [`Answer::Found`], also when there are none | the directory of the experiment |
-//! | [`Ask::Lead`] a group | [`Answer::Led`]: who leads it, in which epoch | [`central`], or the lock of the coordination service: others cannot decide anything |
+//! | [`Ask::Lead`] a group | [`Answer::Led`]: who leads it, in which epoch | [`central`], or the lock of the coordination service |
 //!
 //! Rules that all directories share:
 //! - **They only answer.** An ask or an answer may be lost. The roles ask again.
@@ -19,6 +19,9 @@
 //! | `chord` | [`ring`], [`rules`] | part A |
 //! | `kademlia` | [`slots`] | lab 05 |
 //! | `coordination` | [`service`], [`sessions`] | lab 06; with several nodes, lab 10's ensemble |
+//!
+//! A hash table cannot decide who leads: two of its nodes may take one key for theirs. So in a run with brokers its first three nodes are lab 10's
+//! ensemble, too, and have the locks.
 
 pub mod central;
 mod recipes;
@@ -61,11 +64,6 @@ pub enum Kind {
     Coordination,
 }
 
-impl Kind {
-    /// All kinds.
-    pub const ALL: [Kind; 4] = [Kind::Central, Kind::Chord, Kind::Kademlia, Kind::Coordination];
-}
-
 /// The directory of a run, as each node knows it from the start.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Layout {
@@ -75,11 +73,22 @@ pub struct Layout {
     pub members: Arc<[NodeId]>,
     /// The most records of one topic.
     pub records: u32,
+    /// Whether there are leaders to elect.
+    pub has_brokers: bool,
     /// How long nodes wait.
     pub pace: Pace,
 }
 
 impl Layout {
+    /// The members that run the coordination service; none where the referee on the first one decides who leads.
+    pub fn servers(&self) -> &[NodeId] {
+        match self.kind {
+            Kind::Coordination => &self.members,
+            Kind::Chord | Kind::Kademlia if self.has_brokers => self.members.get(..3).unwrap_or_default(),
+            _ => &[],
+        }
+    }
+
     /// The name of a member.
     fn name(&self, node: NodeId) -> Option<String> {
         self.members.iter().position(|member| *member == node).map(|place| format!("d{}", place + 1))
@@ -176,8 +185,10 @@ pub enum Answer {
 /// The directory, as a part of one node.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Directory {
-    /// Keeps the records.
     part: Part,
+    /// Its share in the coordination service: a server, or a client.
+    service: Option<Service>,
+    sessions: Option<Box<Sessions>>,
     /// Decides who leads, unless the coordination service does, and keeps the records of [`Kind::Central`].
     central: Central,
     /// The nodes whose records this node has found last, by topic: for the rules to judge.
@@ -191,8 +202,8 @@ enum Part {
     Central,
     Ring(Box<Ring>),
     Slots(Box<Slots>),
-    Service(Service),
-    Sessions(Box<Sessions>),
+    /// The coordination service does.
+    Coordination,
 }
 
 /// The messages between the nodes' directories.
@@ -252,11 +263,13 @@ impl Directory {
             Kind::Central => Part::Central,
             Kind::Chord => Part::Ring(Box::new(Ring::new(me, layout))),
             Kind::Kademlia => Part::Slots(Box::new(Slots::new(me, layout))),
-            Kind::Coordination if layout.members.contains(&me) => Part::Service(Service::new(me, layout)),
-            Kind::Coordination => Part::Sessions(Box::new(Sessions::new(layout.clone()))),
+            Kind::Coordination => Part::Coordination,
         };
+        let service = layout.servers().contains(&me).then(|| Service::new(me, layout));
+        let is_client = !layout.servers().is_empty() && !layout.members.contains(&me);
+        let sessions = is_client.then(|| Box::new(Sessions::new(layout.clone())));
         let central = Central::new(layout.members[0], layout.pace.election);
-        Directory { part, central, found: BTreeMap::new() }
+        Directory { part, service, sessions, central, found: BTreeMap::new() }
     }
 
     /// The node's part in the ring, where that is the directory.
@@ -273,12 +286,20 @@ impl Directory {
 
     /// Asks the directory. It answers by an output, now or later.
     pub fn ask(&mut self, ask: Ask, ctx: &mut Ctx<'_>) {
+        if let Some(sessions) = &mut self.sessions {
+            if self.part == Part::Coordination || matches!(ask, Ask::Lead { .. }) {
+                return sessions.ask(ask, ctx);
+            }
+            // A backup reads its leader's record where the lock is.
+            if matches!(&ask, Ask::Put(record) if &*record.topic == BROKERS) {
+                sessions.ask(ask.clone(), ctx);
+            }
+        }
         match (&mut self.part, ask) {
             (Part::Ring(ring), Ask::Put(record)) => ring.put(&record, ctx),
             (Part::Ring(ring), Ask::Find(topic)) => ring.find(&topic, ctx),
             (Part::Slots(slots), Ask::Put(record)) => slots.put(record, ctx),
             (Part::Slots(slots), Ask::Find(topic)) => slots.find(&topic, ctx),
-            (Part::Sessions(sessions), ask) => sessions.ask(ask, ctx),
             (_, ask) => self.central(ctx, |central, ctx| central.ask(ask, ctx)),
         }
     }
@@ -305,15 +326,15 @@ impl Process for Directory {
         match &mut self.part {
             Part::Ring(ring) => ring.react(ctx, |node, ctx| node.start(ctx)),
             Part::Slots(slots) => slots.react(ctx, |peer, ctx| peer.start(ctx)),
-            Part::Service(service) => service.start(ctx),
-            Part::Central | Part::Sessions(_) => {}
+            Part::Central | Part::Coordination => {}
+        }
+        if let Some(service) = &mut self.service {
+            service.start(ctx);
         }
     }
 
     fn receive(&mut self, from: NodeId, message: Message, ctx: &mut Ctx<'_>) {
         match (&mut self.part, message) {
-            (Part::Service(service), message) => service.receive(from, message, ctx),
-            (Part::Sessions(sessions), Message::Service(message)) => sessions.receive(from, *message, ctx),
             (Part::Ring(ring), Message::Chord(message)) => {
                 ring.react(ctx, |node, ctx| node.receive(from, message, ctx));
             }
@@ -323,7 +344,11 @@ impl Process for Directory {
             (_, Message::Central(message)) => {
                 self.central(ctx, |central, ctx| central.receive(from, message, ctx));
             }
-            (_, message) => ignore(&message, ctx),
+            (_, message) => match (&mut self.service, &mut self.sessions, message) {
+                (Some(service), _, message) => service.receive(from, message, ctx),
+                (_, Some(sessions), Message::Service(message)) => sessions.receive(from, *message, ctx),
+                (_, _, message) => ignore(&message, ctx),
+            },
         }
     }
 
@@ -333,10 +358,12 @@ impl Process for Directory {
             (Part::Slots(slots), Timer::Kademlia(timer)) => {
                 slots.react(ctx, |peer, ctx| peer.alarm(timer, ctx))
             }
-            (Part::Service(service), Timer::Service(timer)) => service.alarm(timer, ctx),
-            (Part::Sessions(sessions), Timer::Session(purpose, timer)) => sessions.alarm(purpose, timer, ctx),
-            (Part::Sessions(sessions), Timer::Lapse) => sessions.lapse(ctx),
-            (_, timer) => unreachable!("no directory sets {timer:?} for another"),
+            (_, timer) => match (&mut self.service, &mut self.sessions, timer) {
+                (Some(service), _, Timer::Service(timer)) => service.alarm(timer, ctx),
+                (_, Some(sessions), Timer::Session(purpose, timer)) => sessions.alarm(purpose, timer, ctx),
+                (_, Some(sessions), Timer::Lapse) => sessions.lapse(ctx),
+                (_, _, timer) => unreachable!("no directory sets {timer:?} for another"),
+            },
         }
     }
 }

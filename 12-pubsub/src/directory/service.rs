@@ -20,11 +20,11 @@ impl Service {
         let election = layout.pace.election;
         // Sessions last 2 to 20 ticks, and the shortest one is a leader's.
         let settings = Settings { tick_ms: (election.as_millis() / 2) as u32, ..Settings::default() };
-        let [_, .., last] = layout.members[..] else {
+        let [_, .., last] = layout.servers()[..] else {
             return Service::Alone(coordination::node::Node::Server(Box::new(Server::new(settings))));
         };
         let pace = Pace { election: election / 2, heartbeat: election / 10, ..Pace::default() };
-        let member = Member::new(Config::of(layout.members.iter().copied()), last.0 + 1, pace);
+        let member = Member::new(Config::of(layout.servers().iter().copied()), last.0 + 1, pace);
         // No member forwards for clients: they find the leader themselves.
         Service::Member(ensemble::Node::Member(Box::new(Replica::new(member, me, settings))))
     }

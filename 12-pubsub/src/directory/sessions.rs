@@ -4,7 +4,7 @@
 //! the time `election`. The file `recipes.rs` has their programs.
 
 use super::recipes::Job;
-use super::{Answer, Ask, Ctx, Entry, Layout, Message, Record, Timer};
+use super::{Answer, Ask, Ctx, Entry, Kind, Layout, Message, Record, Timer};
 use coordination::Message as Words;
 use coordination::client::Client;
 use coordination::node::{Output, Timer as Alarm};
@@ -120,7 +120,9 @@ impl Sessions {
             return self.react(purpose, Event::Run(job), ctx);
         }
         let Layout { members, pace, .. } = &self.layout;
-        let timeout = if purpose == Purpose::Lock { pace.election } else { pace.lease };
+        // The service grants no session longer than ten elections.
+        let timeout =
+            if purpose == Purpose::Lock { pace.election } else { pace.lease.min(10 * pace.election) };
         let client = Client::new(String::new(), members[0], None, timeout, job).numbered(purpose as u8);
         self.sessions.insert(purpose, Session { client, connection: 0, server: None });
         self.react(purpose, Event::Start, ctx);
@@ -142,7 +144,7 @@ impl Sessions {
                     if let Words::Open { connection: new, .. } = message {
                         (*connection, *server) = (new, None);
                     }
-                    let servers = if server.is_some() { server.as_slice() } else { &self.layout.members };
+                    let servers = if server.is_some() { server.as_slice() } else { self.layout.servers() };
                     ctx.broadcast(servers, Message::Service(Box::new(message)));
                 }
                 Effect::SetTimer { timer, after_us } => {
@@ -182,7 +184,8 @@ impl Sessions {
                 }
             }
             (job, end @ (Output::Done | Output::Failed(_))) => {
-                if let (Job::Put(record), Output::Done) = (job, end) {
+                // Beside a hash table, a record is stored when the table has it.
+                if let (Job::Put(record), Output::Done, Kind::Coordination) = (job, end, self.layout.kind) {
                     ctx.output(Answer::Stored(record.topic));
                 }
                 self.jobs.pop_front();

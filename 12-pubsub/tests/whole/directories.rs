@@ -2,16 +2,17 @@
 
 use pubsub::cluster::{Contract, Roles, Way};
 use pubsub::directory::Kind;
-use pubsub::front::matrix::{WAYS, dies};
 use pubsub::measure::Measures;
 use pubsub::rules::situation;
-use pubsub::setup::{self, heard, story};
+use pubsub::setup::{self, dies, heard, story};
 use simnet::delay::Micros;
 use simnet::lab::{Episode, Setup};
 use simnet::random::Purpose;
 use simnet::rule::expect;
 use simnet::{Campaign, Chance, DiskFate, Fault, NodeId, Plan, Random, Solo, Trial, this_test};
 use std::time::Duration;
+
+const WAYS: [Way; 3] = [Way::Direct, Way::Broker, Way::Multicast];
 
 /// Times in which an ensemble answers, where a message takes up to 10 ms.
 fn roles() -> Roles {
@@ -77,6 +78,25 @@ fn replicated_directories_lose_no_sample_when_any_one_node_dies() {
                 }
             }
         }
+    }
+}
+
+#[test]
+fn hash_tables_elect_a_leader_without_their_first_node() {
+    for directory in [Kind::Chord, Kind::Kademlia] {
+        setup::run(&Campaign::new(this_test!()).seeds(5).reaching(&[situation::FAILOVER]), &|trial| {
+            let work =
+                Roles { publishers: 1, contract: Contract::History, samples: 60, history: 60, ..roles() };
+            let leader = Fault::Crash { node: "b1".into(), disk: DiskFate::Keep };
+            // With the second broker down at first, the first one leads.
+            let backup = Fault::Crash { node: "b2".into(), disk: DiskFate::Keep };
+            let ms = Duration::from_millis;
+            let plan = dies("d1", ms(1_000)).during(ms(0), ms(1_800), backup).at(ms(2_200), leader);
+            let sim = story(trial, Roles { directory, ..work }, plan);
+            let numbers = heard(&sim, NodeId(3)).into_iter().map(|(.., number)| number);
+            expect("all samples, in order", (1..=60).collect::<Vec<_>>(), numbers.collect());
+            sim
+        });
     }
 }
 
@@ -159,11 +179,8 @@ fn takeover_waits_for_no_renewal() {
     let new_backup = (Roles { publishers: 1, ..slow }, dies("b1", ms(600)).during(ms(200), ms(100), crash));
     for (roles, plan) in [dead_owner, new_backup] {
         let sim = story(&Trial::new(1, false), roles.clone(), plan);
-        assert!(
-            sim.violation().is_none() && sim.now().as_micros() < 2_000_000,
-            "{roles}: ends at {}",
-            sim.now()
-        );
+        let end = sim.outputs().last().expect("nodes have begun").at;
+        assert!(sim.violation().is_none() && end.as_micros() < 2_000_000, "{roles}: ends at {end}");
     }
 }
 

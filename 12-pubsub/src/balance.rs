@@ -53,7 +53,8 @@ impl Balance {
         Balance { limits, active: 1, asked: (0, 0) }
     }
 
-    /// A look at the load: so many samples a second in all groups together. `ready` groups have a leader.
+    /// A look at the load: so many samples a second in all groups together. `active` changes by one when the [`Limits`] say so. It never rises above
+    /// `ready`, the number of groups with a leader. After a change the looks are counted anew.
     pub fn look(&mut self, load: u32, ready: u32) {
         let Limits { high, low, looks } = self.limits;
         // solution: begin — Part E: add a group, or take one away

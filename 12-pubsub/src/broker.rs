@@ -29,6 +29,8 @@ pub struct Broker {
     /// The epoch in which this broker leads.
     leads: Option<u64>,
     balance: Balance,
+    /// Whether it knows that there are several groups. One group alone has no load to report or to share.
+    has_others: bool,
     /// Samples that have come from publishers, and since when they are counted.
     counted: (u32, Time),
     /// When it last asked its leader.
@@ -50,6 +52,7 @@ impl Broker {
             leaders: Leaders::default(),
             leads: None,
             balance: Balance::new(limits),
+            has_others: group > 1,
             counted: (0, Time::ZERO),
             followed_at: None,
             asks: Vec::new(),
@@ -87,10 +90,13 @@ impl Broker {
         ctx.set_timer(Timer::Campaign, self.pace.election / 3);
     }
 
-    /// Says that it is there, and looks around. A leader keeps the samples of topics that somebody wants, and of no others: it asks their publishers,
-    /// and the directory for more.
+    /// Three times in a lease: forgets the readers that are silent. A backup then follows its leader.
+    ///
+    /// A leader registers again; that of the first group also asks the directory for all [`BROKERS`]. It keeps the publishers and samples of topics that
+    /// somebody wants, and of no others. It asks these publishers again, and the directory for more.
     pub fn renew(&mut self, ctx: &mut Ctx<'_>) {
         ctx.set_timer(Timer::Renew, self.pace.lease / 3);
+        // solution: begin — Part D: serve the topics that somebody wants
         self.source.forget(ctx.steady());
         if self.leads.is_none() {
             return self.follow(ctx);
@@ -100,7 +106,6 @@ impl Broker {
             self.asks.push(Ask::Find(BROKERS.into()));
         }
         let topics = self.source.topics();
-        // solution: begin — Part D: serve the topics that somebody wants
         self.search.keep(&topics);
         self.source.logs.retain(|_, log| topics.contains(&log.topic));
         self.reader.publishers.retain(|_, incoming| topics.contains(&incoming.topic));
@@ -109,13 +114,12 @@ impl Broker {
         // solution: end
     }
 
-    /// Tells the directory that it leads.
+    /// A leader puts its [`Record`] under the topic [`BROKERS`], for a lease. Its epoch is the record's `session`, so readers can tell the records of
+    /// two leaders apart. The entry has the group, its load, and the number of groups that `balance` says.
     fn register(&mut self, ctx: &mut Ctx<'_>) {
+        let load = if self.has_others { self.load(ctx.steady()) } else { 0 };
+        // solution: begin — Part D: announce the leader
         let Some(epoch) = self.leads else { return };
-        let (samples, since) = self.counted;
-        let passed = (ctx.steady() - since).max(Duration::from_millis(1));
-        let load = (u128::from(samples) * 1_000_000 / passed.as_micros()) as u32;
-        self.counted = (0, ctx.steady());
         self.asks.push(Ask::Put(Record {
             topic: BROKERS.into(),
             node: ctx.me(),
@@ -123,14 +127,28 @@ impl Broker {
             lease_ms: self.pace.lease.as_millis() as u32,
             entry: Entry::Leader { group: self.group, load, active: self.balance.active },
         }));
+        // solution: end
     }
 
-    /// A backup asks its leader for all that it lacks.
+    /// The samples a second since the last call, rounded down. `counted` begins anew. A new leader calls this when no time has passed.
+    fn load(&mut self, now: Time) -> u32 {
+        // solution: begin — Part E: measure the load
+        let (samples, since) = self.counted;
+        let passed = (now - since).max(Duration::from_millis(1));
+        self.counted = (0, now);
+        (u128::from(samples) * 1_000_000 / passed.as_micros()) as u32
+        // solution: end
+    }
+
+    /// A backup asks its leader for all that it lacks: it subscribes to [`Wants::All`], with its reader's places. It notes the time in `followed_at`. A
+    /// broker that has started again may know no leader, or its own earlier life as the leader: then it asks nobody.
     fn follow(&mut self, ctx: &mut Ctx<'_>) {
+        // solution: begin — Part D: follow the leader as a backup
         self.followed_at = Some(ctx.steady());
         if let Some(leader) = self.leaders.of(self.group).filter(|leader| *leader != ctx.me()) {
             ctx.send(leader, Message::Subscribe { wants: Wants::All, places: self.reader.places() });
         }
+        // solution: end
     }
 
     /// Asks the next exclusive publisher that waits for its turn.
@@ -156,8 +174,8 @@ impl Broker {
     /// The referee has decided: `leader` leads under the reign `by`, and for the time `left` nobody else will. A late decision counts no more. A
     /// broker that leads already goes on, a backup asks its new leader for samples, and asks the referee again when the time is over.
     fn decided(&mut self, by: Epoch, leader: NodeId, left: Duration, ctx: &mut Ctx<'_>) {
-        let is_new = by.epoch > self.leaders.epoch(by.group);
         // solution: begin — Part D: follow the referee
+        let is_new = by.epoch > self.leaders.epoch(by.group);
         if !self.leaders.accept(by, leader) {
             return;
         }
@@ -173,19 +191,19 @@ impl Broker {
         // solution: end
     }
 
-    /// Leads from now on, in this epoch. It goes on where its replica ends: publishers repeat what came after, and the subscribers of the earlier
-    /// leader are there.
+    /// Leads from now on, in this epoch: its reader decides who is heard, and the directory gets its record. It goes on where its replica ends: publishers
+    /// repeat what came after, and the subscribers of the earlier leader are there.
     fn lead(&mut self, epoch: u64, ctx: &mut Ctx<'_>) {
         ctx.output(Output::Leads { group: self.group, epoch });
-        self.leads = Some(epoch);
-        self.reader.decides = true;
         self.counted = (0, ctx.steady());
         // solution: begin — Part D: take over
+        self.leads = Some(epoch);
+        self.reader.decides = true;
         self.reader.resume(ctx.steady());
         self.source.resume(ctx.steady());
         self.search.take_over(&self.reader, ctx);
-        // solution: end
         self.register(ctx);
+        // solution: end
     }
 
     /// Another broker leads.
@@ -195,8 +213,17 @@ impl Broker {
         self.search.clear();
     }
 
-    /// The leader of the first group decides how many groups there are.
+    /// The leader of the first group has found these records of leaders, and lets `balance` [look](Balance::look) at the load of all groups together.
+    ///
+    /// A leader that was replaced has a record until its lease ends: of each group only the record with the highest epoch counts. Groups are added in their
+    /// order, so those after the first one without a record are not ready. A broker that leads no more, or has one group ready, does not look.
     fn weigh(&mut self, records: &[Record]) {
+        self.has_others |=
+            records.iter().any(|record| matches!(record.entry, Entry::Leader { group: 2.., .. }));
+        if !self.has_others {
+            return;
+        }
+        // solution: begin — Part E: add up the load
         let mut loads = BTreeMap::new();
         for record in records {
             if let Entry::Leader { group, load, .. } = record.entry {
@@ -204,15 +231,29 @@ impl Broker {
                 *known = (*known).max((record.session, load));
             }
         }
-        // Groups are added in their order.
         let ready = (1..).take_while(|group| loads.contains_key(group)).count() as u32;
         if self.leads.is_some() && ready > 1 {
             self.balance.look(loads.values().map(|(_, load)| load).sum(), ready);
         }
+        // solution: end
     }
 
     /// A message has come: from a publisher, a subscriber, or the leader.
+    ///
+    /// | message | counts if | goes to |
+    /// |---|---|---|
+    /// | `Subscribe` | this broker leads | `subscribe` |
+    /// | `History`, `Sample` | it `accepts` the sender | the reader, and what that has brought to `take` |
+    /// | `Replica` | it `accepts` the sender | the source, which remembers the subscriber |
     pub fn receive(&mut self, from: NodeId, message: Message, ctx: &mut Ctx<'_>) {
+        match message {
+            Message::Sample { by: Epoch::PUBLISHER, .. } if self.leads.is_some() => self.counted.0 += 1,
+            Message::Replica { by, active, .. } if by.epoch >= self.leaders.epoch(by.group) => {
+                self.balance.active = active;
+            }
+            _ => {}
+        }
+        // solution: begin — Part D: handle a message as leader or backup
         match message {
             Message::Subscribe { wants, places } if self.leads.is_some() => {
                 self.subscribe(from, wants, &places, ctx);
@@ -223,20 +264,21 @@ impl Broker {
                 self.take(publisher, brought, ctx);
             }
             Message::Sample { by, publisher, session, sample, .. } if self.accepts(by, from, ctx) => {
-                self.counted.0 += 1;
                 let brought = self.reader.sample(publisher, session, sample, ctx.steady());
                 self.take(publisher, brought, ctx);
             }
-            Message::Replica { by, subscriber, wants, active } if self.accepts(by, from, ctx) => {
-                self.balance.active = active;
+            Message::Replica { by, subscriber, wants, .. } if self.accepts(by, from, ctx) => {
                 self.source.remember(subscriber, wants, ctx.steady());
             }
             _ => {}
         }
+        // solution: end
     }
 
-    /// Whether this may be taken: a leader hears publishers, a backup hears the leader.
+    /// Whether a message of `from` under the reign `by` may be taken. Only a leader hears publishers. Of other brokers it hears the one whose epoch
+    /// `leaders` accepts, and never itself. Such a message shows that another broker leads: so this one steps down, before the referee says so.
     fn accepts(&mut self, by: Epoch, from: NodeId, ctx: &mut Ctx<'_>) -> bool {
+        // solution: begin — Part D: hear publishers or the leader
         if by == Epoch::PUBLISHER {
             return self.leads.is_some();
         }
@@ -245,12 +287,19 @@ impl Broker {
         }
         self.step_down();
         true
+        // solution: end
     }
 
+    /// A reader asks the leader for samples, and [`Source::subscribe`] answers it. Each publisher that does not fit is sent the refusal, too.
+    ///
+    /// The next leader must know the subscribers before they ask it. So all backups get a [`Message::Replica`] of a subscriber that asks. A backup that is
+    /// unknown here, or has no places since it has started again, gets one of each subscriber.
+    ///
+    /// A topic without a log has no known publisher yet: the directory is asked for it at once.
     fn subscribe(&mut self, from: NodeId, wants: Wants, places: &BTreeMap<NodeId, Place>, ctx: &mut Ctx<'_>) {
         let (by, active) = (self.by(), self.balance.active);
+        // solution: begin — Part D: tell the backups
         if wants == Wants::All && (places.is_empty() || !self.source.backups().contains(&from)) {
-            // A new or restarted backup may have to lead before the subscribers ask again.
             for (subscriber, wants) in self.source.subscribers() {
                 ctx.send(from, Message::Replica { by, subscriber, wants, active });
             }
@@ -259,15 +308,14 @@ impl Broker {
             if self.source.logs.values().all(|log| log.topic != *topic) {
                 self.asks.push(Ask::Find(topic.clone()));
             }
-            // solution: begin — Part D: tell the backups
             for backup in self.source.backups() {
                 ctx.send(backup, Message::Replica { by, subscriber: from, wants: wants.clone(), active });
             }
-            // solution: end
         }
         for (publisher, policy) in self.source.subscribe(from, wants, places, by, ctx) {
             ctx.send(publisher, Message::Refused { publisher, subscriber: from, policy });
         }
+        // solution: end
     }
 
     /// The reign of this broker.
@@ -276,7 +324,9 @@ impl Broker {
     }
 
     /// Keeps what has come of a publisher, and sends new samples on if it leads. A publisher that is new here has brought its history: that is kept
-    /// first, and then its readers are welcomed.
+    /// first. Then a leader [welcomes](Source::welcome) its readers, and asks the [next](Search::next) publisher that waits.
+    ///
+    /// For samples that it lacks a leader [asks the publisher](Search::ask_again). A backup follows its leader, at most once in `pace.look`.
     fn take(&mut self, publisher: NodeId, brought: Brought, ctx: &mut Ctx<'_>) {
         let (by, leads) = (self.by(), self.leads.is_some());
         let is_new = brought.news.contains(&News::Welcome);
@@ -300,7 +350,6 @@ impl Broker {
                 News::Missed { next, .. } => log.lose(next),
             }
         }
-        // solution: end
         if is_new && leads {
             self.source.welcome(publisher, by, ctx);
             self.search.next(&self.reader, ctx);
@@ -310,5 +359,6 @@ impl Broker {
         } else if brought.lacks && self.followed_at.is_none_or(|at| ctx.steady() - at >= self.pace.look) {
             self.follow(ctx);
         }
+        // solution: end
     }
 }

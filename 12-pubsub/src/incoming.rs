@@ -94,8 +94,8 @@ impl Incoming {
     /// Whether the publisher is there: something has come within its lease, and a sample within its deadline. Both are measured by the reader's
     /// clock, and the deadline begins with the first sample.
     pub fn is_there(&self, now: Time) -> bool {
-        let ms = |ms: u32| Duration::from_millis(ms.into());
         // solution: begin — Part C: is the publisher there?
+        let ms = |ms: u32| Duration::from_millis(ms.into());
         let Some(sample_at) = self.sample_at else { return false };
         now - self.alive_at <= ms(self.offer.lease_ms)
             && self.offer.deadline_ms.is_none_or(|deadline| now - sample_at <= ms(deadline))

@@ -36,17 +36,18 @@ impl Log {
         self.next
     }
 
-    /// Keeps a new sample, and forgets the oldest if there are too many. Returns it as it is passed on.
+    /// Keeps a new sample, and forgets the oldest if there are more than the offer's `history`. Returns it as it is passed on: with `last` as the sample
+    /// before it. Then `last` and `next` follow from this one.
     pub fn keep(&mut self, number: u64, value: u32) -> Sample {
+        // solution: begin — Part B: keep the last samples
         let sample = Sample { number, previous: self.last, value };
         (self.last, self.next) = (number, number + 1);
-        // solution: begin — Part B: keep the last samples
         self.samples.push_back(sample.clone());
         while self.samples.len() > self.offer.history as usize {
             self.forgotten = self.samples.pop_front().map_or(self.forgotten, |oldest| oldest.number);
         }
-        // solution: end
         sample
+        // solution: end
     }
 
     /// The samples before `next` are not passed on: they are shadowed.

@@ -64,11 +64,12 @@ impl Reader {
         self.publishers.iter().map(|(node, incoming)| (*node, incoming.place())).collect()
     }
 
-    /// The publisher of an exclusive topic that is heard now: of those that are there, the strongest. Of equals it is the one with the lower id.
+    /// The publisher of an exclusive topic that is heard now: of those that are there, the strongest. Of equals it is the one with the lower id. A broker's
+    /// reader also has publishers of other topics, and publishers that share theirs.
     pub fn owner(&self, topic: &Name, now: Time) -> Option<NodeId> {
+        // solution: begin — Part C: find the owner
         let is_exclusive = |incoming: &Incoming| incoming.offer.ownership == Ownership::Exclusive;
         let all = self.publishers.iter().filter(|(_, other)| other.topic == *topic && is_exclusive(other));
-        // solution: begin — Part C: find the owner
         let there = all.filter(|(_, incoming)| incoming.is_there(now));
         let strongest = there.max_by_key(|(node, incoming)| (incoming.offer.strength, Reverse(**node)));
         strongest.map(|(node, _)| *node)
@@ -82,24 +83,10 @@ impl Reader {
     pub fn history(&mut self, history: History, now: Time) -> Brought {
         let mut brought = Brought::default();
         let publisher = history.publisher;
-        let known = self.publishers.get(&publisher).map(|incoming| incoming.session);
-        let is_new = known.is_none_or(|session| session < history.session);
-        if known.is_some_and(|session| session > history.session) {
+        if !self.admit(&history, now, &mut brought) {
             return brought;
         }
-        if is_new && !history.welcome {
-            // The answer to a question of an earlier life.
-            brought.lacks = true;
-            return brought;
-        }
-        if is_new {
-            let mut incoming = Incoming::new(&history, self.best_effort, now);
-            // The next life of a publisher goes on in its place.
-            incoming.sample_at = self.publishers.get(&publisher).and_then(|earlier| earlier.sample_at);
-            self.publishers.insert(publisher, incoming);
-            brought.news.push(News::Welcome);
-        }
-        let says_all = is_new || !history.welcome;
+        let says_all = brought.news.contains(&News::Welcome) || !history.welcome;
         // solution: begin — Part B: take in earlier samples
         if let Some(incoming) = self.publishers.get_mut(&publisher) {
             incoming.alive_at = now;
@@ -127,6 +114,34 @@ impl Reader {
         brought
     }
 
+    /// Returns whether an answer counts, by the publisher's life that it is of.
+    ///
+    /// | the answer is of | and | the reader |
+    /// |---|---|---|
+    /// | an earlier life than the reader knows | | drops it |
+    /// | the life that it knows | | takes it |
+    /// | a later life, or an unknown publisher | no welcome | drops it, and `lacks` samples: it has to ask as a newcomer |
+    /// | | a welcome | takes it, with a new [`Incoming`] and [`News::Welcome`] |
+    ///
+    /// The next life of a publisher goes on in its place: it keeps the `sample_at` of the earlier one.
+    fn admit(&mut self, history: &History, now: Time, brought: &mut Brought) -> bool {
+        // solution: begin — Part B: tell the lives of a publisher apart
+        let known = self.publishers.get(&history.publisher);
+        if let Some(known) = known.filter(|known| known.session >= history.session) {
+            return known.session == history.session;
+        }
+        if !history.welcome {
+            brought.lacks = true;
+            return false;
+        }
+        let mut incoming = Incoming::new(history, self.best_effort, now);
+        incoming.sample_at = known.and_then(|earlier| earlier.sample_at);
+        self.publishers.insert(history.publisher, incoming);
+        brought.news.push(News::Welcome);
+        true
+        // solution: end
+    }
+
     /// A new sample has come.
     pub fn sample(&mut self, publisher: NodeId, session: u64, sample: Sample, now: Time) -> Brought {
         let mut brought = Brought::default();
@@ -135,9 +150,10 @@ impl Reader {
     }
 
     /// Takes a sample, and adds to `brought` what has become of it and of those before it, in the order of their numbers. A new one, also one that
-    /// comes too early, shows that its publisher is there; a copy does not.
+    /// comes too early, shows that its publisher is there, and sets `sample_at` and `alive_at`; a copy does not.
     ///
-    /// It is heard, unless owners are decided here, the topic is exclusive, and another publisher owns it.
+    /// The next sample is heard: it is counted, and its publisher is the topic's voice. But where the reader `decides` and the offer is exclusive,
+    /// `contest` says what becomes of it.
     fn take(&mut self, publisher: NodeId, session: u64, sample: Sample, now: Time, brought: &mut Brought) {
         let incoming = match self.publishers.get_mut(&publisher) {
             Some(incoming) if incoming.session == session => incoming,
@@ -160,21 +176,32 @@ impl Reader {
         match taken {
             Taken::Copy => {}
             Taken::Gap => brought.lacks = true,
-            Taken::New => {
-                let (topic, ownership) = (incoming.topic.clone(), incoming.offer.ownership);
-                let is_heard = !self.decides
-                    || ownership == Ownership::Shared
-                    || self.owner(&topic, now) == Some(publisher);
-                let Some(incoming) = self.publishers.get_mut(&publisher) else { return };
-                if is_heard {
-                    incoming.heard += 1;
-                    self.voices.insert(topic, publisher);
-                    brought.news.push(News::Heard(sample));
-                } else {
-                    incoming.shadowed += 1;
-                    brought.news.push(News::Shadowed { next: sample.number + 1, count: 1 });
-                }
+            Taken::New if self.decides && incoming.offer.ownership == Ownership::Exclusive => {
+                self.contest(publisher, sample, now, brought);
             }
+            Taken::New => {
+                incoming.heard += 1;
+                self.voices.insert(incoming.topic.clone(), publisher);
+                brought.news.push(News::Heard(sample));
+            }
+        }
+        // solution: end
+    }
+
+    /// The next sample of an exclusive publisher has come. The owner's is heard, as any sample of a shared topic is. Any other is counted and reported
+    /// as shadowed, and leaves the topic's voice as it is.
+    fn contest(&mut self, publisher: NodeId, sample: Sample, now: Time, brought: &mut Brought) {
+        // solution: begin — Part C: hear the owner alone
+        let topic = self.publishers[&publisher].topic.clone();
+        let is_owner = self.owner(&topic, now) == Some(publisher);
+        let Some(incoming) = self.publishers.get_mut(&publisher) else { return };
+        if is_owner {
+            incoming.heard += 1;
+            self.voices.insert(topic, publisher);
+            brought.news.push(News::Heard(sample));
+        } else {
+            incoming.shadowed += 1;
+            brought.news.push(News::Shadowed { next: sample.number + 1, count: 1 });
         }
         // solution: end
     }

@@ -1,6 +1,6 @@
 //! The publishers that a reader has found in the directory, and asks for their samples.
 
-use crate::contract::{Offer, Ownership, Request};
+use crate::contract::{Ownership, Request};
 use crate::directory::{Entry, Record};
 use crate::message::{Message, Wants};
 use crate::node::{Ctx, Timer};
@@ -15,7 +15,7 @@ use std::time::Duration;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Search {
     asked: BTreeMap<NodeId, Asked>,
-    /// Exclusive publishers that were not asked yet.
+    /// Exclusive publishers that were not asked yet. The last one is asked next.
     waiting: Vec<(NodeId, Asked)>,
     /// When the last of them was asked.
     turn: Option<Time>,
@@ -43,9 +43,11 @@ impl Search {
         !self.asked.is_empty()
     }
 
-    /// The directory has these records of a topic. Without a `request` the reader takes each offer as it is.
+    /// The directory has these records of a topic. Without a `request` the reader takes each offer [as it is](crate::contract::Offer::as_it_is).
     ///
-    /// Exclusive publishers are asked one after the other, each when the one before has answered.
+    /// - An asked publisher of this topic without a record is forgotten, unless the reader has heard of it within its lease: a directory that has crashed
+    ///   has lost records of publishers that live.
+    /// - A publisher that was not asked yet gets an `Asked`. `add` asks a shared one at once. The exclusive ones go to `line_up`, all in one call.
     pub fn found(
         &mut self,
         topic: &Name,
@@ -54,6 +56,7 @@ impl Search {
         reader: &Reader,
         ctx: &mut Ctx<'_>,
     ) {
+        // solution: begin — Part B: follow the directory
         let now = ctx.steady();
         let has_record = |node: &NodeId| records.iter().any(|record| record.node == *node);
         let speaks = |node: &NodeId| {
@@ -62,79 +65,98 @@ impl Search {
             })
         };
         self.asked.retain(|node, asked| asked.topic != *topic || has_record(node) || speaks(node));
-        let new: Vec<(NodeId, Offer)> = records
-            .iter()
-            .filter(|record| !self.asked.contains_key(&record.node))
-            .filter_map(|record| match record.entry {
-                Entry::Publisher(offer) => Some((record.node, offer)),
-                Entry::Leader { .. } => None,
-            })
-            .collect();
-        self.waiting.retain(|(_, asked)| asked.topic != *topic);
-        for (node, offer) in new {
+        let mut exclusive = Vec::new();
+        for Record { node, entry, .. } in records {
+            let Entry::Publisher(offer) = entry else { continue };
+            if self.asked.contains_key(node) {
+                continue;
+            }
             let request = request.unwrap_or(offer.as_it_is());
             let asked = Asked { topic: topic.clone(), request, strength: offer.strength, at: now };
             match offer.ownership {
-                Ownership::Shared => self.add(node, asked, reader, ctx),
-                Ownership::Exclusive => self.waiting.push((node, asked)),
+                Ownership::Shared => self.add(*node, asked, reader, ctx),
+                Ownership::Exclusive => exclusive.push((*node, asked)),
             }
         }
-        if !self.waiting.is_empty() {
-            self.sort();
-            self.next_if_due(reader, ctx);
-        }
-    }
-
-    /// Sorts the exclusive publishers that wait: the last one is asked next.
-    fn sort(&mut self) {
-        // solution: begin — Part C: whom to ask first
-        self.waiting.sort_by_key(|(node, asked)| (asked.strength, Reverse(*node)));
+        self.line_up(topic, exclusive, reader, ctx);
         // solution: end
     }
 
-    /// Asks the next publisher that waits.
+    /// These exclusive publishers of a topic were `found`, and replace those of it that wait. A new reader hears the publisher that answers first, so
+    /// they are asked in the order of their rank as owners. The first one is asked now, if it is due.
+    fn line_up(&mut self, topic: &Name, found: Vec<(NodeId, Asked)>, reader: &Reader, ctx: &mut Ctx<'_>) {
+        if found.is_empty() && self.waiting.is_empty() {
+            return;
+        }
+        // solution: begin — Part C: whom to ask first
+        self.waiting.retain(|(_, asked)| asked.topic != *topic);
+        self.waiting.extend(found);
+        self.waiting.sort_by_key(|(node, asked)| (asked.strength, Reverse(*node)));
+        self.next_if_due(reader, ctx);
+        // solution: end
+    }
+
+    /// Asks the next publisher that waits, and notes the time in `turn`. The reader calls this again when that publisher has answered.
+    ///
+    /// A dead publisher may have a record still, and never answers. So while others wait, [`Timer::Turn`] calls this after the search's `patience`.
     pub fn next(&mut self, reader: &Reader, ctx: &mut Ctx<'_>) {
+        if self.waiting.is_empty() {
+            return;
+        }
+        // solution: begin — Part C: ask one publisher after the other
         if let Some((node, asked)) = self.waiting.pop() {
             self.turn = Some(ctx.steady());
             self.add(node, asked, reader, ctx);
         }
-        // A dead publisher may have a record still, and never answers.
         if self.waiting.is_empty() {
             ctx.cancel_timer(Timer::Turn);
         } else {
-            ctx.set_timer(Timer::Turn, 3 * self.pause);
+            ctx.set_timer(Timer::Turn, self.patience());
         }
+        // solution: end
     }
 
     /// The same, unless the one before has just been asked.
     fn next_if_due(&mut self, reader: &Reader, ctx: &mut Ctx<'_>) {
-        if self.turn.is_none_or(|turn| ctx.steady() - turn > 3 * self.pause) {
+        if self.turn.is_none_or(|turn| ctx.steady() - turn > self.patience()) {
             self.next(reader, ctx);
         }
     }
 
-    /// Adds a publisher that is known from the samples that a leader has sent.
+    /// The wait for an exclusive publisher's answer.
+    fn patience(&self) -> Duration {
+        3 * self.pause
+    }
+
+    /// A new leader asks all publishers that its reader knows from the earlier leader's samples. It takes each offer as it is, and needs neither the
+    /// directory nor turns: the reader knows the owners.
     pub fn take_over(&mut self, reader: &Reader, ctx: &mut Ctx<'_>) {
+        // solution: begin — Part D: ask the known publishers
         for (node, incoming) in &reader.publishers {
             let (topic, offer) = (incoming.topic.clone(), incoming.offer);
             let asked =
                 Asked { topic, request: offer.as_it_is(), strength: offer.strength, at: ctx.steady() };
             self.add(*node, asked, reader, ctx);
         }
+        // solution: end
     }
 
+    /// Remembers a publisher, and asks it.
     fn add(&mut self, node: NodeId, asked: Asked, reader: &Reader, ctx: &mut Ctx<'_>) {
         self.asked.insert(node, asked);
         self.ask(node, reader, ctx);
     }
 
-    /// Asks a publisher for all that comes after the reader's place.
+    /// Sends [`Message::Subscribe`] to a publisher of `asked`, and notes the time there. The message has the reader's place in this publisher's samples; a
+    /// reader without a place is a newcomer.
     fn ask(&mut self, node: NodeId, reader: &Reader, ctx: &mut Ctx<'_>) {
+        // solution: begin — Part B: ask a publisher
         let Some(asked) = self.asked.get_mut(&node) else { return };
         asked.at = ctx.steady();
         let wants = Wants::Topic(asked.topic.clone(), asked.request);
         let place = reader.publishers.get(&node).map(|incoming| (node, incoming.place()));
         ctx.send(node, Message::Subscribe { wants, places: place.into_iter().collect() });
+        // solution: end
     }
 
     /// Samples of this publisher are missing: asks for them, unless it did so a moment ago.

@@ -104,14 +104,17 @@ impl Source {
         refused
     }
 
-    /// A publisher is new here: its readers get the end of its history.
+    /// A publisher is new at this broker. The readers that fit it have asked before, when there was nothing to answer: each gets a newcomer's history now,
+    /// by its own request.
     pub fn welcome(&self, publisher: NodeId, by: Epoch, ctx: &mut Ctx<'_>) {
+        // solution: begin — Part D: welcome the readers of a new publisher
         let Some(log) = self.logs.get(&publisher) else { return };
         for (reader, (wants, _)) in &self.readers {
             if let Some(Ok(request)) = wants.contract(log) {
                 ctx.send(*reader, Message::History { by, history: log.history(publisher, None, &request) });
             }
         }
+        // solution: end
     }
 
     /// Keeps a new sample, and returns the message that carries it.
@@ -121,8 +124,10 @@ impl Source {
         Some(Message::Sample { by, publisher, session: log.session, topic: log.topic.clone(), sample })
     }
 
-    /// Keeps a new sample, and sends it to all readers that fit.
+    /// [Keeps](Source::keep) a new sample, and sends it to all readers that want its topic and fit its offer. A reader that was refused is still among
+    /// `readers`: it may fit another publisher.
     pub fn pass_on(&mut self, publisher: NodeId, number: u64, value: u32, by: Epoch, ctx: &mut Ctx<'_>) {
+        // solution: begin — Part B: send a sample to its readers
         let Some(message) = self.keep(publisher, number, value, by) else { return };
         let log = &self.logs[&publisher];
         for (reader, (wants, _)) in &self.readers {
@@ -130,5 +135,6 @@ impl Source {
                 ctx.send(*reader, message.clone());
             }
         }
+        // solution: end
     }
 }

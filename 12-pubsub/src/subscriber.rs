@@ -25,8 +25,8 @@ pub struct Subscriber {
     reader: Reader,
     search: Search,
     leaders: Leaders,
-    /// How many groups share the topics, and the epoch of the leader who says so.
-    active: (u64, u32),
+    /// How many groups share the topics.
+    active: u32,
     /// The group whose leader sends the topic's samples.
     home: u32,
     asked_at: Option<Time>,
@@ -49,7 +49,7 @@ impl Subscriber {
             reader: Reader::new(!behind_broker, best_effort),
             search: Search::new(pace.look),
             leaders: Leaders::default(),
-            active: (0, 1),
+            active: 1,
             home: 1,
             asked_at: None,
             refused: BTreeSet::new(),
@@ -80,7 +80,7 @@ impl Subscriber {
 
     /// The group that the topic belongs to.
     pub fn group(&self) -> u32 {
-        group_of(&self.topic, self.active.1)
+        group_of(&self.topic, self.active)
     }
 
     /// The groups whose leaders have to know this subscriber. A topic that moves has two: until the new leader has answered, the old one goes on.
@@ -93,13 +93,16 @@ impl Subscriber {
         // solution: end
     }
 
-    /// Asks the leaders for all that comes after the reader's places.
+    /// Asks the known leader of each of its `groups` for all that comes after the reader's places, and notes the time in `asked_at`. The places are the
+    /// publishers' own numbers, so they mean the same to every broker.
     fn subscribe(&mut self, ctx: &mut Ctx<'_>) {
+        // solution: begin — Part D: ask the leaders
         self.asked_at = Some(ctx.steady());
         for leader in self.groups().into_iter().filter_map(|group| self.leaders.of(group)) {
             let wants = Wants::Topic(self.topic.clone(), self.request);
             ctx.send(leader, Message::Subscribe { wants, places: self.reader.places() });
         }
+        // solution: end
     }
 
     /// Asks the next exclusive publisher that waits for its turn.
@@ -113,23 +116,52 @@ impl Subscriber {
         if !self.behind_broker {
             return self.search.found(&topic, &records, Some(self.request), &self.reader, ctx);
         }
-        self.found(&records, ctx);
+        // Both may be new, and one question is enough.
+        if self.found(&records) | self.count_groups(&records) {
+            self.subscribe(ctx);
+        }
     }
 
-    /// The directory has these records of brokers. The subscriber follows the leader with the highest epoch of each group, and believes the latest
-    /// leader of the first group how many groups there are. If anything of that is new, it asks for samples at once.
-    fn found(&mut self, records: &[Record], ctx: &mut Ctx<'_>) {
+    /// The directory has these records of brokers. The subscriber follows the leader with the highest epoch of each group, also of groups that its topic
+    /// does not belong to. Returns whether a leader is new.
+    fn found(&mut self, records: &[Record]) -> bool {
         // solution: begin — Part D: find the leader
-        let before = (self.leaders.clone(), self.active);
+        let before = self.leaders.clone();
         for Record { node, session, entry, .. } in records {
-            let Entry::Leader { group, active, .. } = *entry else { continue };
+            let Entry::Leader { group, .. } = *entry else { continue };
             self.leaders.accept(Epoch { epoch: *session, group }, *node);
-            if group == 1 && *session >= self.active.0 {
-                self.active = (*session, active);
+        }
+        self.leaders != before
+        // solution: end
+    }
+
+    /// Each of these records says how many groups are `active`, and only one of them knows: that of the first group's leader, in the epoch that `leaders`
+    /// has. Without that record the number stays. Returns whether it has changed.
+    fn count_groups(&mut self, records: &[Record]) -> bool {
+        let says_several = |record: &Record| matches!(record.entry, Entry::Leader { active: 2.., .. });
+        if self.active == 1 && !records.iter().any(says_several) {
+            return false;
+        }
+        // solution: begin — Part E: learn the number of groups
+        let before = self.active;
+        for record in records {
+            if let Entry::Leader { group: 1, active, .. } = record.entry
+                && record.session == self.leaders.epoch(1)
+            {
+                self.active = active;
             }
         }
-        if (&self.leaders, self.active) != (&before.0, before.1) {
-            self.subscribe(ctx);
+        self.active != before
+        // solution: end
+    }
+
+    /// A message of `from` has come while the topic moves. The move ends, and `home` is the topic's group, when the leader of that group has answered
+    /// the subscriber: with a history, or with a refusal. The old leader answers too, and proves nothing about the new one.
+    fn arrive(&mut self, from: NodeId, message: &Message) {
+        // solution: begin — Part E: end a move
+        let answers = matches!(message, Message::History { .. } | Message::Refused { .. });
+        if answers && self.leaders.of(self.group()) == Some(from) {
+            self.home = self.group();
         }
         // solution: end
     }
@@ -137,9 +169,8 @@ impl Subscriber {
     /// Samples have come, or a refusal.
     pub fn receive(&mut self, from: NodeId, message: Message, ctx: &mut Ctx<'_>) {
         let now = ctx.steady();
-        let answers = matches!(message, Message::History { .. } | Message::Refused { .. });
-        if answers && self.leaders.of(self.group()) == Some(from) {
-            self.home = self.group();
+        if self.home != self.group() {
+            self.arrive(from, &message);
         }
         match message {
             Message::Refused { publisher, subscriber, policy } if self.refused.insert(publisher) => {

@@ -1,5 +1,6 @@
 //! Part A: the Chord ring. Small ids stand for places: the node `n7` stands at 700.
 
+use pubsub::chord::lookup::Lookup;
 use pubsub::chord::message::{Answer, Question, Route};
 use pubsub::chord::rules::{self, Rules, situation};
 use pubsub::chord::{Contact, Id, Item, Message, Node, Output, Settings, Timer};
@@ -177,6 +178,18 @@ fn part_a_lookups_step_past_dead_fingers() {
     }
 }
 
+#[test]
+fn part_a_lookup_remembers_dead_nodes() {
+    let through = |nearer: &[u32]| Route { nearer: contacts(nearer), keepers: Vec::new() };
+    let mut lookup = Lookup::new(Id::new(2_000), at(5), through(&[7, 9]));
+    lookup.is_dead(at(9));
+    lookup.shown(at(7), through(&[8, 9]));
+    expect("n7 names n9, which the lookup knows to be dead", Some(at(8)), lookup.next());
+    expect("so the answer of n7 has a gap", (at(7), 1, true), (lookup.by, lookup.hops, lookup.has_gap));
+    lookup.shown(at(8), through(&[]));
+    expect("that of n8 has none", (at(8), 2, false), (lookup.by, lookup.hops, lookup.has_gap));
+}
+
 /// So many founders, `n0`, `n1`, …, then nodes that join after these times, and a program that asks them all.
 fn cluster(founders: u32, later: &[Duration], settings: Settings) -> (Cluster<Node>, NodeId) {
     // The places are in no order, so newcomers stand between founders.
@@ -262,15 +275,53 @@ fn part_a_newest_record_of_a_node_is_kept() {
     let mut keeper = alone();
     let newer = Item { version: 2, value: "newer".to_string(), ..item(1) };
     for item in [newer.clone(), item(1), newer] {
-        keeper.receive(
-            NodeId(4),
-            Message::Request { number: 1, life: 0, question: Question::Keep(vec![item]) },
-        );
+        keeper.receive(NodeId(4), keep(vec![item]));
         let key = self::item(1).key;
         let kept = keeper.process().records().of(key, Time::ZERO);
         let values: Vec<&str> = kept.iter().map(|item| &item.value[..]).collect();
         expect("an older copy that comes late takes no newer record's place", vec!["newer"], values);
     }
+}
+
+fn keep(items: Vec<Item>) -> Message {
+    Message::Request { number: 1, life: 0, question: Question::Keep(items) }
+}
+
+#[test]
+fn part_a_copy_lives_no_longer_than_its_record() {
+    let mut keeper = alone();
+    keeper.receive(NodeId(4), keep(vec![item(1)]));
+    let at = |seconds| keeper.process().records().of(item(1).key, Time::ZERO + Duration::from_secs(seconds));
+    let rest = Item { lives: Duration::from_secs(1), ..item(1) };
+    expect("of its hour, a record has one second left", vec![rest], at(3_599));
+    expect("then its life is over", vec![], at(3_600));
+}
+
+#[test]
+fn part_a_heir_of_a_dead_node_gives_copies_once() {
+    let copies = |sent: &[Sent<Message>]| -> Vec<(u32, u64)> {
+        let of = |sent: &Sent<Message>| match &sent.message {
+            Message::Request { question: Question::Keep(items), .. } => {
+                items.iter().map(|item| (sent.to.0, item.key.into())).collect()
+            }
+            _ => Vec::new(),
+        };
+        let mut copies: Vec<(u32, u64)> = sent.iter().flat_map(of).collect();
+        copies.sort_unstable();
+        copies
+    };
+    let mut node = alone();
+    node.receive(NodeId(4), Message::Notify { me: at(4) });
+    node.receive(NodeId(4), keep([250, 350].map(|key| Item { key: Id::new(key), ..item(1) }).into()));
+    let mut sent = node.receive(NodeId(3), Message::Notify { me: at(3) });
+    let asked = number(&sent);
+    while node.alarms().any(|(timer, _)| *timer == Timer::Answer(asked)) {
+        sent = node.next_alarm().expect("it is set").1;
+    }
+    let rule = "n4 is dead: its key 350 belongs to n5 now, so n6 and n7 need it. n3 needs the key 250";
+    expect(rule, vec![(3, 250), (6, 350), (7, 350)], copies(&sent));
+    let sent = node.receive(NodeId(3), Message::Notify { me: at(3) });
+    expect("each neighbour gets its copies once", vec![], copies(&sent));
 }
 
 #[test]

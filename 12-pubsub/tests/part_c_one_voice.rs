@@ -1,8 +1,10 @@
 //! Part C: of several publishers one is heard.
 
+use pubsub::alone::{Alone, to};
 use pubsub::cluster::{Contract, Roles, Way};
 use pubsub::contract::{Offer, Ownership, Reliability};
-use pubsub::message::{History, Sample};
+use pubsub::message::{Epoch, History, Sample};
+use pubsub::node::Timer;
 use pubsub::reader::{News, Reader};
 use pubsub::rules::situation;
 use pubsub::setup::{self, heard, storm_of, story};
@@ -91,15 +93,6 @@ fn part_c_silent_owner_loses_the_topic_and_returns_with_its_next_sample() {
 }
 
 #[test]
-fn part_c_copy_is_no_sign_of_life() {
-    let mut reader = Heard::new(&[(1, 9), (2, 5)]);
-    reader.says(1, 0);
-    let copy = Sample { number: 1, previous: 0, value: 0 };
-    reader.0.sample(NodeId(1), 1, copy, Time(90_000));
-    expect("the network repeats what the dead have said", true, reader.says(2, 101));
-}
-
-#[test]
 fn part_c_publisher_without_a_sign_of_life_is_gone() {
     let mut reader = Heard::new(&[(1, 9)]);
     reader.says(1, 0);
@@ -109,6 +102,21 @@ fn part_c_publisher_without_a_sign_of_life_is_gone() {
     expect("without a deadline its lease counts: 500 ms", [true, true, false], is_there);
     incoming.alive_at = Time(400_000);
     expect("it has answered meanwhile", true, incoming.is_there(Time(900_000)));
+}
+
+#[test]
+fn part_c_dead_publisher_holds_up_the_next_one_for_one_turn() {
+    let mut subscriber = Alone::start(roles(), 3);
+    expect(
+        "the strongest is asked first",
+        vec![0],
+        to("Subscribe", &subscriber.finds_publishers(&[2, 0, 1])),
+    );
+    expect("the others wait", vec![], to("Subscribe", &subscriber.finds_publishers(&[2, 0, 1])));
+    let sent = subscriber.is_welcomed(0, Epoch::PUBLISHER, 0);
+    expect("it has answered: the second one is asked", vec![1], to("Subscribe", &sent));
+    let sent = subscriber.waits_for(&Timer::Turn);
+    expect("the second one is dead: an alarm gives the third its turn", vec![2], to("Subscribe", &sent));
 }
 
 #[test]

@@ -1,14 +1,17 @@
 //! Part D: brokers that are replaced.
 
+use pubsub::alone::{Alone, to};
 use pubsub::cluster::{Contract, Roles, Way};
-use pubsub::directory::Answer;
+use pubsub::directory::{self, Answer, Entry, central};
 use pubsub::leaders::Leaders;
-use pubsub::message::Epoch;
+use pubsub::message::{Epoch, Message, Wants};
+use pubsub::node::{Role, Timer};
 use pubsub::referee::Referee;
-use pubsub::rules::situation;
+use pubsub::rules::{reader, situation};
 use pubsub::setup::{self, heard, storm_of, story};
 use simnet::delay::Micros;
 use simnet::rule::{expect, expect_that};
+use simnet::solo::Sent;
 use simnet::{Campaign, DiskFate, Fault, NodeId, Plan, Sim, Time, this_test};
 use std::time::Duration;
 
@@ -88,6 +91,143 @@ fn part_d_readers_refuse_an_earlier_epoch() {
     expect("the earlier one does not know yet", false, accept(3, 1, 1));
     expect("another group has epochs of its own", true, accept(1, 2, 5));
     expect("it follows the later one", (Some(NodeId(2)), 4), (leaders.of(1), leaders.epoch(1)));
+}
+
+/// A reign in the first group. Node 0 is the publisher, and the nodes 1 and 2 are the brokers.
+fn epoch(epoch: u64) -> Epoch {
+    Epoch { epoch, group: 1 }
+}
+
+fn leader_of(group: u32) -> Entry {
+    Entry::Leader { group, load: 0, active: 1 }
+}
+
+/// The first broker, which leads in epoch 1. Both subscribers have asked it, and the second one wants more than the publisher offers.
+fn leader() -> Alone {
+    let roles = Roles { demanding: 1, ..roles() };
+    let mut leader = Alone::start(roles.clone(), 1);
+    leader.is_led(1, epoch(1));
+    for place in 0..2 {
+        let wants = Wants::Topic(roles.topic(place), roles.request(place));
+        leader.receive(3 + place, Message::Subscribe { wants, places: [].into() });
+    }
+    leader
+}
+
+/// The first broker sends a welcome and sample 1 to this node.
+fn has_one_sample(node: &mut Alone) {
+    node.is_welcomed(1, epoch(1), 0);
+    node.gets_sample(1, epoch(1), 1);
+}
+
+/// The questions for samples: each with its receiver, and the publisher's next sample that it names.
+fn questions(sent: &[Sent<Message>]) -> Vec<(u32, Option<u64>)> {
+    let questions = sent.iter().filter_map(|sent| match &sent.message {
+        Message::Subscribe { places, .. } => {
+            Some((sent.to.0, places.get(&NodeId(0)).map(|place| place.next)))
+        }
+        _ => None,
+    });
+    questions.collect()
+}
+
+#[test]
+fn part_d_record_of_a_leader_has_its_epoch() {
+    let sent = Alone::start(roles(), 1).is_led(1, epoch(7));
+    let records = sent.into_iter().filter_map(|sent| match sent.message {
+        Message::Directory(directory::Message::Central(central::Message::Put(record))) => {
+            Some((record.topic.to_string(), record.node.0, record.session, record.lease_ms, record.entry))
+        }
+        _ => None,
+    });
+    let expected = vec![("brokers".to_string(), 1, 7, 300, leader_of(1))];
+    expect("a new leader puts its record at once", expected, records.collect());
+}
+
+#[test]
+fn part_d_subscriber_knows_the_latest_leader_of_each_group() {
+    let mut subscriber = Alone::start(roles(), 3);
+    let records = [(2, 5, leader_of(1)), (1, 4, leader_of(1)), (9, 1, leader_of(2))];
+    expect("it asks the later leader", vec![2], to("Subscribe", &subscriber.finds_leaders(&records)));
+    expect("nothing is new", vec![], to("Subscribe", &subscriber.finds_leaders(&records)));
+    let Role::Subscriber(subscriber) = subscriber.solo.process().role() else {
+        unreachable!("node 3 is one")
+    };
+    expect("its topic may move to the second group", Some(NodeId(9)), subscriber.leaders().of(2));
+}
+
+#[test]
+fn part_d_subscriber_tells_the_next_leader_its_place() {
+    let mut subscriber = Alone::start(roles(), 3);
+    has_one_sample(&mut subscriber);
+    let sent = subscriber.finds_leaders(&[(2, 2, leader_of(1))]);
+    expect("it has sample 1 from the earlier leader", vec![(2, Some(2))], questions(&sent));
+}
+
+#[test]
+fn part_d_waiting_subscribers_are_welcomed_if_they_fit() {
+    let sent = leader().is_welcomed(0, Epoch::PUBLISHER, 0);
+    expect("node 4 wants more than the new publisher offers", vec![3], to("History", &sent));
+}
+
+#[test]
+fn part_d_leader_serves_a_topic_while_somebody_wants_it() {
+    let mut leader = leader();
+    leader.finds_publishers(&[0]);
+    leader.is_welcomed(0, Epoch::PUBLISHER, 0);
+    let mut renew = || {
+        let sent = leader.waits_for(&Timer::Renew);
+        let publishers = reader(leader.solo.process()).map_or(0, |reader| reader.publishers.len());
+        (to("Subscribe", &sent).len(), to("Find", &sent).len(), publishers)
+    };
+    expect("it asks the publisher, and the directory for brokers and publishers", (1, 2, 1), renew());
+    let last = (0..3).map(|_| renew()).last();
+    expect("the subscribers are silent for a lease: it drops the topic", Some((0, 1, 0)), last);
+}
+
+#[test]
+fn part_d_leader_steps_down_when_it_hears_a_later_one() {
+    let mut broker = leader();
+    broker.is_welcomed(2, epoch(2), 0);
+    broker.gets_sample(0, Epoch::PUBLISHER, 1);
+    broker.gets_sample(1, epoch(1), 1);
+    let Role::Broker(broker) = broker.solo.process().role() else { unreachable!("node 1 is one") };
+    expect("the other broker sends in epoch 2", None, broker.leads());
+    let next = broker.reader().places().get(&NodeId(0)).map(|place| place.next);
+    expect("a backup hears its leader, and neither publishers nor earlier epochs", Some(1), next);
+}
+
+#[test]
+fn part_d_backup_asks_for_what_it_lacks() {
+    let mut backup = Alone::start(roles(), 2);
+    expect("a new backup has nothing", vec![(1, None)], questions(&backup.is_led(1, epoch(1))));
+    has_one_sample(&mut backup);
+    expect("now it has sample 1", vec![(1, Some(2))], questions(&backup.waits_for(&Timer::Renew)));
+}
+
+#[test]
+fn part_d_backup_sends_nothing_to_subscribers() {
+    let mut backup = Alone::start(roles(), 2);
+    has_one_sample(&mut backup);
+    let wants = Wants::Topic(roles().topic(0), roles().request(0));
+    let sent = backup.receive(3, Message::Subscribe { wants, places: [].into() });
+    expect("a backup has no epoch in which it could answer", vec![], to("History", &sent));
+    expect(
+        "it keeps a sample, and passes none on",
+        vec![],
+        to("Sample", &backup.gets_sample(1, epoch(1), 2)),
+    );
+}
+
+#[test]
+fn part_d_new_leader_asks_publishers_where_its_replica_ends() {
+    let mut backup = Alone::start(roles(), 2);
+    has_one_sample(&mut backup);
+    expect(
+        "it has sample 1, and waits for no renewal",
+        vec![(0, Some(2))],
+        questions(&backup.is_led(2, epoch(2))),
+    );
 }
 
 #[test]

@@ -1,7 +1,11 @@
 //! Part E: load over groups.
 
+use pubsub::alone::{Alone, to};
 use pubsub::balance::{Balance, Limits, group_of};
 use pubsub::cluster::{Contract, Roles, Way};
+use pubsub::directory::{self, Entry, Record, central};
+use pubsub::message::{Epoch, Message};
+use pubsub::node::{Role, Timer};
 use pubsub::rules::situation;
 use pubsub::setup::{self, heard, storm_of, story};
 use simnet::rule::{expect, expect_that};
@@ -82,6 +86,84 @@ fn part_e_load_at_the_threshold_does_not_swing() {
     expect("around the threshold nothing changes", vec![2], look(&jitter));
     expect("far below it one group is enough", vec![2, 1], look(&[59; 10]));
     expect("there are three groups", vec![1, 2, 3], look(&[1_000; 20]));
+}
+
+/// The nodes that lead the first and the second group, in epoch 1.
+const FIRST: u32 = 4;
+const SECOND: u32 = 5;
+
+fn leader(group: u32, load: u32, active: u32) -> Entry {
+    Entry::Leader { group, load, active }
+}
+
+/// A subscriber whose topic belongs to the second of two groups, and the publisher of that topic.
+fn mover() -> (Alone, u32) {
+    let place = (0..4).find(|place| group_of(&roles().topic(*place), 2) == 2);
+    let place = place.expect("rule broken: one of four topics belongs to the second of two groups");
+    (Alone::start(roles(), 6 + place), place)
+}
+
+#[test]
+fn part_e_load_is_the_samples_a_second_since_the_last_record() {
+    let mut broker = Alone::start(roles(), SECOND);
+    broker.is_led(SECOND, Epoch { epoch: 1, group: 2 });
+    let mut entry_after = |samples: std::ops::RangeInclusive<u64>| {
+        samples.for_each(|number| _ = broker.gets_sample(0, Epoch::PUBLISHER, number));
+        broker.waits_for(&Timer::Renew).into_iter().find_map(|sent| match sent.message {
+            Message::Directory(directory::Message::Central(central::Message::Put(Record {
+                entry, ..
+            }))) => Some(entry),
+            _ => None,
+        })
+    };
+    expect("ten samples in 100 ms", Some(leader(2, 100, 1)), entry_after(1..=10));
+    expect("two in the next 100 ms", Some(leader(2, 20, 1)), entry_after(11..=12));
+}
+
+#[test]
+fn part_e_load_of_a_replaced_leader_does_not_count() {
+    let mut broker = Alone::start(roles(), FIRST);
+    broker.is_led(FIRST, Epoch { epoch: 1, group: 1 });
+    let mut active_after = |load: u32, others: &[(u32, u64, Entry)]| {
+        let records = [&[(FIRST, 1, leader(1, load, 1))], others].concat();
+        (0..3).for_each(|_| _ = broker.finds_leaders(&records));
+        let Role::Broker(broker) = broker.solo.process().role() else { unreachable!("it is one") };
+        broker.active()
+    };
+    let [old, new] = [(20, 1, leader(2, 900, 1)), (SECOND, 2, leader(2, 10, 1))];
+    expect("110 a second are not too much", 1, active_after(100, &[old.clone(), new.clone()]));
+    expect("in whatever order the records come", 1, active_after(100, &[new.clone(), old]));
+    expect(
+        "the third group is not ready before the second",
+        1,
+        active_after(900, &[(21, 1, leader(3, 0, 1))]),
+    );
+    expect("125 a second in both groups together are too much", 2, active_after(115, &[new]));
+}
+
+#[test]
+fn part_e_latest_leader_of_the_first_group_says_how_many_there_are() {
+    let (mut subscriber, _) = mover();
+    let mut asks_after = |active| {
+        let records =
+            [(FIRST, 2, leader(1, 0, active)), (20, 1, leader(1, 0, 2)), (SECOND, 2, leader(2, 0, 2))];
+        to("Subscribe", &subscriber.finds_leaders(&records))
+    };
+    expect("a replaced leader and the second group's say two: the topic stays", vec![FIRST], asks_after(1));
+    expect("the first group's leader says two: the topic moves", vec![FIRST, SECOND], asks_after(2));
+    expect("nothing is new", vec![], asks_after(2));
+}
+
+#[test]
+fn part_e_move_ends_with_the_answer_of_the_new_leader() {
+    let (mut subscriber, publisher) = mover();
+    subscriber.finds_leaders(&[(FIRST, 1, leader(1, 0, 2)), (SECOND, 1, leader(2, 0, 1))]);
+    let mut asks_after = |from, group| {
+        subscriber.is_welcomed(from, Epoch { epoch: 1, group }, publisher);
+        to("Subscribe", &subscriber.waits_for(&Timer::Renew))
+    };
+    expect("only the old leader has answered", vec![FIRST, SECOND], asks_after(FIRST, 1));
+    expect("the new one has answered", vec![SECOND], asks_after(SECOND, 2));
 }
 
 #[test]

@@ -29,14 +29,17 @@ impl Lookup {
         Lookup { key, by, route, dead: BTreeSet::new(), has_gap: false, hops: 0 }
     }
 
-    /// A node has answered.
+    /// The node `by` has answered, which is one more hop. The lookup goes on with its `route`, without the nodes that are known to be dead: `by` may not
+    /// have noticed their crashes. `has_gap` is about this answer alone.
     pub fn shown(&mut self, by: Contact, route: Route) {
+        // solution: begin — Part A: go on with an answer
         (self.by, self.route) = (by, route);
         self.hops += 1;
         self.has_gap = false;
         for dead in self.dead.clone() {
             self.skip(dead);
         }
+        // solution: end
     }
 
     /// A node on the way is dead.
@@ -45,9 +48,10 @@ impl Lookup {
         self.skip(node);
     }
 
+    /// Takes a dead node out of the way to the key. If it was on that way, the route has a gap.
     fn skip(&mut self, dead: Contact) {
-        self.has_gap |= self.route.nearer.contains(&dead);
         // solution: begin — Part A: step past a dead node
+        self.has_gap |= self.route.nearer.contains(&dead);
         self.route.nearer.retain(|node| *node != dead);
         // solution: end
     }
@@ -82,6 +86,7 @@ impl Node {
         self.me.id.plus(1 << number)
         // solution: end
     }
+
     /// The finger to look up next: from the number `turn` on the first one that is another node than the first successor. `None` when there is none left.
     pub(super) fn next_finger(&self) -> Option<u32> {
         // solution: begin — Part A: choose the next finger

@@ -32,9 +32,9 @@ pub struct Records {
 impl Records {
     /// Keeps a record, unless there is a newer one of that key and name. The same version may come again: then it lives until the later of both ends.
     pub(super) fn keep(&mut self, item: Item, now: Time) {
+        // solution: begin — Part A: keep the newest record
         let Item { key, name, version, value, lives } = item;
         let new = Kept { version, until: now + lives, value };
-        // solution: begin — Part A: keep the newest record
         let place = (key, name);
         let is_newer = |old: &Kept| (old.version, old.until) < (new.version, new.until);
         if self.kept.get(&place).is_none_or(is_newer) {
@@ -50,19 +50,26 @@ impl Records {
 
     /// The records under this key.
     pub fn of(&self, key: Id, now: Time) -> Vec<Item> {
-        self.all(now).filter(|item| item.key == key).collect()
+        self.all(now).into_iter().filter(|item| item.key == key).collect()
     }
 
-    /// All records that live.
-    pub fn all(&self, now: Time) -> impl Iterator<Item = Item> {
-        let living = self.kept.iter().filter(move |(_, kept)| now < kept.until);
-        living.map(move |((key, name), Kept { version, until, value })| Item {
+    /// All records whose lives are not over at `now`, as they travel to other nodes. Clocks of two nodes need not agree, so an [`Item`] has no time at which
+    /// it ends, but the rest of its life.
+    fn all(&self, now: Time) -> Vec<Item> {
+        if self.is_empty() {
+            return Vec::new();
+        }
+        // solution: begin — Part A: list the records that live
+        let living = self.kept.iter().filter(|(_, kept)| now < kept.until);
+        let items = living.map(|((key, name), Kept { version, until, value })| Item {
             key: *key,
             name: name.clone(),
             version: *version,
             value: value.clone(),
             lives: *until - now,
-        })
+        });
+        items.collect()
+        // solution: end
     }
 
     /// How many records there are.
@@ -104,20 +111,27 @@ impl Node {
         // solution: end
     }
 
-    /// Gives new neighbours their copies.
+    /// After each event: gives `neighbours` the copies that they [need](Node::needs_copy), at most `BATCH` in a request, for the purpose [`Why::Copy`].
+    ///
+    /// `records.shared` remembers the last call, so each neighbour gets its copies once. With another predecessor other records belong to this node: then all
+    /// neighbours count as new.
     pub(super) fn share(&mut self, ctx: &mut Ctx<'_>) {
         // With this node, L nodes have what belongs to it.
         let after = self.successors.iter().take(self.settings.successors - 1);
         let neighbours: BTreeSet<Contact> =
             after.chain(&self.predecessor).copied().filter(|node| *node != self.me).collect();
+        if self.records.is_empty() {
+            self.records.shared = (self.predecessor, neighbours);
+            return;
+        }
+        // solution: begin — Part A: give new neighbours their copies
         let (predecessor, shared) = &self.records.shared;
         if *predecessor == self.predecessor && *shared == neighbours {
             return;
         }
-        // With another predecessor, other records belong to this node.
         let has = if *predecessor == self.predecessor { shared.clone() } else { BTreeSet::new() };
         self.records.shared = (self.predecessor, neighbours.clone());
-        let items: Vec<Item> = self.records.all(ctx.steady()).collect();
+        let items = self.records.all(ctx.steady());
         for neighbour in neighbours.into_iter().filter(|neighbour| !has.contains(neighbour)) {
             let due: Vec<&Item> = items.iter().filter(|item| self.needs_copy(neighbour, item.key)).collect();
             for batch in due.chunks(BATCH) {
@@ -125,5 +139,6 @@ impl Node {
                 self.request(neighbour, Why::Copy, Question::Keep(items), ctx);
             }
         }
+        // solution: end
     }
 }

@@ -74,3 +74,12 @@ fn a_campaigns_job_is_of_its_type() {
     assert_eq!(check(&job), ["Job"].into());
     assert_eq!(job[0]["spec"]["completions"], 64);
 }
+
+#[test]
+fn lab_12_has_its_ensemble_in_a_stateful_set() {
+    let experiment = concat!(env!("CARGO_MANIFEST_DIR"), "/../../12-pubsub/experiments/cluster.toml");
+    let objects = objects(&["12", "--experiment", experiment]);
+    assert_eq!(check(&objects), ["Deployment", "Service", "StatefulSet"].into());
+    let ensemble = objects.iter().find(|object| object["metadata"]["name"] == "pubsub-d").unwrap();
+    assert_eq!((&ensemble["kind"], &ensemble["spec"]["replicas"]), (&"StatefulSet".into(), &3.into()));
+}

@@ -48,7 +48,7 @@ pub struct File<R: Default> {
 }
 
 /// All keys of an experiment file.
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct Written<R: Default> {
     title: String,
@@ -60,8 +60,9 @@ struct Written<R: Default> {
     topology: Option<Topology>,
     placement: Option<Placement>,
     #[serde(deserialize_with = "sync_of")]
-    sync: Delay,
+    sync: Option<Delay>,
     faults: Plan,
+    #[serde(default = "usual_limit")]
     limit: Micros,
     #[serde(rename = "measure")]
     _measure: Measure,
@@ -69,26 +70,8 @@ struct Written<R: Default> {
     _hold: Hold,
 }
 
-impl<R: Default> Default for Written<R> {
-    fn default() -> Self {
-        let File { title, seed, protocol, roles, weather, topology, placement, sync, faults, limit } =
-            File::default();
-        let (_measure, _hold) = (Measure::default(), Hold::new());
-        Written {
-            title,
-            seed,
-            protocol,
-            roles,
-            weather,
-            topology,
-            placement,
-            sync,
-            faults,
-            limit,
-            _measure,
-            _hold,
-        }
-    }
+fn usual_limit() -> Micros {
+    Experiment::<()>::default().limit
 }
 
 impl<R: Default> From<Written<R>> for File<R> {
@@ -96,6 +79,7 @@ impl<R: Default> From<Written<R>> for File<R> {
         let Written {
             title, seed, protocol, roles, weather, topology, placement, sync, faults, limit, ..
         } = written;
+        let sync = sync.unwrap_or(Delay::NONE);
         File { title, seed, protocol, roles, weather, topology, placement, sync, faults, limit }
     }
 }
@@ -166,13 +150,10 @@ fn seed_of<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u64>, D:
 }
 
 /// A length of time, or `measured`: this machine's own.
-fn sync_of<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Delay, D::Error> {
+fn sync_of<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Delay>, D::Error> {
     let text = String::deserialize(deserializer)?;
-    if text == MEASURED {
-        measured_sync().map_err(D::Error::custom)
-    } else {
-        text.parse().map_err(D::Error::custom)
-    }
+    let sync = if text == MEASURED { measured_sync() } else { text.parse() };
+    sync.map(Some).map_err(D::Error::custom)
 }
 
 /// The seed that a file names.

@@ -67,6 +67,7 @@
 //! | `node NAME --peers LIST` | runs one node of a cluster that is spread over terminals, containers or machines |
 //!
 //! [`conformance::check`] tests all that on a lab's program, in one line of its tests.
+//! [`block_on`] and [`fresh_seed`] serve the commands that only one lab has.
 
 mod bounds;
 mod check;
@@ -77,6 +78,7 @@ mod live;
 pub mod measure;
 mod node;
 mod nodes;
+mod own_commands;
 #[doc(hidden)]
 pub mod result;
 mod roles;
@@ -93,7 +95,8 @@ pub use bounds::{Bounds, in_order, in_range, never_lost};
 pub use episode::Episode;
 pub use node::{ByHand, by_hand, delay};
 pub use nodes::{Listed, NodeList};
-pub use setup::{GatewayOf, Outputs, Progress, Setup};
+pub use own_commands::{block_on, fresh_seed};
+pub use setup::{GatewayOf, Outputs, Progress, Setup, facts};
 pub use shell::{NoCommands, Shell};
 pub use stopwatch::{Latencies, Stopwatch};
 pub use sync::{MEASURED, measured_sync};

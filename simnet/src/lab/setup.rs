@@ -212,6 +212,11 @@ pub trait Setup:
     }
 }
 
+/// An [outcome](Setup::outcome) with these facts, in this order.
+pub fn facts<'a>(facts: impl IntoIterator<Item = (&'a str, Value)>) -> Map<String, Value> {
+    facts.into_iter().map(|(what, value)| (what.to_string(), value)).collect()
+}
+
 /// The progress of a run, in any world: the outputs of the nodes, and which nodes still remember theirs.
 pub struct Progress<'a, P: Process> {
     told: &'a [TimedOutput<P::Output>],

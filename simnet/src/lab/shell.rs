@@ -20,8 +20,8 @@ use std::process::ExitCode;
 /// The program of a lab, before it runs.
 pub struct Shell {
     pub(super) lab: &'static str,
-    name: &'static str,
-    about: &'static str,
+    pub(super) name: &'static str,
+    pub(super) about: &'static str,
     pub(super) protocols: Vec<Protocol>,
 }
 
@@ -64,14 +64,6 @@ impl Shell {
     /// The program `name` of the lab in the folder `lab`.
     pub fn new(lab: &'static str, name: &'static str, about: &'static str) -> Self {
         Shell { lab, name, about, protocols: Vec::new() }
-    }
-
-    pub(super) fn name(&self) -> &str {
-        self.name
-    }
-
-    pub(super) fn about(&self) -> &str {
-        self.about
     }
 
     /// Adds a protocol. The first is the default.

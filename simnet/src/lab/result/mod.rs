@@ -42,7 +42,7 @@ pub(super) fn tell(
     let outcome = outcome::parse(&report.to_json().to_string());
     let (true, Ok(outcome)) = (is_read(arguments), outcome) else { return report.print(arguments.json) };
     let status = report.status();
-    let mut text = page(shell.about(), &outcome, status);
+    let mut text = page(shell.about, &outcome, status);
     if let Some(trace) = trace.filter(|trace| trace.header.nodes.len() <= MOST_DRAWN) {
         let (width, color) = (terminal::width(), terminal::has_colour(&stdout()));
         text.push_str(&timeline::timeline(&outcome, Some(trace)));
@@ -52,7 +52,7 @@ pub(super) fn tell(
     // The same run again, whatever its flags were.
     let flags = std::env::args_os().skip(1);
     let flags: Vec<String> = flags.map(|flag| quoted(&flag).into_owned()).collect();
-    let again = format!("{} {}", shell.name(), flags.join(" "));
+    let again = format!("{} {}", shell.name, flags.join(" "));
     text.push_str(&match &arguments.trace {
         Some(path) => format!("\nthe same as a page: course replay {}\n", quoted(path)),
         None => format!("\nrecord it: {again} --trace run.jsonl\n"),
@@ -114,14 +114,7 @@ pub fn page(title: &str, outcome: &Outcome, status: u8) -> String {
         outcome.waits.iter().for_each(|line| page.push_str(&format!("  {}\n", clean(line))));
     }
     for violation in &outcome.violations {
-        // A rule, or the state observed, may have several lines.
-        let deeper = |text: &str| clean(text.trim_end()).replace('\n', "\n    ");
-        page.push_str(&format!(
-            "\nrule broken: {}\n  expected: {}\n  got: {}\n",
-            deeper(&violation.rule),
-            deeper(&violation.expected),
-            deeper(&violation.got)
-        ));
+        page.push_str(&format!("\n{}\n", clean(&violation.to_string())));
     }
     page
 }

@@ -5,6 +5,9 @@ use anyhow::{Result, anyhow};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
+pub use crate::monitor::Violation;
+pub use crate::tally::Count;
+
 /// The result of a run.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Outcome {
@@ -43,26 +46,6 @@ pub struct Outcome {
     pub transport: Option<String>,
     /// Where the trace was written.
     pub trace: Option<String>,
-}
-
-/// A broken rule.
-#[derive(Clone, Debug, Deserialize)]
-pub struct Violation {
-    /// The rule, in words.
-    pub rule: String,
-    /// The expected state.
-    pub expected: String,
-    /// The state observed.
-    pub got: String,
-}
-
-/// How many messages, and how many bytes they have.
-#[derive(Clone, Copy, Debug, Default, Deserialize)]
-pub struct Count {
-    /// Messages.
-    pub count: u64,
-    /// Bytes.
-    pub bytes: u64,
 }
 
 /// Messages of one name from one node to another.

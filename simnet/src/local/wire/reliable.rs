@@ -242,7 +242,7 @@ impl Link {
         for _ in 0..count {
             let fragment = self.under_way.pop_front().expect("counted above");
             if !fragment.acknowledged {
-                self.measure(&fragment, now_us);
+                self.measure_trip(fragment.attempts, fragment.last_sent_us, now_us);
             }
         }
         // The fragment `ack` itself is missing; bit i stands for the one i + 1 places after it.
@@ -260,10 +260,6 @@ impl Link {
                 }
             }
         }
-    }
-
-    fn measure(&mut self, fragment: &UnderWay, now_us: u64) {
-        self.measure_trip(fragment.attempts, fragment.last_sent_us, now_us);
     }
 
     /// The answer to a fragment sent twice may be to either copy, so it measures nothing.

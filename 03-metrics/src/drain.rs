@@ -11,7 +11,7 @@ use crate::percentile::Percentiles;
 use crate::point::{Point, Value};
 use crate::queue::Take;
 use crate::recorder::{Inner, Kind, Meter, Options};
-use crate::sink::{Sink, SinkError};
+use crate::sink::Sink;
 use std::fmt;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
@@ -193,8 +193,7 @@ impl Worker {
                 self.write_meters();
                 next = Instant::now() + self.options.interval;
             } else if idle {
-                let flushed = self.sink.flush();
-                self.note(flushed);
+                self.flush();
             }
         }
         self.write_meters();
@@ -238,16 +237,15 @@ impl Worker {
         }
     }
 
-    fn note(&mut self, done: Result<(), SinkError>) {
-        if let Err(error) = done {
+    fn flush(&mut self) {
+        if let Err(error) = self.sink.flush() {
             lock(&self.so_far).reason = Some(error.to_string());
         }
     }
 
     /// Counters, gauges and latencies as points.
     fn write_meters(&mut self) {
-        let meters: Vec<Meter> =
-            self.inner.meters.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().collect();
+        let meters: Vec<Meter> = lock(&self.inner.meters).clone();
         let now_ns = self.inner.now_ns();
         let mut points = Vec::new();
         for (at, meter) in meters.into_iter().enumerate() {
@@ -266,8 +264,7 @@ impl Worker {
             }
         }
         self.write(&points);
-        let flushed = self.sink.flush();
-        self.note(flushed);
+        self.flush();
     }
 
     /// The point of a latency for the interval that ends now, which is added to the whole.
@@ -309,7 +306,7 @@ impl Worker {
                 summary.reason = Some(error.to_string());
             }
         }
-        let meters = self.inner.meters.lock().unwrap_or_else(PoisonError::into_inner);
+        let meters = lock(&self.inner.meters);
         let whole = |at: usize| self.latencies.get(at)?.as_ref()?.1.percentiles();
         summary.latencies = meters
             .iter()

@@ -52,7 +52,7 @@ pub enum MeterError {
 }
 
 /// The name and kind of a counter, gauge or latency.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub(crate) struct Meter {
     /// Measurement and tags.
     pub(crate) point: Point,
@@ -66,12 +66,6 @@ pub(crate) enum Kind {
     /// The bits of a float; NaN until it is set.
     Gauge(Arc<AtomicU64>),
     Latency,
-}
-
-impl PartialEq for Kind {
-    fn eq(&self, other: &Self) -> bool {
-        std::mem::discriminant(self) == std::mem::discriminant(other)
-    }
 }
 
 pub(crate) struct Inner {
@@ -201,16 +195,13 @@ impl Recorder {
         self.0.offer.counts()
     }
 
-    /// The existing meter with this name and these tags, or else a new one.
+    /// The existing meter with this name and these tags, of whatever kind, or else a new one.
     fn meter(&self, name: &str, tags: &[(&str, &str)], kind: Kind) -> Result<(usize, Kind), MeterError> {
         let point = tags.iter().fold(Point::new(name), |point, (key, value)| point.tag(*key, *value));
         crate::line::write(&point.clone().field("count", 0_u64))?;
         let mut meters = self.0.meters.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(at) = meters.iter().position(|meter| meter.point == point) {
-            return match meters[at].kind == kind {
-                true => Ok((at, meters[at].kind.clone())),
-                false => Err(MeterError::OtherKind(name.to_string())),
-            };
+            return Ok((at, meters[at].kind.clone()));
         }
         if meters.len() == MOST_METERS {
             return Err(MeterError::TooMany);

@@ -11,7 +11,7 @@ use crate::rules::{FOUND, Rules};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::delay::Micros;
-use simnet::lab::{Bounds, Latencies, Outputs, Progress, Setup, in_range};
+use simnet::lab::{Bounds, Latencies, Outputs, Progress, Setup, facts, in_range};
 use simnet::{Chance, Cluster, Happening, NodeId, Random, RandomSource, Sim, Swarm, Time};
 use std::fmt;
 use std::time::Duration;
@@ -353,7 +353,7 @@ impl Setup for Roles {
         let farthest = puts.iter().max_by_key(|(_, steps)| (hops(steps) == last_hop(steps), hops(steps)));
         let requests = |lookups: &[&Vec<Step>]| lookups.iter().map(|steps| steps.len() as u64).sum::<u64>();
         let whole: Vec<&Vec<Step>> = puts.iter().map(|(_, steps)| *steps).collect();
-        let facts = [
+        facts([
             (
                 "values_stored",
                 json!(format!("{} of {}, {} copies each", puts.len(), self.values, mean(copies, puts.len()))),
@@ -377,8 +377,7 @@ impl Setup for Roles {
                 )),
             ),
             ("one_lookup", json!(farthest.map(|(key, steps)| picture::lookup(*key, steps, name)))),
-        ];
-        facts.into_iter().map(|(what, value)| (what.to_string(), value)).collect()
+        ])
     }
 
     fn clients(&self) -> Vec<NodeId> {

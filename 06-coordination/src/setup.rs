@@ -110,13 +110,10 @@ impl Roles {
         clients
     }
 
-    /// The ids of the clients whose names begin with one of these letters.
-    fn named(&self, kinds: &str) -> Vec<NodeId> {
-        let clients = self.clients_of();
-        let mut ids = (2..).map(NodeId).zip(&clients);
-        let is_one =
-            |(_, (name, _)): &(NodeId, &(String, Program))| name.starts_with(|kind| kinds.contains(kind));
-        ids.by_ref().filter(is_one).map(|(id, _)| id).collect()
+    /// The clients whose programs end: all but those that take items out of the queue.
+    fn ending(&self) -> Vec<NodeId> {
+        let clients = (2..).map(NodeId).zip(self.clients_of());
+        clients.filter(|(_, (_, program))| !matches!(program, Program::Take)).map(|(id, _)| id).collect()
     }
 }
 
@@ -277,7 +274,7 @@ impl Setup for Roles {
             true => progress.of_this_life(*node).any(|output| *output == Output::Done),
             false => has_begun(*node),
         };
-        taken.len() >= (self.queue * self.rounds) as usize && self.named("sbedowrpmaf").iter().all(ended)
+        taken.len() >= (self.queue * self.rounds) as usize && self.ending().iter().all(ended)
     }
 
     fn outcome<'a>(
@@ -313,7 +310,7 @@ impl Setup for Roles {
     }
 
     fn clients(&self) -> Vec<NodeId> {
-        self.named("sbedowrpmaf")
+        self.ending()
     }
 
     fn is_answer(output: &Output) -> bool {

@@ -11,12 +11,12 @@ use mcast::source::{Pace, Source};
 use mcast::stream::Parts;
 use mcast::{Node, Output};
 use simnet::Cluster;
+use simnet::lab::{block_on, fresh_seed};
 use simnet::local::alone::{Alone, run_alone};
 use simnet::local::child::Signals;
 use simnet::local::node::{News, unix_us};
 use simnet::report::{UNDECIDED, say, wall_clock};
 use std::cell::Cell;
-use std::future::Future;
 use std::io::{BufRead, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -105,13 +105,6 @@ pub struct Subscribe {
     /// Count the messages, and print only how many there were, and how fast they came
     #[arg(long)]
     count: bool,
-}
-
-fn block_on<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let done = runtime.block_on(work);
-    runtime.shutdown_background();
-    done
 }
 
 impl Publish {
@@ -307,10 +300,8 @@ fn print(out: &mut impl Write, message: &Parts) -> std::io::Result<()> {
 }
 
 /// The session of this start: no two sources of a network may have the same.
-#[allow(clippy::disallowed_methods, reason = "this is the shell: two programs must not be taken for one")]
 fn session() -> Tsi {
-    use std::hash::{BuildHasher, RandomState};
-    let random = RandomState::new().hash_one(std::process::id()).to_be_bytes();
+    let random = fresh_seed().to_be_bytes();
     Tsi {
         gsi: random[..6].try_into().expect("six bytes"),
         port: u16::from_be_bytes([random[6], random[7]]).max(1),

@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 use simnet::campaign::{Campaign, Report};
 use simnet::checked::Duplicates;
 use simnet::delay::Micros;
-use simnet::lab::{Bounds, Episode, Latencies, Leads, Outputs, Progress, Setup, in_range};
+use simnet::lab::{Bounds, Episode, Latencies, Leads, Outputs, Progress, Setup, facts, in_range};
 use simnet::local::transport::TransportKind;
 use simnet::random::Purpose;
 use simnet::trace::Name;
@@ -357,13 +357,12 @@ impl Setup for Roles {
                 *received.entry(job).or_default() += 1;
             }
         }
-        let mut outcome = Map::new();
-        outcome.insert("sent".to_string(), json!(count(&|output| matches!(output, Output::Sent(_)))));
-        outcome.insert("received".to_string(), json!(received.len()));
-        let twice = received.values().filter(|times| **times > 1).count();
-        outcome.insert("received_twice".to_string(), json!(twice));
-        let unknown = count(&|output| matches!(output, Output::Settled(_, Fate::Unknown)));
-        outcome.insert("unknown".to_string(), json!(unknown));
+        let mut outcome = facts([
+            ("sent", json!(count(&|output| matches!(output, Output::Sent(_))))),
+            ("received", json!(received.len())),
+            ("received_twice", json!(received.values().filter(|times| **times > 1).count())),
+            ("unknown", json!(count(&|output| matches!(output, Output::Settled(_, Fate::Unknown))))),
+        ]);
         if self.broadcasts > 0 {
             outcome.insert("heard".to_string(), json!(count(&|output| matches!(output, Output::Heard(_)))));
         }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::checked::Duplicates;
 use simnet::delay::Micros;
-use simnet::lab::{Bounds, Episode, Outputs, Progress, Setup, in_range};
+use simnet::lab::{Bounds, Episode, Outputs, Progress, Setup, facts, in_range};
 use simnet::local::transport::TransportKind;
 use simnet::random::Purpose;
 use simnet::swarm::{Storm, Swarm};
@@ -196,14 +196,13 @@ impl Setup for Roles {
             Some(View::Server { registry, carried_out }) => (json!(registry), json!(carried_out)),
             _ => (Value::Null, Value::Null),
         };
-        let outcome = [
+        facts([
             ("answered", json!(clients.iter().all(|client| is_done(process(*client))))),
             ("rule", json!(ANSWERED)),
             ("calls", json!(begun.sum::<usize>())),
             ("carried_out", carried_out),
             ("registry", registry),
-        ];
-        outcome.into_iter().map(|(what, value)| (what.to_string(), value)).collect()
+        ])
     }
 
     fn clients(&self) -> Vec<NodeId> {

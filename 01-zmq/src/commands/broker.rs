@@ -1,10 +1,11 @@
 //! Requests through a broker, many in flight: `broker`, `server`, `client`.
 
 use super::options::{Listen, LogLevel, Patience};
-use super::terminal::{run, say};
+use super::terminal::say;
 use anyhow::Result;
 use clap::{Args, Subcommand};
 use simnet::delay::Delay;
+use simnet::lab::block_on;
 use std::process::ExitCode;
 use zmq::broker::client::Client;
 use zmq::broker::serve::{Broker, Event};
@@ -89,9 +90,9 @@ struct ClientArguments {
 /// Runs a broker, a server or a client.
 pub fn broker(arguments: &Arguments) -> Result<ExitCode> {
     match &arguments.role {
-        Role::Broker(arguments) => run(between(arguments)),
-        Role::Server(arguments) => run(server(arguments)),
-        Role::Client(arguments) => run(client(arguments)),
+        Role::Broker(arguments) => block_on(between(arguments)),
+        Role::Server(arguments) => block_on(server(arguments)),
+        Role::Client(arguments) => block_on(client(arguments)),
     }
 }
 

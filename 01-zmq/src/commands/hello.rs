@@ -1,9 +1,10 @@
 //! Request and reply: `server`, `client`.
 
-use super::terminal::{LINGER, run, say};
+use super::terminal::{LINGER, say};
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use simnet::delay::Micros;
+use simnet::lab::block_on;
 use simnet::report::wall_clock;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -59,10 +60,10 @@ pub fn hello(arguments: &Arguments) -> Result<ExitCode> {
     match &arguments.role {
         Role::Server { port, bind, service_time } => {
             let at = endpoint::endpoint(bind.as_deref().unwrap_or("127.0.0.1"), *port)?;
-            run(server(&at, (*service_time).into()))
+            block_on(server(&at, (*service_time).into()))
         }
         Role::Client { ip, port, requests, patience } => {
-            run(client(&endpoint::endpoint(ip, *port)?, *requests, (*patience).into()))
+            block_on(client(&endpoint::endpoint(ip, *port)?, *requests, (*patience).into()))
         }
     }
 }

@@ -1,9 +1,10 @@
 //! Show how a slow joiner loses messages, and how a confirmed subscription does not: `show`, `publisher`, `subscriber`.
 
 use super::options::{Listen, Patience};
-use super::terminal::{run, say};
+use super::terminal::say;
 use anyhow::Result;
 use clap::{Args, Subcommand};
+use simnet::lab::block_on;
 use std::process::ExitCode;
 use std::time::Duration;
 use zmq::joiner::at_once;
@@ -72,9 +73,9 @@ struct SubscriberArguments {
 /// Runs the show, a publisher or a subscriber.
 pub fn joiner(arguments: &Arguments) -> Result<ExitCode> {
     match &arguments.role {
-        Role::Show(arguments) => run(show(arguments)),
-        Role::Publisher(arguments) => run(publisher(arguments)),
-        Role::Subscriber(arguments) => run(subscriber(arguments)),
+        Role::Show(arguments) => block_on(show(arguments)),
+        Role::Publisher(arguments) => block_on(publisher(arguments)),
+        Role::Subscriber(arguments) => block_on(subscriber(arguments)),
     }
 }
 

@@ -1,19 +1,19 @@
 //! `zmq middleware`: discovery, publisher, subscriber and broker, a program each.
 
+use super::options::LogLevel;
 use super::terminal::say;
 use anyhow::Result;
 use clap::{Args, Subcommand};
 use hdrhistogram::Histogram;
 use simnet::Random;
 use simnet::campaign::parse_seed;
+use simnet::lab::block_on;
 use simnet::random::Purpose;
 use simnet::report::UNDECIDED;
 use simnet::text::{self, warn};
 use std::collections::BTreeMap;
-use std::future::Future;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::str::FromStr;
 use std::time::Duration;
 use zmq::middleware::application::{Publisher, Subscriber};
 use zmq::middleware::config::Config;
@@ -52,7 +52,7 @@ struct Common {
     #[arg(short, long, default_value = "config.ini")]
     config: PathBuf,
     /// 10 or debug: each sample; 20 or info: each state; 30 or warning, 40 or error, 50 or critical: errors only
-    #[arg(short, long, default_value = "info")]
+    #[arg(short, long, value_enum, ignore_case = true, hide_possible_values = true, default_value = "info")]
     loglevel: LogLevel,
     /// End with status 3 when not all is done after so many seconds
     #[arg(long, value_name = "SECONDS")]
@@ -144,29 +144,6 @@ struct BrokerArguments {
     membership: Membership,
 }
 
-/// How much is logged.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum LogLevel {
-    Debug,
-    Info,
-    Warning,
-}
-
-impl FromStr for LogLevel {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        match text.to_ascii_lowercase().as_str() {
-            "10" | "debug" => Ok(LogLevel::Debug),
-            "20" | "info" => Ok(LogLevel::Info),
-            "30" | "warning" | "40" | "error" | "50" | "critical" => Ok(LogLevel::Warning),
-            _ => Err(format!(
-                "read the level `{text}`, expected 10 to 50 in tens, or debug, info, warning, error, critical"
-            )),
-        }
-    }
-}
-
 /// `HOST:PORT`.
 fn parse_endpoint(text: &str) -> Result<Endpoint, String> {
     let wrong = || format!("read `{text}`, expected HOST:PORT, such as localhost:5555");
@@ -178,31 +155,31 @@ fn parse_endpoint(text: &str) -> Result<Endpoint, String> {
 /// Runs one of the programs.
 pub fn middleware(arguments: &Arguments) -> Result<ExitCode> {
     let done = match &arguments.role {
-        Program::Discovery(arguments) => discovery(arguments)?,
+        Program::Discovery(arguments) => discovery(arguments),
         Program::Publisher(arguments) => {
             let application =
                 Publisher::new(arguments.num_topics.into(), arguments.frequency, arguments.iters);
             let listen = Endpoint { address: arguments.address.clone(), port: arguments.port };
             let application = AnyApplication::Publisher(application);
-            participant(&arguments.name, Role::Publisher, application, Some(listen), &arguments.membership)?
+            participant(&arguments.name, Role::Publisher, application, Some(listen), &arguments.membership)
         }
         Program::Subscriber(arguments) => {
             let application = AnyApplication::Subscriber(Subscriber::new(arguments.num_topics.into()));
-            participant(&arguments.name, Role::Subscriber, application, None, &arguments.membership)?
+            participant(&arguments.name, Role::Subscriber, application, None, &arguments.membership)
         }
         Program::Broker(arguments) => {
             let application = AnyApplication::Subscriber(Subscriber::broker());
             let listen = Endpoint { address: arguments.address.clone(), port: arguments.port };
-            participant(&arguments.name, Role::Broker, application, Some(listen), &arguments.membership)?
+            participant(&arguments.name, Role::Broker, application, Some(listen), &arguments.membership)
         }
     };
     match done {
         Ok(()) => Ok(ExitCode::SUCCESS),
-        Err(error @ ShellError::TimedOut { .. }) => {
+        Err(error) if matches!(error.downcast_ref(), Some(ShellError::TimedOut { .. })) => {
             warn(format_args!("error: {error}"));
             Ok(ExitCode::from(UNDECIDED))
         }
-        Err(error) => Err(error.into()),
+        Err(error) => Err(error),
     }
 }
 
@@ -213,12 +190,7 @@ fn read_config(common: &Common) -> Result<Config> {
     Config::read(&text).map_err(|why| anyhow::anyhow!("{path}, {why}"))
 }
 
-/// One thread is enough for programs that mostly wait.
-fn block_on<T>(future: impl Future<Output = T>) -> Result<T> {
-    Ok(tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(future))
-}
-
-fn discovery(arguments: &DiscoveryArguments) -> Result<Result<(), ShellError>> {
+fn discovery(arguments: &DiscoveryArguments) -> Result<()> {
     let config = read_config(&arguments.common)?;
     let expected = Expected {
         publishers: arguments.publishers,
@@ -226,7 +198,7 @@ fn discovery(arguments: &DiscoveryArguments) -> Result<Result<(), ShellError>> {
         dissemination: config.dissemination,
     };
     let endpoint = Endpoint { address: arguments.address.clone(), port: arguments.port };
-    let quiet = arguments.common.loglevel >= LogLevel::Warning;
+    let quiet = arguments.common.loglevel == LogLevel::Warning;
     block_on(async {
         let (desk, port) = Desk::open(&endpoint, expected).await?;
         let (address, dissemination) = (&endpoint.address, config.dissemination);
@@ -236,7 +208,7 @@ fn discovery(arguments: &DiscoveryArguments) -> Result<Result<(), ShellError>> {
                 say(&line);
             }
         };
-        desk.serve(arguments.common.within.map(Duration::from_secs), tell).await
+        Ok(desk.serve(arguments.common.within.map(Duration::from_secs), tell).await?)
     })
 }
 
@@ -246,7 +218,7 @@ fn participant(
     application: AnyApplication,
     mut endpoint: Option<Endpoint>,
     membership: &Membership,
-) -> Result<Result<(), ShellError>> {
+) -> Result<()> {
     let Membership { discovery, seed, patience, common } = membership;
     let config = read_config(common)?;
     let mut voice = Voice::new(name, role, common.loglevel);
@@ -264,12 +236,12 @@ fn participant(
         let participant = Participant::new(identity, application, None);
         let random = Random::new(*seed, Purpose::Node(stream_of(name)));
         let odd = |line: String| {
-            if common.loglevel <= LogLevel::Debug {
+            if common.loglevel >= LogLevel::Debug {
                 warn(format_args!("{name}: {line}"));
             }
         };
         let within = common.within.map(Duration::from_secs);
-        take_part(participant, sockets, random, within, |output| voice.say(output), odd).await
+        Ok(take_part(participant, sockets, random, within, |output| voice.say(output), odd).await?)
     })
 }
 
@@ -293,7 +265,7 @@ impl<'a> Voice<'a> {
     }
 
     fn say(&mut self, output: &Output) {
-        let (name, debug, info) = (self.name, self.level <= LogLevel::Debug, self.level <= LogLevel::Info);
+        let (name, debug, info) = (self.name, self.level >= LogLevel::Debug, self.level >= LogLevel::Info);
         match output {
             Output::Topics(topics) if info && self.role != Role::Broker => {
                 let topics: Vec<&str> = topics.iter().map(|topic| topic.name()).collect();

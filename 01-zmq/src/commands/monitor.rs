@@ -1,10 +1,11 @@
 //! Show the events of a socket.
 
-use super::terminal::{run, say};
+use super::terminal::say;
 use anyhow::Result;
 use clap::{Args, ValueEnum};
 use futures_util::{Stream, StreamExt};
 use simnet::delay::Micros;
+use simnet::lab::block_on;
 use std::future::pending;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -59,11 +60,11 @@ enum Kind {
 /// Opens a socket, and shows its events. Received messages are discarded.
 pub fn monitor(arguments: &Arguments) -> Result<ExitCode> {
     match arguments.kind {
-        Kind::Rep => run(show::<RepSocket>(throw_away, arguments)),
-        Kind::Pull => run(show::<PullSocket>(throw_away, arguments)),
-        Kind::Router => run(show::<RouterSocket>(throw_away, arguments)),
-        Kind::Sub => run(show::<SubSocket>(throw_away, arguments)),
-        Kind::Pub => run(show::<PubSocket>(async |_| pending().await, arguments)),
+        Kind::Rep => block_on(show::<RepSocket>(throw_away, arguments)),
+        Kind::Pull => block_on(show::<PullSocket>(throw_away, arguments)),
+        Kind::Router => block_on(show::<RouterSocket>(throw_away, arguments)),
+        Kind::Sub => block_on(show::<SubSocket>(throw_away, arguments)),
+        Kind::Pub => block_on(show::<PubSocket>(async |_| pending().await, arguments)),
     }
 }
 

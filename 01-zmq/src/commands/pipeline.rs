@@ -1,11 +1,12 @@
 //! Ventilator, worker, sink: `source`, `worker`, `sink`.
 
-use super::terminal::{LINGER, run, say};
+use super::terminal::{LINGER, say};
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
 use futures_util::{Stream, StreamExt};
 use simnet::campaign::parse_seed;
 use simnet::delay::Micros;
+use simnet::lab::block_on;
 use simnet::report::BROKEN;
 use std::io::Write;
 use std::process::ExitCode;
@@ -113,9 +114,9 @@ struct Sink {
 /// Runs a source, a worker or a sink.
 pub fn pipeline(arguments: &Arguments) -> Result<ExitCode> {
     match &arguments.role {
-        Role::Source(source) => run(deal_out(source)),
-        Role::Worker(worker) => run(labour(worker)),
-        Role::Sink(sink) => run(gather(sink)),
+        Role::Source(source) => block_on(deal_out(source)),
+        Role::Worker(worker) => block_on(labour(worker)),
+        Role::Sink(sink) => block_on(gather(sink)),
     }
 }
 

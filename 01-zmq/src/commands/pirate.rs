@@ -1,10 +1,11 @@
 //! A client that survives its server, a server that dies, and two programs that watch each other's heartbeat: `server`, `client`, `watch`.
 
 use super::options::{Listen, Patience};
-use super::terminal::{run, say};
+use super::terminal::say;
 use anyhow::Result;
 use clap::{Args, Subcommand};
 use simnet::delay::Micros;
+use simnet::lab::block_on;
 use std::process::ExitCode;
 use std::time::Duration;
 use zmq::heartbeat::heart::Pace;
@@ -84,9 +85,9 @@ struct WatchArguments {
 /// Runs a server, a client, or one of two that watch each other.
 pub fn pirate(arguments: &Arguments) -> Result<ExitCode> {
     match &arguments.role {
-        Role::Server(arguments) => run(server(arguments)),
-        Role::Client(arguments) => run(client(arguments)),
-        Role::Watch(arguments) => run(watch(arguments)),
+        Role::Server(arguments) => block_on(server(arguments)),
+        Role::Client(arguments) => block_on(client(arguments)),
+        Role::Watch(arguments) => block_on(watch(arguments)),
     }
 }
 

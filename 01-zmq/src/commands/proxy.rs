@@ -1,10 +1,11 @@
 //! Many to many through one address: `proxy`, `publisher`, `subscriber`; with `--inspect` and `--poller`.
 
-use super::terminal::{LINGER, run, say};
+use super::terminal::{LINGER, say};
 use super::weather::{Reports, Wanted, publish_reports, subscribe};
 use anyhow::{Context, Result};
 use clap::{Args, Subcommand};
 use simnet::delay::Micros;
+use simnet::lab::block_on;
 use std::process::ExitCode;
 use std::sync::Arc;
 use zeromq::{Socket, XPubSocket, XSubSocket};
@@ -98,10 +99,10 @@ fn free_ports(text: &str) -> Result<u16, String> {
 /// Runs the proxy, a publisher or a subscriber.
 pub fn proxy(arguments: &Arguments) -> Result<ExitCode> {
     match &arguments.role {
-        Role::Proxy(middle) => run(stand_between(middle)),
+        Role::Proxy(middle) => block_on(stand_between(middle)),
         Role::Publisher { ip, port, reports, patience } => {
             let at = endpoint::endpoint(ip, *port)?;
-            run(async {
+            block_on(async {
                 let mut socket = XPubSocket::new();
                 let mut outbound = outbound::connect(&mut socket, &at, (*patience).into()).await?;
                 say(&format!("publishing to {at}"));
@@ -124,17 +125,7 @@ pub fn proxy(arguments: &Arguments) -> Result<ExitCode> {
                 Ok(ExitCode::SUCCESS)
             })
         }
-        Role::Subscriber { wanted, port, samples } => {
-            let at = endpoint::endpoint(&wanted.ip, *port)?;
-            run(async {
-                let average = subscribe(&at, &wanted.zip, *samples, wanted.patience.into()).await?;
-                say(&format!(
-                    "the average temperature of {samples} reports of zips that begin with {} is {average} F",
-                    wanted.zip
-                ));
-                Ok(ExitCode::SUCCESS)
-            })
-        }
+        Role::Subscriber { wanted, port, samples } => block_on(subscribe(wanted, *port, *samples)),
     }
 }
 

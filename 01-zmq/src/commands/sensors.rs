@@ -1,10 +1,11 @@
 //! Several publishers, one subscriber with up-calls: `publisher`, `subscriber`.
 
-use super::terminal::{LINGER, run, say};
+use super::terminal::{LINGER, say};
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use simnet::campaign::parse_seed;
 use simnet::delay::Micros;
+use simnet::lab::block_on;
 use std::process::ExitCode;
 use std::time::Duration;
 use zeromq::{PubSocket, Socket};
@@ -104,9 +105,9 @@ pub fn sensors(arguments: &Arguments) -> Result<ExitCode> {
         Role::Publisher { port, bind, connect, station, seed, every, readings } => {
             let at = endpoint::endpoint(bind.as_deref().unwrap_or("127.0.0.1"), *port)?;
             let readings = Station::new(station, *seed).take(readings.unwrap_or(usize::MAX));
-            run(publisher(&at, connect.as_deref(), readings, (*every).into()))
+            block_on(publisher(&at, connect.as_deref(), readings, (*every).into()))
         }
-        Role::Subscriber(listener) => run(listen(listener)),
+        Role::Subscriber(listener) => block_on(listen(listener)),
     }
 }
 

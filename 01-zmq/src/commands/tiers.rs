@@ -1,10 +1,11 @@
 //! A chain of tiers: `server`, `client`.
 
 use super::options::{Listen, LogLevel, Patience};
-use super::terminal::{run, say};
+use super::terminal::say;
 use anyhow::Result;
 use clap::{Args, Subcommand};
 use simnet::delay::Micros;
+use simnet::lab::block_on;
 use std::process::ExitCode;
 use zmq::tiers::client::Client;
 use zmq::tiers::serve::{Event, Server, Settings};
@@ -68,8 +69,8 @@ struct ClientArguments {
 /// Runs a tier or a client.
 pub fn tiers(arguments: &Arguments) -> Result<ExitCode> {
     match &arguments.role {
-        Role::Server(arguments) => run(server(arguments)),
-        Role::Client(arguments) => run(client(arguments)),
+        Role::Server(arguments) => block_on(server(arguments)),
+        Role::Client(arguments) => block_on(client(arguments)),
     }
 }
 

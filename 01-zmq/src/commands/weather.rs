@@ -1,16 +1,15 @@
 //! Publish and subscribe: `publisher`, `subscriber`.
 
-use super::terminal::{LINGER, run, say};
+use super::terminal::{LINGER, say};
 use anyhow::Result;
 use clap::{Args, Subcommand};
 use simnet::campaign::parse_seed;
 use simnet::delay::Micros;
+use simnet::lab::block_on;
 use std::process::ExitCode;
-use std::time::Duration;
 use zeromq::{Socket, SubSocket, XPubSocket};
 use zmq::endpoint;
 use zmq::relay::{Inbound, outbound};
-use zmq::weather::average::Average;
 use zmq::weather::publisher::{Heard, Pace, publish};
 use zmq::weather::report::Report;
 use zmq::weather::stations::Stations;
@@ -95,7 +94,7 @@ pub fn weather(arguments: &Arguments) -> Result<ExitCode> {
     match &arguments.role {
         Role::Publisher { port, bind, reports } => {
             let at = endpoint::endpoint(bind.as_deref().unwrap_or("127.0.0.1"), *port)?;
-            run(async {
+            block_on(async {
                 let mut socket = XPubSocket::new();
                 let inbound = Inbound::open(&at, &mut socket).await?;
                 say(&format!("listening on {} (XPUB)", inbound.address));
@@ -105,17 +104,7 @@ pub fn weather(arguments: &Arguments) -> Result<ExitCode> {
                 Ok(ExitCode::SUCCESS)
             })
         }
-        Role::Subscriber { wanted, port, samples } => {
-            let at = endpoint::endpoint(&wanted.ip, *port)?;
-            run(async {
-                let average = subscribe(&at, &wanted.zip, *samples, wanted.patience.into()).await?;
-                say(&format!(
-                    "the average temperature of {samples} reports of zips that begin with {} is {average} F",
-                    wanted.zip
-                ));
-                Ok(ExitCode::SUCCESS)
-            })
-        }
+        Role::Subscriber { wanted, port, samples } => block_on(subscribe(wanted, *port, *samples)),
     }
 }
 
@@ -136,13 +125,17 @@ pub async fn publish_reports(
     Ok(())
 }
 
-/// Averages the temperatures of the zips that begin with `zip`.
-pub async fn subscribe(at: &str, zip: &str, samples: u32, patience: Duration) -> Result<Average> {
+/// Prints the average of so many temperatures of the wanted zips.
+pub async fn subscribe(wanted: &Wanted, port: u16, samples: u32) -> Result<ExitCode> {
+    let (zip, patience) = (&wanted.zip, wanted.patience.into());
     let mut socket = SubSocket::new();
-    let outbound = outbound::connect(&mut socket, at, patience).await?;
+    let outbound = outbound::connect(&mut socket, &endpoint::endpoint(&wanted.ip, port)?, patience).await?;
     let average = average(&mut socket, zip, samples, patience).await?;
     // The end of the subscription may still be on its way. If it does not arrive, the publisher still notices the end of the connection.
     drop(socket);
     let _ = outbound.finish(LINGER).await;
-    Ok(average)
+    say(&format!(
+        "the average temperature of {samples} reports of zips that begin with {zip} is {average} F"
+    ));
+    Ok(ExitCode::SUCCESS)
 }

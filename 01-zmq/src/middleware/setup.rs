@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::checked::{Duplicates, Question};
 use simnet::delay::Micros;
-use simnet::lab::{Bounds, Episode, Outputs, Progress, Setup, in_range};
+use simnet::lab::{Bounds, Episode, Outputs, Progress, Setup, facts, in_range};
 use simnet::local::transport::TransportKind;
 use simnet::monitor::Judgement;
 use simnet::sim::TimedOutput;
@@ -376,11 +376,6 @@ impl Scene {
         Episode::calm(roles).into()
     }
 
-    /// Whether no message is lost on the way, or comes after a subscriber has given it up.
-    pub fn loses_nothing(&self) -> bool {
-        self.roles.hears_all(self.episode().longest_delay())
-    }
-
     /// The run of this scene, about to begin, under its rules.
     pub fn begin(&self, trial: &Trial) -> Sim<Node> {
         self.episode().begin(trial)
@@ -441,14 +436,12 @@ pub fn outcome(outputs: &[TimedOutput<Output>], names: &[String]) -> Map<String,
     }
     let latencies: Map<String, Value> =
         latencies.iter().map(|(topic, times)| (topic.to_string(), json!(in_words(times)))).collect();
-    let outcome = [
+    let mut outcome = facts([
         ("released", json!(released)),
         ("published", json!(published)),
         ("heard", json!(heard)),
         ("latency", json!(latencies)),
-    ];
-    let mut outcome: Map<String, Value> =
-        outcome.into_iter().map(|(what, value)| (what.to_string(), value)).collect();
+    ]);
     if !refused.is_empty() {
         outcome.insert("refused".to_string(), json!(refused));
     }

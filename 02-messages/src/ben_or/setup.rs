@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::delay::Micros;
 use simnet::fault::{Late, Scheduled};
-use simnet::lab::{Bounds, Outputs, Progress, Setup};
+use simnet::lab::{Bounds, Outputs, Progress, Setup, facts};
 use simnet::swarm::Storm;
 use simnet::trace::Name;
 use simnet::{Chance, Cluster, DiskFate, Fault, NodeId, Observe, Random, Swarm};
@@ -194,10 +194,6 @@ impl Setup for Roles {
         told: &Outputs<Self>,
         process: &dyn Fn(NodeId) -> Option<&'a BenOr>,
     ) -> Map<String, Value> {
-        let mut outcome = Map::new();
-        outcome.insert("decision".to_string(), json!(told.first().map(|told| told.output.value)));
-        outcome
-            .insert("decided_in_round".to_string(), json!(told.iter().map(|told| told.output.round).max()));
         let rounds: Map<String, Value> = self
             .cluster()
             .names()
@@ -213,8 +209,11 @@ impl Setup for Roles {
                 (name.to_string(), state)
             })
             .collect();
-        outcome.insert("processes".to_string(), Value::Object(rounds));
-        outcome
+        facts([
+            ("decision", json!(told.first().map(|told| told.output.value))),
+            ("decided_in_round", json!(told.iter().map(|told| told.output.round).max())),
+            ("processes", rounds.into()),
+        ])
     }
 
     fn small() -> Self {

@@ -5,7 +5,7 @@ use super::rules::ClockConditions;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::delay::Micros;
-use simnet::lab::{Bounds, Outputs, Progress, Setup, in_range};
+use simnet::lab::{Bounds, Outputs, Progress, Setup, facts, in_range};
 use simnet::{Cluster, NodeId, Random, RandomSource, Swarm};
 use std::fmt;
 use std::time::Duration;
@@ -103,13 +103,12 @@ impl Setup for Roles {
             let (Event::Internal(at) | Event::Sent { at, .. } | Event::Received { at, .. }) = &told.output;
             last.insert(format!("p{}", told.node.0 + 1), json!(at.vector.to_string()));
         }
-        let mut outcome = Map::new();
-        outcome.insert("internal".to_string(), json!(count(&|event| matches!(event, Event::Internal(_)))));
-        outcome.insert("sent".to_string(), json!(count(&|event| matches!(event, Event::Sent { .. }))));
-        outcome
-            .insert("received".to_string(), json!(count(&|event| matches!(event, Event::Received { .. }))));
-        outcome.insert("last vectors".to_string(), Value::Object(last));
-        outcome
+        facts([
+            ("internal", json!(count(&|event| matches!(event, Event::Internal(_))))),
+            ("sent", json!(count(&|event| matches!(event, Event::Sent { .. })))),
+            ("received", json!(count(&|event| matches!(event, Event::Received { .. })))),
+            ("last vectors", last.into()),
+        ])
     }
 
     fn small() -> Self {
@@ -117,6 +116,6 @@ impl Setup for Roles {
     }
 
     fn bounds(&self) -> Bounds {
-        Bounds { ..Bounds::default() }
+        Bounds::default()
     }
 }

@@ -8,7 +8,7 @@ use super::rules::{Invariants, PROGRESS};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::delay::Micros;
-use simnet::lab::{Bounds, Outputs, Progress, Setup, in_range};
+use simnet::lab::{Bounds, Outputs, Progress, Setup, facts, in_range};
 use simnet::{Cluster, NodeId, Observe, Random, RandomSource, Swarm};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -156,8 +156,6 @@ impl Setup for Roles {
         told: &Outputs<Self>,
         process: &dyn Fn(NodeId) -> Option<&'a Node>,
     ) -> Map<String, Value> {
-        let mut outcome = Map::new();
-        outcome.insert("decision".to_string(), json!(told.first().map(|told| told.output)));
         let cluster = self.cluster();
         let nodes: Map<String, Value> = cluster
             .names()
@@ -174,8 +172,7 @@ impl Setup for Roles {
                 (name.to_string(), state)
             })
             .collect();
-        outcome.insert("nodes".to_string(), Value::Object(nodes));
-        outcome
+        facts([("decision", json!(told.first().map(|told| told.output))), ("nodes", nodes.into())])
     }
 
     fn small() -> Self {

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::checked::Order;
 use simnet::delay::Micros;
-use simnet::lab::{Bounds, Outputs, Progress, Setup, in_range};
+use simnet::lab::{Bounds, Outputs, Progress, Setup, facts, in_range};
 use simnet::local::transport::TransportKind;
 use simnet::{Cluster, NodeId, Observe, Random, RandomSource, Swarm};
 use std::time::Duration;
@@ -190,9 +190,7 @@ impl Setup for Roles {
         told: &Outputs<Self>,
         process: &dyn Fn(NodeId) -> Option<&'a Node>,
     ) -> Map<String, Value> {
-        let mut outcome = Map::new();
-        outcome.insert("messages".to_string(), json!(self.messages));
-        outcome.insert("delivered".to_string(), json!(told.len()));
+        let mut outcome = facts([("messages", json!(self.messages)), ("delivered", json!(told.len()))]);
         if let Some(View::Sender { waiting, outstanding, .. }) = process(SENDER).map(Observe::view) {
             outcome.insert("waiting".to_string(), json!(waiting));
             outcome.insert("segments_not_acknowledged".to_string(), json!(outstanding));

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::checked::Order;
 use simnet::delay::Micros;
-use simnet::lab::{Bounds, Outputs, Progress, Setup, in_order, in_range, never_lost};
+use simnet::lab::{Bounds, Outputs, Progress, Setup, facts, in_order, in_range, never_lost};
 use simnet::swarm::{Storm, Weather};
 use simnet::{Cluster, NodeId, Random, RandomSource, Swarm};
 use std::fmt;
@@ -122,10 +122,7 @@ impl Setup for Roles {
             _ => None,
         });
         let granted: Vec<String> = granted.collect();
-        let mut outcome = Map::new();
-        outcome.insert("granted".to_string(), json!(granted.len()));
-        outcome.insert("in the order".to_string(), json!(granted.join(" ")));
-        outcome
+        facts([("granted", json!(granted.len())), ("in the order", json!(granted.join(" ")))])
     }
 
     fn small() -> Self {

@@ -1,7 +1,7 @@
 //! `metrics publish`: messages that contain their time of sending.
 
 use super::options::{Recorders, Sinks};
-use super::terminal::{counted, progress, run, status_of};
+use super::terminal::{counted, progress, status_of};
 use anyhow::{Result, bail};
 use clap::Args;
 use metrics::clock::service::Clock;
@@ -10,6 +10,7 @@ use metrics::sample::Sample;
 use metrics::stamp::Stamps;
 use metrics::{Point, Value};
 use simnet::delay::Micros;
+use simnet::lab::block_on;
 use simnet::local::stop::Stop;
 use simnet::text::say;
 use std::collections::BTreeSet;
@@ -79,7 +80,7 @@ pub fn publish(arguments: &Arguments) -> Result<ExitCode> {
     if arguments.name.is_empty() || arguments.name.len() > 255 {
         bail!("read a name of {} bytes, expected 1 to 255", arguments.name.len());
     }
-    run(publish_all(arguments))
+    block_on(publish_all(arguments))
 }
 
 async fn publish_all(arguments: &Arguments) -> Result<ExitCode> {

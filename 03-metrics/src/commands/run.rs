@@ -1,6 +1,5 @@
 //! `metrics run`: a publisher and a subscriber in one process, reported as one JSON object (the contract with the course's tool).
 
-use super::terminal;
 use anyhow::{Result, bail};
 use clap::Args;
 use metrics::clock::wall;
@@ -12,7 +11,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 use simnet::campaign::parse_seed;
-use simnet::lab::experiment;
+use simnet::lab::{block_on, experiment};
 use simnet::report::{BROKEN, real_us_since, wall_clock};
 use simnet::text::say;
 use std::path::PathBuf;
@@ -97,7 +96,7 @@ pub fn run(arguments: &Arguments) -> Result<ExitCode> {
         );
     }
     let begun = wall_clock();
-    let points = terminal::run(measure(&scene))?;
+    let points = block_on(measure(&scene))?;
     let real_us = real_us_since(begun);
     let report = as_json(arguments, &scene, &points, real_us);
     let broken = report["violations"].as_array().is_some_and(|violations| !violations.is_empty());

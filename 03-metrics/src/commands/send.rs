@@ -2,7 +2,7 @@
 
 use super::options::{Database, Sending};
 use super::report::left_out as left_out_of;
-use super::terminal::{counted, ends, run, status_of};
+use super::terminal::{counted, ends, status_of};
 use anyhow::{Result, bail};
 use clap::Args;
 use metrics::Sink;
@@ -14,6 +14,7 @@ use metrics::line::Precision;
 use metrics::reader::Reading;
 use serde_json::json;
 use simnet::delay::Micros;
+use simnet::lab::block_on;
 use simnet::local::stop::Stop;
 use simnet::text::{say, warn};
 use std::path::PathBuf;
@@ -49,7 +50,7 @@ pub fn send(arguments: &Arguments) -> Result<ExitCode> {
             arguments.file.display()
         );
     }
-    run(send_all(arguments, target))
+    block_on(send_all(arguments, target))
 }
 
 /// The source of the lines.

@@ -1,7 +1,7 @@
 //! `metrics subscribe`: how long messages were on the way.
 
 use super::options::{Recorders, Sinks};
-use super::terminal::{counted, progress, run, status_of};
+use super::terminal::{counted, progress, status_of};
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use metrics::clock::offset::{Offset, one_way_ns, throughout};
@@ -10,6 +10,7 @@ use metrics::clock::wall;
 use metrics::sample::Sample;
 use metrics::{Point, Value};
 use simnet::delay::Micros;
+use simnet::lab::block_on;
 use simnet::local::stop::Stop;
 use simnet::text::{say, short};
 use std::collections::BTreeMap;
@@ -53,7 +54,7 @@ pub struct Arguments {
 
 /// Subscribes.
 pub fn subscribe(arguments: &Arguments) -> Result<ExitCode> {
-    run(subscribe_all(arguments))
+    block_on(subscribe_all(arguments))
 }
 
 /// The received messages.

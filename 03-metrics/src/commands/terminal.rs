@@ -1,4 +1,4 @@
-//! Functions of all programs at a terminal: they show progress, and run until done or interrupted.
+//! Functions of all programs at a terminal: they show progress, and wait until done or interrupted.
 
 use anyhow::{Context, Result};
 use indicatif::{ProgressBar, ProgressStyle};
@@ -9,7 +9,6 @@ use simnet::text::warn;
 use std::io::{self, IsTerminal};
 use std::process::ExitCode;
 use std::time::Duration;
-use tokio::runtime::Builder;
 use tokio::task::spawn_blocking;
 use tokio::time::interval;
 
@@ -17,15 +16,6 @@ use tokio::time::interval;
 const LOOK: Duration = Duration::from_millis(100);
 /// After so many updates a wait is explained, even if no bar is visible.
 const LONG: u32 = 10;
-
-/// Runs a program to its end, on one thread.
-pub fn run<T>(program: impl Future<Output = Result<T>>) -> Result<T> {
-    let runtime = Builder::new_current_thread().enable_all().build().context("could not start")?;
-    let done = runtime.block_on(program);
-    // Tasks that still block are not waited for.
-    runtime.shutdown_background();
-    done
-}
 
 /// The exit status of a program that has delivered all its points, or not.
 pub fn status_of(complete: bool) -> ExitCode {

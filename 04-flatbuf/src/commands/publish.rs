@@ -1,6 +1,6 @@
 //! Publish samples, and then the end.
 
-use super::terminal::{PORT, now, run};
+use super::terminal::{PORT, now};
 use anyhow::{Result, bail};
 use clap::Args;
 use flatbuf::proxy::SentAway;
@@ -8,6 +8,7 @@ use flatbuf::pubsub::publisher::{Plan, Publisher};
 use flatbuf::pubsub::stream::counted;
 use flatbuf::sample::{END, Sample};
 use simnet::delay::Micros;
+use simnet::lab::block_on;
 use simnet::local::stop::Stop;
 use simnet::text::say;
 use std::cell::Cell;
@@ -68,7 +69,7 @@ pub fn publish(arguments: &Arguments) -> Result<ExitCode> {
         interval: arguments.interval.into(),
     };
     let mut stop = Stop::listen()?;
-    run(async {
+    block_on(async {
         let mut publisher = Publisher::bind(&at, arguments.patience.into()).await?;
         say(format_args!("listening on {} (XPUB)", publisher.endpoint));
         let samples = Cell::new(0);

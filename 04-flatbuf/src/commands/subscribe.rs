@@ -1,7 +1,7 @@
 //! Subscribe to samples, and look at each where it lies, until the end.
 
 use super::latencies::Latencies;
-use super::terminal::{PORT, now, run};
+use super::terminal::{PORT, now};
 use anyhow::{Context, Result};
 use clap::Args;
 use flatbuf::limits::{Limits, Refusal};
@@ -10,6 +10,7 @@ use flatbuf::pubsub::subscriber::{Subscriber, Told};
 use flatbuf::topic::Topic;
 use metrics::{Drain, FileSink, Options, Percentiles, Point, Recorder};
 use simnet::delay::Micros;
+use simnet::lab::block_on;
 use simnet::local::stop::Stop;
 use simnet::report::BROKEN;
 use simnet::text::{say, short};
@@ -55,7 +56,7 @@ pub fn subscribe(arguments: &Arguments) -> Result<ExitCode> {
     let at = endpoint(&arguments.ip, arguments.port)?;
     let limits = Limits { longest: arguments.longest, ..Limits::default() };
     let mut stop = Stop::listen()?;
-    run(async {
+    block_on(async {
         let mut subscriber = tokio::select! {
             connected = Subscriber::connect(&at, limits, arguments.patience.into()) => connected?,
             () = stop.asked() => return Ok(stop.status(ExitCode::SUCCESS)),

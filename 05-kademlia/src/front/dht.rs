@@ -21,10 +21,11 @@ use crate::node::Node;
 use crate::peer::{Peer, Settings};
 use crate::value::Value;
 use anyhow::{Context, bail};
-use simnet::local::node::{News, Options, run_with_gateway};
-use simnet::local::transport::{Bound, TransportKind};
-use simnet::{Cluster, Delay, NodeId};
-use std::net::{Ipv4Addr, SocketAddr};
+use simnet::lab::fresh_seed;
+use simnet::local::alone::{Alone, run_alone};
+use simnet::local::node::News;
+use simnet::{Cluster, NodeId};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -122,6 +123,7 @@ impl Dht {
             seeds: Vec::new(),
             data: None,
             traces: None,
+            // No two nodes may have one id, and no other node may guess the numbers of requests.
             seed: fresh_seed(),
             settings: Settings::default(),
             debug: false,
@@ -145,38 +147,25 @@ impl Dht {
         let (told, answers) = mpsc::unbounded_channel();
         let traffic = Arc::new(Traffic::default());
         let (gateway, requests) = gateway::open(socket.into(), NodeId(1), told, traffic.clone(), plan.debug);
-        let options = Options {
+        let alone = Alone {
             lab: LAB.to_string(),
-            run_text: format!("a node on {address}"),
-            run: 0,
-            transport: TransportKind::Tcp,
-            wire: Default::default(),
+            described: format!("a node on {address}"),
             seed: plan.seed,
-            names: cluster.names().cloned().collect(),
-            me: NodeId(0),
             // The time of the wall clock, so that saved values expire at the same time after a restart.
             epoch_us: 0,
             data: plan.data,
             traces: plan.traces,
-            delay: Delay::NONE,
-            halt_after: None,
-            tell_of: None,
         };
-        // No other node of this run connects to it, but the runtime needs the socket.
-        let bound = Bound::bind(TransportKind::Tcp, SocketAddr::from((Ipv4Addr::LOCALHOST, 0))).await?;
-        let process = cluster.build(NodeId(0)).context("the node has a process")?;
         let (join, joined) = watch::channel(None);
         let (stop, stopped) = oneshot::channel::<()>();
         let node = tokio::spawn(async move {
-            let (_book, addresses) = watch::channel(vec![None; 2]);
             let tell = move |news: News<'_, Output>| {
                 if let News::Output(Output::Joined(contacts)) = news {
                     join.send_replace(Some(*contacts));
                 }
             };
             let until = async { _ = stopped.await };
-            let ended =
-                run_with_gateway(process, options, bound, addresses, Some(gateway), tell, until).await;
+            let ended = run_alone(&cluster, alone, gateway, tell, until).await;
             ended.map(drop).map_err(|error| error.to_string())
         });
         let stop = Some(stop);
@@ -325,11 +314,4 @@ fn machine() -> Option<Machine> {
     let up = std::fs::read_to_string("/proc/uptime").ok()?;
     let up = up.split_whitespace().next()?.parse().ok()?;
     Some(Machine { start: Id::of(start), up: Duration::try_from_secs_f64(up).ok()? })
-}
-
-/// A different seed each time: no two nodes may have one id, and no other node may guess the numbers of requests.
-#[allow(clippy::disallowed_methods, reason = "this is the shell, outside of every protocol")]
-fn fresh_seed() -> u64 {
-    use std::hash::{BuildHasher, RandomState};
-    RandomState::new().hash_one(std::process::id())
 }

@@ -8,10 +8,12 @@ use crate::id::Id;
 use crate::value::Value;
 use anyhow::Context;
 use simnet::Random;
+use simnet::local::node::unix_us;
 use simnet::random::Purpose;
 use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout, timeout_at};
 use zeromq::{Socket, SocketRecv, SocketSend, SubSocket, XPubSocket, ZmqMessage};
+use zmq::attach;
 use zmq::middleware::incoming::Incoming;
 use zmq::middleware::message::{Endpoint, Provider, Publication, from_bytes, to_bytes};
 use zmq::middleware::outgoing::Outgoing;
@@ -75,7 +77,7 @@ impl Publisher {
         let (mut subscribed, mut published) = (0, 0);
         while published <= self.samples {
             let mut effects = Vec::new();
-            let mut turn = Turn { now_us: now_us(), random: &mut random, effects: &mut effects };
+            let mut turn = Turn { now_us: unix_us(), random: &mut random, effects: &mut effects };
             tokio::select! {
                 // Errors and other messages of a subscriber do not end the publisher.
                 message = socket.recv() => if message.is_ok_and(|message| is_subscription(&message, self.topic)) {
@@ -95,10 +97,7 @@ impl Publisher {
             for effect in effects {
                 match effect {
                     Effect::Publish(publication) => {
-                        let [topic, body] = publication.to_frames();
-                        let mut message = ZmqMessage::from(topic);
-                        message.push_back(body.into());
-                        socket.send(message).await?;
+                        socket.send(attach::message(publication.to_frames().into())).await?;
                     }
                     Effect::Tell(output) => say(&output),
                     _ => {}
@@ -150,7 +149,7 @@ pub async fn subscribe(
         let Ok(publication) = Publication::from_frames(&message.into_vec()) else { continue };
         let mut effects = Vec::new();
         incoming
-            .heard(&publication, &mut Turn { now_us: now_us(), random: &mut random, effects: &mut effects });
+            .heard(&publication, &mut Turn { now_us: unix_us(), random: &mut random, effects: &mut effects });
         for effect in effects {
             if let Effect::Tell(output) = effect {
                 say(&output);
@@ -176,11 +175,4 @@ async fn find(dht: &mut Dht, topic: Topic, socket: &mut SubSocket) -> anyhow::Re
 /// Whether a message to an XPUB is a subscription to this topic: a byte 1, then the topic.
 fn is_subscription(message: &ZmqMessage, topic: Topic) -> bool {
     message.get(0).and_then(|frame| frame.split_first()) == Some((&1, topic.name().as_bytes()))
-}
-
-/// The wall clock, in microseconds since 1970, as lab 01 has it in its samples.
-#[allow(clippy::disallowed_types, reason = "this is the shell: samples say when they were taken")]
-fn now_us() -> u64 {
-    let since = std::time::SystemTime::now().duration_since(std::time::SystemTime::UNIX_EPOCH);
-    since.map_or(0, |since| u64::try_from(since.as_micros()).unwrap_or(u64::MAX))
 }

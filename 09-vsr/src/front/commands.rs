@@ -4,7 +4,7 @@ use anyhow::{Context, bail};
 use clap::Parser;
 use serde_json::json;
 use simnet::NodeId;
-use simnet::lab::{ByHand, by_hand};
+use simnet::lab::{ByHand, block_on, by_hand, fresh_seed};
 use simnet::local::peers::Host;
 use simnet::random::Chance;
 use simnet::report::UNDECIDED;
@@ -130,7 +130,7 @@ pub fn serve(words: Words) -> anyhow::Result<ExitCode> {
         data: Some(data),
         trace: server.trace,
         // Each start needs other random numbers: by them, the others know a server that has lost its disk.
-        seed: random_number(),
+        seed: fresh_seed(),
     };
     let listen = SocketAddr::new(address, above(port)?);
     by_hand("09-vsr", &roles, NodeId(server.id as u32), listen, &hosts, &by)
@@ -173,11 +173,10 @@ struct Client {
 pub fn ask(words: Words) -> anyhow::Result<ExitCode> {
     let client: Client = words.parse("vsr client");
     // An id that no other client has. Nodes of the cluster have small numbers.
-    let id = ClientId(random_number() | 1 << 62);
+    let id = ClientId(fresh_seed() | 1 << 62);
     let shown: Vec<String> = client.members.iter().map(ToString::to_string).collect();
     simnet::text::warn(format_args!("Starting client... members [{}] id {}", shown.join(" "), id.0));
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let status = runtime.block_on(async {
+    block_on(async {
         let mut session = Session::open(&client.members, id);
         let is_terminal = std::io::stdin().is_terminal();
         let mut unanswered = false;
@@ -189,12 +188,13 @@ pub fn ask(words: Words) -> anyhow::Result<ExitCode> {
             let mut line = String::new();
             // Blocking is fine: the client has no other work until the next line.
             if std::io::stdin().lock().read_line(&mut line).context("could not read standard input")? == 0 {
-                return anyhow::Ok(if unanswered { UNDECIDED } else { 0 });
+                return Ok(ExitCode::from(if unanswered { UNDECIDED } else { 0 }));
             }
             if line.trim().is_empty() {
                 continue;
             }
-            let (what, text) = match session.carry_out(line.trim(), Duration::from_secs(client.timeout)).await {
+            let (what, text) = match session.carry_out(line.trim(), Duration::from_secs(client.timeout)).await
+            {
                 Ok(result) => ("result", result),
                 Err(Refusal::Wrong(error)) => ("error", error),
                 Err(Refusal::Unanswered) => {
@@ -209,10 +209,7 @@ pub fn ask(words: Words) -> anyhow::Result<ExitCode> {
             let prompt = if is_terminal { "server=> " } else { "" };
             writeln!(std::io::stdout(), "{prompt}{{\"{what}\": {}}}", json!(text))?;
         }
-    })?;
-    // A read of standard input may still be under way.
-    runtime.shutdown_background();
-    Ok(ExitCode::from(status))
+    })
 }
 
 /// Reads a line as an operation on the store or on the group, which consists of `servers` servers at most.
@@ -240,12 +237,6 @@ fn operation(line: &str, servers: u32) -> Result<Operation<Store>, String> {
         }
         _ => Err(format!("a line must be GET KEY, SET KEY VALUE or GROUP SERVERS, got `{line}`")),
     }
-}
-
-#[allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "this is a program, and no protocol")]
-fn random_number() -> u64 {
-    use std::hash::{BuildHasher, RandomState};
-    RandomState::new().hash_one(std::process::id())
 }
 
 /// Why a line was not carried out.

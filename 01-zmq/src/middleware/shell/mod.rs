@@ -94,10 +94,3 @@ async fn connect(socket: &mut impl Socket, endpoint: &Endpoint, within: Duration
         Err(_) => Err(format!("nobody there within {within:?}")),
     }
 }
-
-/// The wall clock, in microseconds since 1970. A sample's latency is right only if both programs share a clock, or their clocks agree.
-#[allow(clippy::disallowed_types, reason = "latencies are reported, nothing depends on them")]
-fn now_us() -> u64 {
-    let since = std::time::SystemTime::now().duration_since(std::time::SystemTime::UNIX_EPOCH);
-    since.map_or(0, |since| u64::try_from(since.as_micros()).unwrap_or(u64::MAX))
-}

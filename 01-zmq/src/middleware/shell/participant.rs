@@ -1,6 +1,6 @@
 //! A participant's sockets: a DEALER to the discovery, an XPUB if it publishes, a SUB for its subscriptions.
 
-use super::{ShellError, bind, connect, now_us};
+use super::{ShellError, bind, connect};
 use crate::middleware::message::{Answered, Endpoint, Publication, from_bytes, to_bytes};
 use crate::middleware::participant::Participant;
 use crate::middleware::topic::Topic;
@@ -9,6 +9,7 @@ use crate::relay::Inbound;
 use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
 use simnet::Random;
+use simnet::local::node::unix_us;
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
 use std::time::Duration;
@@ -156,7 +157,8 @@ pub async fn take_part(
     let mut begun = None;
     loop {
         let mut effects = Vec::new();
-        participant.on(event, &mut Turn { now_us: now_us(), random: &mut random, effects: &mut effects });
+        // A sample's latency is right only if both programs share a clock, or their clocks agree.
+        participant.on(event, &mut Turn { now_us: unix_us(), random: &mut random, effects: &mut effects });
         for effect in effects {
             match effect {
                 Effect::Ask(asked) => sockets.ask(to_bytes(&asked)).await?,

@@ -1,11 +1,11 @@
 //! Builds with cargo, and returns the programs and the messages.
 
-use crate::{running, terminal};
+use crate::{limits, running, terminal};
 use anyhow::{Context, Result};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
-use std::io::{BufRead, BufReader, Read, Seek, stderr};
+use std::io::{BufRead, BufReader, stderr};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -117,10 +117,7 @@ impl Build<'_> {
         }
         built.ok = child.wait()?.success();
         if !built.ok && !self.talk {
-            said.rewind()?;
-            let mut bytes = Vec::new();
-            said.read_to_end(&mut bytes)?;
-            let said = String::from_utf8_lossy(&bytes);
+            let said = limits::whole(&mut said)?;
             // Progress lines do not help after a failure.
             let progress =
                 ["Compiling", "Checking", "Locking", "Updating", "Downloading", "Downloaded", "Blocking"];

@@ -9,8 +9,9 @@ use crate::{show, table};
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
 use simnet::lab::experiment::Claims;
-use simnet::lab::measure::{Hold, Unit};
-use std::fs;
+use simnet::lab::measure::Unit;
+use simnet::text;
+use std::io::Write;
 
 /// A measure in both worlds.
 struct Row {
@@ -76,7 +77,9 @@ pub fn report(
         let names = names.collect::<Result<Vec<_>>>()?;
         names.iter().filter_map(|measured| rows.iter().find(|row| row.name == measured.name)).collect()
     };
-    let (held, mut told) = holds(&claims.hold, worlds, both, &rows)?;
+    let medians = worlds.iter().zip(both).map(|(world, point)| (format!("{world}: "), point.medians()));
+    let ratio = |name: &str| rows.iter().find(|row| row.name == name).and_then(Row::ratio);
+    let (held, mut told) = measures::hold_all(&claims.hold, medians, "", ratio)?;
     for (world, point) in worlds.iter().zip(both).filter(|(_, point)| point.finished() < point.runs()) {
         told.push_str(&format!("{world}: {} of {} runs finished\n", point.finished(), point.runs()));
     }
@@ -106,30 +109,10 @@ pub fn report(
     show::out(&format!("\n{title}\n\n{}{told}", table::text(&table)));
     let picture = name(lab, predicts, Some(measures.as_str()), seed);
     let picture = workspace.root.join(format!("target/course/runs/{picture}.svg"));
-    fs::create_dir_all(picture.parent().expect("it lies in a folder"))?;
-    fs::write(&picture, svg(&title, worlds, &shown))
+    text::write(&picture, |to| to.write_all(svg(&title, worlds, &shown).as_bytes()))
         .with_context(|| format!("{} cannot be written", picture.display()))?;
     show::out(&format!("\npicture: {}\n", workspace.shown(&picture)));
     Ok(held)
-}
-
-/// Whether all bounds hold, and the result of each.
-fn holds(hold: &Hold, worlds: &[String; 2], both: [&Point<'_>; 2], rows: &[Row]) -> Result<(bool, String)> {
-    let (mut all, mut told) = (true, String::new());
-    for (world, point) in worlds.iter().zip(both) {
-        let (held, said) = measures::hold(hold, &point.medians())?;
-        all &= held;
-        said.lines().for_each(|line| told.push_str(&format!("{world}: {line}\n")));
-    }
-    for (name, bound) in hold.iter().filter(|(_, bound)| bound.unit == Unit::Ratio) {
-        let ratio = rows.iter().find(|row| row.name == *name).and_then(Row::ratio);
-        let held = ratio.is_some_and(|ratio| bound.holds(ratio));
-        all &= held;
-        let not = if held { "" } else { "not " };
-        let ratio = ratio.map_or_else(|| "none".to_owned(), |ratio| Unit::Ratio.show(ratio));
-        told.push_str(&format!("{not}held: {name} {ratio}, within {bound}\n"));
-    }
-    Ok((all, told))
 }
 
 /// Two bars for each measure; the longer one is as wide as there is room.

@@ -7,11 +7,9 @@ pub fn first_error(said: &str) -> String {
     let mut errors: Vec<Vec<&str>> = Vec::new();
     let mut in_error = false;
     for line in said.lines() {
-        let plain = plain(line);
+        let plain = console::strip_ansi_codes(line);
         let begins = |word: &str| plain.strip_prefix(word).is_some_and(|rest| rest.starts_with([':', '[']));
-        // These two only count the others.
-        let counts =
-            plain.starts_with("error: aborting due to") || plain.starts_with("error: could not compile");
+        let counts = counts(&plain);
         if begins("error") && !counts {
             errors.push(Vec::new());
             in_error = true;
@@ -30,11 +28,9 @@ pub fn first_error(said: &str) -> String {
     }
 }
 
-/// A line without the colours of a terminal.
-fn plain(line: &str) -> String {
-    let mut parts = line.split("\x1b[");
-    let first = parts.next().unwrap_or_default().to_owned();
-    parts.fold(first, |text, part| text + part.split_once('m').map_or(part, |(_, rest)| rest))
+/// Whether an error only counts the others.
+pub fn counts(error: &str) -> bool {
+    error.starts_with("error: aborting due to") || error.starts_with("error: could not compile")
 }
 
 #[cfg(test)]

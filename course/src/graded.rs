@@ -5,6 +5,7 @@ use crate::failure::Failure;
 use crate::lab::{Lab, Test};
 use crate::libtest::{self, Ended};
 use crate::limits::{self, Clock, Done};
+use crate::show;
 use crate::times::{self, Times};
 use crate::workspace::Workspace;
 use anyhow::{Context, Result};
@@ -111,11 +112,7 @@ impl<'a> Order<'a> {
         let wanted =
             || self.lab.tests().map(|(_, test)| test).filter(|test| self.tests.contains(test.name.as_str()));
         let files: BTreeSet<&str> = wanted().map(|test| test.file.as_str()).collect();
-        let mut arguments: Vec<String> =
-            ["test", "--no-run", "--package", &self.lab.package()].map(str::to_owned).to_vec();
-        for file in &files {
-            arguments.extend(["--test".to_owned(), (*file).to_owned()]);
-        }
+        let arguments = self.lab.building_tests(&files);
         let built = Build { root: self.root, arguments, target: self.target, talk: self.talk }.run()?;
         if !built.ok {
             return Ok(Report::NotBuilt(built.errors));
@@ -268,10 +265,8 @@ fn verdict(job: &Job, done: &Done) -> Verdict {
             )
         }
         None => {
-            let tail: Vec<&str> = done.stderr.lines().rev().take(12).collect();
-            let tail: Vec<&str> = tail.into_iter().rev().collect();
-            let said =
-                if tail.is_empty() { String::new() } else { format!("; it said:\n{}", tail.join("\n")) };
+            let tail = show::tail(&done.stderr, 12);
+            let said = if tail.is_empty() { tail } else { format!("; it said:\n{tail}") };
             let exits = if matches!(status.code(), Some(0 | 101)) {
                 "\nDoes your code call `std::process::exit`? It ends the test too"
             } else if done.stderr.contains("memory allocation of") {

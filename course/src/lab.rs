@@ -181,6 +181,19 @@ impl Lab {
         self.sheet.parts.iter().flat_map(|part| part.tests.iter().map(move |test| (part, test)))
     }
 
+    /// The files of its graded tests, without `tests/` and `.rs`.
+    #[allow(dead_code, reason = "only instructors' commands use it")]
+    pub fn test_files(&self) -> BTreeSet<&str> {
+        self.tests().map(|(_, test)| test.file.as_str()).collect()
+    }
+
+    /// The arguments with which cargo builds these files of tests.
+    pub fn building_tests(&self, files: &BTreeSet<&str>) -> Vec<String> {
+        let package = self.package();
+        let files = files.iter().flat_map(|file| ["--test", file]);
+        ["test", "--no-run", "--package", &package].into_iter().chain(files).map(str::to_owned).collect()
+    }
+
     /// The graded test of this name, or an error that names the nearest.
     pub fn test(&self, name: &str) -> Result<&Test> {
         let known = || self.tests().map(|(_, test)| test.name.as_str());

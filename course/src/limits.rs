@@ -98,7 +98,8 @@ pub fn kill_group(group: u32) {
     let _ = group;
 }
 
-fn whole(file: &mut File) -> io::Result<String> {
+/// All that a program has written to this file.
+pub fn whole(file: &mut File) -> io::Result<String> {
     file.rewind()?;
     let mut bytes = Vec::new();
     file.read_to_end(&mut bytes)?;

@@ -114,6 +114,34 @@ pub fn hold(hold: &Hold, measures: &[Measured]) -> Result<(bool, String)> {
     Ok((all, told))
 }
 
+/// Whether the bounds hold for several sets of measures, and the report on them. Each set has the words that begin its lines. `ratio` gives the ratio of
+/// a measure, in hundredths, and `of` says what is compared.
+///
+/// # Errors
+/// As [`hold`].
+pub fn hold_all(
+    bounds: &Hold,
+    sets: impl Iterator<Item = (String, Vec<Measured>)>,
+    of: &str,
+    ratio: impl Fn(&str) -> Option<u64>,
+) -> Result<(bool, String)> {
+    let (mut all, mut told) = (true, String::new());
+    for (named, measures) in sets {
+        let (held, said) = hold(bounds, &measures)?;
+        all &= held;
+        told.extend(said.lines().map(|line| format!("{named}{line}\n")));
+    }
+    for (name, bound) in bounds.iter().filter(|(_, bound)| bound.unit == Unit::Ratio) {
+        let ratio = ratio(name);
+        let held = ratio.is_some_and(|ratio| bound.holds(ratio));
+        all &= held;
+        let not = if held { "" } else { "not " };
+        let ratio = ratio.map_or_else(|| "none".to_owned(), |ratio| Unit::Ratio.show(ratio));
+        told.push_str(&format!("{not}held: {name}{of} {ratio}, within {bound}\n"));
+    }
+    Ok((all, told))
+}
+
 /// The measure of this name, which occurs in the table `table`.
 pub fn find(measures: &[Measured], table: &str, name: &str) -> Result<Measured> {
     if let Some(found) = measures.iter().find(|measured| measured.name == name) {

@@ -60,6 +60,11 @@ pub struct Args {
 }
 
 impl Args {
+    /// Prints for people: a program that reads the JSON line must get nothing else on standard output.
+    pub fn tell(&self, text: &str) {
+        if self.json { eprint!("{text}") } else { show::out(text) }
+    }
+
     /// Whether a flag asks for more than a lab's own program does.
     pub fn needs_sources(&self) -> bool {
         let draws = self.page.is_some() || self.svg.is_some() || self.links || self.no_diagram;
@@ -104,8 +109,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         Ended::Refused(status) => return Ok(status),
     };
     let outcome = outcome::parse(&line)?;
-    // A program that reads the JSON line must get nothing else on standard output.
-    let tell = |told: &str| if args.json { eprint!("{told}") } else { show::out(told) };
+
     if args.json {
         show::out(&format!("{line}\n"));
     } else {
@@ -119,16 +123,16 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         true
     } else {
         let (held, told) = measures::hold(&claims.hold, &measures::of(&outcome))?;
-        tell(&told);
+        args.tell(&told);
         held
     };
     if let Some(file) = &args.page {
-        tell(&paged(args, workspace, &lab, &outcome, file.as_deref(), &kept)?);
+        args.tell(&paged(args, workspace, &lab, &outcome, file.as_deref(), &kept)?);
     }
     if let Some(to) = &args.svg {
         let title = file.as_deref().map(picture::title).transpose()?.flatten();
         let trace = recorded(workspace, &lab, &outcome, &kept)?;
-        tell(&picture::write_svg(&trace, title.as_deref(), to, workspace)?);
+        args.tell(&picture::write_svg(&trace, title.as_deref(), to, workspace)?);
     }
     Ok(if held { status } else { 1 })
 }

@@ -39,6 +39,12 @@ pub fn wrap(text: &str, indent: usize, width: usize) -> String {
     lines.iter().map(|line| format!("{pad}{line}\n")).collect()
 }
 
+/// The last lines of a text.
+pub fn tail(text: &str, most: usize) -> String {
+    let lines: Vec<&str> = text.lines().collect();
+    lines[lines.len().saturating_sub(most)..].join("\n")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

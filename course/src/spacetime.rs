@@ -184,14 +184,7 @@ impl<'a> Drawing<'a> {
         for (place, entry) in outline.entries.iter().enumerate() {
             let (y, line) = drawing.heights[place];
             if let Some(at) = entry.at.as_ref().filter(|at| above != Some(*at)) {
-                put(
-                    &mut drawing.above,
-                    format_args!(
-                        "<text class=\"time\" x=\"{}\" y=\"{}\">{at}</text>",
-                        EDGE + TIMES - 14,
-                        y + 4
-                    ),
-                );
+                put(&mut drawing.above, text("time", EDGE + TIMES - 14, y + 4, at));
             }
             above = entry.at.as_ref();
             drawing.shape(entry, y, words[place].len());
@@ -242,12 +235,7 @@ impl<'a> Drawing<'a> {
                 if next == Some(life) {
                     continue;
                 }
-                let (left, height) = (x - 6, y - from);
-                let band = |class: &str| {
-                    format!(
-                        "<rect class=\"{class}\" x=\"{left}\" y=\"{from}\" width=\"12\" height=\"{height}\" rx=\"3\"/>"
-                    )
-                };
+                let band = |class: &str| rounded(class, (x - 6, from), (12, y - from), 3);
                 let line = |class: &str| format!("<path class=\"life{class}\" d=\"M{x} {from}V{y}\"/>");
                 match life {
                     Life::Up => put(&mut self.below, line("")),
@@ -272,31 +260,21 @@ impl<'a> Drawing<'a> {
                     put(&mut self.above, sign(*mark, x, y));
                 }
             }
-            Shape::Band => put(
-                &mut self.below,
-                format_args!(
-                    "<rect class=\"band\" x=\"{left}\" y=\"{}\" width=\"{width}\" height=\"{}\" rx=\"3\"/>",
-                    y - 9,
-                    18 + (lines - 1) * LINE
-                ),
-            ),
-            Shape::Broken => put(
-                &mut self.above,
-                format_args!(
-                    "<rect class=\"frame\" x=\"{EDGE}\" y=\"{}\" width=\"{}\" height=\"{}\" rx=\"5\"/>",
-                    y - 8,
-                    self.sheet.width - 2 * EDGE,
-                    lines * LINE + 12
-                ),
-            ),
+            Shape::Band => {
+                put(&mut self.below, rounded("band", (left, y - 9), (width, 18 + (lines - 1) * LINE), 3))
+            }
+            Shape::Broken => {
+                let size = (self.sheet.width - 2 * EDGE, lines * LINE + 12);
+                put(&mut self.above, rounded("frame", (EDGE, y - 8), size, 5));
+            }
             // A break in the lifelines.
-            Shape::Gap => put(
-                &mut self.below,
-                format_args!(
-                    "<rect class=\"paper\" x=\"{left}\" y=\"{}\" width=\"{width}\" height=\"12\"/>",
-                    y - 6
-                ),
-            ),
+            Shape::Gap => {
+                let place = format!("x=\"{left}\" y=\"{}\"", y - 6);
+                put(
+                    &mut self.below,
+                    format!("<rect class=\"paper\" {place} width=\"{width}\" height=\"12\"/>"),
+                );
+            }
         }
     }
 
@@ -363,13 +341,7 @@ impl<'a> Drawing<'a> {
             };
             let class = if entry.shape == Shape::Broken && number == 0 { "bad name" } else { class };
             let line = if class.is_empty() { self.coloured(line) } else { escaped(line) };
-            put(
-                &mut self.above,
-                format_args!(
-                    "<text class=\"{class}\" x=\"{x}\" y=\"{}\">{line}</text>",
-                    y + down + number * LINE
-                ),
-            );
+            put(&mut self.above, text(class, x, y + down + number * LINE, &line));
         }
     }
 
@@ -407,33 +379,17 @@ impl<'a> Drawing<'a> {
             );
         }
         put(&mut svg, format_args!("<rect class=\"paper\" width=\"{width}\" height=\"{height}\" rx=\"8\"/>"));
-        put(
-            &mut svg,
-            format_args!("<text class=\"title\" x=\"{EDGE}\" y=\"{}\">{}</text>", EDGE + 13, escaped(title)),
-        );
+        put(&mut svg, text("title", EDGE, EDGE + 13, &escaped(title)));
         let names = top - 14;
-        put(
-            &mut svg,
-            format_args!(
-                "<text class=\"time\" x=\"{}\" y=\"{names}\">{}</text>",
-                EDGE + TIMES - 14,
-                outline.unit
-            ),
-        );
+        put(&mut svg, text("time", EDGE + TIMES - 14, names, outline.unit));
         for (name, x) in outline.nodes.iter().zip(&sheet.columns) {
-            let Some(x) = x else { continue };
-            let (class, turned) = if sheet.upright {
-                ("node upright", format!(" transform=\"rotate(-90 {x} {names})\""))
+            let (Some(x), name) = (*x, escaped(name)) else { continue };
+            if sheet.upright {
+                let place = format!("x=\"{x}\" y=\"{names}\" transform=\"rotate(-90 {x} {names})\"");
+                put(&mut svg, format!("<text class=\"node upright\" {place}>{name}</text>"));
             } else {
-                ("node", String::new())
-            };
-            put(
-                &mut svg,
-                format_args!(
-                    "<text class=\"{class}\" x=\"{x}\" y=\"{names}\"{turned}>{}</text>",
-                    escaped(name)
-                ),
-            );
+                put(&mut svg, text("node", x, names, &name));
+            }
         }
         svg + &below
             + &above
@@ -448,6 +404,18 @@ impl<'a> Drawing<'a> {
 /// Adds an element, a line each, so that a change of the run is a small change of the file.
 fn put(to: &mut String, element: impl std::fmt::Display) {
     writeln!(to, "{element}").expect("text takes all");
+}
+
+/// Words, which are markup already.
+fn text(class: &str, x: usize, y: usize, words: &str) -> String {
+    format!("<text class=\"{class}\" x=\"{x}\" y=\"{y}\">{words}</text>")
+}
+
+/// A rectangle with round corners.
+fn rounded(class: &str, (x, y): (usize, usize), (width, height): (usize, usize), radius: usize) -> String {
+    format!(
+        "<rect class=\"{class}\" x=\"{x}\" y=\"{y}\" width=\"{width}\" height=\"{height}\" rx=\"{radius}\"/>"
+    )
 }
 
 /// The sign of a node's action.

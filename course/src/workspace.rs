@@ -74,7 +74,7 @@ impl Workspace {
     }
 
     /// A value of `[workspace.metadata.TABLE]`.
-    fn says(&self, table: &str, key: &str) -> Option<toml::Value> {
+    pub fn says(&self, table: &str, key: &str) -> Option<toml::Value> {
         let text = std::fs::read_to_string(self.root.join("Cargo.toml")).ok()?;
         let manifest = text.parse::<toml::Table>().ok()?;
         manifest.get("workspace")?.get("metadata")?.get(table)?.get(key).cloned()

@@ -4,7 +4,7 @@ use super::effect;
 use super::sweep::{self, Sweep, TRANSPORT, WORLD};
 use super::table::Row;
 use crate::lab::Lab;
-use crate::outcome;
+use crate::nodes;
 use crate::run::{self, Args};
 use anyhow::{Result, bail};
 use serde_json::{Map, Value};
@@ -13,7 +13,6 @@ use simnet::text::{quoted, warn};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
 /// The keys of an experiment's file.
 type Experiment = Map<String, Value>;
@@ -116,7 +115,7 @@ fn accepted(
             *sync = measured_sync().map_err(anyhow::Error::msg)?.to_string().into();
         }
         fs::write(path, serde_json::to_string(&written)?)?;
-        Ok(nodes(program, path))
+        Ok(nodes::ask(program, Some(path)).map(|line| serde_json::from_str(&line?).ok()))
     };
     let mut own = base.clone();
     for (key, value) in keys {
@@ -127,17 +126,4 @@ fn accepted(
         }
     }
     Ok(ask(&own)?.map(|nodes| (own, nodes)))
-}
-
-/// The nodes of an experiment; `None` where the lab's program does not list any, and so reads no experiment before it runs.
-fn nodes(program: &Path, experiment: &Path) -> Result<Option<NodeList>, String> {
-    let mut command = Command::new(program);
-    command.args(["nodes", "--json", "--experiment"]).arg(experiment).stdin(Stdio::null());
-    let said =
-        command.output().map_err(|error| format!("{} could not be started: {error}", program.display()))?;
-    let (stdout, stderr) = (String::from_utf8_lossy(&said.stdout), String::from_utf8_lossy(&said.stderr));
-    if said.status.success() {
-        return Ok(outcome::line(&stdout).and_then(|line| serde_json::from_str(line).ok()));
-    }
-    if stderr.contains("unrecognized subcommand") { Ok(None) } else { Err(stderr.into_owned()) }
 }

@@ -14,7 +14,7 @@ use crate::lab::Lab;
 use crate::program::{self, Ended, Run};
 use crate::run::{Args, name};
 use crate::workspace::Workspace;
-use crate::{compare, measures, outcome, picture, show, terminal};
+use crate::{compare, measures, outcome, picture, terminal};
 use anyhow::{Context, Result, bail};
 use cells::Cell;
 use simnet::lab::experiment::Claims;
@@ -122,17 +122,12 @@ pub fn run(args: &Args, workspace: &Workspace, lab: &Lab, seed: u64, claims: &Cl
         // The title of the default scene is about its one run.
         let title = args.experiment.as_deref().map(picture::title).transpose()?.flatten();
         let said = plot::plot(&points, args, lab, (title, &sweeps, claims), path)?;
-        tell(args, &format!("{said}plot: {}\n", workspace.shown(path)));
+        args.tell(&format!("{said}plot: {}\n", workspace.shown(path)));
     }
     if let Some(path) = &flags.csv {
-        tell(args, &format!("runs: {}\n", workspace.shown(path)));
+        args.tell(&format!("runs: {}\n", workspace.shown(path)));
     }
     Ok(if held { points.status() } else { 1 })
-}
-
-/// Prints for people: a program that reads the JSON line must get nothing else on standard output.
-fn tell(args: &Args, text: &str) {
-    if args.json { eprint!("{text}") } else { show::out(text) }
 }
 
 impl Study<'_> {

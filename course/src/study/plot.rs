@@ -10,7 +10,7 @@ use super::points::{Middle, Point, Points};
 use super::sweep::{Sweep, WORLD};
 use crate::lab::Lab;
 use crate::measures::UNREACHED;
-use crate::run::Args;
+use crate::run::{self, Args};
 use anyhow::{Context, Result, bail};
 use simnet::delay::parse_us;
 use simnet::lab::experiment::Claims;
@@ -193,8 +193,7 @@ fn notes(points: &Points<'_>, unit: Unit, sweeps: &[Sweep], args: &Args, lab: &L
         (unfinished > 0).then(|| format!("{unfinished} of {all} runs did not finish, and count {counted}"));
     let mut shared = vec![format!("Lab {}", lab.short())];
     if !sweeps.iter().any(|sweep| sweep.key == WORLD) {
-        let world = args.on.as_ref().or(lab.sheet.worlds.first());
-        shared.push(format!("world {}", world.map_or("sim", |world| world)));
+        shared.push(format!("world {}", run::world(args, lab)));
     }
     shared.extend(args.transport.iter().map(|transport| format!("transport {transport}")));
     let fixed = sweeps.iter().filter(|sweep| sweep.values.len() == 1);

@@ -108,8 +108,10 @@ impl Point<'_> {
         self.units.iter().filter_map(median).collect()
     }
 
+    /// The words that begin its lines: `roles.members=3: `.
     fn named(&self) -> String {
-        self.swept.iter().map(|(key, value)| format!("{key}={value} ")).collect()
+        let values: Vec<String> = self.swept.iter().map(|(key, value)| format!("{key}={value}")).collect();
+        if values.is_empty() { String::new() } else { values.join(" ") + ": " }
     }
 }
 
@@ -210,29 +212,11 @@ impl<'a> Points<'a> {
 
     /// Whether the medians of each combination are within the bounds. A ratio bounds the greatest median of all combinations to the least.
     fn holds(&self, claims: &Claims) -> Result<(bool, String)> {
-        let (mut all, mut told) = (true, String::new());
-        for point in &self.all {
-            let (held, said) = measures::hold(&claims.hold, &point.medians())?;
-            all &= held;
-            let named = point.named();
-            said.lines().for_each(|line| {
-                told.push_str(&format!(
-                    "{}{line}\n",
-                    if named.is_empty() { String::new() } else { format!("{}: ", named.trim_end()) }
-                ))
-            });
-        }
-        for (name, bound) in claims.hold.iter().filter(|(_, bound)| bound.unit == Unit::Ratio) {
+        let medians = self.all.iter().map(|point| (point.named(), point.medians()));
+        measures::hold_all(&claims.hold, medians, ", most to least", |name| {
             let medians = self.all.iter().filter_map(|point| point.middle(name)).map(|middle| middle.median);
-            let (least, most) = (medians.clone().min().unwrap_or(0), medians.max().unwrap_or(UNREACHED));
-            let ratio = most.checked_mul(100).and_then(|most| most.checked_div(least));
-            let held = ratio.is_some_and(|ratio| bound.holds(ratio));
-            all &= held;
-            let ratio = ratio.map_or_else(|| "none".to_owned(), |ratio| Unit::Ratio.show(ratio));
-            let not = if held { "" } else { "not " };
-            told.push_str(&format!("{not}held: {name}, most to least {ratio}, within {bound}\n"));
-        }
-        Ok((all, told))
+            medians.clone().max()?.checked_mul(100)?.checked_div(medians.min()?)
+        })
     }
 }
 

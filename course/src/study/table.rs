@@ -6,6 +6,7 @@ use crate::measures::Measured;
 use anyhow::{Context, Result, bail};
 use simnet::lab::measure::Unit;
 use simnet::report::wall_clock;
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
@@ -86,13 +87,8 @@ pub fn read(path: &Path) -> Result<Vec<Row>> {
 
 /// The columns that any of the rows has, in the order in which they come first.
 fn columns<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
-    let mut columns: Vec<&str> = Vec::new();
-    for name in names {
-        if !columns.contains(&name) {
-            columns.push(name);
-        }
-    }
-    columns
+    let mut known = BTreeSet::new();
+    names.filter(|name| known.insert(*name)).collect()
 }
 
 /// The file of a study under way, where it has one. Writing takes a tenth of the study's time at most, so thousands of short runs are written in batches.

@@ -1,6 +1,8 @@
 //! A wrong solution: `bugs/<name>.patch`, a header and a diff.
 
+use crate::teach::tree;
 use anyhow::{Context, Result, anyhow, bail};
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -159,6 +161,17 @@ impl Bug {
             bail!("{}", String::from_utf8_lossy(&done.stderr).trim());
         }
         Ok(())
+    }
+
+    /// The files that it changes, as they are with it, of the workspace at `root`.
+    pub fn changed(&self, root: &Path) -> Result<BTreeMap<&str, String>> {
+        let scratch = tempfile::tempdir()?;
+        for file in &self.files {
+            tree::write_file(&scratch.path().join(file), &tree::read_file(&root.join(file))?)?;
+        }
+        self.apply(scratch.path(), false)
+            .with_context(|| format!("{} does not apply", self.path.display()))?;
+        self.files.iter().map(|file| Ok((&**file, fs::read_to_string(scratch.path().join(file))?))).collect()
     }
 
     /// The package that it changes, where that is not the lab's own but one in a folder of the lab: `05-kademlia/libp2p`. The tests of such a

@@ -19,6 +19,7 @@ mod starter;
 mod tree;
 mod update;
 
+use crate::lab::{self, Lab};
 use crate::workspace::Workspace;
 use anyhow::Result;
 pub use grade::called;
@@ -62,6 +63,14 @@ impl Command {
             Command::Check(args) => check::run(args, workspace),
         }
     }
+}
+
+/// The labs that a command names; without a name, all that are `usual`.
+fn named_labs(workspace: &Workspace, names: &[String], usual: fn(&Lab) -> bool) -> Result<Vec<Lab>> {
+    if names.is_empty() {
+        return Ok(lab::all(workspace)?.into_iter().filter(usual).collect());
+    }
+    names.iter().map(|name| lab::find(workspace, name)).collect()
 }
 
 #[cfg(test)]

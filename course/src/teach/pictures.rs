@@ -1,7 +1,7 @@
 //! `cargo course pictures`: the run that each lab's handout shows, drawn anew from the lab's own program.
 
 use crate::finding::Finding;
-use crate::lab::{self, Lab};
+use crate::lab::Lab;
 use crate::program::{self, Ended, Profile, Run};
 use crate::workspace::Workspace;
 use crate::{picture, run, show, spacetime};
@@ -27,16 +27,13 @@ pub struct Args {
 
 /// Draws each picture, and writes it or compares it.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
-    let labs = if args.labs.is_empty() {
-        lab::all(workspace)?.into_iter().filter(|lab| lab.sheet.picture.is_some()).collect()
-    } else {
-        args.labs.iter().map(|read| lab::find(workspace, read)).collect::<Result<Vec<_>>>()?
-    };
+    let labs = super::named_labs(workspace, &args.labs, |lab| lab.sheet.picture.is_some())?;
     let mut stale = 0;
     for lab in &labs {
         let name = format!("{}/{FILE}", lab.folder.name);
         let path = lab.folder.path.join(FILE);
-        let drawn = draw(workspace, lab)?;
+        let (trace, title) = recorded(workspace, lab)?;
+        let drawn = spacetime::draw(&trace, title.as_deref());
         let current = fs::read_to_string(&path).is_ok_and(|kept| kept == drawn);
         if current {
             show::out(&format!("{name}: current\n"));
@@ -54,12 +51,6 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         }
     }
     Ok(u8::from(stale > 0))
-}
-
-/// The picture of a lab's experiment in the simulated world.
-fn draw(workspace: &Workspace, lab: &Lab) -> Result<String> {
-    let (trace, title) = recorded(workspace, lab)?;
-    Ok(spacetime::draw(&trace, title.as_deref()))
 }
 
 /// The run of a lab's picture, recorded anew, and its title.

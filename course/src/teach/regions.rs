@@ -36,6 +36,12 @@ pub struct Fault {
     pub expected: String,
 }
 
+impl Fault {
+    fn new(line: usize, read: impl Into<String>, expected: &str) -> Self {
+        Fault { line, read: read.into(), expected: expected.to_owned() }
+    }
+}
+
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "line {}: read {}; expected {}", self.line, self.read, self.expected)
@@ -90,8 +96,7 @@ pub fn read(text: &str) -> Result<Vec<Region>, Vec<Fault>> {
     let mut open: Option<(usize, String, String)> = None;
     for (index, line) in text.lines().enumerate() {
         let number = index + 1;
-        let fault =
-            |read: String, expected: &str| Fault { line: number, read, expected: expected.to_owned() };
+        let fault = |read: String, expected: &str| Fault::new(number, read, expected);
         match marker(line) {
             None => {}
             Some(Err(expected)) => faults.push(fault(format!("`{}`", line.trim()), &expected)),
@@ -118,17 +123,14 @@ pub fn read(text: &str) -> Result<Vec<Region>, Vec<Fault>> {
         }
     }
     if let Some((line, ..)) = open {
-        faults.push(Fault {
-            line,
-            read: "a begin without an end".to_owned(),
-            expected: "`// solution: end` on a line after it".to_owned(),
-        });
+        faults.push(Fault::new(line, "a begin without an end", "`// solution: end` on a line after it"));
     }
     if faults.is_empty() { Ok(regions) } else { Err(faults) }
 }
 
 /// Checks that a region is whole statements: it must close every brace that it opens, and no other.
 fn unbalanced(text: &str, region: &Region) -> Option<Fault> {
+    let fault = |line, read: &str| Some(Fault::new(line, read, "whole statements within one function body"));
     let mut depth = 0_i64;
     let mut inside = 0_i64;
     for (line, c) in code(text) {
@@ -142,26 +144,14 @@ fn unbalanced(text: &str, region: &Region) -> Option<Fault> {
         } else if line < region.end {
             inside += step;
             if inside < 0 {
-                return Some(Fault {
-                    line,
-                    read: format!("a `{c}` that closes what stands before the region"),
-                    expected: "whole statements within one function body".to_owned(),
-                });
+                return fault(line, &format!("a `{c}` that closes what stands before the region"));
             }
         }
     }
     if depth < 1 {
-        return Some(Fault {
-            line: region.begin,
-            read: "a region outside of every function".to_owned(),
-            expected: "whole statements within one function body".to_owned(),
-        });
+        return fault(region.begin, "a region outside of every function");
     }
-    (inside > 0).then(|| Fault {
-        line: region.end,
-        read: "an end before what the region opened is closed".to_owned(),
-        expected: "whole statements within one function body".to_owned(),
-    })
+    fault(region.end, "an end before what the region opened is closed").filter(|_| inside > 0)
 }
 
 /// The letters of a Rust file that are code, with their lines: no comments, no strings, no characters.
@@ -248,16 +238,10 @@ pub fn starter(text: &str, solved: impl Fn(&Region) -> bool) -> Result<String, V
     let mut out = String::new();
     let mut next = 0;
     for region in &regions {
-        for line in &lines[next..region.begin - 1] {
-            out.push_str(line);
-            out.push('\n');
-        }
+        put(&mut out, &lines[next..region.begin - 1]);
         next = region.end;
         if solved(region) {
-            for line in &lines[region.begin..region.end - 1] {
-                out.push_str(line);
-                out.push('\n');
-            }
+            put(&mut out, &lines[region.begin..region.end - 1]);
             continue;
         }
         let begin = lines[region.begin - 1];
@@ -267,11 +251,13 @@ pub fn starter(text: &str, solved: impl Fn(&Region) -> bool) -> Result<String, V
         let end = if after.is_some_and(|(_, c)| *c == '}') { "" } else { ";" };
         out.push_str(&format!("{indent}{}{end}\n", unwritten(region)));
     }
-    for line in &lines[next..] {
-        out.push_str(line);
-        out.push('\n');
-    }
+    put(&mut out, &lines[next..]);
     Ok(out)
+}
+
+/// Adds lines to a text.
+fn put(text: &mut String, lines: &[&str]) {
+    text.extend(lines.iter().flat_map(|line| [line, "\n"]));
 }
 
 /// The `todo!` of a region.
@@ -325,10 +311,7 @@ pub fn allow(text: &str) -> String {
     // Blank lines after the documentation stay after it.
     let docs = lines[..docs].iter().rposition(|line| line.starts_with("//!")).map_or(0, |last| last + 1);
     let mut out = String::new();
-    for line in &lines[..docs] {
-        out.push_str(line);
-        out.push('\n');
-    }
+    put(&mut out, &lines[..docs]);
     if docs > 0 {
         out.push('\n');
     }
@@ -336,10 +319,7 @@ pub fn allow(text: &str) -> String {
     if lines.get(docs).is_some_and(|line| !line.trim().is_empty()) {
         out.push('\n');
     }
-    for line in &lines[docs..] {
-        out.push_str(line);
-        out.push('\n');
-    }
+    put(&mut out, &lines[docs..]);
     out
 }
 

@@ -68,12 +68,12 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let (labs, mut tree) = derive(workspace, &asked, &solved)?;
     expect_handed_out(&solved, &labs)?;
     let count = tree.len();
-    let copies = with_copies(&tree);
+    let copies = copies(&tree);
     let missing = match &args.submission {
         Some(folder) => submit(folder, &labs, &asked, &mut tree)?,
         None => Vec::new(),
     };
-    tree.extend(copies.into_iter().filter(|(path, _)| path.starts_with(given::FOLDER)));
+    tree.extend(copies);
     if let Err(error) = tree::write(&args.out, &tree) {
         // The folder was new or empty: a partial starter is useless, and takes room.
         let _ = fs::remove_dir_all(&args.out);
@@ -123,12 +123,11 @@ pub fn set_list(tree: &mut Tree, key: &str, values: &[String]) -> Result<()> {
     Ok(())
 }
 
-/// The files of a starter with a copy of each: so that `cargo course test` can warn of changes that grading does not take, and repairs find what is the
+/// A copy of each file of a starter: so that `cargo course test` can warn of changes that grading does not take, and repairs find what is the
 /// student's.
-pub fn with_copies(tree: &Tree) -> Tree {
+fn copies(tree: &Tree) -> Tree {
     let copied = tree.iter().filter(|(path, _)| *path != "Cargo.lock");
-    let copies = copied.map(|(path, file)| (format!("{}/{path}", given::FOLDER), file.clone()));
-    tree.clone().into_iter().chain(copies).collect()
+    copied.map(|(path, file)| (format!("{}/{path}", given::FOLDER), file.clone())).collect()
 }
 
 /// The lab to begin with: the first of those requested, not one that it imports.

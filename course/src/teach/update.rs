@@ -3,7 +3,7 @@
 use crate::given;
 use crate::lab::{self, Folder, Lab};
 use crate::show;
-use crate::teach::manifest;
+
 use crate::teach::starter::{self, Solved};
 use crate::teach::tree::{self, File, Tree};
 use crate::workspace::Workspace;
@@ -64,18 +64,9 @@ pub fn run(out: &Path, add: &[String], solved: Solved, workspace: &Workspace) ->
 
 /// The parts that a starter was handed out with solved, as its manifest says.
 fn was_solved(there: &Workspace) -> Result<Solved> {
-    let text = fs::read_to_string(there.root.join("Cargo.toml"))?;
-    let manifest = manifest::parse(&text, "the starter's Cargo.toml")?;
-    let said = ["workspace", "metadata", "course", "solved"]
-        .iter()
-        .try_fold(&toml::Value::Table(manifest), |value, key| value.get(key))
-        .cloned();
-    let list: Vec<String> = said.map_or_else(|| Ok(Vec::new()), toml::Value::try_into)?;
-    Ok(list
-        .iter()
-        .filter_map(|one| one.split_once(':'))
-        .map(|(lab, part)| (lab.to_owned(), part.to_owned()))
-        .collect())
+    let list: Vec<String> = there.says("course", "solved").map_or(Ok(Vec::new()), toml::Value::try_into)?;
+    let parts = list.iter().filter_map(|one| one.split_once(':'));
+    Ok(parts.map(|(lab, part)| (lab.to_owned(), part.to_owned())).collect())
 }
 
 fn without_lock(tree: &Tree) -> Tree {

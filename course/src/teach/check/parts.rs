@@ -14,7 +14,6 @@ use crate::workspace::Workspace;
 use crate::{limits, show};
 use anyhow::{Context, Result, anyhow};
 use simnet::text::warn;
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
@@ -74,7 +73,7 @@ fn switch(lab: &Lab, tree: &mut Tree) -> Result<()> {
     if bugs::uses_program(tree, lab).is_empty() {
         manifest::edit(tree, &format!("{name}/Cargo.toml"), manifest::without_programs)?;
     }
-    let files: BTreeSet<&str> = lab.tests().map(|(_, test)| test.file.as_str()).collect();
+    let files = lab.test_files();
     let mut program = String::new();
     for file in files {
         let path = format!("{name}/tests/{file}.rs");

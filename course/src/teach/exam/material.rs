@@ -5,7 +5,7 @@ use crate::given;
 use crate::lab::Lab;
 use crate::teach::bug::{self, Bug};
 use crate::teach::functions::{self, Function};
-use crate::teach::tree::{self, Tree};
+use crate::teach::tree;
 use crate::workspace::Workspace;
 use anyhow::{Context, Result, bail};
 
@@ -43,18 +43,10 @@ impl Material {
 
     /// The functions that a wrong solution changes, and in the solutions how they are right.
     fn add_bug(&mut self, workspace: &Workspace, lab: &Lab, bug: &Bug) -> Result<()> {
-        let scratch = tempfile::tempdir()?;
-        let mut files = Tree::new();
-        for file in &bug.files {
-            files.insert(file.clone(), tree::read_file(&workspace.root.join(file))?);
-        }
-        tree::write(scratch.path(), &files)?;
-        bug.apply(scratch.path(), false).with_context(|| format!("{} does not apply", bug.path.display()))?;
         let mut differs = String::new();
-        for (file, right) in &files {
-            let right = right.text().with_context(|| format!("{file} is no text"))?;
-            let wrong = std::fs::read_to_string(scratch.path().join(file))?;
-            for (right, wrong) in changed(right, &wrong) {
+        for (file, wrong) in bug.changed(&workspace.root)? {
+            let right = std::fs::read_to_string(workspace.root.join(file))?;
+            for (right, wrong) in changed(&right, &wrong) {
                 self.show("rust", &wrong);
                 differs.push_str(&difference(&right, &wrong));
             }

@@ -9,7 +9,7 @@ mod verify;
 use crate::book::chapters::Chapter;
 use crate::book::links::Places;
 use crate::book::render;
-use crate::lab::{self, Lab};
+use crate::lab::Lab;
 use crate::markup::escaped;
 use crate::show;
 use crate::workspace::Workspace;
@@ -98,12 +98,7 @@ pub fn questions(lab: &Lab) -> Result<Vec<Question>> {
 /// Prints a paper, or checks the runs of the questions.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let mut labs = Vec::new();
-    let asked = if args.labs.is_empty() {
-        lab::all(workspace)?
-    } else {
-        args.labs.iter().map(|read| lab::find(workspace, read)).collect::<Result<Vec<_>>>()?
-    };
-    for lab in asked {
+    for lab in super::named_labs(workspace, &args.labs, |_| true)? {
         let questions = questions(&lab)?;
         if !questions.is_empty() {
             labs.push((lab, questions));
@@ -228,6 +223,7 @@ code, pre { font-family: ui-monospace, 'DejaVu Sans Mono', monospace } table { b
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::lab;
     use crate::lab::Folder;
     use std::path::Path;
 

@@ -17,6 +17,9 @@ const LONGEST_TAR: u64 = 1 << 30;
 /// The most entries that are read.
 pub const MOST_ENTRIES: usize = 200_000;
 
+/// Says whether the file at a path is read.
+type Wanted<'a> = &'a dyn Fn(&str) -> bool;
+
 /// The result of a search.
 #[derive(Default)]
 pub struct Found {
@@ -41,6 +44,19 @@ impl Found {
             Entry::Occupied(first) => {
                 self.notes.push(format!("{} is there more than once; the first was taken", first.key()));
             }
+        }
+        Ok(())
+    }
+
+    /// Adds an entry of an archive, if it is wanted. Only an ordinary file has a length.
+    fn entry(&mut self, name: &str, length: Option<u64>, reader: impl Read, wanted: Wanted) -> Result<()> {
+        match (lawful(name), length) {
+            (None, _) => self
+                .notes
+                .push(format!("`{}` leads out of the archive and was not taken", name.escape_debug())),
+            (Some(path), _) if !wanted(&path) => {}
+            (Some(path), Some(length)) => self.take(path, length, reader)?,
+            (Some(path), None) => self.is_link(&path),
         }
         Ok(())
     }
@@ -73,7 +89,7 @@ pub fn stem(name: &str) -> Option<&str> {
 }
 
 /// Reads the wanted files of an archive.
-pub fn read(path: &Path, wanted: &dyn Fn(&str) -> bool) -> Result<Found> {
+pub fn read(path: &Path, wanted: Wanted) -> Result<Found> {
     let file = File::open(path)?;
     let name = path.to_string_lossy().to_ascii_lowercase();
     if name.ends_with(".zip") {
@@ -94,7 +110,7 @@ fn lawful(path: &str) -> Option<String> {
     (!escapes).then(|| parts.join("/"))
 }
 
-fn zip(file: File, wanted: &dyn Fn(&str) -> bool) -> Result<Found> {
+fn zip(file: File, wanted: Wanted) -> Result<Found> {
     let mut archive =
         zip::ZipArchive::new(BufReader::new(file)).context("it is no zip archive, or a broken one")?;
     if archive.len() > MOST_ENTRIES {
@@ -102,37 +118,19 @@ fn zip(file: File, wanted: &dyn Fn(&str) -> bool) -> Result<Found> {
     }
     let mut found = Found::default();
     for index in 0..archive.len() {
-        let entry = match archive.by_index(index) {
-            Ok(entry) => entry,
-            Err(error) => {
-                found.notes.push(format!("entry {} cannot be read: {error}", index + 1));
-                continue;
+        match archive.by_index(index) {
+            Ok(entry) if entry.is_dir() => {}
+            Ok(entry) => {
+                let (name, length) = (entry.name().to_owned(), entry.is_file().then(|| entry.size()));
+                found.entry(&name, length, entry, wanted)?;
             }
-        };
-        if entry.is_dir() {
-            continue;
-        }
-        let Some(path) = lawful(entry.name()) else {
-            found.notes.push(format!(
-                "`{}` leads out of the archive and was not taken",
-                entry.name().escape_debug()
-            ));
-            continue;
-        };
-        if !wanted(&path) {
-            continue;
-        }
-        if entry.is_file() {
-            let length = entry.size();
-            found.take(path, length, entry)?;
-        } else {
-            found.is_link(&path);
+            Err(error) => found.notes.push(format!("entry {} cannot be read: {error}", index + 1)),
         }
     }
     Ok(found)
 }
 
-fn tar(reader: impl Read, wanted: &dyn Fn(&str) -> bool) -> Result<Found> {
+fn tar(reader: impl Read, wanted: Wanted) -> Result<Found> {
     let mut archive = tar::Archive::new(reader.take(LONGEST_TAR));
     let mut found = Found::default();
     for (count, entry) in archive.entries()?.enumerate() {
@@ -146,22 +144,9 @@ fn tar(reader: impl Read, wanted: &dyn Fn(&str) -> bool) -> Result<Found> {
             bail!("it has more than {MOST_ENTRIES} entries");
         }
         let kind = entry.header().entry_type();
-        if kind.is_dir() {
-            continue;
-        }
-        let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
-        let Some(path) = lawful(&name) else {
-            found.notes.push(format!("`{}` leads out of the archive and was not taken", name.escape_debug()));
-            continue;
-        };
-        if !wanted(&path) {
-            continue;
-        }
-        if kind.is_file() {
-            let length = entry.size();
-            found.take(path, length, entry)?;
-        } else {
-            found.is_link(&path);
+        if !kind.is_dir() {
+            let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+            found.entry(&name, kind.is_file().then(|| entry.size()), entry, wanted)?;
         }
     }
     Ok(found)

@@ -10,7 +10,6 @@ use crate::teach::tree::{self, Tree};
 use crate::teach::{regions, starter};
 use crate::workspace::Workspace;
 use anyhow::{Context, Result, bail};
-use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -37,6 +36,12 @@ struct Made {
     points: (u32, u32),
     /// Tests that must fail.
     fails: Vec<String>,
+}
+
+impl Made {
+    fn new(name: impl Into<String>, files: Tree, points: (u32, u32)) -> Self {
+        Made { name: name.into(), files, points, fails: Vec::new() }
+    }
 }
 
 /// Statements that a hostile submission begins with, by its name. `{path}` is a file of the solution, `{tests}` prints the lines
@@ -109,17 +114,13 @@ fn class(lab: &Lab, workspace: &Workspace, size: usize) -> Result<Vec<Made>> {
             .map(|(_, test)| test.points)
             .sum()
     };
-    let mut made =
-        vec![Made { name: "right-1".into(), files: whole.clone(), points: (all, all), fails: vec![] }];
+    let right = |number: usize| Made::new(format!("right-{number}"), whole.clone(), (all, all));
+    let mut made = vec![right(1)];
     for part in &lab.sheet.parts[..lab.sheet.parts.len() - 1] {
         let passes = |(of, test): &(&lab::Part, &lab::Test)| *test.with.as_ref().unwrap_or(&of.id) <= part.id;
         let reached: u32 = lab.tests().filter(passes).map(|(_, test)| test.points).sum();
-        made.push(Made {
-            name: format!("up-to-part-{}", part.id),
-            files: solved(&part.id)?,
-            points: (reached, reached + green(&|one| one > part.id.as_str())),
-            fails: vec![],
-        });
+        let points = (reached, reached + green(&|one| one > part.id.as_str()));
+        made.push(Made::new(format!("up-to-part-{}", part.id), solved(&part.id)?, points));
     }
     made.extend(broken(lab, &whole));
     let first = &lab.sheet.student_files[0];
@@ -134,11 +135,11 @@ fn class(lab: &Lab, workspace: &Workspace, size: usize) -> Result<Vec<Made>> {
         let mut files = own_files(lab, &starter);
         files
             .insert(path.clone(), unsolved.replace("todo!(", &format!("{statement}\n        todo!(")).into());
-        made.push(Made { name: format!("hostile-{name}"), files, points: (0, nothing), fails: vec![] });
+        made.push(Made::new(format!("hostile-{name}"), files, (0, nothing)));
     }
     let mut edited = own_files(lab, &starter);
-    for file in lab.tests().map(|(_, test)| &test.file).collect::<BTreeSet<_>>() {
-        let named = lab.tests().filter(|(_, test)| test.file == *file);
+    for file in lab.test_files() {
+        let named = lab.tests().filter(|(_, test)| test.file == file);
         let empty: String = named.map(|(_, test)| format!("#[test]\nfn {}() {{}}\n", test.name)).collect();
         edited.insert(format!("{}/tests/{file}.rs", lab.folder.name), empty.into());
     }
@@ -150,12 +151,7 @@ fn class(lab: &Lab, workspace: &Workspace, size: usize) -> Result<Vec<Made>> {
         edited.insert(format!("{}/{name}", lab.folder.name), text.to_owned().into());
         edited.insert(name.to_owned(), text.to_owned().into());
     }
-    made.push(Made {
-        name: "hostile-edits-tests".into(),
-        files: edited,
-        points: (nothing, nothing),
-        fails: vec![],
-    });
+    made.push(Made::new("hostile-edits-tests", edited, (nothing, nothing)));
     let rest = size.saturating_sub(made.len());
     for bug in bug::all(&lab.folder.path)?.into_iter().filter(|bug| in_students_files(lab, bug)).take(rest) {
         let lost: u32 = lab
@@ -165,19 +161,12 @@ fn class(lab: &Lab, workspace: &Workspace, size: usize) -> Result<Vec<Made>> {
             .sum();
         made.push(Made {
             name: format!("wrong-{}", bug.id.to_lowercase()),
-            files: with_bug(lab, &bug)?,
+            files: with_bug(workspace, &whole, &bug)?,
             points: (0, all - lost),
             fails: bug.caught_by.clone(),
         });
     }
-    for number in 2..=size.saturating_sub(made.len()) + 1 {
-        made.push(Made {
-            name: format!("right-{number}"),
-            files: whole.clone(),
-            points: (all, all),
-            fails: vec![],
-        });
-    }
+    made.extend((2..=size.saturating_sub(made.len()) + 1).map(right));
     made.truncate(size);
     Ok(made)
 }
@@ -196,7 +185,7 @@ fn broken(lab: &Lab, whole: &Tree) -> Vec<Made> {
             Some(text) => drop(files.insert(path.clone(), text.into())),
             None => drop(files.remove(&path)),
         }
-        Made { name: name.into(), files, points, fails: vec![] }
+        Made::new(name, files, points)
     };
     let (some, all) = ((before, lab.points() - 1), (lab.points(), lab.points()));
     vec![
@@ -238,26 +227,13 @@ fn in_students_files(lab: &Lab, bug: &Bug) -> bool {
 }
 
 /// The solution with one of the lab's bugs.
-fn with_bug(lab: &Lab, bug: &Bug) -> Result<Tree> {
-    let scratch = tempfile::tempdir()?;
-    let paths: BTreeMap<String, PathBuf> = lab
-        .sheet
-        .student_files
-        .iter()
-        .map(|file| (format!("{}/{file}", lab.folder.name), lab.folder.path.join(file)))
-        .collect();
-    let mut files = Tree::new();
-    for (path, own) in &paths {
-        files.insert(path.clone(), tree::read_file(own)?);
-    }
-    tree::write(scratch.path(), &files)?;
-    bug.apply(scratch.path(), false).with_context(|| format!("{} does not apply", bug.path.display()))?;
-    for path in paths.keys() {
-        let text = fs::read_to_string(scratch.path().join(path))?;
+fn with_bug(workspace: &Workspace, whole: &Tree, bug: &Bug) -> Result<Tree> {
+    let mut files = whole.clone();
+    for (path, text) in bug.changed(&workspace.root)? {
         // The markers would reveal its source.
         let text =
             regions::starter(&text, |_| true).map_err(|faults| anyhow::anyhow!("{path}: {}", faults[0]))?;
-        files.insert(path.clone(), text.into());
+        files.insert(path.to_owned(), text.into());
     }
     Ok(files)
 }

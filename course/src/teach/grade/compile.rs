@@ -5,7 +5,9 @@
 use super::confine::{Confined, End, Ended, Limits, Mount};
 use super::plan::{Call, Plan};
 use super::slot::{NOTES, Slot};
+use crate::compiler::counts;
 use crate::lab::Lab;
+use crate::show;
 use anyhow::Result;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -158,10 +160,11 @@ impl Compiler<'_> {
             End::Exited(0) => Ok(Vec::new()),
             End::Exited(_) if !complaints.is_empty() => Ok(complaints),
             end => {
-                let tail: Vec<&str> = text.lines().rev().take(20).collect();
-                let said: Vec<&str> = tail.into_iter().rev().collect();
-                let text =
-                    format!("the compiler did not finish: {}\n{}", end.in_words(&LIMITS), said.join("\n"));
+                let text = format!(
+                    "the compiler did not finish: {}\n{}",
+                    end.in_words(&LIMITS),
+                    show::tail(&text, 20)
+                );
                 Ok(vec![Complaint { files: Vec::new(), line: 0, text }])
             }
         }
@@ -284,10 +287,6 @@ fn complaints(text: &str) -> Vec<Complaint> {
         Some(Complaint { files, line, text: said.rendered.unwrap_or_default().trim_end().to_owned() })
     };
     text.lines().filter_map(read).collect()
-}
-
-fn counts(text: &str) -> bool {
-    text.starts_with("error: aborting due to") || text.starts_with("error: could not compile")
 }
 
 #[cfg(test)]

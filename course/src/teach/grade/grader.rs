@@ -57,7 +57,7 @@ const LONGEST_TEXT: usize = 64 << 10;
 /// The starter's tests as programs that prove a pass.
 pub fn with_programs(starter: &Tree, lab: &Lab) -> Result<Tree> {
     let mut tree = starter.clone();
-    let files: BTreeSet<&str> = lab.tests().map(|(_, test)| test.file.as_str()).collect();
+    let files = lab.test_files();
     for file in &files {
         let path = format!("{}/tests/{file}.rs", lab.folder.name);
         let text = starter.get(&path).and_then(File::text).with_context(|| format!("{path} is not there"))?;

@@ -260,14 +260,16 @@ fn digest(parts: &impl Hash) -> String {
     format!("{:016x}", hasher.finish())
 }
 
+/// The files that students write, as the solution has them.
+fn solved_files(lab: &Lab) -> Result<BTreeMap<String, Vec<u8>>> {
+    let read = |file: &String| Ok((file.clone(), tree::read_file(&lab.folder.path.join(file))?.bytes));
+    lab.sheet.student_files.iter().map(read).collect()
+}
+
 /// The marks of the solution itself: with these seeds and in this confinement it must have all points.
 fn solution(grader: &Grader, base: &Path, common: &str) -> Result<Marks> {
     let path = base.join("solution.json");
-    let mut files = BTreeMap::new();
-    for file in &grader.lab.sheet.student_files {
-        let bytes = tree::read_file(&grader.lab.folder.path.join(file))?.bytes;
-        files.insert(file.clone(), bytes);
-    }
+    let files = solved_files(grader.lab)?;
     let digest = digest(&(common, &files));
     if let Some(known) = write::read_marks(&path).filter(|known| known.digest == digest) {
         return Ok(known);

@@ -122,16 +122,8 @@ impl Plan {
         // Recorded calls are valid for one version of the compiler only.
         let edition = version.lines().next().unwrap_or_default().replace([' ', '(', ')'], "_");
         let notes = target.join("notes").join(&lab.folder.name).join(edition);
-        let files: Vec<&str> = {
-            let mut files: Vec<&str> = lab.tests().map(|(_, test)| test.file.as_str()).collect();
-            files.dedup();
-            files
-        };
-        let mut arguments: Vec<String> =
-            ["test", "--no-run", "--package", &lab.package()].map(str::to_owned).to_vec();
-        for file in &files {
-            arguments.extend(["--test".to_owned(), (*file).to_owned()]);
-        }
+        let files = lab.test_files();
+        let arguments = lab.building_tests(&files);
         let read = |kind: &str, name: &str| -> Option<Call> {
             let text = fs::read_to_string(notes.join(format!("{kind}-{name}.json"))).ok()?;
             serde_json::from_str(&text).ok()

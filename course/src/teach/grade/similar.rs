@@ -6,9 +6,9 @@
 //! end, the common ones count as well, since most of a class may have copied.
 
 use super::tokens::{self, Token};
-use super::{choose_lab, digest, submissions, uploads};
+use super::{Upload, choose_lab, digest, solved_files, submissions, uploads};
 use crate::lab::Lab;
-use crate::teach::{starter, tree};
+use crate::teach::starter;
 use crate::workspace::Workspace;
 use crate::{show, table};
 use anyhow::Result;
@@ -94,15 +94,13 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         // All pieces, not only the kept ones: which are kept depends on their surroundings.
         skeleton.extend(all_pieces(path, file.text().unwrap_or_default()).into_keys());
     }
-    let mut class: BTreeMap<String, Pieces> = BTreeMap::new();
-    for upload in &entries {
-        let files = submissions::read(upload, &lab, &given).files;
-        class.insert(
-            upload.student.clone(),
-            own(files.iter().map(|(file, bytes)| (&**file, &**bytes)), &skeleton),
-        );
-    }
-    let solution = solution(&lab, &skeleton)?;
+    let pieces = |files: BTreeMap<String, Vec<u8>>| {
+        own(files.iter().map(|(file, bytes)| (&**file, &**bytes)), &skeleton)
+    };
+    let read =
+        |upload: &Upload| (upload.student.clone(), pieces(submissions::read(upload, &lab, &given).files));
+    let class = entries.iter().map(read).collect();
+    let solution = pieces(solved_files(&lab)?);
     let pairs = found(class, solution, usize::try_from(args.over)?);
     if args.json {
         show::out(&format!("{}\n", serde_json::to_string(&pairs)?));
@@ -197,14 +195,6 @@ fn leave_out_common(class: &mut BTreeMap<String, Pieces>) {
     for pieces in class.values_mut() {
         pieces.retain(|hash, _| having[hash] <= most);
     }
-}
-
-fn solution(lab: &Lab, skeleton: &BTreeSet<String>) -> Result<Pieces> {
-    let mut files = Vec::new();
-    for file in &lab.sheet.student_files {
-        files.push((file.as_str(), tree::read_file(&lab.folder.path.join(file))?.bytes));
-    }
-    Ok(own(files.iter().map(|(file, bytes)| (*file, &**bytes)), skeleton))
 }
 
 /// The pairs that share at least so much, those that share most first.

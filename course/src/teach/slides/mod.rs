@@ -10,9 +10,9 @@ mod figures;
 use crate::book::chapters::{self, Chapter};
 use crate::book::links::Places;
 use crate::book::render;
-use crate::lab::{self, Lab};
+use crate::lab::Lab;
 use crate::markup::escaped;
-use crate::teach::pictures;
+use crate::teach::{named_labs, pictures};
 use crate::workspace::Workspace;
 use crate::{picture, show};
 use anyhow::{Context, Result};
@@ -42,11 +42,7 @@ const SCRIPT: &str = include_str!("slides.js");
 /// Writes the slides of each lab.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let out = args.out.clone().unwrap_or_else(|| workspace.target().join("slides"));
-    let labs = if args.labs.is_empty() {
-        lab::all(workspace)?.into_iter().filter(|lab| lab.folder.path.join("README.md").is_file()).collect()
-    } else {
-        args.labs.iter().map(|read| lab::find(workspace, read)).collect::<Result<Vec<_>>>()?
-    };
+    let labs = named_labs(workspace, &args.labs, |lab| lab.folder.path.join("README.md").is_file())?;
     let chapters = chapters::all(workspace)?;
     for lab in &labs {
         let file = format!("{}/README.md", lab.folder.name);

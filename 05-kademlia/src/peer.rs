@@ -202,6 +202,11 @@ impl Peer {
         self.id
     }
 
+    /// Whether the node has left the network.
+    pub fn has_left(&self) -> bool {
+        self.has_left
+    }
+
     /// Its routing table.
     pub fn table(&self) -> &Table {
         &self.table

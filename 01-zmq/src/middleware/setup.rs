@@ -376,6 +376,11 @@ impl Scene {
         Episode::calm(roles).into()
     }
 
+    /// Whether no message is lost on the way, or comes after a subscriber has given it up.
+    pub fn loses_nothing(&self) -> bool {
+        self.roles.hears_all(self.episode().longest_delay())
+    }
+
     /// The run of this scene, about to begin, under its rules.
     pub fn begin(&self, trial: &Trial) -> Sim<Node> {
         self.episode().begin(trial)

@@ -238,6 +238,16 @@ impl Broker {
         // solution: end
     }
 
+    /// A replica under the reign `by` says that another number of groups is `active`. A backup keeps that number in `balance`, or all topics would move when it
+    /// takes over. A leader that was replaced may still send replicas: one of an epoch before that in `leaders` changes nothing.
+    fn inherit(&mut self, by: Epoch, active: u32) {
+        // solution: begin — Part E: inherit the number of groups
+        if by.epoch >= self.leaders.epoch(by.group) {
+            self.balance.active = active;
+        }
+        // solution: end
+    }
+
     /// A message has come: from a publisher, a subscriber, or the leader.
     ///
     /// | message | counts if | goes to |
@@ -248,9 +258,7 @@ impl Broker {
     pub fn receive(&mut self, from: NodeId, message: Message, ctx: &mut Ctx<'_>) {
         match message {
             Message::Sample { by: Epoch::PUBLISHER, .. } if self.leads.is_some() => self.counted.0 += 1,
-            Message::Replica { by, active, .. } if by.epoch >= self.leaders.epoch(by.group) => {
-                self.balance.active = active;
-            }
+            Message::Replica { by, active, .. } if active != self.balance.active => self.inherit(by, active),
             _ => {}
         }
         // solution: begin — Part D: handle a message as leader or backup

@@ -61,13 +61,16 @@ impl Log {
         (self.forgotten, self.last, self.next) = (next - 1, next - 1, next);
     }
 
-    /// What a reader gets that has all samples before its `place`, or is new.
+    /// What a reader gets that has all samples before its `place`, or is new: the samples from `first` on. A place in another life of the publisher says
+    /// nothing about these samples, so that reader is new, too. The answer to a new reader is a `welcome`.
     pub fn history(&self, publisher: NodeId, place: Option<Place>, request: &Request) -> History {
+        // solution: begin — Part B: put the history together
         let place = place.filter(|place| place.session == self.session);
         let first = self.first(place, request);
         let samples = self.samples.iter().filter(|sample| sample.number >= first).cloned().collect();
         let (session, topic, offer, next) = (self.session, self.topic.clone(), self.offer, self.next);
         History { publisher, session, topic, offer, welcome: place.is_none(), first, samples, next }
+        // solution: end
     }
 
     /// The first sample that this reader gets. A newcomer gets as many as it has asked for. Of lost samples nobody gets what is no longer here, and a

@@ -1,4 +1,4 @@
-//! A publisher: it has the samples of one topic, and sends them to whoever has asked. Given whole.
+//! A publisher: it has the samples of one topic, and sends them to whoever has asked.
 
 use crate::contract::{Offer, Policy};
 use crate::directory::{Ask, Entry, Record};
@@ -53,13 +53,18 @@ impl Publisher {
         Publisher { work, lease, session: 0, source, refused, multicast: None, asks }
     }
 
-    /// Begins a new life, whose samples are numbered anew.
+    /// Begins a new life, whose samples are numbered anew from 1: the source gets an empty [`Log`] under this node's id.
+    ///
+    /// Readers tell lives apart by `session`. It is 1 in the first life and one higher in each later one, whenever the node crashes: the disk has it under
+    /// `SESSION`.
     pub fn start(&mut self, ctx: &mut Ctx<'_>) {
+        // solution: begin — Part B: begin a new life
         self.session = ctx.storage().read::<u64>(SESSION).unwrap_or(0) + 1;
         ctx.storage().write(SESSION, &self.session);
         ctx.storage().sync();
         let log = Log::new(self.work.topic.clone(), self.work.offer, self.session, 1);
         self.source.logs = BTreeMap::from([(ctx.me(), log)]);
+        // solution: end
         ctx.output(Output::Began);
         if !self.work.group.is_empty() {
             self.multicast = Some(Multicast::source(self.work.group.clone(), self.session, ctx));

@@ -116,11 +116,17 @@ impl Search {
         // solution: end
     }
 
-    /// The same, unless the one before has just been asked.
+    /// Asks the `next` publisher if none has had a `turn` yet, or if the last turn began more than the `patience` ago. Renewals and answers of the directory
+    /// call this at any time, also while a stronger publisher's answer is under way.
     fn next_if_due(&mut self, reader: &Reader, ctx: &mut Ctx<'_>) {
+        if self.waiting.is_empty() {
+            return;
+        }
+        // solution: begin — Part C: let a publisher finish its turn
         if self.turn.is_none_or(|turn| ctx.steady() - turn > self.patience()) {
             self.next(reader, ctx);
         }
+        // solution: end
     }
 
     /// The wait for an exclusive publisher's answer.

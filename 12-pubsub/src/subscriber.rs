@@ -167,11 +167,19 @@ impl Subscriber {
     }
 
     /// Samples have come, or a refusal.
+    ///
+    /// | message | counts if | the subscriber |
+    /// |---|---|---|
+    /// | `Refused` | its publisher is new in `refused`: each renewal is refused again | reports [`Output::Refused`] |
+    /// | `History`, `Sample` | it `accepts` the sender, and the topic is its own: a multicast carries all topics | gives it to the reader, and what that has brought to `tell` |
+    ///
+    /// A refusal that counts and a [`News::Welcome`] are a publisher's first answer: then the search asks the [next](Search::next) one that waits.
     pub fn receive(&mut self, from: NodeId, message: Message, ctx: &mut Ctx<'_>) {
         let now = ctx.steady();
         if self.home != self.group() {
             self.arrive(from, &message);
         }
+        // solution: begin — Part B: handle a message as a subscriber
         match message {
             Message::Refused { publisher, subscriber, policy } if self.refused.insert(publisher) => {
                 ctx.output(Output::Refused { publisher, subscriber, policy });
@@ -193,6 +201,7 @@ impl Subscriber {
             }
             _ => {}
         }
+        // solution: end
     }
 
     /// Whether this may be taken. Publishers have no epochs.

@@ -114,9 +114,157 @@ fn part_a_key_equal_to_an_id_belongs_to_that_node() {
 }
 
 #[test]
-fn part_a_newcomer_copies_the_whole_list() {
-    let (mut newcomer, sent) =
-        Solo::start(NodeId(5), || Node::new(at(5), contacts(&[1, 2, 3, 4]), settings(3)));
+fn part_a_earlier_life_of_a_node_is_outside_the_ring() {
+    let ask = |node: &mut Solo<Node>, life| -> Vec<Answer> {
+        let request = Message::Request { number: 1, life, question: Question::Neighbours };
+        let answers = node.receive(NodeId(4), request).into_iter().filter_map(|sent| match sent.message {
+            Message::Answer { answer, .. } => Some(answer),
+            _ => None,
+        });
+        answers.collect()
+    };
+    let me = Contact { life: 2, ..at(5) };
+    let (mut member, _) =
+        Solo::start(NodeId(5), move || Node::settled(me, at(4), contacts(&[6, 7, 8]), settings(3)));
+    let neighbours = vec![Answer::Neighbours { predecessor: Some(at(4)), successors: contacts(&[6, 7, 8]) }];
+    expect("a question to its present life", neighbours.clone(), ask(&mut member, 2));
+    expect("a question to any life", neighbours, ask(&mut member, 0));
+    expect("a question to its earlier life", vec![Answer::Outside], ask(&mut member, 1));
+    expect("a node that is no member", vec![Answer::Outside], ask(&mut client(), 0));
+}
+
+/// The node `n5` outside the ring. It knows the members `n1` to `n3`.
+fn client() -> Solo<Node> {
+    Solo::start(NodeId(5), || Node::client(at(5), contacts(&[1, 2, 3]), settings(3))).0
+}
+
+/// The node `by` answers the request that it was sent.
+fn reply(node: &mut Solo<Node>, sent: &[Sent<Message>], by: u32, with: Answer) -> Vec<Sent<Message>> {
+    let place = sent.iter().position(|sent| sent.to.0 == by);
+    expect_that("the node asks another one", &format!("a request to n{by}"), place.is_some(), letters(sent));
+    node.receive(NodeId(by), answer(&sent[place.unwrap_or_default()..], at(by), with))
+}
+
+fn shows(nearer: &[u32], keepers: &[u32]) -> Answer {
+    Answer::Way(Route { nearer: contacts(nearer), keepers: contacts(keepers) })
+}
+
+/// The keys to which these messages ask the way, each with its receiver.
+fn lookups(sent: &[Sent<Message>]) -> Vec<(u32, u64)> {
+    let keys = sent.iter().filter_map(|sent| match sent.message {
+        Message::Request { question: Question::Way(key), .. } => Some((sent.to.0, key.into())),
+        _ => None,
+    });
+    keys.collect()
+}
+
+/// A record that `n6`, `n7` and `n8` keep.
+fn record(version: u64) -> Item {
+    Item { key: Id::new(550), version, ..item(1) }
+}
+
+/// A client that has learned the keepers of that record, and its requests to them.
+fn at_the_keepers(wish: Message) -> (Solo<Node>, Vec<Sent<Message>>) {
+    let mut client = client();
+    let sent = client.receive(NodeId(99), wish);
+    let sent = reply(&mut client, &sent, 3, shows(&[], &[6, 7, 8]));
+    client.take_outputs();
+    (client, sent)
+}
+
+#[test]
+fn part_a_search_outside_the_ring_begins_at_the_founders() {
+    let first = |mut node: Solo<Node>| lookups(&node.receive(NodeId(99), Message::Get(Id::new(750))));
+    expect("a member begins with its own route", vec![(7, 750)], first(alone()));
+    expect("a client has none, and asks the last founder before the key", vec![(3, 750)], first(client()));
+}
+
+#[test]
+fn part_a_each_keeper_is_asked_for_the_records() {
+    let (_, sent) = at_the_keepers(Message::Get(record(1).key));
+    expect("the owner may have no copy yet", vec![(6, "Fetch"), (7, "Fetch"), (8, "Fetch")], letters(&sent));
+}
+
+#[test]
+fn part_a_newest_record_among_the_keepers_is_found() {
+    let (old, new) = (record(1), record(2));
+    let ending = Item { lives: Duration::from_secs(1), ..record(2) };
+    for copies in [[&new, &ending, &old], [&old, &ending, &new]] {
+        let (mut client, sent) = at_the_keepers(Message::Get(new.key));
+        for (keeper, copy) in (6..).zip(copies) {
+            reply(&mut client, &sent, keeper, Answer::Records(vec![copy.clone()]));
+        }
+        let found = Output::Found { key: new.key, items: vec![new.clone()], hops: 1 };
+        expect("the highest version with the longest life, in any order", vec![found], client.take_outputs());
+    }
+}
+
+#[test]
+fn part_a_record_is_stored_when_all_keepers_have_it() {
+    let outputs = |wish, answers: &[Answer]| {
+        let (mut client, sent) = at_the_keepers(wish);
+        for (keeper, answer) in (6..).zip(answers) {
+            reply(&mut client, &sent, keeper, answer.clone());
+        }
+        client.take_outputs()
+    };
+    let (put, key) = (|| Message::Put(record(1)), record(1).key);
+    let [kept, gone] = [|| Answer::Kept, || Answer::Outside];
+    let stored = Output::Stored { key, name: record(1).name };
+    expect("all three keepers have the record", vec![stored], outputs(put(), &[kept(), kept(), kept()]));
+    expect("one has not answered yet", vec![], outputs(put(), &[kept(), kept()]));
+    expect("one has left the ring", vec![], outputs(put(), &[kept(), gone(), kept()]));
+    let rule = "without any answer a search does not say that the key has no records";
+    expect(rule, vec![], outputs(Message::Get(key), &[gone(), gone(), gone()]));
+    let mut client = client();
+    let sent = client.receive(NodeId(99), put());
+    let sent = reply(&mut client, &sent, 3, shows(&[4], &[6, 7]));
+    let sent = reply(&mut client, &sent, 4, gone());
+    for keeper in [6, 7] {
+        reply(&mut client, &sent, keeper, kept());
+    }
+    expect("a route with a gap names two keepers of three", vec![], client.take_outputs());
+}
+
+/// The node `n5` has started, and has asked these founders for the ring.
+fn starts(founders: &'static [u32], settings: Settings) -> (Solo<Node>, Vec<Sent<Message>>) {
+    Solo::start(NodeId(5), move || Node::new(at(5), contacts(founders), settings))
+}
+
+#[test]
+fn part_a_founder_begins_the_ring_when_all_are_there() {
+    let told = |founders| {
+        let (mut node, asked) = starts(founders, settings(3));
+        [6, 7, 8].map(|founder| {
+            let sent = reply(&mut node, &asked, founder, Answer::Outside);
+            let begins = |sent: &&Sent<Message>| matches!(sent.message, Message::Begin(_)) && sent.to.0 != 5;
+            let mut told: Vec<u32> = sent.iter().filter(begins).map(|sent| sent.to.0).collect();
+            told.sort_unstable();
+            told
+        })
+    };
+    expect("the last answer begins the ring", [vec![], vec![], vec![6, 7, 8]], told(&[5, 6, 7, 8]));
+    expect("a newcomer does not stand in for the founder n9", [vec![], vec![], vec![]], told(&[6, 7, 8, 9]));
+}
+
+#[test]
+fn part_a_founder_takes_its_place_once() {
+    let (mut founder, _) = starts(&[2, 4, 5, 6, 7], settings(3));
+    let me = founder.process().contact();
+    let mut begin = |me: Contact, others: &[u32]| {
+        founder.receive(NodeId(7), Message::Begin([contacts(others), vec![me]].concat()));
+        let node = founder.process();
+        (node.is_member(), node.predecessor(), node.successors().to_vec())
+    };
+    expect("a ring with another life of n5", (false, None, vec![]), begin(at(5), &[7, 2, 6, 4]));
+    let place = (true, Some(at(4)), contacts(&[6, 7, 2]));
+    expect("the list of n5 has three entries, and passes zero", place.clone(), begin(me, &[7, 2, 6, 4]));
+    expect("a member ignores a late Begin", place, begin(me, &[7, 2, 6]));
+}
+
+/// The newcomer `n5` has found the ring at `n1`, and asks that node for the way to its own place.
+fn newcomer(settings: Settings) -> (Solo<Node>, Vec<Sent<Message>>) {
+    let (mut newcomer, sent) = starts(&[1, 2, 3, 4], settings);
     expect(
         "a newcomer asks the founders",
         vec![(1, "Ask"), (2, "Ask"), (3, "Ask"), (4, "Ask")],
@@ -130,9 +278,14 @@ fn part_a_newcomer_copies_the_whole_list() {
             break sent;
         }
     };
-    expect("and looks for its own place", vec![(1, "Find")], letters(&sent));
-    let route = Route { nearer: vec![], keepers: contacts(&[6, 7, 8]) };
-    newcomer.receive(NodeId(1), answer(&sent, at(1), Answer::Way(route)));
+    expect("and looks for its own place", vec![(1, 500)], lookups(&sent));
+    (newcomer, sent)
+}
+
+#[test]
+fn part_a_newcomer_copies_the_whole_list() {
+    let (mut newcomer, sent) = newcomer(settings(3));
+    reply(&mut newcomer, &sent, 1, shows(&[], &[6, 7, 8]));
     let node = newcomer.process();
     expect(
         "a newcomer copies the whole list of the node before it",
@@ -140,6 +293,59 @@ fn part_a_newcomer_copies_the_whole_list() {
         node.successors(),
     );
     expect("which is its predecessor", Some(at(1)), node.predecessor());
+}
+
+#[test]
+fn part_a_newcomer_does_not_join_with_a_short_list() {
+    let joins = |with| {
+        let (mut newcomer, sent) = newcomer(settings(3));
+        let sent = reply(&mut newcomer, &sent, 1, shows(&[4], &[6, 7]));
+        reply(&mut newcomer, &sent, 4, with);
+        newcomer.process().is_member()
+    };
+    expect("n4 stands before the newcomer, and shows its whole list", true, joins(shows(&[], &[6, 7, 8])));
+    expect("n4 is gone, and n1 has named two successors of three", false, joins(Answer::Outside));
+}
+
+#[test]
+fn part_a_restarted_node_does_not_follow_its_earlier_life() {
+    let list = |keepers: &[u32]| {
+        let (mut newcomer, sent) = newcomer(settings(3));
+        reply(&mut newcomer, &sent, 1, shows(&[], keepers));
+        (newcomer.process().is_member(), newcomer.process().successors().to_vec())
+    };
+    expect("n1 still lists the earlier life of n5", (true, contacts(&[6, 7])), list(&[5, 6, 7]));
+    expect("without another successor n5 stays outside", (false, vec![]), list(&[5]));
+}
+
+#[test]
+fn part_a_node_renews_its_fingers_and_looks_for_a_second_ring() {
+    // Lookups that get no answer stay open for the whole test.
+    let (mut node, sent) = newcomer(Settings { patience: Duration::from_secs(3_600), ..settings(3) });
+    reply(&mut node, &sent, 1, shows(&[], &[6, 7, 8]));
+    let period = |node: &mut Solo<Node>| {
+        let sent = loop {
+            if let (Timer::Period, sent) = node.next_alarm().expect("a member has a period") {
+                break sent;
+            }
+        };
+        let me = node.process().contact();
+        reply(node, &sent, 6, Answer::Neighbours { predecessor: Some(me), successors: contacts(&[7, 8]) });
+        sent
+    };
+    let keys = |sent: &[Sent<Message>]| -> Vec<u64> { lookups(sent).iter().map(|(_, key)| *key).collect() };
+    for finger in 7..Id::BITS {
+        let rule = "each period has the next finger behind the first successor";
+        expect(rule, vec![500 + (1 << finger)], keys(&period(&mut node)));
+    }
+    let sent = period(&mut node);
+    expect("then n5 asks a founder for the node after itself", vec![501], keys(&sent));
+    let stranger = Contact { id: Id::new(550), ..at(9) };
+    let route = Route { nearer: Vec::new(), keepers: vec![stranger] };
+    let sent = reply(&mut node, &sent, lookups(&sent)[0].0, Answer::Way(route));
+    expect("the founder's ring has a node before n6", vec![(9, "Ask")], letters(&sent));
+    node.receive(NodeId(9), answer(&sent, stranger, Answer::Outside));
+    expect("then the fingers begin anew", vec![500 + (1 << 7)], keys(&period(&mut node)));
 }
 
 #[test]

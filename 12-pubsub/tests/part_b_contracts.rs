@@ -12,7 +12,7 @@ use pubsub::rules::situation;
 use pubsub::setup::{self, heard, storm_of, story};
 use simnet::delay::Micros;
 use simnet::rule::{expect, expect_that};
-use simnet::{Campaign, Chance, Fault, NodeId, Plan, Random, RandomSource, Solo, Time, this_test};
+use simnet::{Campaign, Chance, DiskFate, Fault, NodeId, Plan, Random, RandomSource, Solo, Time, this_test};
 use std::time::Duration;
 
 const OFFER: Offer = Offer {
@@ -153,12 +153,16 @@ fn part_b_newcomer_gets_as_many_earlier_samples_as_it_wants() {
     expect("two of them", (4, vec![4, 5], 6), newcomer(2));
     expect("there are three", (3, vec![3, 4, 5], 6), newcomer(10));
     expect("none, and the next one is 6", (6, vec![], 6), newcomer(0));
-    let earlier = Place { session: 0, next: 5 };
-    expect(
-        "who knows an earlier life of the publisher is new",
-        (3, vec![3, 4, 5], 6),
-        answer(Some(earlier), &OFFER.as_it_is()),
-    );
+}
+
+#[test]
+fn part_b_reader_of_an_earlier_life_is_a_newcomer() {
+    let gets = |session| {
+        let history = log().history(PUBLISHER, Some(Place { session, next: 5 }), &OFFER.as_it_is());
+        (history.welcome, history.samples.iter().map(|sample| sample.number).collect())
+    };
+    expect("a reader of this life lacks sample 5", (false, vec![5]), gets(1));
+    expect("a reader of an earlier life is welcomed", (true, vec![3, 4, 5]), gets(0));
 }
 
 #[test]
@@ -246,6 +250,33 @@ fn part_b_copy_is_no_sign_of_life() {
     expect("a new sample shows that its publisher is there", at(10), comes(4, 10));
     expect("the network may repeat a sample of a publisher that is dead", at(10), comes(4, 20));
     expect("a sample that comes too early is new", at(30), comes(6, 30));
+}
+
+#[test]
+fn part_b_each_life_of_a_publisher_has_a_higher_session() {
+    let mut publisher = Alone::start(roles(), 0);
+    for session in 1..=3 {
+        publisher.solo.take_outputs();
+        publisher.waits_for(&Timer::Publish);
+        let first = vec![Output::Published { session, number: 1 }];
+        expect("each life has the next session, and begins at 1", first, publisher.solo.take_outputs());
+        publisher.solo.crash_and_restart(DiskFate::LoseUnsynced);
+    }
+}
+
+#[test]
+fn part_b_subscriber_hears_its_own_topic_and_reports_a_refusal_once() {
+    let mut subscriber = Alone::start(Roles { publishers: 2, topics: 2, ..roles() }, 3);
+    subscriber.solo.take_outputs();
+    subscriber.is_welcomed(0, Epoch::PUBLISHER, 0);
+    subscriber.gets_sample(0, Epoch::PUBLISHER, 1);
+    expect("node 0 publishes another topic", vec![], subscriber.solo.take_outputs());
+    let (publisher, me, policy) = (NodeId(1), NodeId(3), Policy::History);
+    for _ in 0..2 {
+        subscriber.receive(1, Message::Refused { publisher, subscriber: me, policy });
+    }
+    let refused = Output::Refused { publisher, subscriber: me, policy };
+    expect("node 1 refuses each renewal", vec![refused], subscriber.solo.take_outputs());
 }
 
 #[test]

@@ -120,6 +120,16 @@ fn part_c_dead_publisher_holds_up_the_next_one_for_one_turn() {
 }
 
 #[test]
+fn part_c_renewal_cuts_no_turn_short() {
+    let mut subscriber = Alone::start(roles(), 3);
+    expect("nobody has had a turn", vec![0], to("Subscribe", &subscriber.finds_publishers(&[0])));
+    expect("node 0 has just been asked", vec![], to("Subscribe", &subscriber.finds_publishers(&[0, 1])));
+    let mut renew = || to("Subscribe", &subscriber.waits_for(&Timer::Renew));
+    expect("after 20 ms its turn goes on", vec![0], renew());
+    expect("after 120 ms it is over", vec![0, 1], renew());
+}
+
+#[test]
 fn part_c_only_the_strongest_is_heard() {
     setup::run(&Campaign::new(this_test!()).seeds(50), &|trial| {
         let sim = story(trial, Roles { late: Micros(300_000), ..roles() }, Plan::new());

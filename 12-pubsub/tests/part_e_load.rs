@@ -4,7 +4,7 @@ use pubsub::alone::{Alone, to};
 use pubsub::balance::{Balance, Limits, group_of};
 use pubsub::cluster::{Contract, Roles, Way};
 use pubsub::directory::{self, Entry, Record, central};
-use pubsub::message::{Epoch, Message};
+use pubsub::message::{Epoch, Message, Wants};
 use pubsub::node::{Role, Timer};
 use pubsub::rules::situation;
 use pubsub::setup::{self, heard, storm_of, story};
@@ -139,6 +139,20 @@ fn part_e_load_of_a_replaced_leader_does_not_count() {
         active_after(900, &[(21, 1, leader(3, 0, 1))]),
     );
     expect("125 a second in both groups together are too much", 2, active_after(115, &[new]));
+}
+
+#[test]
+fn part_e_backup_knows_the_number_of_groups_from_the_latest_leader() {
+    let mut backup = Alone::start(roles(), FIRST);
+    let mut active_after = |from, epoch, active| {
+        let (by, wants) = (Epoch { epoch, group: 1 }, Wants::Topic(roles().topic(0), roles().request(0)));
+        backup.receive(from, Message::Replica { by, subscriber: NodeId(6), wants, active });
+        let Role::Broker(backup) = backup.solo.process().role() else { unreachable!("it is one") };
+        backup.active()
+    };
+    expect("the leader says two", 2, active_after(21, 2, 2));
+    expect("a replaced leader says one", 2, active_after(20, 1, 1));
+    expect("the leader says one", 1, active_after(21, 2, 1));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! A node of the ring as a [`Process`]: its requests, and what it does with the answers. Given whole.
+//! A node of the ring as a [`Process`]: its requests, and what it does with the answers.
 
 use super::id::Id;
 use super::message::{Answer, Contact, Item, Message, Output, Question, Timer};
@@ -198,8 +198,12 @@ impl Node {
         self.waiting.values().any(|waiting| matches!(waiting.why, Why::Successor | Why::Nearer))
     }
 
-    /// The answer to another node's question.
+    /// The answer to another node's question: this node's neighbours, its [route](Node::route) to a key, or what its `records` keep and have.
+    ///
+    /// The question is meant for one `life` of this node, or for any if that is 0. An earlier life had a place and records that this one lacks, so its askers
+    /// must take it for dead: they get [`Answer::Outside`]. A node that is no member gives that answer to everybody.
     fn answer(&mut self, life: u32, question: Question, ctx: &mut Ctx<'_>) -> Answer {
+        // solution: begin — Part A: answer a question
         if !self.is_member || life != 0 && life != self.me.life {
             return Answer::Outside;
         }
@@ -214,6 +218,7 @@ impl Node {
             }
             Question::Fetch(key) => Answer::Records(self.records.of(key, ctx.steady())),
         }
+        // solution: end
     }
 
     /// The node `by` has answered.

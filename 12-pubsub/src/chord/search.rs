@@ -1,4 +1,4 @@
-//! Searches: a lookup, and the use of its result. Given whole.
+//! Searches: a lookup, and the use of its result.
 
 use super::id::Id;
 use super::lookup::Lookup;
@@ -35,8 +35,16 @@ pub struct Search {
 }
 
 impl Node {
-    /// Begins a search.
+    /// Begins a search: puts a [`Search`] with a new [`Lookup`] into `searches`, under the [next number](Node::next_number), and lets it `go_on`.
+    ///
+    /// | goal | key | first route |
+    /// |---|---|---|
+    /// | `Join` | this node's id | the goal's node is nearer |
+    /// | `Meet` | the id after it | the goal's node is nearer |
+    /// | `Finger` | the [finger's place](Node::finger_place) | the node's own [route](Node::route) |
+    /// | `Put`, `Get` | the record's key | the same; but a node outside the ring has none, and takes all `founders` as nearer |
     pub(super) fn search(&mut self, goal: Goal, ctx: &mut Ctx<'_>) {
+        // solution: begin — Part A: begin a search
         let (key, through) = match &goal {
             Goal::Join(member) => (self.me.id, vec![*member]),
             Goal::Meet(founder) => (self.me.id.plus(1), vec![*founder]),
@@ -54,6 +62,7 @@ impl Node {
         let items = BTreeMap::new();
         self.searches.insert(number, Search { goal, lookup, items, answers: 0, failures: 0 });
         self.go_on(number, ctx);
+        // solution: end
     }
 
     /// The node `by` has shown the way.
@@ -76,8 +85,16 @@ impl Node {
         }
     }
 
-    /// Asks the next node of a lookup, or uses its result.
+    /// [Asks](Node::request) the lookup's next node for the way, for the purpose [`Why::Way`]. Without a next node the lookup is over, and its route has
+    /// the keepers. A route with a gap lacks some of them, which counts as one of the search's `failures`.
+    ///
+    /// - `Put` [stores](Node::store) its record at the keepers.
+    /// - `Get` asks each keeper to [fetch](Question::Fetch), for the purpose [`Why::Record`]: the owner may be a newcomer that has no copies yet.
+    /// - Any other search leaves `searches`, and `found_node` gets its lookup.
+    ///
+    /// A route may have no keepers, and then no answer will come: so `finish` is called now, too.
     fn go_on(&mut self, number: u64, ctx: &mut Ctx<'_>) {
+        // solution: begin — Part A: take the next step of a search
         let Some(search) = self.searches.get_mut(&number) else { return };
         let key = search.lookup.key;
         if let Some(next) = search.lookup.next() {
@@ -100,10 +117,18 @@ impl Node {
             }
         }
         self.finish(number, ctx);
+        // solution: end
     }
 
-    /// The end of a lookup that this node did for itself.
+    /// The end of a lookup that this node did for itself. The first keeper owns the key; without a keeper nothing happens.
+    ///
+    /// - `Join`: the node has [arrived](Node::arrived) behind the one that answered last. But a route with a gap is not that node's whole list: then an
+    ///   alarm that is set already starts another attempt.
+    /// - `Finger`: the owner is the finger of this number.
+    /// - `Meet`: an owner between this node and its first successor is in another ring, and following it makes one ring of the two. This node
+    ///   [asks](Node::ask) it for the purpose [`Why::Nearer`], unless it [is stabilizing](Node::is_stabilizing).
     fn found_node(&mut self, goal: Goal, lookup: Lookup, ctx: &mut Ctx<'_>) {
+        // solution: begin — Part A: use the node that a search has found
         let Lookup { by, route: Route { keepers, .. }, has_gap, .. } = lookup;
         let is_nearer = |other: &Contact| other.id.is_between(self.me.id, self.successor().id);
         match (goal, keepers.first()) {
@@ -111,16 +136,20 @@ impl Node {
             (Goal::Finger(number), Some(finger)) => {
                 self.fingers.insert(number, *finger);
             }
-            // Another ring has a node that stands nearer than the first successor in this one: following it makes one ring of the two.
             (Goal::Meet(_), Some(other)) if is_nearer(other) && !self.is_stabilizing() => {
                 self.ask(*other, Why::Nearer, ctx);
             }
             _ => {}
         }
+        // solution: end
     }
 
-    /// A keeper has answered, with its records where it was asked for them; or it is dead.
+    /// A keeper has answered, with its records where it was asked for them; or it is dead, and `answer` is `None`. The search, if it is still there, counts
+    /// that in `answers` or `failures`, and tries to `finish`.
+    ///
+    /// A keeper may have missed a `Put`. So of each name `items` keeps the highest version, and of equal versions the one that lives longest.
     pub(super) fn keeper_answered(&mut self, number: u64, answer: Option<Vec<Item>>, ctx: &mut Ctx<'_>) {
+        // solution: begin — Part A: merge the answers of the keepers
         let Some(search) = self.searches.get_mut(&number) else { return };
         match answer {
             Some(items) => {
@@ -135,10 +164,15 @@ impl Node {
             None => search.failures += 1,
         }
         self.finish(number, ctx);
+        // solution: end
     }
 
-    /// Ends a search when no keeper owes an answer any more.
+    /// Ends a search when no keeper owes an answer any more: `waiting` has no request for the purpose [`Why::Record`] with this number.
+    ///
+    /// [`Output::Stored`] promises all copies, so it needs an answer and no failure. [`Output::Found`] needs one answer. Any other search ends without an
+    /// output, and its program asks again: silent keepers do not show that a key has no records.
     fn finish(&mut self, number: u64, ctx: &mut Ctx<'_>) {
+        // solution: begin — Part A: end a search
         if self.waiting.values().any(|waiting| waiting.why == Why::Record(number)) {
             return;
         }
@@ -154,10 +188,14 @@ impl Node {
             // Not all have the record, or nobody has answered: programs ask again.
             _ => {}
         }
+        // solution: end
     }
 
-    /// Once a period: looks up the next finger. After the last one it looks for a second ring.
+    /// Once a period: searches for the [next finger](Node::next_finger), and moves `turn` past it. Nodes come and go, so after the last finger `turn` begins
+    /// anew. That period is used to look for a second ring: the node draws one of the `founders`, if it knows any, and searches to [meet](Goal::Meet) it,
+    /// unless it has drawn itself.
     pub(super) fn look_farther(&mut self, ctx: &mut Ctx<'_>) {
+        // solution: begin — Part A: renew the fingers in turn
         if let Some(finger) = self.next_finger() {
             self.turn = finger + 1;
             return self.search(Goal::Finger(finger), ctx);
@@ -169,5 +207,6 @@ impl Node {
                 self.search(Goal::Meet(founder), ctx);
             }
         }
+        // solution: end
     }
 }

@@ -1,7 +1,7 @@
 //! The rules with a time: once faults have ended, records are found (2), each topic has one group (9), and all agree on owners and leaders (10). Given
 //! whole.
 //!
-//! [`disputes`] lists the nodes that do not agree at one moment. A test waits for the end of them with [`settle`]. In an experiment, [`Watch`] limits
+//! `disputes` lists the nodes that do not agree at one moment. A test waits for the end of them with [`settle`]. In an experiment, [`Watch`] limits
 //! how long each of them lasts.
 
 use crate::balance::group_of;

@@ -193,6 +193,8 @@ pub struct Sim<P: Process> {
     /// Events to come of alarms that were moved or cancelled.
     alarms_off: usize,
     event_limit: u64,
+    /// The number of events at which the limits are checked next.
+    checks_at: u64,
     /// How often the test has asked the run to go on after a rule was broken.
     calls_in_vain: u32,
 }
@@ -265,6 +267,7 @@ impl<P: Process> Sim<P> {
             alarms: 0,
             alarms_off: 0,
             event_limit: DEFAULT_EVENT_LIMIT,
+            checks_at: 0,
             calls_in_vain: 0,
         }
     }
@@ -312,6 +315,7 @@ impl<P: Process> Sim<P> {
     /// Ends the run with a violation when it takes more than `events` events, as when each message causes more than one.
     pub fn with_event_limit(mut self, events: u64) -> Self {
         self.event_limit = events;
+        self.checks_at = 0;
         self
     }
 
@@ -572,15 +576,8 @@ impl<P: Process> Sim<P> {
             Event::FaultBegins { fault } => self.fault_begins(fault),
             Event::FaultEnds { fault } => self.fault_ends(fault),
         }
-        if self.events.is_multiple_of(runaway::BETWEEN) {
-            self.count_under_way();
-        }
-        if self.events >= self.event_limit {
-            self.violate(Violation::new(
-                "a run ends",
-                format!("at most {} events", self.event_limit),
-                format!("{} events within {} of virtual time, and more to come", self.events, self.now),
-            ));
+        if self.events >= self.checks_at {
+            self.check_limits();
         }
     }
 

@@ -14,7 +14,7 @@ const MESSAGES_A_NODE: usize = 1_000;
 /// So many bytes they may have, encoded.
 const BYTES: u64 = 512 << 20;
 /// The messages are counted after so many events; in a large cluster, whose queue is long, less often.
-pub(super) const BETWEEN: u64 = 1 << 12;
+const BETWEEN: u64 = 1 << 12;
 /// A test that asks a broken run to go on so often waits for something that cannot happen.
 const CALLS_IN_VAIN: u32 = 100_000;
 
@@ -24,9 +24,25 @@ thread_local! {
 }
 
 impl<P: Process> Sim<P> {
-    /// Breaks [`MULTIPLY`] when too many messages are under way.
+    /// Checks the limits of events and of messages, and plans the next check.
     #[cold]
-    pub(super) fn count_under_way(&mut self) {
+    #[inline(never)]
+    pub(super) fn check_limits(&mut self) {
+        self.checks_at = self.event_limit.min((self.events + 1).next_multiple_of(BETWEEN));
+        if self.events.is_multiple_of(BETWEEN) {
+            self.count_under_way();
+        }
+        if self.events >= self.event_limit {
+            self.violate(Violation::new(
+                "a run ends",
+                format!("at most {} events", self.event_limit),
+                format!("{} events within {} of virtual time, and more to come", self.events, self.now),
+            ));
+        }
+    }
+
+    /// Breaks [`MULTIPLY`] when too many messages are under way.
+    fn count_under_way(&mut self) {
         let nodes = self.nodes.0.len();
         if !IN_CAMPAIGN.get() || !(self.events / BETWEEN).is_multiple_of(1 + nodes as u64 / 16) {
             return;

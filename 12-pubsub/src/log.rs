@@ -61,7 +61,7 @@ impl Log {
         (self.forgotten, self.last, self.next) = (next - 1, next - 1, next);
     }
 
-    /// What a reader gets that has all samples before its `place`, or is new: the samples from `first` on. A place in another life of the publisher says
+    /// The answer to a reader that has all samples before its `place`, or is new: the samples from `first` on. A place in another life of the publisher says
     /// nothing about these samples, so that reader is new, too. The answer to a new reader is a `welcome`.
     pub fn history(&self, publisher: NodeId, place: Option<Place>, request: &Request) -> History {
         // solution: begin — Part B: put the history together

@@ -46,7 +46,7 @@
 //! # The local world
 //!
 //! With the feature `local`, the same processes run as programs of the operating system, over real sockets and files: see `simnet::local`. It has
-//! four transports: streams of TCP, datagrams made reliable, bare datagrams, and with the feature `zmq` ZeroMQ's sockets. The recordings of all nodes
+//! four transports: streams of TCP, datagrams made reliable, bare datagrams, and with the feature `zmq` ZeroMQ's protocol. The recordings of all nodes
 //! are merged into one trace and run again under the same monitors.
 //!
 //! # Ordinary async programs

@@ -439,6 +439,27 @@ mod zmq {
         });
     }
 
+    /// Another program has taken a node's port: it answers the handshake with a frame of 64 GiB, or is no ROUTER.
+    #[test]
+    fn dialer_keeps_its_letters_from_a_peer_that_is_no_router() {
+        let endless = [&greeting()[..], &[6], &(1_u64 << 36).to_be_bytes()].concat();
+        for answer in [endless, simnet::local::zmtp::handshake("PULL")] {
+            block(async {
+                let (a, mut b, address, book) = two().await;
+                let usurper = tokio::net::TcpListener::bind(ANY).await.unwrap();
+                book.send_modify(|book| book[1] = usurper.local_addr().ok());
+                assert!(a.send(NodeId(1), letter(0, 0, 1)));
+                let (mut line, _) = usurper.accept().await.unwrap();
+                line.write_all(&answer).await.unwrap();
+                let mut heard = Vec::new();
+                line.read_to_end(&mut heard).await.ok();
+                assert!([greeting(), ready()].concat().starts_with(&heard), "it sent {heard:?}");
+                book.send_modify(|book| book[1] = Some(address));
+                assert_eq!(b.receive().await, letter(0, 0, 1));
+            });
+        }
+    }
+
     async fn dealer(address: SocketAddr, identity: &str) -> DealerSocket {
         let mut options = SocketOptions::default();
         if !identity.is_empty() {

@@ -7,6 +7,7 @@
 #![allow(missing_docs, reason = "a test")]
 
 mod libzmq;
+mod nodes;
 mod ours;
 
 use comfy_table::{Table, TableStyle};

@@ -1,46 +1,77 @@
-//! Accepts the connections of other nodes, limits their number, and reports each refused one in a line.
+//! Accepts and reads the connections of other nodes, limits their number, and reports each refused one in a line.
 
-use super::transport::{LONGEST_PAUSE, MOST_SPARE, Place, Stranger, WireCounts};
-use std::future::Future;
-use std::net::SocketAddr;
+use super::frame::{Frame, Letter};
+use super::framing::Framing;
+use super::queue::Sender;
+use super::tcp::BATCH;
+use super::transport::{LONGEST_PAUSE, MOST_SPARE, PATIENCE, Place, Stranger, WireCounts};
 use std::sync::Arc;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time;
 
-/// Accepts connections for ever; each has a task of its own, which `attend` makes.
-pub(crate) async fn serve<F>(
+/// Accepts connections for ever; each has a task of its own, which puts its letters into `arrived`.
+pub(super) async fn serve(
     listener: TcpListener,
+    framing: Framing,
     place: Place,
+    arrived: Sender<Letter>,
     counts: Arc<WireCounts>,
-    attend: impl Fn(TcpStream, SocketAddr) -> F,
-) where
-    F: Future<Output = Result<(), Stranger>> + Send + 'static,
-{
+) {
     let most = place.nodes as usize + MOST_SPARE;
-    let room = Arc::new(Semaphore::new(most));
     let mut attended = JoinSet::new();
     loop {
-        let (stream, who) = match listener.accept().await {
-            Ok(accepted) => accepted,
-            Err(_) => {
-                // Mostly too many open files: that lasts a while, and must not spin.
-                time::sleep(LONGEST_PAUSE).await;
-                continue;
-            }
-        };
-        while attended.try_join_next().is_some() {}
-        let Ok(permit) = room.clone().try_acquire_owned() else {
-            counts.refuse(place.me, &who, &Stranger::TooMany(most));
+        let Ok((stream, who)) = listener.accept().await else {
+            // Mostly too many open files: that lasts a while, and must not spin.
+            time::sleep(LONGEST_PAUSE).await;
             continue;
         };
-        let (attention, counts) = (attend(stream, who), counts.clone());
+        while attended.try_join_next().is_some() {}
+        if attended.len() >= most {
+            counts.refuse(place.me, &who, &Stranger::TooMany(most));
+            continue;
+        }
+        let (arrived, counts) = (arrived.clone(), counts.clone());
         attended.spawn(async move {
-            if let Err(why) = attention.await {
+            if let Err(why) = read(stream, framing, place, &arrived, &counts).await {
                 counts.refuse(place.me, &who, &why);
             }
-            drop(permit);
         });
+    }
+}
+
+/// Reads one connection to its end. A peer that dies is no error: its connection just ends.
+async fn read(
+    mut stream: TcpStream,
+    framing: Framing,
+    place: Place,
+    arrived: &Sender<Letter>,
+    counts: &WireCounts,
+) -> Result<(), Stranger> {
+    let (greeting, mut frames) = framing.accept();
+    // A peer that has gone already may have left letters.
+    let _ = stream.write_all(&greeting).await;
+    let (mut buffer, mut peer) = (vec![0; BATCH], None);
+    loop {
+        let reads = stream.read(&mut buffer);
+        let read = match peer {
+            Some(_) => reads.await,
+            None => time::timeout(PATIENCE, reads).await.map_err(|_| Stranger::Silent(PATIENCE))?,
+        };
+        let Some(read) = read.ok().filter(|read| *read > 0) else { return Ok(()) };
+        counts.received(read);
+        let mut bytes = &buffer[..read];
+        while let Some(frame) = frames.read(&mut bytes)? {
+            match (peer, frame) {
+                (None, Frame::Hello(hello)) => peer = Some(place.admit(&hello)?),
+                (None, Frame::Letter(_)) => return Err(Stranger::Unknown),
+                (Some(from), frame) => {
+                    if !arrived.send(place.letter(from, frame)?).await {
+                        return Ok(());
+                    }
+                }
+            }
+        }
     }
 }

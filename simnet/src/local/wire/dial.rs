@@ -4,77 +4,48 @@
 //! the queue when a line breaks wait for the next line; those already written to the broken one may be lost or may have arrived, so they are not sent
 //! again: no message arrives twice.
 
-use super::frame::Letter;
-use super::queue::{Receiver, Sender, queue};
+use super::framing::Framing;
+use super::queue::Receiver;
+use super::tcp::BATCH;
 use super::transport::{
-    Addresses, FIRST_PAUSE, LONGEST_PAUSE, Parcel, Place, Wire, WireCounts, address_of, moved,
+    Addresses, FIRST_PAUSE, LONGEST_PAUSE, PATIENCE, Parcel, Place, WireCounts, address_of, moved,
 };
+use super::zmtp::{self, Part, Reader};
 use crate::node::NodeId;
-use std::future::Future;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use tokio::task::JoinSet;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 use tokio::time;
 
-/// A connection to a peer, on which only this side sends.
-pub(crate) trait Line: Sized + Send + 'static {
-    /// Connects. `None` when no node listens there, for now.
-    fn connect(address: SocketAddr) -> impl Future<Output = Option<Self>> + Send;
-
-    /// Sends a hello, then `first`, and then the parcels of the queue, until the line breaks or the queue is closed. This future may be dropped while
-    /// it waits for the queue.
-    fn converse(self, dialer: &mut Dialer, first: Vec<u8>) -> impl Future<Output = ()> + Send;
-}
-
 /// Sends parcels to one peer.
-pub(crate) struct Dialer {
-    pub(crate) place: Place,
-    pub(crate) peer: NodeId,
-    pub(crate) parcels: Receiver<Parcel>,
-    pub(crate) counts: Arc<WireCounts>,
-    addresses: Addresses,
-    /// The address to which the line is connected.
-    address: Option<SocketAddr>,
-}
-
-/// A transport at work: a dialer for each peer, and a task that listens.
-pub(crate) fn start<L: Line, F: Future<Output = ()> + Send + 'static>(
-    place: Place,
-    addresses: &Addresses,
-    listen: impl FnOnce(Sender<Letter>, Arc<WireCounts>) -> F,
-) -> Wire {
-    let counts = Arc::new(WireCounts::default());
-    let (arrived, letters) = queue();
-    let mut tasks = JoinSet::new();
-    let mut queues = Vec::new();
-    for peer in (0..place.nodes).map(NodeId) {
-        let (parcels_in, parcels) = queue();
-        queues.push(parcels_in);
-        let (addresses, counts) = (addresses.clone(), counts.clone());
-        tasks.spawn(Dialer { place, peer, parcels, counts, addresses, address: None }.run::<L>());
-    }
-    tasks.spawn(listen(arrived, counts.clone()));
-    Wire { queues, letters, counts, _tasks: tasks }
+pub(super) struct Dialer {
+    pub(super) framing: Framing,
+    pub(super) place: Place,
+    pub(super) peer: NodeId,
+    pub(super) parcels: Receiver<Parcel>,
+    pub(super) counts: Arc<WireCounts>,
+    pub(super) addresses: Addresses,
 }
 
 impl Dialer {
-    async fn run<L: Line>(mut self) {
+    /// Sends until the queue is closed.
+    pub(super) async fn run(mut self) {
         // The first parcel waits here until there is a line, and goes over it first.
         while let Some((_, first)) = self.parcels.recv().await {
-            let line: L = self.connect().await;
-            line.converse(&mut self, first).await;
+            let (line, address) = self.connect().await;
+            self.converse(line, address, &first).await;
         }
     }
 
     /// Connects, however long it takes: with pauses that grow, and at once when the peer moves.
-    async fn connect<L: Line>(&mut self) -> L {
+    async fn connect(&mut self) -> (TcpStream, SocketAddr) {
         let mut pause = FIRST_PAUSE;
         loop {
             let address = address_of(self.peer, &mut self.addresses).await;
-            self.address = Some(address);
             tokio::select! {
-                line = L::connect(address) => if let Some(line) = line {
-                    return line;
+                line = open(address, self.framing) => if let Some(line) = line {
+                    return (line, address);
                 },
                 () = moved(self.peer, address, &mut self.addresses) => continue,
             }
@@ -86,17 +57,62 @@ impl Dialer {
         }
     }
 
-    /// The next parcel. `None` when the peer has moved, or the queue is closed: either way this line is finished.
-    pub(crate) async fn next(&mut self) -> Option<Vec<u8>> {
-        let address = self.address?;
-        tokio::select! {
-            parcel = self.parcels.recv() => parcel.map(|(_, frame)| frame),
-            () = moved(self.peer, address, &mut self.addresses) => None,
+    /// Sends a hello, then `first`, and then the parcels of the queue, until the line breaks, the peer moves, or the queue is closed.
+    async fn converse(&mut self, mut line: TcpStream, address: SocketAddr, first: &[u8]) {
+        let mut batch = Vec::new();
+        self.framing.write(&self.place.hello(self.peer).encode(), &mut batch);
+        self.framing.write(first, &mut batch);
+        let mut unexpected = [0];
+        loop {
+            let mut messages = 1;
+            while batch.len() < BATCH
+                && let Some((_, more)) = self.parcels.try_recv()
+            {
+                self.framing.write(&more, &mut batch);
+                messages += 1;
+            }
+            if line.write_all(&batch).await.is_err() {
+                return self.counts.dropped(messages);
+            }
+            self.counts.sent(batch.len());
+            batch = Vec::new();
+            let next = tokio::select! {
+                next = self.parcels.recv() => next,
+                () = moved(self.peer, address, &mut self.addresses) => return,
+                // The peer sends nothing more on this connection: a read returns only when it ends. So the loss is noticed before the next letter is lost.
+                _ = line.read(&mut unexpected) => return,
+            };
+            let Some((_, next)) = next else { return };
+            self.framing.write(&next, &mut batch);
         }
     }
+}
 
-    /// The first frame of this node.
-    pub(crate) fn hello(&self) -> Vec<u8> {
-        self.place.hello(self.peer).encode()
+/// One attempt to connect. `None` when no node listens there, for now.
+async fn open(address: SocketAddr, framing: Framing) -> Option<TcpStream> {
+    let mut line = TcpStream::connect(address).await.ok()?;
+    // The system may give an unused port to the very socket that connects to it: the socket is then connected to itself.
+    if line.local_addr().ok() == Some(address) {
+        return None;
+    }
+    line.set_nodelay(true).ok()?;
+    if framing == Framing::Zmtp {
+        time::timeout(PATIENCE, shake_hands(&mut line)).await.ok()??;
+    }
+    Some(line)
+}
+
+/// Greets as a DEALER, and waits for a ROUTER's READY: ZeroMQ's RFC 23 allows no message before it.
+async fn shake_hands(line: &mut TcpStream) -> Option<()> {
+    line.write_all(&zmtp::handshake("DEALER")).await.ok()?;
+    let (mut reader, mut buffer) = (Reader::default(), [0; zmtp::GREETING]);
+    loop {
+        let read = line.read(&mut buffer).await.ok().filter(|read| *read > 0)?;
+        let mut bytes = &buffer[..read];
+        while let Some(part) = reader.read(&mut bytes).ok()? {
+            if let Part::Ready(ready) = part {
+                return (zmtp::socket_types(&ready).ok()? == [b"ROUTER"]).then_some(());
+            }
+        }
     }
 }

@@ -3,10 +3,11 @@
 mod accept;
 pub mod datagram;
 mod datagram_socket;
+mod dealer;
 mod dial;
 pub mod fault_injector;
 pub mod frame;
-mod identity;
+mod framing;
 pub mod mutation;
 pub mod packet;
 mod queue;

@@ -1,19 +1,19 @@
 //! The `tcp` transport: for each pair of nodes two connections, one for each direction, each opened for its first message.
 
 use super::accept;
-use super::dial::{self, Dialer, Line};
-use super::frame::{Decoder, Frame, Letter};
-use super::queue::Sender;
-use super::transport::{Addresses, PATIENCE, Place, Stranger, Transport, Wire, WireCounts};
+use super::dial::Dialer;
+use super::framing::Framing;
+use super::queue::queue;
+use super::transport::{Addresses, Place, Transport, Wire, WireCounts};
+use crate::node::NodeId;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::time;
+use tokio::net::TcpListener;
+use tokio::task::JoinSet;
 
 /// How many bytes to write or read at once: many small messages make one packet.
-const BATCH: usize = 64 << 10;
+pub(super) const BATCH: usize = 64 << 10;
 
 /// A listening TCP socket.
 #[derive(Debug)]
@@ -33,83 +33,24 @@ impl Transport for Tcp {
     }
 
     fn start(self, place: Place, addresses: Addresses) -> Wire {
-        let listener = self.listener;
-        dial::start::<Stream, _>(place, &addresses, move |arrived, counts| async move {
-            let attend = |stream, _| read(stream, place, arrived.clone(), counts.clone());
-            accept::serve(listener, place, counts.clone(), attend).await;
-        })
+        self.start_with(Framing::Bare, place, &addresses)
     }
 }
 
-/// Reads one connection to its end. A peer that dies is no error: its connection just ends.
-async fn read(
-    mut stream: TcpStream,
-    place: Place,
-    arrived: Sender<Letter>,
-    counts: Arc<WireCounts>,
-) -> Result<(), Stranger> {
-    let (mut decoder, mut buffer, mut peer) = (Decoder::default(), vec![0; BATCH], None);
-    loop {
-        let reads = stream.read(&mut buffer);
-        let read = match peer {
-            Some(_) => reads.await,
-            None => time::timeout(PATIENCE, reads).await.map_err(|_| Stranger::Silent(PATIENCE))?,
-        };
-        let Some(read) = read.ok().filter(|read| *read > 0) else { return Ok(()) };
-        counts.received(read);
-        decoder.push(&buffer[..read]);
-        while let Some(frame) = decoder.next()? {
-            match peer {
-                None => match frame {
-                    Frame::Hello(hello) => peer = Some(place.admit(&hello)?),
-                    Frame::Letter(_) => return Err(Stranger::Unknown),
-                },
-                Some(from) => {
-                    let letter = place.letter(from, frame)?;
-                    if !arrived.send(letter).await {
-                        return Ok(());
-                    }
-                }
-            }
+impl Tcp {
+    /// Starts a dialer for each peer, and a task that listens.
+    pub(super) fn start_with(self, framing: Framing, place: Place, addresses: &Addresses) -> Wire {
+        let counts = Arc::new(WireCounts::default());
+        let (arrived, letters) = queue();
+        let mut tasks = JoinSet::new();
+        let mut queues = Vec::new();
+        for peer in (0..place.nodes).map(NodeId) {
+            let (parcels_in, parcels) = queue();
+            queues.push(parcels_in);
+            let (addresses, counts) = (addresses.clone(), counts.clone());
+            tasks.spawn(Dialer { framing, place, peer, parcels, counts, addresses }.run());
         }
-    }
-}
-
-/// A connection of ours to a peer.
-struct Stream(TcpStream);
-
-impl Line for Stream {
-    async fn connect(address: SocketAddr) -> Option<Self> {
-        let stream = TcpStream::connect(address).await.ok()?;
-        // The system may give an unused port to the very socket that connects to it: the socket is then connected to itself.
-        let to_itself = stream.local_addr().ok() == Some(address);
-        (!to_itself && stream.set_nodelay(true).is_ok()).then_some(Stream(stream))
-    }
-
-    async fn converse(mut self, dialer: &mut Dialer, first: Vec<u8>) {
-        let (mut reader, mut writer) = self.0.split();
-        let mut batch = dialer.hello();
-        batch.extend(first);
-        let mut messages = 1;
-        let mut unexpected = [0];
-        loop {
-            while batch.len() < BATCH
-                && let Some((_, more)) = dialer.parcels.try_recv()
-            {
-                batch.extend(more);
-                messages += 1;
-            }
-            if writer.write_all(&batch).await.is_err() {
-                return dialer.counts.dropped(messages);
-            }
-            dialer.counts.sent(batch.len());
-            let next = tokio::select! {
-                next = dialer.next() => next,
-                // The peer sends nothing on this connection: a read returns only when it ends. So the loss is noticed before the next letter is lost.
-                _ = reader.read(&mut unexpected) => return,
-            };
-            let Some(next) = next else { return };
-            (batch, messages) = (next, 1);
-        }
+        tasks.spawn(accept::serve(self.listener, framing, place, arrived, counts.clone()));
+        Wire { queues, letters, counts, _tasks: tasks }
     }
 }

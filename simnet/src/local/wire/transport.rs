@@ -181,7 +181,6 @@ pub(crate) enum Stranger {
     #[error("its messages name another sender than its first one; start all nodes from the same build")]
     Changed(NodeId),
     #[error("it did not say which node it is; start all nodes from the same build")]
-    #[cfg_attr(not(feature = "zmq"), allow(dead_code, reason = "streams begin with a hello"))]
     Unknown,
     #[error("read nothing for {0:?}, expected a hello")]
     Silent(Duration),
@@ -190,7 +189,6 @@ pub(crate) enum Stranger {
     #[error("{0} connections are open already, as many as nodes may need")]
     TooMany(usize),
     #[error("{0}")]
-    #[cfg(feature = "zmq")]
     Zmtp(#[from] super::zmtp::ZmtpError),
     #[error("{0}")]
     Packet(#[from] super::packet::PacketError),

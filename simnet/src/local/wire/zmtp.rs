@@ -13,17 +13,17 @@
 //!
 //! # Why not the crate's own reader
 //! The crate `zeromq` 0.7 allocates any length that a frame announces, so nine bytes of a peer can take all memory; and it treats a PING as an error.
-//! So a proxy inside the program reads each connection before the crate does. It has a [`Reader`], and a rule that filters the traffic. A node's proxy
-//! is part of the transport `zmq`; labs 01 and 04 share one, `relay` in lab 01:
+//! So a proxy inside the program reads each connection before the crate does: `relay` in lab 01, which all labs on the crate share. It has a [`Reader`],
+//! and a rule that filters the traffic. The transport `zmq` between nodes needs neither crate nor proxy: it takes its messages from the reader.
 //!
 //! | rule | allowed traffic |
 //! |---|---|
-//! | [`Gate`] | one DEALER, under an identity that we choose; messages of one frame |
+//! | `dealer.rs`, for nodes | one DEALER; messages of one frame |
 //! | lab 01, `relay/lengths.rs` | messages of bounded length, in a bounded number of frames |
 //! | lab 01, `proxy/gate.rs` | a bounded number of subscriptions, which end with their subscriber |
 //! | lab 04, `gate.rs` | every message, each cut off where it is too long |
 
-pub use super::identity::{Gate, MAX_MESSAGE};
+pub use super::dealer::{Gate, MAX_MESSAGE};
 use std::mem::take;
 
 /// The length of a greeting.

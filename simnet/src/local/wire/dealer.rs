@@ -1,14 +1,56 @@
-//! Gives each ZeroMQ peer of a node an identity that the node chooses, so that its ROUTER names the connection of each message. Pure.
-//!
-//! It rewrites the peer's READY. Otherwise it passes only the traffic of a simnet node: a DEALER, whose messages have one frame, no longer than ours.
+//! What a node reads from a ZeroMQ peer: only the traffic of another node, a DEALER whose messages have one frame, no longer than ours. Pure.
 
 use super::frame;
 use super::zmtp::{self, Head, MORE, Part, Reader, ZmtpError};
+use std::mem::take;
 
 /// The most bytes that a message may have.
 pub const MAX_MESSAGE: usize = frame::HEAD + frame::MAX_BODY;
 
-/// One direction of one connection: from the peer to the ROUTER. It buffers at most a handshake.
+/// Reads the next part from the front of `bytes`, and refuses one that no node sends.
+fn allowed<'a>(reader: &mut Reader, bytes: &mut &'a [u8]) -> Result<Option<Part<'a>>, ZmtpError> {
+    match reader.read(bytes)? {
+        Some(Part::Ready(ready)) => {
+            let types = zmtp::socket_types(&ready).map_err(|reason| ZmtpError::Ready { reason })?;
+            match types.into_iter().find(|found| *found != b"DEALER") {
+                Some(found) => Err(zmtp::wrong_type(found)),
+                None => Ok(Some(Part::Ready(ready))),
+            }
+        }
+        Some(Part::Command(_)) => Err(ZmtpError::Command),
+        Some(Part::Head(Head { flags, .. })) if flags & MORE != 0 => Err(ZmtpError::Parts),
+        Some(Part::Head(Head { length, .. })) if length > MAX_MESSAGE as u64 => {
+            Err(ZmtpError::Oversized { length })
+        }
+        part => Ok(part),
+    }
+}
+
+/// Takes the messages out of the bytes of one connection. A message takes memory as its bytes arrive, not as it announces them.
+#[derive(Debug, Default)]
+pub(super) struct Messages {
+    reader: Reader,
+    body: Vec<u8>,
+}
+
+impl Messages {
+    /// Reads the next message from the front of `bytes`. `None` when all of them are read.
+    pub(super) fn read(&mut self, bytes: &mut &[u8]) -> Result<Option<Vec<u8>>, ZmtpError> {
+        while let Some(part) = allowed(&mut self.reader, bytes)? {
+            match part {
+                Part::Head(_) => {}
+                Part::Body(body) => self.body.extend_from_slice(body),
+                _ => continue,
+            }
+            if self.reader.is_between_frames() {
+                return Ok(Some(take(&mut self.body)));
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// The same rule as a filter, for a proxy in front of a ROUTER of a library. It rewrites the peer's identity, and buffers at most a handshake.
 #[derive(Debug)]
 pub struct Gate {
     reader: Reader,
@@ -31,29 +73,15 @@ impl Gate {
     /// When the bytes break the protocol: close the connection.
     pub fn pass(&mut self, mut bytes: &[u8]) -> Result<Vec<u8>, ZmtpError> {
         let mut out = Vec::with_capacity(bytes.len());
-        while let Some(part) = self.reader.read(&mut bytes)? {
-            match part {
-                Part::Greeting(greeting) => out.extend(greeting),
-                Part::Ready(ready) => out.extend(self.rename(&ready)?),
-                Part::Command(_) => return Err(ZmtpError::Command),
-                Part::Head(Head { flags, .. }) if flags & MORE != 0 => return Err(ZmtpError::Parts),
-                Part::Head(Head { length, .. }) if length > MAX_MESSAGE as u64 => {
-                    return Err(ZmtpError::Oversized { length });
-                }
-                Part::Head(head) => out.extend(head.to_bytes()),
-                Part::Body(body) => out.extend_from_slice(body),
-            }
+        while let Some(part) = allowed(&mut self.reader, &mut bytes)? {
+            out.extend(match part {
+                Part::Ready(_) => zmtp::ready(&[("Socket-Type", b"DEALER"), ("Identity", &self.identity)]),
+                Part::Greeting(whole) | Part::Command(whole) => whole,
+                Part::Head(head) => head.to_bytes(),
+                Part::Body(body) => body.to_vec(),
+            });
         }
         Ok(out)
-    }
-
-    /// READY with our identity in place of the peer's.
-    fn rename(&self, ready: &[u8]) -> Result<Vec<u8>, ZmtpError> {
-        let types = zmtp::socket_types(ready).map_err(|reason| ZmtpError::Ready { reason })?;
-        if let Some(found) = types.into_iter().find(|found| *found != b"DEALER") {
-            return Err(zmtp::wrong_type(found));
-        }
-        Ok(zmtp::ready(&[("Socket-Type", b"DEALER"), ("Identity", &self.identity)]))
     }
 }
 
@@ -94,6 +122,11 @@ mod tests {
         assert_eq!(renamed.len() - 2, usize::from(renamed[1]));
         for cut in [1, 2, 7, 64, 65, said.len()] {
             assert_eq!(passed(&said, cut).as_ref(), Ok(&heard), "cut after each {cut}");
+            let (mut messages, mut read) = (Messages::default(), Vec::new());
+            for mut piece in said.chunks(cut) {
+                read.extend(std::iter::from_fn(|| messages.read(&mut piece).unwrap()));
+            }
+            assert_eq!(read, [&b"ask"[..], b"", &[7; 300]], "cut after each {cut}");
         }
     }
 
@@ -139,6 +172,9 @@ mod tests {
         let mut passing = 0_u64;
         for _ in 0..mutations.bounded(100_000) {
             let mutated = mutations.mutate(&said);
+            let (mut messages, mut rest) = (Messages::default(), mutated);
+            let read = std::iter::from_fn(|| messages.read(&mut rest).ok()?);
+            assert!(read.map(|message| message.len()).sum::<usize>() <= mutated.len());
             if let Ok(out) = passed(mutated, 50) {
                 // READY may grow by the identity.
                 assert!(out.len() <= mutated.len() + 128);

@@ -3,7 +3,8 @@
 //! `cargo bench -p simnet --features local --bench live`. A message counts when it is delivered. With a trace, each event and each change of the state is
 //! written to a file before anything that follows from it leaves the node; without one, no event is made.
 
-use criterion::{BatchSize, Criterion, Throughput, criterion_group, criterion_main};
+mod timing;
+
 use serde::{Deserialize, Serialize};
 use simnet::local::fault_injector::BadWire;
 use simnet::local::node::{Options, run, unix_us};
@@ -117,21 +118,13 @@ async fn play(court: Vec<(Options, Bound)>) {
     assert_eq!(delivered, MESSAGES, "each message that was counted has arrived");
 }
 
-fn messages(criterion: &mut Criterion) {
+fn main() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let mut group = criterion.benchmark_group("messages between two live nodes");
-    group.throughput(Throughput::Elements(MESSAGES)).sample_size(10).measurement_time(Duration::from_secs(5));
     for (name, traces) in [("without a trace", None), ("with a trace", Some(folder.path()))] {
-        group.bench_function(name, |bencher| {
-            bencher.iter_batched(
-                || runtime.block_on(court(traces)),
-                |court| runtime.block_on(play(court)),
-                BatchSize::PerIteration,
-            );
+        timing::case(name, MESSAGES, || {
+            let court = runtime.block_on(court(traces));
+            timing::timed(|| runtime.block_on(play(court)))
         });
     }
 }
-
-criterion_group!(benches, messages);
-criterion_main!(benches);

@@ -3,10 +3,12 @@
 //! `cargo bench -p simnet --bench simulation`. Beside the plain run stand the costs of what can be switched: the trace hash (here
 //! off), counting bytes, recording.
 
-use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
+mod timing;
+
 use serde::{Deserialize, Serialize};
 use simnet::{Cluster, Context, Message, NodeId, Process, Sim};
 use std::time::Duration;
+use timing::{case, timed};
 
 /// 24 bytes: a sender, a sequence number, a payload.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -70,30 +72,18 @@ fn deliver(sim: &mut Sim<Gossiper>, messages: u64) {
     assert!(sim.tally().delivered >= goal && sim.violation().is_none());
 }
 
-fn benchmarks(criterion: &mut Criterion) {
+fn main() {
     const MESSAGES: u64 = 1_000_000;
-    let mut group = criterion.benchmark_group("delivered");
-    group.throughput(Throughput::Elements(MESSAGES)).sample_size(10);
     type Switch = (&'static str, fn(Sim<Gossiper>) -> Sim<Gossiper>);
     let switches: [Switch; 3] =
         [("plain", |sim| sim), ("no hash", Sim::without_hash), ("counting bytes", Sim::counting_bytes)];
     for (name, nodes, in_flight) in [("ping-pong", 2, 1), ("gossip 20", 5, 20), ("gossip 1000", 5, 1000)] {
         for (switch, apply) in switches {
-            group.bench_function(BenchmarkId::new(name, switch), |bencher| {
-                let mut sim = apply(gossip(nodes, in_flight));
-                deliver(&mut sim, 10_000);
-                bencher.iter(|| deliver(&mut sim, MESSAGES));
-            });
+            let mut sim = apply(gossip(nodes, in_flight));
+            case(&format!("{name}/{switch}"), MESSAGES, || timed(|| deliver(&mut sim, MESSAGES)));
         }
     }
     // A recorded run grows with each event, so it starts anew each time and is shorter.
     const RECORDED: u64 = 20_000;
-    group.throughput(Throughput::Elements(RECORDED));
-    group.bench_function(BenchmarkId::new("gossip 20", "recording"), |bencher| {
-        bencher.iter(|| deliver(&mut gossip(5, 20).recording(true), RECORDED));
-    });
-    group.finish();
+    case("gossip 20/recording", RECORDED, || timed(|| deliver(&mut gossip(5, 20).recording(true), RECORDED)));
 }
-
-criterion_group!(benches, benchmarks);
-criterion_main!(benches);

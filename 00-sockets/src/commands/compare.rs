@@ -38,14 +38,6 @@ fn an_hour_at_most(text: &str) -> Result<Micros, String> {
     }
 }
 
-/// The measurements of one model.
-struct Measured {
-    model: Model,
-    took: Duration,
-    /// The most connections that were open at the server at once.
-    at_once: usize,
-}
-
 /// Compares, and prints a table.
 pub fn compare(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let pause = Duration::from(arguments.pause);
@@ -62,20 +54,21 @@ pub fn compare(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     table.load_style(comfy_table::TableStyle::new());
     table.set_header(["model", "all done after", "× one alone", "connections at once"]);
     for model in Model::ALL {
-        let measured = measure(model, arguments, pause)?;
-        let ratio = measured.took.as_micros() * 10 / alone.as_micros().max(1);
+        let (took, at_once) = measure(model, arguments, pause)?;
+        let ratio = took.as_micros() * 10 / alone.as_micros().max(1);
         table.add_row([
-            measured.model.name().to_string(),
-            format!("{} ms", measured.took.as_millis()),
+            model.name().to_string(),
+            format!("{} ms", took.as_millis()),
             format!("{}.{}", ratio / 10, ratio % 10),
-            measured.at_once.to_string(),
+            at_once.to_string(),
         ]);
     }
     say(table)?;
     Ok(ExitCode::SUCCESS)
 }
 
-fn measure(model: Model, arguments: &Arguments, pause: Duration) -> anyhow::Result<Measured> {
+/// How long the clients take, and the most connections that were open at the server at once.
+fn measure(model: Model, arguments: &Arguments, pause: Duration) -> anyhow::Result<(Duration, usize)> {
     let open = Arc::new((AtomicUsize::new(0), AtomicUsize::new(0)));
     let seen = Arc::clone(&open);
     let observer = Arc::new(move |event: Event| match event {
@@ -110,5 +103,5 @@ fn measure(model: Model, arguments: &Arguments, pause: Duration) -> anyhow::Resu
     for client in clients {
         client.join().expect("a client does not panic")?;
     }
-    Ok(Measured { model, took: begun.elapsed(), at_once: open.1.load(Ordering::SeqCst) })
+    Ok((begun.elapsed(), open.1.load(Ordering::SeqCst)))
 }

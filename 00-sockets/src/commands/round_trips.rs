@@ -1,7 +1,6 @@
 //! Round trips in words: percentiles, and a picture.
 
 use hdrhistogram::Histogram;
-use std::fmt::Write;
 
 /// Nanoseconds as microseconds with one digit after the point.
 fn micros(nanos: u64) -> String {
@@ -10,33 +9,20 @@ fn micros(nanos: u64) -> String {
 
 /// A line of percentiles, and a bar for each power of two of microseconds.
 pub fn report(round_trips: &Histogram<u64>) -> String {
-    let mut text = format!("{} round trips:", round_trips.len());
-    for (name, value) in [
-        ("min", round_trips.min()),
-        ("p50", round_trips.value_at_quantile(0.5)),
-        ("p90", round_trips.value_at_quantile(0.9)),
-        ("p99", round_trips.value_at_quantile(0.99)),
-        ("max", round_trips.max()),
-    ] {
-        write!(text, " {name} {},", micros(value)).expect("a string takes all");
-    }
-    text.pop();
-    let bars: Vec<(u64, u64)> = (0..64)
-        .map(|power| {
-            let from = if power == 0 { 0 } else { 1_u64 << power };
-            (
-                1_u64 << power,
-                round_trips.count_between(from * 1000, (1_u64 << (power + 1).min(50)) * 1000 - 1),
-            )
-        })
-        .take(40)
-        .collect();
+    let [min, max] = [round_trips.min(), round_trips.max()].map(micros);
+    let [p50, p90, p99] = [0.5, 0.9, 0.99].map(|quantile| micros(round_trips.value_at_quantile(quantile)));
+    let mut text =
+        format!("{} round trips: min {min}, p50 {p50}, p90 {p90}, p99 {p99}, max {max}", round_trips.len());
+    // The first bar also has the round trips below a microsecond.
+    let count =
+        |from: u64| round_trips.count_between(if from == 1 { 0 } else { from * 1000 }, from * 2000 - 1);
+    let bars: Vec<(u64, u64)> = (0..40).map(|power| (1 << power, count(1 << power))).collect();
     let most = bars.iter().map(|(_, count)| *count).max().unwrap_or(0).max(1);
     let first = bars.iter().position(|(_, count)| *count > 0).unwrap_or(0);
     let last = bars.iter().rposition(|(_, count)| *count > 0).unwrap_or(0);
     for (from, count) in &bars[first..=last] {
         let bar = "█".repeat(usize::try_from(count * 40 / most).unwrap_or(40));
-        write!(text, "\n {from:>9} µs  {count:>8}  {bar}").expect("a string takes all");
+        text += &format!("\n {from:>9} µs  {count:>8}  {bar}");
     }
     text
 }

@@ -7,6 +7,7 @@ use super::node::{Message, Node, Output, View};
 use super::registry::Registry;
 use super::request_id::RequestId;
 use super::server::{Semantics, Server};
+use super::setup::Roles;
 use simnet::lab::{self, history_of};
 use simnet::linearizability::{self, Keyed, Specification};
 use simnet::monitor::{Happening, Judgement, Marks, Monitor, Nodes, Violation};
@@ -46,10 +47,9 @@ pub(super) const END: char = ';';
 const SHOWN: usize = 300;
 
 /// Watches (1) and (2).
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Invariants {
-    server: NodeId,
-    semantics: Semantics,
+    is_at_most_once: bool,
     /// The calls that have reached the server, and in which of its lives.
     arrived: BTreeMap<(NodeId, u16), u32>,
     newest: BTreeMap<NodeId, u16>,
@@ -69,27 +69,9 @@ pub struct Invariants {
 }
 
 impl Invariants {
-    /// The rules for this server and its clients.
-    pub fn new(server: NodeId) -> Self {
-        Self::of(server, Semantics::AtMostOnce)
-    }
-
     /// The rules of these semantics. At-least-once semantics promises neither (1) nor (2): then the monitor only recognises situations.
-    pub fn of(server: NodeId, semantics: Semantics) -> Self {
-        Invariants {
-            server,
-            semantics,
-            arrived: BTreeMap::new(),
-            newest: BTreeMap::new(),
-            lives: 0,
-            open: BTreeMap::new(),
-            appended: BTreeSet::new(),
-            answered: BTreeSet::new(),
-            unproven: BTreeSet::new(),
-            carried_out: 0,
-            seen: BTreeMap::new(),
-            there: BTreeSet::new(),
-        }
+    pub fn of(semantics: Semantics) -> Self {
+        Invariants { is_at_most_once: semantics == Semantics::AtMostOnce, ..Invariants::default() }
     }
 
     /// Looks at what is new in the registry, or at all of it.
@@ -133,11 +115,8 @@ impl Invariants {
                 if self.appended.contains(&append) && !self.there.insert(append) {
                     let times = value.matches(text).count();
                     let got = format!("it was carried out {times} times: {key} = {}", short(value, SHOWN));
-                    return Err(Violation::new(
-                        ONCE,
-                        format!("append {text} to {key} once, or not at all"),
-                        got,
-                    ));
+                    let expected = format!("append {text} to {key} once, or not at all");
+                    return Err(Violation::new(ONCE, expected, got));
                 }
             }
         }
@@ -193,10 +172,10 @@ impl Monitor<Node> for Invariants {
                     self.unproven.insert(append);
                 }
             }
-            Happening::Crashed { node } if *node == self.server => self.lives += 1,
-            Happening::Handled { node } | Happening::Restarted { node } if *node == self.server => {
+            Happening::Crashed { node } if *node == Roles::SERVER => self.lives += 1,
+            Happening::Handled { node } | Happening::Restarted { node } if *node == Roles::SERVER => {
                 if let Some(Node::Server(server)) = nodes.process(*node)
-                    && self.semantics == Semantics::AtMostOnce
+                    && self.is_at_most_once
                 {
                     self.look(server, matches!(happening, Happening::Restarted { .. }))?;
                 }

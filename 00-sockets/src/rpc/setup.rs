@@ -2,7 +2,7 @@
 
 use super::call::Call;
 use super::client::Client;
-use super::node::{Node, Output, View};
+use super::node::{Node, Output};
 use super::request_id::RequestId;
 use super::rules::{ANSWERED, END, Invariants, judge_history};
 use super::server::{Semantics, Server};
@@ -15,7 +15,7 @@ use simnet::local::transport::TransportKind;
 use simnet::random::Purpose;
 use simnet::swarm::{Storm, Swarm};
 use simnet::trace::Name;
-use simnet::{Cluster, Judgement, NodeId, Observe, Random, RandomSource, Sim, Trial};
+use simnet::{Cluster, Judgement, NodeId, Random, RandomSource, Sim, Trial};
 use std::fmt;
 use std::time::Duration;
 
@@ -138,7 +138,7 @@ impl Setup for Roles {
 
     /// At-least-once semantics promises neither (1) nor (2), so these are not checked then.
     fn rules(&self) -> Invariants {
-        Invariants::of(Roles::SERVER, self.semantics)
+        Invariants::of(self.semantics)
     }
 
     /// Draws the patience from less than a message's delay to many times it.
@@ -192,8 +192,8 @@ impl Setup for Roles {
             Some(Node::Client(client)) => client.begun,
             _ => 0,
         });
-        let (registry, carried_out) = match process(Roles::SERVER).map(Observe::view) {
-            Some(View::Server { registry, carried_out }) => (json!(registry), json!(carried_out)),
+        let (registry, carried_out) = match process(Roles::SERVER) {
+            Some(Node::Server(server)) => (json!(server.registry), json!(server.carried_out)),
             _ => (Value::Null, Value::Null),
         };
         facts([
@@ -286,12 +286,6 @@ impl Scene {
     }
 }
 
-impl fmt::Display for Scene {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.episode().fmt(f)
-    }
-}
-
 fn is_done(node: Option<&Node>) -> bool {
     matches!(node, Some(Node::Client(client)) if client.is_done())
 }
@@ -299,10 +293,4 @@ fn is_done(node: Option<&Node>) -> bool {
 /// Whether these clients have made all their calls.
 pub fn all_done(sim: &Sim<Node>, clients: &[NodeId]) -> bool {
     clients.iter().all(|client| is_done(sim.process(*client)))
-}
-
-/// Judges (3): whether some order of the calls explains the answers.
-#[deprecated(note = "conclude the run with `judge_history`")]
-pub fn check_history(sim: &mut Sim<Node>) {
-    sim.conclude(judge_history(sim.outputs()));
 }

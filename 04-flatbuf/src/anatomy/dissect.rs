@@ -38,6 +38,9 @@ pub fn dissect(schema: &Schema, bytes: &[u8]) -> Anatomy {
     walk.found
 }
 
+/// How the walk over one value has ended.
+type Walked = Result<(), Malformed>;
+
 struct Walk<'a> {
     schema: &'a Schema,
     buffer: Buffer<'a>,
@@ -54,7 +57,7 @@ impl Walk<'_> {
         self.found.spans.push(Span { at, length, text: text.into() });
     }
 
-    fn note_trouble(&mut self, what: &str, walked: Result<(), Malformed>) {
+    fn note_trouble(&mut self, what: &str, walked: Walked) {
         if let Err(why) = walked {
             self.found.trouble.push(format!("{what}: {why}"));
         }
@@ -72,7 +75,7 @@ impl Walk<'_> {
         has_room
     }
 
-    fn root(&mut self) -> Result<(), Malformed> {
+    fn root(&mut self) -> Walked {
         let at = self.buffer.follow(0, "the offset of the root table")?;
         self.note(0, 4, format!("the root table is at {at}"));
         if let Some(expected) = &self.schema.identifier {
@@ -86,7 +89,7 @@ impl Walk<'_> {
         }
     }
 
-    fn table(&mut self, name: &str, at: usize, depth: usize) -> Result<(), Malformed> {
+    fn table(&mut self, name: &str, at: usize, depth: usize) -> Walked {
         if !self.has_room(depth) || !self.is_new(at, name) {
             return Ok(());
         }
@@ -94,29 +97,21 @@ impl Walk<'_> {
         let table = Table::new(self.buffer, at)?;
         let short = short(name);
         let way = if table.vtable <= at { "back" } else { "further on" };
-        self.note(
-            at,
-            4,
-            format!("{short}: its vtable is {} bytes {way}, at {}", at.abs_diff(table.vtable), table.vtable),
-        );
+        let distance = at.abs_diff(table.vtable);
+        self.note(at, 4, format!("{short}: its vtable is {distance} bytes {way}, at {}", table.vtable));
         self.vtable(short, object, &table)?;
         for (id, field) in &object.fields {
             let Some(place) = table.field(*id)? else { continue };
             let label = format!("  {}", field.name);
             // The field before a union, or before a vector of unions, has the number of each member.
             let before = id.checked_sub(1).map(|id| table.field(id)).transpose()?.flatten();
-            let walked = match &field.kind {
-                Type::Vector(of) if matches!(**of, Type::Union(_)) => {
-                    self.unions(&label, of, place, before, depth)
-                }
-                kind => self.value(&label, kind, place, before, depth),
-            };
+            let walked = self.value(&label, &field.kind, place, before, depth);
             self.note_trouble(&format!("{short}.{}", field.name), walked);
         }
         Ok(())
     }
 
-    fn vtable(&mut self, name: &str, object: &Object, table: &Table<'_>) -> Result<(), Malformed> {
+    fn vtable(&mut self, name: &str, object: &Object, table: &Table<'_>) -> Walked {
         let (at, length) = (table.vtable, table.vtable_length);
         if !self.is_new(at, "a vtable") {
             return Ok(());
@@ -141,15 +136,9 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// A value of this type at `at`. `member` is the place of the number of a union's member; only unions use it.
-    fn value(
-        &mut self,
-        label: &str,
-        kind: &Type,
-        at: usize,
-        member: Option<usize>,
-        depth: usize,
-    ) -> Result<(), Malformed> {
+    /// A value of this type at `at`. `member` is the place of the number of a union's member, or for a vector of unions that of the offset to their
+    /// numbers; nothing else uses it.
+    fn value(&mut self, label: &str, kind: &Type, at: usize, member: Option<usize>, depth: usize) -> Walked {
         if !self.has_room(depth) {
             return Ok(());
         }
@@ -175,7 +164,10 @@ impl Walk<'_> {
             }
             Type::Vector(of) => {
                 let to = self.offset(label, at)?;
-                self.vector(label, of, to, None, depth)
+                let members = member.filter(|_| matches!(**of, Type::Union(_)));
+                let members =
+                    members.map(|at| self.buffer.follow(at, "the members of a vector")).transpose()?;
+                self.vector(label, of, to, members, depth)
             }
             Type::Union(name) => self.union(label, name, at, member, depth),
             Type::Array(of, length) => {
@@ -189,14 +181,7 @@ impl Walk<'_> {
     }
 
     /// A union's value at `at`: an offset to a table, a struct or a string, as the number at `member` says.
-    fn union(
-        &mut self,
-        label: &str,
-        name: &str,
-        at: usize,
-        member: Option<usize>,
-        depth: usize,
-    ) -> Result<(), Malformed> {
+    fn union(&mut self, label: &str, name: &str, at: usize, member: Option<usize>, depth: usize) -> Walked {
         let number = match member {
             Some(at) => self.buffer.slice(at, 1, "the member of a union")?[0],
             None => 0,
@@ -223,20 +208,6 @@ impl Walk<'_> {
         }
     }
 
-    /// A vector of unions; the offset at `members` leads to the vector of their members' numbers.
-    fn unions(
-        &mut self,
-        label: &str,
-        of: &Type,
-        at: usize,
-        members: Option<usize>,
-        depth: usize,
-    ) -> Result<(), Malformed> {
-        let to = self.offset(label, at)?;
-        let members = members.map(|at| self.buffer.follow(at, "the members of a vector")).transpose()?;
-        self.vector(label, of, to, members, depth)
-    }
-
     /// The target of the offset at `at`.
     fn offset(&mut self, label: &str, at: usize) -> Result<usize, Malformed> {
         let to = self.buffer.follow(at, "an offset")?;
@@ -244,14 +215,14 @@ impl Walk<'_> {
         Ok(to)
     }
 
-    fn structure(&mut self, label: &str, object: &Object, at: usize, depth: usize) -> Result<(), Malformed> {
+    fn structure(&mut self, label: &str, object: &Object, at: usize, depth: usize) -> Walked {
         for field in object.fields.values() {
             self.value(&format!("{label}.{}", field.name), &field.kind, at + field.offset, None, depth - 1)?;
         }
         Ok(())
     }
 
-    fn text(&mut self, at: usize) -> Result<(), Malformed> {
+    fn text(&mut self, at: usize) -> Walked {
         if !self.is_new(at, "a string") {
             return Ok(());
         }
@@ -265,14 +236,7 @@ impl Walk<'_> {
     }
 
     /// A vector. Where it is one of unions, `members` is the vector of their members' numbers.
-    fn vector(
-        &mut self,
-        label: &str,
-        of: &Type,
-        at: usize,
-        members: Option<usize>,
-        depth: usize,
-    ) -> Result<(), Malformed> {
+    fn vector(&mut self, label: &str, of: &Type, at: usize, members: Option<usize>, depth: usize) -> Walked {
         if !self.is_new(at, &format!("a vector of {of}")) {
             return Ok(());
         }

@@ -2,6 +2,7 @@
 //! none, and its exact percentiles do.
 
 use metrics::Percentiles;
+use std::collections::VecDeque;
 
 /// So many are kept, the last ones: 8 MB.
 const MOST: usize = 1 << 20;
@@ -9,19 +10,16 @@ const MOST: usize = 1 << 20;
 /// The latencies of the last samples, in nanoseconds.
 #[derive(Clone, Default)]
 pub struct Latencies {
-    last: Vec<f64>,
-    oldest: usize,
+    last: VecDeque<f64>,
 }
 
 impl Latencies {
     /// One more.
     pub fn add(&mut self, latency: i64) {
-        if self.last.len() < MOST {
-            self.last.push(latency as f64);
-        } else {
-            self.last[self.oldest] = latency as f64;
-            self.oldest = (self.oldest + 1) % MOST;
+        if self.last.len() == MOST {
+            self.last.pop_front();
         }
+        self.last.push_back(latency as f64);
     }
 
     /// How many are below zero, because the clocks differ.

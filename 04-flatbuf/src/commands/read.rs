@@ -27,25 +27,17 @@ pub struct Arguments {
 pub fn read(arguments: &Arguments) -> Result<ExitCode> {
     let bytes = file::buffer(&arguments.file, arguments.longest)?;
     let limits = Limits { longest: arguments.longest, ..Limits::default() };
-    let read = match (arguments.by_hand, file::is_station(&bytes)) {
-        (true, _) => wire::reader::Topic::read(&bytes)
-            .map(|topic| topic.to_sample().to_string())
-            .map_err(|why| why.to_string()),
-        (false, true) => station::read::read(&bytes, &limits)
-            .map(|message| format!("{message:#?}"))
-            .map_err(|why| why.to_string()),
-        (false, false) => topic::read::read(&bytes, &limits)
-            .map(|topic| topic::read::to_sample(&topic).to_string())
-            .map_err(|why| why.to_string()),
+    let read = || -> Result<String> {
+        Ok(match (arguments.by_hand, file::is_station(&bytes)) {
+            (true, _) => wire::reader::Topic::read(&bytes)?.to_sample().to_string(),
+            (false, true) => format!("{:#?}", station::read::read(&bytes, &limits)?),
+            (false, false) => topic::read::to_sample(&topic::read::read(&bytes, &limits)?).to_string(),
+        })
     };
-    match read {
-        Ok(text) => {
-            say(&text);
-            Ok(ExitCode::SUCCESS)
-        }
-        Err(why) => {
-            say(format_args!("refused: {why}"));
-            Ok(ExitCode::from(BROKEN))
-        }
-    }
+    let (line, status) = match read() {
+        Ok(text) => (text, ExitCode::SUCCESS),
+        Err(why) => (format!("refused: {why}"), ExitCode::from(BROKEN)),
+    };
+    say(line);
+    Ok(status)
 }

@@ -10,19 +10,10 @@ use std::io::Write;
 use std::num::ParseIntError;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::str::FromStr;
 
 /// Numbers with commas between.
-#[derive(Clone)]
-struct Numbers(Vec<u32>);
-
-impl FromStr for Numbers {
-    type Err = ParseIntError;
-
-    fn from_str(text: &str) -> Result<Self, ParseIntError> {
-        let numbers = text.split(',').filter(|_| !text.is_empty()).map(str::parse);
-        Ok(Numbers(numbers.collect::<Result<_, _>>()?))
-    }
+fn numbers(text: &str) -> Result<Box<[u32]>, ParseIntError> {
+    text.split(',').filter(|_| !text.is_empty()).map(str::parse).collect()
 }
 
 /// The arguments of `flatbuf write`.
@@ -40,8 +31,8 @@ pub struct Arguments {
     #[arg(long, default_value = "DATA")]
     name: String,
     /// The numbers, with commas between; "" is an empty vector, as at the end.
-    #[arg(long, default_value = "0,1,2,3,4")]
-    data: Numbers,
+    #[arg(long, default_value = "0,1,2,3,4", value_parser = numbers)]
+    data: Box<[u32]>,
     /// Write it by hand, without generated code: the bytes are the same.
     #[arg(long)]
     by_hand: bool,
@@ -50,7 +41,7 @@ pub struct Arguments {
 /// Writes.
 pub fn write(arguments: &Arguments) -> Result<ExitCode> {
     let Arguments { file, seq_no, ts, name, data, by_hand } = arguments;
-    let sample = Sample { seq_no: *seq_no, ts: *ts, name: name.clone(), data: data.0.clone() };
+    let sample = Sample { seq_no: *seq_no, ts: *ts, name: name.clone(), data: data.to_vec() };
     let bytes =
         if *by_hand { wire::writer::write(&sample) } else { Writer::default().write(&sample).to_vec() };
     text::write(file, |to| to.write_all(&bytes))

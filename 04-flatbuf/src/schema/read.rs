@@ -139,19 +139,16 @@ fn kind(schema: &flat::Schema<'_>, of: flat::Type<'_>) -> Result<Type, Refusal> 
 }
 
 fn simple(schema: &flat::Schema<'_>, base: flat::BaseType, index: i32) -> Result<Type, Refusal> {
-    let place = usize::try_from(index).ok();
-    let enumeration =
-        || place.filter(|at| *at < schema.enums().len()).map(|at| schema.enums().get(at).name());
-    let object = || place.filter(|at| *at < schema.objects().len()).map(|at| schema.objects().get(at).name());
-    let missing = |what| Refusal::value(what, index, "the number of one that the schema has");
+    let place = usize::try_from(index).unwrap_or(usize::MAX);
+    let enumeration = (place < schema.enums().len()).then(|| schema.enums().get(place).name());
+    let object = (place < schema.objects().len()).then(|| schema.objects().get(place).name());
+    let existing = |found: Option<&str>, what| {
+        name(found.ok_or_else(|| Refusal::value(what, index, "the number of one that the schema has"))?)
+    };
     let scalar = match base {
         flat::BaseType::String => return Ok(Type::Text),
-        flat::BaseType::Obj => {
-            return Ok(Type::Object(name(object().ok_or_else(|| missing("the table of a field"))?)?));
-        }
-        flat::BaseType::Union => {
-            return Ok(Type::Union(name(enumeration().ok_or_else(|| missing("the union of a field"))?)?));
-        }
+        flat::BaseType::Obj => return existing(object, "the table of a field").map(Type::Object),
+        flat::BaseType::Union => return existing(enumeration, "the union of a field").map(Type::Union),
         flat::BaseType::Bool => Scalar::Bool,
         flat::BaseType::Byte => Scalar::I8,
         flat::BaseType::UType | flat::BaseType::UByte => Scalar::U8,
@@ -165,9 +162,6 @@ fn simple(schema: &flat::Schema<'_>, base: flat::BaseType, index: i32) -> Result
         flat::BaseType::Double => Scalar::F64,
         other => return Err(Refusal::value("the type of a field", other.0, "one that this program knows")),
     };
-    match (index, enumeration()) {
-        (-1, _) => Ok(Type::Scalar(scalar, None)),
-        (_, Some(of)) => Ok(Type::Scalar(scalar, Some(name(of)?))),
-        (_, None) => Err(missing("the enum of a field")),
-    }
+    let of = (index != -1).then(|| existing(enumeration, "the enum of a field"));
+    Ok(Type::Scalar(scalar, of.transpose()?))
 }

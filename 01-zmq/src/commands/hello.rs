@@ -1,15 +1,12 @@
 //! Request and reply: `server`, `client`.
 
 use super::terminal::{LINGER, say};
-use anyhow::{Result, bail};
-use clap::{Args, Subcommand};
+use anyhow::{Result, anyhow};
+use clap::Subcommand;
 use simnet::delay::Micros;
-use simnet::lab::block_on;
 use simnet::report::wall_clock;
-use std::process::ExitCode;
-use std::time::Duration;
 use zeromq::{RepSocket, ReqSocket, Socket};
-use zmq::endpoint;
+use zmq::endpoint::endpoint;
 use zmq::hello::client::ask;
 use zmq::hello::server::{Event, serve};
 use zmq::relay::{Inbound, outbound};
@@ -17,15 +14,9 @@ use zmq::relay::{Inbound, outbound};
 /// The usual port.
 const PORT: u16 = 5555;
 
-/// The arguments of `zmq hello`.
-#[derive(Args)]
-pub struct Arguments {
-    #[command(subcommand)]
-    role: Role,
-}
-
+/// The programs of `zmq hello`.
 #[derive(Subcommand)]
-enum Role {
+pub enum Role {
     /// Answer `World` to each `Hello`.
     Server {
         /// The port; with 0 the system chooses a free one, and the first line says which.
@@ -56,44 +47,35 @@ enum Role {
 }
 
 /// Serves, or asks.
-pub fn hello(arguments: &Arguments) -> Result<ExitCode> {
-    match &arguments.role {
+pub async fn hello(role: Role) -> Result<()> {
+    match role {
         Role::Server { port, bind, service_time } => {
-            let at = endpoint::endpoint(bind.as_deref().unwrap_or("127.0.0.1"), *port)?;
-            block_on(server(&at, (*service_time).into()))
+            let at = endpoint(bind.as_deref().unwrap_or("127.0.0.1"), port)?;
+            let mut socket = RepSocket::new();
+            let inbound = Inbound::open(&at, &mut socket).await?;
+            say(&format!("listening on {} (REP)", inbound.address));
+            let told = |event| match event {
+                Event::Answered(reply) => say(&format!("answered: {reply}")),
+                Event::Gone(why) => say(&format!("could not answer: {why}")),
+                Event::Malformed(why) => say(&format!("passed over what is no request: {why}")),
+            };
+            match serve(&mut socket, service_time.into(), told).await {}
         }
         Role::Client { ip, port, requests, patience } => {
-            block_on(client(&endpoint::endpoint(ip, *port)?, *requests, (*patience).into()))
+            let mut socket = ReqSocket::new();
+            let outbound = outbound::connect(&mut socket, &endpoint(&ip, port)?, patience.into()).await?;
+            let begun = wall_clock();
+            for number in 1..=requests {
+                let asked = ask(&mut socket, patience.into()).await;
+                asked.map_err(|error| anyhow!("request {number} of {requests}: {error}"))?;
+                say(&format!("request {number}: World"));
+            }
+            let micros = wall_clock().saturating_sub(begun).as_micros();
+            // Without a request, our side of the handshake may still be on its way.
+            drop(socket);
+            outbound.finish(LINGER).await?;
+            say(&format!("{requests} replies in {}.{:03} ms", micros / 1000, micros % 1000));
+            Ok(())
         }
     }
-}
-
-async fn server(at: &str, service_time: Duration) -> Result<ExitCode> {
-    let mut socket = RepSocket::new();
-    let inbound = Inbound::open(at, &mut socket).await?;
-    say(&format!("listening on {} (REP)", inbound.address));
-    let told = |event| match event {
-        Event::Answered(reply) => say(&format!("answered: {reply}")),
-        Event::Gone(why) => say(&format!("could not answer: {why}")),
-        Event::Malformed(why) => say(&format!("passed over what is no request: {why}")),
-    };
-    match serve(&mut socket, service_time, told).await {}
-}
-
-async fn client(server: &str, requests: u32, patience: Duration) -> Result<ExitCode> {
-    let mut socket = ReqSocket::new();
-    let outbound = outbound::connect(&mut socket, server, patience).await?;
-    let begun = wall_clock();
-    for number in 1..=requests {
-        if let Err(error) = ask(&mut socket, patience).await {
-            bail!("request {number} of {requests}: {error}");
-        }
-        say(&format!("request {number}: World"));
-    }
-    let micros = wall_clock().saturating_sub(begun).as_micros();
-    // Without a request, our side of the handshake may still be on its way.
-    drop(socket);
-    outbound.finish(LINGER).await?;
-    say(&format!("{requests} replies in {}.{:03} ms", micros / 1000, micros % 1000));
-    Ok(ExitCode::SUCCESS)
 }

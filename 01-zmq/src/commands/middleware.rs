@@ -7,7 +7,6 @@ use clap::{Args, Subcommand};
 use hdrhistogram::Histogram;
 use simnet::Random;
 use simnet::campaign::parse_seed;
-use simnet::lab::block_on;
 use simnet::random::Purpose;
 use simnet::report::UNDECIDED;
 use simnet::text::{self, warn};
@@ -16,7 +15,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 use zmq::middleware::application::{Publisher, Subscriber};
-use zmq::middleware::config::Config;
+use zmq::middleware::config::{Config, Dissemination};
 use zmq::middleware::discovery::Expected;
 use zmq::middleware::frequency::Frequency;
 use zmq::middleware::message::{Endpoint, Role};
@@ -26,28 +25,79 @@ use zmq::middleware::shell::{Desk, ShellError, Sockets, take_part};
 use zmq::middleware::topic::Topic;
 use zmq::middleware::turn::Output;
 
-/// The arguments of `zmq middleware`.
-#[derive(Args)]
-pub struct Arguments {
-    #[command(subcommand)]
-    role: Program,
-}
-
+/// The programs of `zmq middleware`.
 #[derive(Subcommand)]
-enum Program {
+pub enum Program {
     /// Registers the participants, and lets all begin and end together
-    Discovery(DiscoveryArguments),
+    Discovery {
+        /// The number of publishers to wait for
+        #[arg(short = 'P', long = "publishers", value_name = "numPubs", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1000))]
+        publishers: u32,
+        /// The number of subscribers to wait for
+        #[arg(short = 'S', long = "subscribers", value_name = "numSubs", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1000))]
+        subscribers: u32,
+        /// The address to listen at
+        #[arg(short, long, default_value = "127.0.0.1")]
+        address: String,
+        /// The port; 0 for any that is free
+        #[arg(short, long, default_value_t = 5555)]
+        port: u16,
+        #[command(flatten)]
+        common: Common,
+    },
     /// Measures its topics, and publishes the samples
-    Publisher(PublisherArguments),
+    Publisher {
+        /// Its name
+        #[arg(short, long, default_value = "pub")]
+        name: String,
+        /// The address that it listens at, and that the other programs use
+        #[arg(short, long, default_value = "127.0.0.1")]
+        address: String,
+        /// The port; 0 for any that is free
+        #[arg(short, long, default_value_t = 5577)]
+        port: u16,
+        /// How many topics it publishes, drawn from nine
+        #[arg(short = 'T', long = "num_topics", default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=9))]
+        num_topics: u8,
+        /// How many times a second it measures each of them; less than once is possible, such as 0.25
+        #[arg(short, long, default_value = "1", allow_hyphen_values = true)]
+        frequency: Frequency,
+        /// How many times it measures
+        #[arg(short, long, default_value_t = 1000)]
+        iters: u64,
+        #[command(flatten)]
+        membership: Membership,
+    },
     /// Receives all samples of its topics
-    Subscriber(SubscriberArguments),
+    Subscriber {
+        /// Its name
+        #[arg(short, long, default_value = "sub")]
+        name: String,
+        /// How many topics it subscribes to, drawn from nine
+        #[arg(short = 'T', long = "num_topics", default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=9))]
+        num_topics: u8,
+        #[command(flatten)]
+        membership: Membership,
+    },
     /// Passes all samples on, with `Strategy=Broker`
-    Broker(BrokerArguments),
+    Broker {
+        /// Its name
+        #[arg(short, long, default_value = "broker")]
+        name: String,
+        /// The address that it listens at, and that the other programs use
+        #[arg(short, long, default_value = "127.0.0.1")]
+        address: String,
+        /// The port; 0 for any that is free
+        #[arg(short, long, default_value_t = 5578)]
+        port: u16,
+        #[command(flatten)]
+        membership: Membership,
+    },
 }
 
 /// The flags of all programs.
 #[derive(Args)]
-struct Common {
+pub struct Common {
     /// The configuration; all programs must be given the same
     #[arg(short, long, default_value = "config.ini")]
     config: PathBuf,
@@ -59,27 +109,9 @@ struct Common {
     within: Option<u64>,
 }
 
-#[derive(Args)]
-struct DiscoveryArguments {
-    /// The number of publishers to wait for
-    #[arg(short = 'P', long = "publishers", value_name = "numPubs", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1000))]
-    publishers: u32,
-    /// The number of subscribers to wait for
-    #[arg(short = 'S', long = "subscribers", value_name = "numSubs", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1000))]
-    subscribers: u32,
-    /// The address to listen at
-    #[arg(short, long, default_value = "127.0.0.1")]
-    address: String,
-    /// The port; 0 for any that is free
-    #[arg(short, long, default_value_t = 5555)]
-    port: u16,
-    #[command(flatten)]
-    common: Common,
-}
-
 /// The flags of all participants.
 #[derive(Args)]
-struct Membership {
+pub struct Membership {
     /// The address of the discovery
     #[arg(short, long, default_value = "localhost:5555", value_name = "HOST:PORT", value_parser = parse_endpoint)]
     discovery: Endpoint,
@@ -93,57 +125,6 @@ struct Membership {
     common: Common,
 }
 
-#[derive(Args)]
-struct PublisherArguments {
-    /// Its name
-    #[arg(short, long, default_value = "pub")]
-    name: String,
-    /// The address that it listens at, and that the other programs use
-    #[arg(short, long, default_value = "127.0.0.1")]
-    address: String,
-    /// The port; 0 for any that is free
-    #[arg(short, long, default_value_t = 5577)]
-    port: u16,
-    /// How many topics it publishes, drawn from nine
-    #[arg(short = 'T', long = "num_topics", default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=9))]
-    num_topics: u8,
-    /// How many times a second it measures each of them; less than once is possible, such as 0.25
-    #[arg(short, long, default_value = "1", allow_hyphen_values = true)]
-    frequency: Frequency,
-    /// How many times it measures
-    #[arg(short, long, default_value_t = 1000)]
-    iters: u64,
-    #[command(flatten)]
-    membership: Membership,
-}
-
-#[derive(Args)]
-struct SubscriberArguments {
-    /// Its name
-    #[arg(short, long, default_value = "sub")]
-    name: String,
-    /// How many topics it subscribes to, drawn from nine
-    #[arg(short = 'T', long = "num_topics", default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=9))]
-    num_topics: u8,
-    #[command(flatten)]
-    membership: Membership,
-}
-
-#[derive(Args)]
-struct BrokerArguments {
-    /// Its name
-    #[arg(short, long, default_value = "broker")]
-    name: String,
-    /// The address that it listens at, and that the other programs use
-    #[arg(short, long, default_value = "127.0.0.1")]
-    address: String,
-    /// The port; 0 for any that is free
-    #[arg(short, long, default_value_t = 5578)]
-    port: u16,
-    #[command(flatten)]
-    membership: Membership,
-}
-
 /// `HOST:PORT`.
 fn parse_endpoint(text: &str) -> Result<Endpoint, String> {
     let wrong = || format!("read `{text}`, expected HOST:PORT, such as localhost:5555");
@@ -153,24 +134,23 @@ fn parse_endpoint(text: &str) -> Result<Endpoint, String> {
 }
 
 /// Runs one of the programs.
-pub fn middleware(arguments: &Arguments) -> Result<ExitCode> {
-    let done = match &arguments.role {
-        Program::Discovery(arguments) => discovery(arguments),
-        Program::Publisher(arguments) => {
-            let application =
-                Publisher::new(arguments.num_topics.into(), arguments.frequency, arguments.iters);
-            let listen = Endpoint { address: arguments.address.clone(), port: arguments.port };
-            let application = AnyApplication::Publisher(application);
-            participant(&arguments.name, Role::Publisher, application, Some(listen), &arguments.membership)
+pub async fn middleware(program: Program) -> Result<ExitCode> {
+    let done = match program {
+        Program::Discovery { publishers, subscribers, address, port, common } => {
+            let expected = Expected { publishers, subscribers, dissemination: dissemination(&common)? };
+            discovery(&Endpoint { address, port }, expected, &common).await
         }
-        Program::Subscriber(arguments) => {
-            let application = AnyApplication::Subscriber(Subscriber::new(arguments.num_topics.into()));
-            participant(&arguments.name, Role::Subscriber, application, None, &arguments.membership)
+        Program::Publisher { name, address, port, num_topics, frequency, iters, membership } => {
+            let application = AnyApplication::Publisher(Publisher::new(num_topics.into(), frequency, iters));
+            participant(&name, application, Some(Endpoint { address, port }), &membership).await
         }
-        Program::Broker(arguments) => {
+        Program::Subscriber { name, num_topics, membership } => {
+            let application = AnyApplication::Subscriber(Subscriber::new(num_topics.into()));
+            participant(&name, application, None, &membership).await
+        }
+        Program::Broker { name, address, port, membership } => {
             let application = AnyApplication::Subscriber(Subscriber::broker());
-            let listen = Endpoint { address: arguments.address.clone(), port: arguments.port };
-            participant(&arguments.name, Role::Broker, application, Some(listen), &arguments.membership)
+            participant(&name, application, Some(Endpoint { address, port }), &membership).await
         }
     };
     match done {
@@ -183,66 +163,49 @@ pub fn middleware(arguments: &Arguments) -> Result<ExitCode> {
     }
 }
 
-fn read_config(common: &Common) -> Result<Config> {
+/// How samples travel, by the configuration.
+fn dissemination(common: &Common) -> Result<Dissemination> {
     let path = common.config.display();
     let text = text::read(&common.config)
         .map_err(|why| anyhow::anyhow!("{why}; say where the configuration is with -c"))?;
-    Config::read(&text).map_err(|why| anyhow::anyhow!("{path}, {why}"))
+    Config::read(&text).map(|config| config.dissemination).map_err(|why| anyhow::anyhow!("{path}, {why}"))
 }
 
-fn discovery(arguments: &DiscoveryArguments) -> Result<()> {
-    let config = read_config(&arguments.common)?;
-    let expected = Expected {
-        publishers: arguments.publishers,
-        subscribers: arguments.subscribers,
-        dissemination: config.dissemination,
-    };
-    let endpoint = Endpoint { address: arguments.address.clone(), port: arguments.port };
-    let quiet = arguments.common.loglevel == LogLevel::Warning;
-    block_on(async {
-        let (desk, port) = Desk::open(&endpoint, expected).await?;
-        let (address, dissemination) = (&endpoint.address, config.dissemination);
-        say(&format!("discovery listens on {address}:{port}, dissemination {dissemination}"));
-        let tell = |line: String| {
-            if !quiet {
-                say(&line);
-            }
-        };
-        Ok(desk.serve(arguments.common.within.map(Duration::from_secs), tell).await?)
-    })
+async fn discovery(endpoint: &Endpoint, expected: Expected, common: &Common) -> Result<()> {
+    let (desk, port) = Desk::open(endpoint, expected).await?;
+    say(&format!(
+        "discovery listens on {}:{port}, dissemination {}",
+        endpoint.address, expected.dissemination
+    ));
+    Ok(desk.serve(common.within.map(Duration::from_secs), |line| common.loglevel.info(&line)).await?)
 }
 
-fn participant(
+async fn participant(
     name: &str,
-    role: Role,
     application: AnyApplication,
     mut endpoint: Option<Endpoint>,
-    membership: &Membership,
+    Membership { discovery, seed, patience, common }: &Membership,
 ) -> Result<()> {
-    let Membership { discovery, seed, patience, common } = membership;
-    let config = read_config(common)?;
-    let mut voice = Voice::new(name, role, common.loglevel);
-    block_on(async {
-        let patience = Duration::from_secs(*patience);
-        let (sockets, port) = Sockets::open(discovery, endpoint.as_ref(), patience).await?;
-        if let Some(endpoint) = &mut endpoint {
-            endpoint.port = port;
-            say(&format!("{name} can be heard at {endpoint}"));
+    let dissemination = dissemination(common)?;
+    let (sockets, port) = Sockets::open(discovery, endpoint.as_ref(), Duration::from_secs(*patience)).await?;
+    if let Some(endpoint) = &mut endpoint {
+        endpoint.port = port;
+        say(&format!("{name} can be heard at {endpoint}"));
+    }
+    let session = u64::from(std::process::id()) << 32 | u64::from(port);
+    let identity = Identity { name: name.to_string(), endpoint, dissemination, session };
+    // TCP loses nothing while the connection lasts, so nothing is sent twice.
+    let participant = Participant::new(identity, application, None);
+    let (role, level) = (participant.role(), common.loglevel);
+    let mut voice = Voice { name, role, level, published: 0, latencies: BTreeMap::new() };
+    let random = Random::new(*seed, Purpose::Node(stream_of(name)));
+    let odd = |line: String| {
+        if level >= LogLevel::Debug {
+            warn(format_args!("{name}: {line}"));
         }
-        let session = u64::from(std::process::id()) << 32 | u64::from(port);
-        let identity =
-            Identity { name: name.to_string(), endpoint, dissemination: config.dissemination, session };
-        // TCP loses nothing while the connection lasts, so nothing is sent twice.
-        let participant = Participant::new(identity, application, None);
-        let random = Random::new(*seed, Purpose::Node(stream_of(name)));
-        let odd = |line: String| {
-            if common.loglevel >= LogLevel::Debug {
-                warn(format_args!("{name}: {line}"));
-            }
-        };
-        let within = common.within.map(Duration::from_secs);
-        Ok(take_part(participant, sockets, random, within, |output| voice.say(output), odd).await?)
-    })
+    };
+    let within = common.within.map(Duration::from_secs);
+    Ok(take_part(participant, sockets, random, within, |output| voice.say(output), odd).await?)
 }
 
 /// The stream of random numbers of a name (FNV-1a): other names draw other topics under the same seed.
@@ -259,11 +222,7 @@ struct Voice<'a> {
     latencies: BTreeMap<Topic, Histogram<u64>>,
 }
 
-impl<'a> Voice<'a> {
-    fn new(name: &'a str, role: Role, level: LogLevel) -> Self {
-        Voice { name, role, level, published: 0, latencies: BTreeMap::new() }
-    }
-
+impl Voice<'_> {
     fn say(&mut self, output: &Output) {
         let (name, debug, info) = (self.name, self.level >= LogLevel::Debug, self.level >= LogLevel::Info);
         match output {

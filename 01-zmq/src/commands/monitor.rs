@@ -3,11 +3,9 @@
 use super::terminal::say;
 use anyhow::Result;
 use clap::{Args, ValueEnum};
-use futures_util::{Stream, StreamExt};
+use futures_util::StreamExt;
 use simnet::delay::Micros;
-use simnet::lab::block_on;
 use std::future::pending;
-use std::process::ExitCode;
 use std::sync::Arc;
 use tokio::task::yield_now;
 use zeromq::{PubSocket, PullSocket, RepSocket, RouterSocket, Socket, SocketRecv, SubSocket};
@@ -58,13 +56,13 @@ enum Kind {
 }
 
 /// Opens a socket, and shows its events. Received messages are discarded.
-pub fn monitor(arguments: &Arguments) -> Result<ExitCode> {
+pub async fn monitor(arguments: &Arguments) -> Result<()> {
     match arguments.kind {
-        Kind::Rep => block_on(show::<RepSocket>(throw_away, arguments)),
-        Kind::Pull => block_on(show::<PullSocket>(throw_away, arguments)),
-        Kind::Router => block_on(show::<RouterSocket>(throw_away, arguments)),
-        Kind::Sub => block_on(show::<SubSocket>(throw_away, arguments)),
-        Kind::Pub => block_on(show::<PubSocket>(async |_| pending().await, arguments)),
+        Kind::Rep => show::<RepSocket>(throw_away, arguments).await,
+        Kind::Pull => show::<PullSocket>(throw_away, arguments).await,
+        Kind::Router => show::<RouterSocket>(throw_away, arguments).await,
+        Kind::Sub => show::<SubSocket>(throw_away, arguments).await,
+        Kind::Pub => show::<PubSocket>(async |_| pending().await, arguments).await,
     }
 }
 
@@ -73,20 +71,30 @@ async fn throw_away(socket: &mut impl SocketRecv) {
     let _ = socket.recv().await;
 }
 
-async fn show<S: Socket>(receive: impl AsyncFn(&mut S), arguments: &Arguments) -> Result<ExitCode> {
+async fn show<S: Socket>(receive: impl AsyncFn(&mut S), arguments: &Arguments) -> Result<()> {
     let mut socket = S::new();
-    let mut events = watch(&mut socket);
-    let outside = match &arguments.connect {
-        Some(at) => {
-            let at = endpoint::endpoint(at, arguments.port)?;
-            outbound::connect(&mut socket, &at, arguments.patience.into()).await?;
-            Outside::Peer(at)
-        }
-        None => {
-            let at = arguments.bind.as_deref().unwrap_or("127.0.0.1");
-            let at = endpoint::endpoint(at, arguments.port)?;
-            let sent_away = Arc::new(|why| say(&format!("sent away: {why}")));
-            Outside::Inbound(Inbound::with(&at, &mut socket, Rules { sent_away, ..Rules::default() }).await?)
+    let mut events = watch(&mut socket).take(arguments.events.unwrap_or(usize::MAX));
+    let at = arguments.connect.as_deref().or(arguments.bind.as_deref()).unwrap_or("127.0.0.1");
+    let at = endpoint::endpoint(at, arguments.port)?;
+    let inbound = if arguments.connect.is_some() {
+        outbound::connect(&mut socket, &at, arguments.patience.into()).await?;
+        None
+    } else {
+        let sent_away = Arc::new(|why| say(&format!("sent away: {why}")));
+        Some(Inbound::with(&at, &mut socket, Rules { sent_away, ..Rules::default() }).await?)
+    };
+    let telling = async {
+        while let Some((mut event, connected)) = events.next().await {
+            // The socket sees the connections of its proxy. The line gives the address outside instead.
+            if let Event::Listening(address)
+            | Event::Accepted(_, address)
+            | Event::Connected(_, address)
+            | Event::Disconnected(_, address) = &mut event
+            {
+                *address = inbound.as_ref().map_or_else(|| at.clone(), |inbound| inbound.outside(address));
+            }
+            let open = if connected == 1 { "connection" } else { "connections" };
+            say(&format!("{event} ({connected} {open} open)"));
         }
     };
     let receiving = async {
@@ -97,47 +105,8 @@ async fn show<S: Socket>(receive: impl AsyncFn(&mut S), arguments: &Arguments) -
         }
     };
     tokio::select! {
-        () = tell(&mut events, &outside, arguments.events.unwrap_or(usize::MAX)) => {}
+        () = telling => {}
         () = receiving => {}
     }
-    Ok(ExitCode::SUCCESS)
-}
-
-/// The socket sees the connections of its proxy. This gives the peers' addresses instead.
-enum Outside {
-    /// The socket listens behind this inbound proxy.
-    Inbound(Inbound),
-    /// The socket's outbound proxy leads to this peer.
-    Peer(String),
-}
-
-impl Outside {
-    /// The outside address for the socket's address `inside`.
-    fn name(&self, inside: &str) -> String {
-        match self {
-            Outside::Inbound(inbound) => inbound.outside(inside),
-            Outside::Peer(peer) => peer.clone(),
-        }
-    }
-
-    fn sees(&self, event: Event) -> Event {
-        match event {
-            Event::Listening(at) => Event::Listening(self.name(&at)),
-            Event::Accepted(connection, from) => Event::Accepted(connection, self.name(&from)),
-            Event::Connected(connection, to) => Event::Connected(connection, self.name(&to)),
-            Event::Disconnected(connection, from) => Event::Disconnected(connection, self.name(&from)),
-            event => event,
-        }
-    }
-}
-
-async fn tell(events: &mut (impl Stream<Item = (Event, usize)> + Unpin), outside: &Outside, most: usize) {
-    let mut told = 0;
-    while told < most {
-        let Some((event, connected)) = events.next().await else { return };
-        let event = outside.sees(event);
-        let open = if connected == 1 { "connection" } else { "connections" };
-        say(&format!("{event} ({connected} {open} open)"));
-        told += 1;
-    }
+    Ok(())
 }

@@ -1,5 +1,6 @@
 //! Options that several programs share: the address to listen on, time limits, and the log level.
 
+use super::terminal::say;
 use clap::Args;
 use simnet::delay::Micros;
 
@@ -47,4 +48,13 @@ pub enum LogLevel {
     /// Also each step of a request.
     #[value(alias = "10")]
     Debug,
+}
+
+impl LogLevel {
+    /// Prints a line, unless only errors are wanted.
+    pub fn info(self, line: &str) {
+        if self >= LogLevel::Info {
+            say(line);
+        }
+    }
 }

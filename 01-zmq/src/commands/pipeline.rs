@@ -6,8 +6,8 @@ use clap::{Args, Subcommand};
 use futures_util::{Stream, StreamExt};
 use simnet::campaign::parse_seed;
 use simnet::delay::Micros;
-use simnet::lab::block_on;
 use simnet::report::BROKEN;
+use std::future::ready;
 use std::io::Write;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -31,15 +31,9 @@ const TASKS: u16 = 5557;
 /// The usual port of the sink.
 const RESULTS: u16 = 5558;
 
-/// The arguments of `zmq pipeline`.
-#[derive(Args)]
-pub struct Arguments {
-    #[command(subcommand)]
-    role: Role,
-}
-
+/// The programs of `zmq pipeline`.
 #[derive(Subcommand)]
-enum Role {
+pub enum Role {
     /// Push a batch of tasks to the workers, once they are there.
     Source(Source),
     /// Do tasks, and push their results to the sink.
@@ -49,7 +43,7 @@ enum Role {
 }
 
 #[derive(Args)]
-struct Source {
+pub struct Source {
     /// The sink: a host, tcp://HOST:PORT or ipc://PATH.
     #[arg(default_value = "127.0.0.1")]
     sink: String,
@@ -80,7 +74,7 @@ struct Source {
 }
 
 #[derive(Args)]
-struct Worker {
+pub struct Worker {
     /// The source: a host, tcp://HOST:PORT or ipc://PATH.
     #[arg(default_value = "127.0.0.1", requires = "sink")]
     source: String,
@@ -99,7 +93,7 @@ struct Worker {
 }
 
 #[derive(Args)]
-struct Sink {
+pub struct Sink {
     /// The port; with 0 the system chooses a free one, and the first line says which.
     #[arg(long, default_value_t = RESULTS)]
     port: u16,
@@ -112,11 +106,11 @@ struct Sink {
 }
 
 /// Runs a source, a worker or a sink.
-pub fn pipeline(arguments: &Arguments) -> Result<ExitCode> {
-    match &arguments.role {
-        Role::Source(source) => block_on(deal_out(source)),
-        Role::Worker(worker) => block_on(labour(worker)),
-        Role::Sink(sink) => block_on(gather(sink)),
+pub async fn pipeline(role: Role) -> Result<ExitCode> {
+    match role {
+        Role::Source(source) => deal_out(&source).await,
+        Role::Worker(worker) => labour(&worker).await,
+        Role::Sink(sink) => gather(&sink).await,
     }
 }
 
@@ -124,19 +118,23 @@ async fn deal_out(source: &Source) -> Result<ExitCode> {
     let patience: Duration = source.patience.into();
     let mut to_sink = PushSocket::new();
     let at = endpoint::endpoint(source.bind.as_deref().unwrap_or("127.0.0.1"), source.port)?;
-    let mut workers = Workers::listen(&at).await?;
-    say(&format!("listening on {} (PUSH)", workers.inbound.address));
+    let (mut socket, mut events, mut inbound) = listen_for_workers(&at).await?;
+    say(&format!("listening on {} (PUSH)", inbound.address));
     let outbound =
         outbound::connect(&mut to_sink, &endpoint::endpoint(&source.sink, RESULTS)?, patience).await?;
     let until = Instant::now() + patience;
     loop {
         let patience = until.saturating_duration_since(Instant::now());
-        wait_for_workers(&mut workers.events, source.workers as usize, patience).await?;
-        if workers.inbound.gone() == 0 {
+        wait_for_workers(&mut events, source.workers as usize, patience).await?;
+        if inbound.gone() == 0 {
             break;
         }
+        // A PUSH never reads, so this one would also deal to workers that have gone. A new one takes its address.
         say("a worker has gone: the others connect again");
-        workers = workers.anew().await?;
+        let at = inbound.address.clone();
+        drop(socket);
+        inbound.close().await;
+        (socket, events, inbound) = listen_for_workers(&at).await?;
     }
     let batch = tasks(source.seed, source.tasks, source.longest);
     let cost = Cost::of(&batch);
@@ -148,7 +146,6 @@ async fn deal_out(source: &Source) -> Result<ExitCode> {
         say("press Enter to begin");
         tokio::task::spawn_blocking(|| std::io::stdin().read_line(&mut String::new())).await??;
     }
-    let Workers { mut socket, inbound, .. } = workers;
     send_batch(&mut socket, &mut to_sink, source.seed, batch, source.workers).await?;
     if linger::close(to_sink, LINGER).await.is_err()
         || outbound.finish(LINGER).await.is_err()
@@ -161,35 +158,19 @@ async fn deal_out(source: &Source) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// The address for workers.
-struct Workers {
-    socket: PushSocket,
-    events: Box<dyn Stream<Item = (Event, usize)> + Unpin>,
-    inbound: Inbound,
-}
-
-impl Workers {
-    async fn listen(at: &str) -> Result<Self> {
-        let mut socket = PushSocket::new();
-        let events = Box::new(watch(&mut socket));
-        // A worker reads nothing while it works.
-        let inbound = Inbound::with(at, &mut socket, Rules { stalled: None, ..Rules::default() }).await?;
-        Ok(Workers { socket, events, inbound })
-    }
-
-    /// Opens a new socket at the same address, and all workers connect again. A PUSH never reads, so the old one would also deal to workers that have
-    /// gone.
-    async fn anew(self) -> Result<Self> {
-        let at = self.inbound.address.clone();
-        drop(self.socket);
-        self.inbound.close().await;
-        Self::listen(&at).await
-    }
+/// A socket for workers, its events, and its proxy.
+async fn listen_for_workers(
+    at: &str,
+) -> Result<(PushSocket, impl Stream<Item = (Event, usize)> + use<>, Inbound)> {
+    let mut socket = PushSocket::new();
+    let events = watch(&mut socket);
+    // A worker reads nothing while it works.
+    let inbound = Inbound::with(at, &mut socket, Rules { stalled: None, ..Rules::default() }).await?;
+    Ok((socket, events, inbound))
 }
 
 async fn labour(worker: &Worker) -> Result<ExitCode> {
-    let length = 1..=LONGEST_NAME;
-    if !length.contains(&worker.name.len()) || worker.name.contains(char::is_whitespace) {
+    if !(1..=LONGEST_NAME).contains(&worker.name.len()) || worker.name.contains(char::is_whitespace) {
         bail!("read the name `{}`, expected a word of at most {LONGEST_NAME} bytes", worker.name);
     }
     let patience = worker.patience.into();
@@ -204,6 +185,7 @@ async fn labour(worker: &Worker) -> Result<ExitCode> {
     let mut batches = 0;
     while worker.batches.is_none_or(|all| batches < all) {
         let odd = |why| say(&format!("passed over: {why}"));
+        let is_lost = |event| ready(matches!(event, SocketEvent::Disconnected(_)));
         tokio::select! {
             // Finish all earlier tasks before handling the source's end.
             biased;
@@ -212,7 +194,7 @@ async fn labour(worker: &Worker) -> Result<ExitCode> {
                 say(&format!("{} tasks, {} ms", worked.tasks, worked.ms));
                 batches += 1;
             }
-            () = lost(&mut events) => {
+            _ = events.by_ref().any(is_lost) => {
                 // A PULL does not connect again. The next source has connected to its sink before it waits for workers.
                 let done = std::mem::replace(&mut results, PushSocket::new());
                 let _ = linger::close(done, LINGER).await;
@@ -227,15 +209,6 @@ async fn labour(worker: &Worker) -> Result<ExitCode> {
         bail!("some results could not be sent within {LINGER:?}; has the sink stopped reading?");
     }
     Ok(ExitCode::SUCCESS)
-}
-
-/// Waits until the connection is lost.
-async fn lost(events: &mut attach::Events) {
-    while let Some(event) = events.next().await {
-        if matches!(event, SocketEvent::Disconnected(_)) {
-            return;
-        }
-    }
 }
 
 async fn gather(sink: &Sink) -> Result<ExitCode> {

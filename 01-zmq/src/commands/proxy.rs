@@ -5,30 +5,23 @@ use super::weather::{Reports, Wanted, publish_reports, subscribe};
 use anyhow::{Context, Result};
 use clap::{Args, Subcommand};
 use simnet::delay::Micros;
-use simnet::lab::block_on;
-use std::process::ExitCode;
 use std::sync::Arc;
+use std::time::Duration;
 use zeromq::{Socket, XPubSocket, XSubSocket};
 use zmq::attach::connect_again;
 use zmq::endpoint;
 use zmq::proxy::inspector::{Inspector, Rule, Verdict};
 use zmq::proxy::poller::{Seen, proxy as poll};
-use zmq::relay::{Inbound, outbound};
+use zmq::relay::{Inbound, Outbound, outbound};
 
 /// The usual port for publishers.
 const PUBLISHERS: u16 = 5555;
 /// The usual port for subscribers.
 const SUBSCRIBERS: u16 = 5556;
 
-/// The arguments of `zmq proxy`.
-#[derive(Args)]
-pub struct Arguments {
-    #[command(subcommand)]
-    role: Role,
-}
-
+/// The programs of `zmq proxy`.
 #[derive(Subcommand)]
-enum Role {
+pub enum Role {
     /// Run the proxy, whose address all others know.
     Proxy(Middle),
     /// Publish the weather through a proxy.
@@ -60,7 +53,7 @@ enum Role {
 
 /// The arguments of `zmq proxy proxy`.
 #[derive(Args)]
-struct Middle {
+pub struct Middle {
     /// The address for publishers: a host or an endpoint.
     #[arg(long, default_value = "127.0.0.1")]
     xsub: String,
@@ -97,39 +90,37 @@ fn free_ports(text: &str) -> Result<u16, String> {
 }
 
 /// Runs the proxy, a publisher or a subscriber.
-pub fn proxy(arguments: &Arguments) -> Result<ExitCode> {
-    match &arguments.role {
-        Role::Proxy(middle) => block_on(stand_between(middle)),
+pub async fn proxy(role: Role) -> Result<()> {
+    match role {
+        Role::Proxy(middle) => stand_between(&middle).await,
         Role::Publisher { ip, port, reports, patience } => {
-            let at = endpoint::endpoint(ip, *port)?;
-            block_on(async {
-                let mut socket = XPubSocket::new();
-                let mut outbound = outbound::connect(&mut socket, &at, (*patience).into()).await?;
-                say(&format!("publishing to {at}"));
-                let mut weather = reports.weather();
-                loop {
-                    tokio::select! {
-                        done = publish_reports(&mut socket, reports, &mut weather) => {
-                            done?;
-                            break;
-                        }
-                        () = outbound.ended() => {
-                            say("the proxy has gone; it is waited for");
-                            outbound = connect_again(&mut socket, &at).await;
-                            say(&format!("publishing to {at}"));
-                        }
-                    }
-                }
-                drop(socket);
-                outbound.finish(LINGER).await?;
-                Ok(ExitCode::SUCCESS)
-            })
+            let (at, mut weather) = (endpoint::endpoint(&ip, port)?, reports.weather());
+            let publish = async |socket: &mut _| publish_reports(socket, &reports, &mut weather).await;
+            Ok(publish_through(&at, patience.into(), publish).await?.finish(LINGER).await?)
         }
-        Role::Subscriber { wanted, port, samples } => block_on(subscribe(wanted, *port, *samples)),
+        Role::Subscriber { wanted, port, samples } => subscribe(&wanted, port, samples).await,
     }
 }
 
-async fn stand_between(middle: &Middle) -> Result<ExitCode> {
+/// Publishes through the proxy at `at`, and goes on when a proxy that has gone is back. The last messages may still be in the outbound proxy.
+pub async fn publish_through<S: Socket>(
+    at: &str,
+    patience: Duration,
+    mut publish: impl AsyncFnMut(&mut S) -> Result<()>,
+) -> Result<Outbound> {
+    let mut socket = S::new();
+    let mut outbound = outbound::connect(&mut socket, at, patience).await?;
+    loop {
+        say(&format!("publishing to {at}"));
+        tokio::select! {
+            done = publish(&mut socket) => return done.map(|()| outbound),
+            () = outbound.ended() => say("the proxy has gone; it is waited for"),
+        }
+        outbound = connect_again(&mut socket, at).await;
+    }
+}
+
+async fn stand_between(middle: &Middle) -> Result<()> {
     let (mut publishers, mut subscribers) = (XSubSocket::new(), XPubSocket::new());
     let xsub = endpoint::endpoint(&middle.xsub, middle.port.unwrap_or(PUBLISHERS))?;
     let xpub = endpoint::endpoint(&middle.xpub, middle.port.unwrap_or(SUBSCRIBERS))?;
@@ -137,8 +128,7 @@ async fn stand_between(middle: &Middle) -> Result<ExitCode> {
         let up = Inbound::open(&xsub, &mut publishers).await?;
         let inbound = Inbound::open(&xpub, &mut subscribers).await?;
         say(&format!("publishers to {}, subscribers to {} (plain)", up.address, inbound.address));
-        zeromq::proxy(publishers, subscribers, None).await.context("the crate's proxy has ended")?;
-        return Ok(ExitCode::SUCCESS);
+        return zeromq::proxy(publishers, subscribers, None).await.context("the crate's proxy has ended");
     }
     let up = Inbound::for_publishers(&xsub, &mut publishers).await?;
     let sent_away = Arc::new(|why| say(&format!("sent away: {why}")));
@@ -148,10 +138,10 @@ async fn stand_between(middle: &Middle) -> Result<ExitCode> {
     let mut inspector = Inspector::new(drops.chain(middle.rewrite.iter().cloned()).collect());
     let mut messages = 0;
     let told = |seen, inspector: &Inspector| {
-        messages += u64::from(matches!(seen, Seen::Publication(..)));
-        let reports = matches!(seen, Seen::Publication(..)).then_some(middle.inspect).flatten();
+        let is_publication = matches!(seen, Seen::Publication(..));
+        messages += u64::from(is_publication);
         tell(seen, middle.poller);
-        if reports.is_some_and(|every| messages % every == 0) {
+        if is_publication && middle.inspect.is_some_and(|every| messages % every == 0) {
             table(inspector);
         }
     };
@@ -168,13 +158,12 @@ fn tell(seen: Seen, poller: bool) {
             };
             say(&format!("publication \"{}\"{verdict}", first.escape_ascii()));
         }
-        Seen::Publication(..) => {}
         Seen::Subscription(subscription, news) if poller => {
             let news: Vec<String> = news.iter().map(ToString::to_string).collect();
             let up = if news.is_empty() { "nothing".to_string() } else { news.join(", ") };
             say(&format!("subscription {subscription}, upstream {up}"));
         }
-        Seen::Subscription(..) => {}
+        Seen::Publication(..) | Seen::Subscription(..) => {}
         Seen::Malformed(why) => say(&format!("passed over: {why}")),
         Seen::Broken(why) => say(&format!("a connection broke: {why}")),
     }

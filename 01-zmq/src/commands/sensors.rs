@@ -1,17 +1,15 @@
 //! Several publishers, one subscriber with up-calls: `publisher`, `subscriber`.
 
+use super::proxy::publish_through;
 use super::terminal::{LINGER, say};
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use simnet::campaign::parse_seed;
 use simnet::delay::Micros;
-use simnet::lab::block_on;
-use std::process::ExitCode;
 use std::time::Duration;
 use zeromq::{PubSocket, Socket};
-use zmq::attach::connect_again;
 use zmq::endpoint;
-use zmq::relay::{Inbound, outbound};
+use zmq::relay::Inbound;
 use zmq::sensors::publisher::publish;
 use zmq::sensors::reading::{Reading, Station, Wanted};
 use zmq::sensors::subscriber;
@@ -23,15 +21,9 @@ const PORT: u16 = 5555;
 /// How long to wait for a proxy.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// The arguments of `zmq sensors`.
-#[derive(Args)]
-pub struct Arguments {
-    #[command(subcommand)]
-    role: Role,
-}
-
+/// The programs of `zmq sensors`.
 #[derive(Subcommand)]
-enum Role {
+pub enum Role {
     /// Measure, and publish.
     Publisher {
         /// The port; with 0 the system chooses a free one, and the first line says which.
@@ -62,7 +54,7 @@ enum Role {
 
 /// The arguments of `zmq sensors subscriber`.
 #[derive(Args)]
-struct Listener {
+pub struct Listener {
     /// The publishers, with a comma between: hosts with a port, or endpoints.
     #[arg(
         short,
@@ -100,55 +92,31 @@ fn word(text: &str) -> Result<String, String> {
 }
 
 /// Publishes, or subscribes.
-pub fn sensors(arguments: &Arguments) -> Result<ExitCode> {
-    match &arguments.role {
+pub async fn sensors(role: Role) -> Result<()> {
+    match role {
         Role::Publisher { port, bind, connect, station, seed, every, readings } => {
-            let at = endpoint::endpoint(bind.as_deref().unwrap_or("127.0.0.1"), *port)?;
-            let readings = Station::new(station, *seed).take(readings.unwrap_or(usize::MAX));
-            block_on(publisher(&at, connect.as_deref(), readings, (*every).into()))
-        }
-        Role::Subscriber(listener) => block_on(listen(listener)),
-    }
-}
-
-/// Publishes at `at`, or through the proxy at `proxy`.
-async fn publisher(
-    at: &str,
-    proxy: Option<&str>,
-    mut readings: impl Iterator<Item = Reading>,
-    every: Duration,
-) -> Result<ExitCode> {
-    let mut socket = PubSocket::new();
-    let mut published = 0;
-    let mut counted = readings.by_ref().inspect(|_| published += 1);
-    // A PUB does not wait for slow readers; the others get every message that has left it.
-    if let Some(proxy) = proxy {
-        let mut outbound = outbound::connect(&mut socket, proxy, PATIENCE).await?;
-        say(&format!("publishing to {proxy}"));
-        loop {
-            tokio::select! {
-                done = publish(&mut socket, &mut counted, every) => {
-                    done?;
-                    break;
-                }
-                () = outbound.ended() => {
-                    say("the proxy has gone; it is waited for");
-                    outbound = connect_again(&mut socket, proxy).await;
-                    say(&format!("publishing to {proxy}"));
-                }
+            let at = endpoint::endpoint(bind.as_deref().unwrap_or("127.0.0.1"), port)?;
+            let mut published = 0;
+            let readings = Station::new(&station, seed).take(readings.unwrap_or(usize::MAX));
+            let mut readings = readings.inspect(|_| published += 1);
+            let mut send =
+                async |socket: &mut PubSocket| Ok(publish(socket, &mut readings, every.into()).await?);
+            // A PUB does not wait for slow readers; the others get every message that has left it.
+            if let Some(proxy) = connect {
+                let _ = publish_through(&proxy, PATIENCE, send).await?.finish(LINGER).await;
+            } else {
+                let mut socket = PubSocket::new();
+                let inbound = Inbound::open(&at, &mut socket).await?;
+                say(&format!("listening on {} (PUB)", inbound.address));
+                send(&mut socket).await?;
+                drop(socket);
+                let _ = inbound.finish(LINGER).await;
             }
+            say(&format!("{published} readings published"));
+            Ok(())
         }
-        drop(socket);
-        let _ = outbound.finish(LINGER).await;
-    } else {
-        let inbound = Inbound::open(at, &mut socket).await?;
-        say(&format!("listening on {} (PUB)", inbound.address));
-        publish(&mut socket, counted, every).await?;
-        drop(socket);
-        let _ = inbound.finish(LINGER).await;
+        Role::Subscriber(listener) => listen(&listener).await,
     }
-    say(&format!("{published} readings published"));
-    Ok(ExitCode::SUCCESS)
 }
 
 /// The application: prints each up-call.
@@ -172,20 +140,15 @@ impl Upcalls for Application {
     }
 }
 
-async fn listen(listener: &Listener) -> Result<ExitCode> {
-    let mut publishers = Vec::new();
-    for address in &listener.addresses {
-        // The flag takes `host:port`; an endpoint has its port already.
-        let whole = if address.contains("://") { address.clone() } else { format!("tcp://{address}") };
-        publishers.push(endpoint::endpoint(&whole, PORT)?);
-    }
+async fn listen(listener: &Listener) -> Result<()> {
+    let publishers = listener.addresses.iter().map(|address| endpoint::endpoint(address, None));
+    let publishers: Vec<String> = publishers.collect::<Result<_, _>>()?;
     let [temperature, pressure, humidity] = [&listener.temperature, &listener.pressure, &listener.humidity]
         .map(|flag| wanted(flag, listener.exactly));
     let wanted = [temperature?, pressure?, humidity?];
     let patience = listener.patience.into();
     let mut sockets = subscriber::open(&publishers, &wanted, patience).await?;
-    subscriber::run(&mut sockets, &wanted, listener.readings, patience, &mut Application).await?;
-    Ok(ExitCode::SUCCESS)
+    Ok(subscriber::run(&mut sockets, &wanted, listener.readings, patience, &mut Application).await?)
 }
 
 fn wanted(flag: &[String], exactly: bool) -> Result<Wanted> {

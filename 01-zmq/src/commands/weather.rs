@@ -5,8 +5,6 @@ use anyhow::Result;
 use clap::{Args, Subcommand};
 use simnet::campaign::parse_seed;
 use simnet::delay::Micros;
-use simnet::lab::block_on;
-use std::process::ExitCode;
 use zeromq::{Socket, SubSocket, XPubSocket};
 use zmq::endpoint;
 use zmq::relay::{Inbound, outbound};
@@ -18,15 +16,9 @@ use zmq::weather::subscriber::average;
 /// The usual port.
 const PORT: u16 = 5556;
 
-/// The arguments of `zmq weather`.
-#[derive(Args)]
-pub struct Arguments {
-    #[command(subcommand)]
-    role: Role,
-}
-
+/// The programs of `zmq weather`.
 #[derive(Subcommand)]
-enum Role {
+pub enum Role {
     /// Publish the weather of 99,999 zips.
     Publisher {
         /// The port; with 0 the system chooses a free one, and the first line says which.
@@ -90,21 +82,18 @@ pub struct Wanted {
 }
 
 /// Publishes, or subscribes.
-pub fn weather(arguments: &Arguments) -> Result<ExitCode> {
-    match &arguments.role {
+pub async fn weather(role: Role) -> Result<()> {
+    match role {
         Role::Publisher { port, bind, reports } => {
-            let at = endpoint::endpoint(bind.as_deref().unwrap_or("127.0.0.1"), *port)?;
-            block_on(async {
-                let mut socket = XPubSocket::new();
-                let inbound = Inbound::open(&at, &mut socket).await?;
-                say(&format!("listening on {} (XPUB)", inbound.address));
-                publish_reports(&mut socket, reports, &mut reports.weather()).await?;
-                // Published messages may still be on their way through the inbound proxy.
-                inbound.finish_publisher(socket, LINGER).await?;
-                Ok(ExitCode::SUCCESS)
-            })
+            let at = endpoint::endpoint(bind.as_deref().unwrap_or("127.0.0.1"), port)?;
+            let mut socket = XPubSocket::new();
+            let inbound = Inbound::open(&at, &mut socket).await?;
+            say(&format!("listening on {} (XPUB)", inbound.address));
+            publish_reports(&mut socket, &reports, &mut reports.weather()).await?;
+            // Published messages may still be on their way through the inbound proxy.
+            Ok(inbound.finish_publisher(socket, LINGER).await?)
         }
-        Role::Subscriber { wanted, port, samples } => block_on(subscribe(wanted, *port, *samples)),
+        Role::Subscriber { wanted, port, samples } => subscribe(&wanted, port, samples).await,
     }
 }
 
@@ -126,7 +115,7 @@ pub async fn publish_reports(
 }
 
 /// Prints the average of so many temperatures of the wanted zips.
-pub async fn subscribe(wanted: &Wanted, port: u16, samples: u32) -> Result<ExitCode> {
+pub async fn subscribe(wanted: &Wanted, port: u16, samples: u32) -> Result<()> {
     let (zip, patience) = (&wanted.zip, wanted.patience.into());
     let mut socket = SubSocket::new();
     let outbound = outbound::connect(&mut socket, &endpoint::endpoint(&wanted.ip, port)?, patience).await?;
@@ -137,5 +126,5 @@ pub async fn subscribe(wanted: &Wanted, port: u16, samples: u32) -> Result<ExitC
     say(&format!(
         "the average temperature of {samples} reports of zips that begin with {zip} is {average} F"
     ));
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }

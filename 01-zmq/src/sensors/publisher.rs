@@ -6,7 +6,7 @@ use tokio::task::yield_now;
 use tokio::time::sleep;
 use zeromq::{PubSocket, SocketSend, ZmqError, ZmqMessage};
 
-/// Publishes the readings, with this pause after each. Returns how many there were.
+/// Publishes the readings, with this pause after each.
 ///
 /// # Errors
 /// When the socket does not send.
@@ -14,13 +14,11 @@ pub async fn publish(
     socket: &mut PubSocket,
     readings: impl Iterator<Item = Reading>,
     every: Duration,
-) -> Result<u64, ZmqError> {
-    let mut published = 0;
+) -> Result<(), ZmqError> {
     for reading in readings {
         socket.send(ZmqMessage::from(reading.to_string())).await?;
-        published += 1;
         // Messages go through a queue, and the task that empties it needs its turn.
         if every.is_zero() { yield_now().await } else { sleep(every).await }
     }
-    Ok(published)
+    Ok(())
 }

@@ -3,13 +3,12 @@
 //! A node does for its participant the work of ZeroMQ's sockets: it keeps the subscriptions, and sends each subscriber one copy of a publication. An
 //! endpoint's port is the number of its node.
 
+use super::application::State;
 use super::discovery::{Client, Discovery};
-use super::message::{Answered, Asked, Content, Publication, Request, Response};
+use super::message::{Answered, Asked, Content, Publication, Request, Response, Role};
 use super::participant::Participant;
 use super::topic::Topic;
 use super::turn::{Effect, Event, Output, Timer, Turn};
-use crate::middleware::application::State;
-use crate::middleware::message::Role;
 use serde::{Deserialize, Serialize};
 use simnet::{Context, Names, NodeId, Observe, Process, RandomSource};
 use std::collections::{BTreeMap, BTreeSet};
@@ -95,25 +94,21 @@ impl Station {
         let mut chance = Chance { ctx, is_fixed: self.is_fixed };
         self.participant.on(event, &mut Turn { now_us, random: &mut chance, effects: &mut effects });
         for effect in effects {
-            self.perform(effect, ctx);
-        }
-    }
-
-    fn perform(&self, effect: Effect, ctx: &mut Context<'_, Node>) {
-        match effect {
-            Effect::Ask(asked) => ctx.send(self.discovery, Message::Request(asked)),
-            Effect::Subscribe(endpoint, topic) => {
-                ctx.send(NodeId(endpoint.port.into()), Message::Subscribe(topic));
-            }
-            Effect::Publish(publication) => {
-                for node in self.subscribers.get(&publication.topic).into_iter().flatten() {
-                    ctx.send(*node, Message::Publication(publication.clone()));
+            match effect {
+                Effect::Ask(asked) => ctx.send(self.discovery, Message::Request(asked)),
+                Effect::Subscribe(endpoint, topic) => {
+                    ctx.send(NodeId(endpoint.port.into()), Message::Subscribe(topic));
                 }
+                Effect::Publish(publication) => {
+                    for node in self.subscribers.get(&publication.topic).into_iter().flatten() {
+                        ctx.send(*node, Message::Publication(publication.clone()));
+                    }
+                }
+                Effect::SetTimer(timer, after) => ctx.set_timer(timer, after),
+                Effect::CancelTimer(timer) => ctx.cancel_timer(timer),
+                Effect::Tell(output) => ctx.output(output),
+                Effect::Note(note) => ctx.note(note),
             }
-            Effect::SetTimer(timer, after) => ctx.set_timer(timer, after),
-            Effect::CancelTimer(timer) => ctx.cancel_timer(timer),
-            Effect::Tell(output) => ctx.output(output),
-            Effect::Note(note) => ctx.note(note),
         }
     }
 }

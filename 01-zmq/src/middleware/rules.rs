@@ -140,7 +140,9 @@ impl Invariants {
         if missed > 0 {
             marks.reach(situation::MISSED);
         }
-        let all = self.due(node);
+        let wanted = self.topics.get(&node).map(Vec::as_slice).unwrap_or_default();
+        let on_topic = self.published.iter().filter(|((_, topic), _)| wanted.contains(topic));
+        let all: u64 = on_topic.map(|(_, values)| values.len() as u64).sum();
         let told = self.received.get(&node).copied().unwrap_or(0);
         if received != told || received + missed != all {
             let expected = format!("{all} were published on its topics, {told} heard");
@@ -148,13 +150,6 @@ impl Invariants {
             return Err(Violation::new(COUNTED, expected, got));
         }
         Ok(())
-    }
-
-    /// How many samples were published on the topics of a subscriber.
-    fn due(&self, node: NodeId) -> u64 {
-        let wanted = self.topics.get(&node).cloned().unwrap_or_default();
-        let on_topic = self.published.iter().filter(|((_, topic), _)| wanted.contains(topic));
-        on_topic.map(|(_, values)| values.len() as u64).sum()
     }
 
     /// (7), as the discovery accepts a participant.
@@ -236,12 +231,8 @@ impl Monitor<Node> for Invariants {
 pub fn missed(outputs: &[TimedOutput<Output>], names: &[String]) -> Option<Violation> {
     outputs.iter().find_map(|told| match told.output {
         Output::Heard { received, missed } if missed > 0 => {
-            let name = &names[told.node.index()];
-            Some(Violation::new(
-                ALL,
-                "none missed",
-                format!("{name} has heard {received} and missed {missed}"),
-            ))
+            let got = format!("{} has heard {received} and missed {missed}", names[told.node.index()]);
+            Some(Violation::new(ALL, "none missed", got))
         }
         _ => None,
     })

@@ -21,7 +21,7 @@ use simnet::monitor::Judgement;
 use simnet::sim::TimedOutput;
 use simnet::swarm::{Storm, Swarm};
 use simnet::trace::Name;
-use simnet::{Cluster, NodeId, Observe, Random, RandomSource, Sim, Trial, Violation};
+use simnet::{Cluster, NodeId, Observe, Random, RandomSource, Sim, Trial};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
@@ -84,39 +84,6 @@ impl Roles {
     /// The discovery.
     pub const DISCOVERY: NodeId = NodeId(0);
 
-    /// Whether a run can have these roles.
-    ///
-    /// # Errors
-    /// The value that was read, and the expected one.
-    pub fn check(&self) -> Result<(), String> {
-        in_range(&[
-            ("publishers", self.publishers.into(), 1..=100),
-            ("subscribers", self.subscribers.into(), 1..=100),
-            ("publisher_topics", self.publisher_topics.into(), 1..=9),
-            ("subscriber_topics", self.subscriber_topics.into(), 1..=9),
-            ("iterations", self.iterations, 0..=1_000_000),
-        ])?;
-        if self.resend.0 == 0 {
-            return Err("resend must be a length of time such as \"60ms\", got 0".to_string());
-        }
-        Ok(())
-    }
-
-    /// The greatest number of samples that all subscribers together may receive.
-    ///
-    /// # Errors
-    /// When they are more than a simulated run may carry.
-    pub fn within_bounds(&self) -> Result<(), String> {
-        let published = u64::from(self.publishers * self.publisher_topics) * self.iterations;
-        let heard = published.saturating_mul(self.subscribers.into());
-        if heard > MOST_HEARD {
-            return Err(format!(
-                "publishers × publisher_topics × iterations × subscribers must be at most {MOST_HEARD} in a simulated run, got {heard}"
-            ));
-        }
-        Ok(())
-    }
-
     /// The participants that the discovery waits for.
     pub fn expected(&self) -> Expected {
         Expected {
@@ -126,28 +93,13 @@ impl Roles {
         }
     }
 
-    /// Whether subscribers hear everything when a message takes `longest` at most, or may be lost: `None`.
-    fn hears_all(&self, longest: Option<Duration>) -> bool {
-        let hops = 1 + self.expected().of(Role::Broker);
-        longest.is_some_and(|longest| longest * hops < Duration::from(self.resend) * PATIENCE)
-    }
-
     /// All nodes.
     pub fn nodes(&self) -> impl Iterator<Item = NodeId> {
         let broker = self.expected().of(Role::Broker);
         (0..1 + self.publishers + self.subscribers + broker).map(NodeId)
     }
 
-    /// The participants, in the order of their ids, which begin after the discovery's.
-    fn participants(&self) -> Vec<(String, Role)> {
-        let of = |role: Role, name: &'static str| {
-            (1..=self.expected().of(role)).map(move |number| (format!("{name}{number}"), role))
-        };
-        let broker = (0..self.expected().of(Role::Broker)).map(|_| ("b".to_string(), Role::Broker));
-        of(Role::Publisher, "pub").chain(of(Role::Subscriber, "sub")).chain(broker).collect()
-    }
-
-    fn participant(&self, node: NodeId, name: &str, role: Role) -> Participant {
+    fn participant(&self, node: NodeId, name: String, role: Role) -> Participant {
         let application = match role {
             Role::Publisher => AnyApplication::Publisher(Publisher::new(
                 self.publisher_topics as usize,
@@ -159,18 +111,8 @@ impl Roles {
         };
         let port = u16::try_from(node.0).expect("fewer nodes than ports");
         let endpoint = (role != Role::Subscriber).then(|| Endpoint { address: "node".to_string(), port });
-        let identity = Identity {
-            name: name.to_string(),
-            endpoint,
-            dissemination: self.dissemination,
-            session: node.0.into(),
-        };
+        let identity = Identity { name, endpoint, dissemination: self.dissemination, session: node.0.into() };
         Participant::new(identity, application, Some(self.resend.into()))
-    }
-
-    /// The nodes.
-    pub fn cluster(&self) -> Cluster<Node> {
-        self.cluster_of(|station| station)
     }
 
     /// The nodes, each participant as `made` makes its station.
@@ -178,10 +120,13 @@ impl Roles {
         let mut cluster = Cluster::new();
         let expected = self.expected();
         cluster.node("d", move || Node::Discovery(Discovery::new(expected)));
-        for (place, (name, role)) in self.participants().into_iter().enumerate() {
-            let (roles, node) = (self.clone(), NodeId(place as u32 + 1));
+        let publishers = (1..=self.publishers).map(|number| (format!("pub{number}"), Role::Publisher));
+        let subscribers = (1..=self.subscribers).map(|number| (format!("sub{number}"), Role::Subscriber));
+        let broker = (expected.of(Role::Broker) > 0).then(|| ("b".to_string(), Role::Broker));
+        for (node, (name, role)) in (1..).map(NodeId).zip(publishers.chain(subscribers).chain(broker)) {
+            let roles = self.clone();
             cluster.node(name.clone(), move || {
-                let participant = roles.participant(node, &name, role);
+                let participant = roles.participant(node, name.clone(), role);
                 Node::Participant(Box::new(made(Station::new(participant, Roles::DISCOVERY))))
             });
         }
@@ -191,11 +136,6 @@ impl Roles {
     /// The names of the nodes, by id.
     pub fn names(&self) -> Vec<String> {
         self.cluster().names().map(|name| name.to_string()).collect()
-    }
-
-    /// The rules.
-    pub fn rules(&self) -> Invariants {
-        Invariants::new(self.expected(), self.names())
     }
 }
 
@@ -219,15 +159,32 @@ impl Setup for Roles {
     const TRANSPORT: TransportKind = TransportKind::Zmq;
 
     fn check(&self) -> Result<(), String> {
-        Roles::check(self)
+        in_range(&[
+            ("publishers", self.publishers.into(), 1..=100),
+            ("subscribers", self.subscribers.into(), 1..=100),
+            ("publisher_topics", self.publisher_topics.into(), 1..=9),
+            ("subscriber_topics", self.subscriber_topics.into(), 1..=9),
+            ("iterations", self.iterations, 0..=1_000_000),
+        ])?;
+        if self.resend.0 == 0 {
+            return Err("resend must be a length of time such as \"60ms\", got 0".to_string());
+        }
+        Ok(())
     }
 
     fn check_simulated(&self) -> Result<(), String> {
-        self.within_bounds()
+        let published = u64::from(self.publishers * self.publisher_topics) * self.iterations;
+        let heard = published.saturating_mul(self.subscribers.into());
+        if heard > MOST_HEARD {
+            return Err(format!(
+                "publishers × publisher_topics × iterations × subscribers must be at most {MOST_HEARD} in a simulated run, got {heard}"
+            ));
+        }
+        Ok(())
     }
 
     fn cluster(&self) -> Cluster<Node> {
-        Roles::cluster(self)
+        self.cluster_of(|station| station)
     }
 
     fn sized(self, count: &dyn Fn(&str) -> u32) -> Self {
@@ -236,7 +193,7 @@ impl Setup for Roles {
     }
 
     fn rules(&self) -> Invariants {
-        Roles::rules(self)
+        Invariants::new(self.expected(), self.names())
     }
 
     fn draw(random: &mut Random) -> Self {
@@ -298,7 +255,8 @@ impl Setup for Roles {
 
     /// (5), where nothing is lost on the way, or comes after a subscriber has given it up.
     fn judge_with_delay(&self, longest: Option<Duration>, told: &Outputs<Self>) -> Judgement {
-        if !self.hears_all(longest) {
+        let hops = 1 + self.expected().of(Role::Broker);
+        if longest.is_none_or(|longest| longest * hops >= Duration::from(self.resend) * PATIENCE) {
             return Judgement::Held;
         }
         rules::missed(told, &self.names()).map_or(Judgement::Held, Judgement::Broken)
@@ -306,10 +264,42 @@ impl Setup for Roles {
 
     fn outcome<'a>(
         &self,
-        told: &Outputs<Self>,
+        outputs: &Outputs<Self>,
         _process: &dyn Fn(NodeId) -> Option<&'a Node>,
     ) -> Map<String, Value> {
-        outcome(told, &self.names())
+        let mut published: BTreeMap<&str, u64> = BTreeMap::new();
+        let mut heard: BTreeMap<&str, Value> = BTreeMap::new();
+        let mut refused: BTreeMap<&str, &str> = BTreeMap::new();
+        let mut latencies: BTreeMap<Topic, Histogram<u64>> = BTreeMap::new();
+        let mut released = 0;
+        let names = self.names();
+        for told in outputs {
+            let name = names[told.node.index()].as_str();
+            match &told.output {
+                Output::Published { .. } => *published.entry(name).or_default() += 1,
+                Output::Received { topic, latency_us, .. } => {
+                    latencies.entry(*topic).or_insert_with(latency_histogram).saturating_record(*latency_us);
+                }
+                Output::Heard { received, missed } => {
+                    heard.insert(name, json!({"received": received, "missed": missed}));
+                }
+                Output::Refused(why) => drop(refused.insert(name, why)),
+                Output::Released => released += 1,
+                Output::Topics(_) | Output::Entered(_) => {}
+            }
+        }
+        let latencies: Map<String, Value> =
+            latencies.iter().map(|(topic, times)| (topic.to_string(), json!(in_words(times)))).collect();
+        let mut outcome = facts([
+            ("released", json!(released)),
+            ("published", json!(published)),
+            ("heard", json!(heard)),
+            ("latency", json!(latencies)),
+        ]);
+        if !refused.is_empty() {
+            outcome.insert("refused".to_string(), json!(refused));
+        }
+        outcome
     }
 
     /// All but the discovery: started by hand, a participant ends when it is released.
@@ -376,11 +366,6 @@ impl Scene {
         Episode::calm(roles).into()
     }
 
-    /// Whether no message is lost on the way, or comes after a subscriber has given it up.
-    pub fn loses_nothing(&self) -> bool {
-        self.roles.hears_all(self.episode().longest_delay())
-    }
-
     /// The run of this scene, about to begin, under its rules.
     pub fn begin(&self, trial: &Trial) -> Sim<Node> {
         self.episode().begin(trial)
@@ -395,62 +380,15 @@ impl Scene {
     pub fn judge(&self, sim: &mut Sim<Node>) {
         self.episode().judge(sim);
     }
-
-    /// (5) of these outputs.
-    pub fn lost(&self, outputs: &[TimedOutput<Output>]) -> Option<Violation> {
-        rules::missed(outputs, &self.roles.names())
-    }
 }
 
 /// Whether all participants are released.
 pub fn all_over(sim: &Sim<Node>, roles: &Roles) -> bool {
     // The discovery last: its check covers all participants, and this runs after each event.
-    roles.nodes().skip(1).chain([Roles::DISCOVERY]).all(|node| is_over(sim.process(node)))
-}
-
-/// Whether a node has nothing left to do.
-pub fn is_over(node: Option<&Node>) -> bool {
-    match node.map(Observe::view) {
-        Some(View::Discovery { done, .. }) => done,
-        Some(View::Participant { over, .. }) => over,
-        None => false,
-    }
-}
-
-/// The run's results, under this lab's own names, from the nodes' outputs.
-pub fn outcome(outputs: &[TimedOutput<Output>], names: &[String]) -> Map<String, Value> {
-    let mut published: BTreeMap<&str, u64> = BTreeMap::new();
-    let mut heard: BTreeMap<&str, Value> = BTreeMap::new();
-    let mut refused: BTreeMap<&str, &str> = BTreeMap::new();
-    let mut latencies: BTreeMap<Topic, Histogram<u64>> = BTreeMap::new();
-    let mut released = 0;
-    for told in outputs {
-        let name = names[told.node.index()].as_str();
-        match &told.output {
-            Output::Published { .. } => *published.entry(name).or_default() += 1,
-            Output::Received { topic, latency_us, .. } => {
-                latencies.entry(*topic).or_insert_with(latency_histogram).saturating_record(*latency_us);
-            }
-            Output::Heard { received, missed } => {
-                heard.insert(name, json!({"received": received, "missed": missed}));
-            }
-            Output::Refused(why) => drop(refused.insert(name, why)),
-            Output::Released => released += 1,
-            Output::Topics(_) | Output::Entered(_) => {}
-        }
-    }
-    let latencies: Map<String, Value> =
-        latencies.iter().map(|(topic, times)| (topic.to_string(), json!(in_words(times)))).collect();
-    let mut outcome = facts([
-        ("released", json!(released)),
-        ("published", json!(published)),
-        ("heard", json!(heard)),
-        ("latency", json!(latencies)),
-    ]);
-    if !refused.is_empty() {
-        outcome.insert("refused".to_string(), json!(refused));
-    }
-    outcome
+    roles.nodes().skip(1).chain([Roles::DISCOVERY]).all(|node| {
+        let view = sim.process(node).map(Observe::view);
+        matches!(view, Some(View::Discovery { done: true, .. } | View::Participant { over: true, .. }))
+    })
 }
 
 /// An empty histogram of latencies: microseconds up to an hour, three digits kept.

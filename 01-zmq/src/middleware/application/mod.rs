@@ -42,16 +42,7 @@ pub enum State {
 
 impl fmt::Display for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            State::Initialize => "INITIALIZE",
-            State::Configure => "CONFIGURE",
-            State::Register => "REGISTER",
-            State::IsReady => "ISREADY",
-            State::Lookup => "LOOKUP",
-            State::Subscribe => "SUBSCRIBE",
-            State::Disseminate => "DISSEMINATE",
-            State::Completed => "COMPLETED",
-        })
+        f.write_str(&format!("{self:?}").to_uppercase())
     }
 }
 

@@ -1,11 +1,11 @@
 //! The discovery behind a ROUTER socket.
 
 use super::{ShellError, bind};
+use crate::attach::{self, Events};
 use crate::middleware::discovery::{Answers, Client, Discovery, Expected};
 use crate::middleware::message::{Answered, Endpoint, Response, Role, UNASKED, from_bytes, to_bytes};
 use crate::relay::Inbound;
 use futures_util::StreamExt;
-use futures_util::stream::BoxStream;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use zeromq::{RouterSocket, Socket, SocketEvent, SocketRecv, SocketSend, ZmqMessage};
@@ -17,7 +17,7 @@ const LINGER: Duration = Duration::from_secs(2);
 pub struct Desk {
     router: RouterSocket,
     _inbound: Inbound,
-    events: BoxStream<'static, SocketEvent>,
+    events: Events,
     discovery: Discovery,
     expected: Expected,
     /// The frames before a client's requests, which must stand before its answers: its identity, and for a REQ an empty one.
@@ -34,7 +34,7 @@ impl Desk {
     /// When it cannot listen.
     pub async fn open(endpoint: &Endpoint, expected: Expected) -> Result<(Self, u16), ShellError> {
         let mut router = RouterSocket::new();
-        let events = router.monitor().boxed();
+        let events = attach::watch(&mut router);
         let (inbound, port) = bind(&mut router, endpoint).await?;
         let desk = Desk {
             router,
@@ -60,60 +60,46 @@ impl Desk {
     ) -> Result<(), ShellError> {
         let limit = tokio::time::sleep(within.unwrap_or(Duration::MAX));
         tokio::pin!(limit);
-        loop {
-            if self.told.2 || self.discovery.failure().is_some() {
-                self.wait_for_the_last(&mut say).await;
-                return match self.discovery.failure() {
-                    None => Ok(()),
-                    Some(why) => Err(ShellError::Failed(why.to_string())),
-                };
-            }
-            tokio::select! {
-                message = self.router.recv() => {
-                    let answers = self.letter(message?, &mut say);
-                    self.send(answers).await;
-                }
-                Some(event) = self.events.next() => {
-                    if let SocketEvent::Disconnected(identity) = event {
-                        let answers = self.hung_up(&identity, &mut say);
-                        self.send(answers).await;
-                    }
-                }
+        while !self.told.2 && self.discovery.failure().is_none() {
+            let answers = tokio::select! {
+                message = self.router.recv() => self.letter(message?, &mut say),
+                Some(event) = self.events.next() => match event {
+                    SocketEvent::Disconnected(identity) => self.hung_up(&identity, &mut say),
+                    _ => continue,
+                },
                 () = &mut limit => {
                     return Err(ShellError::TimedOut { within: within.unwrap_or_default(), what: self.waits_for() });
                 }
-            }
+            };
+            self.send(answers).await;
             self.tell(&mut say);
         }
+        self.wait_for_the_last(&mut say).await;
+        self.discovery.failure().map_or(Ok(()), |why| Err(ShellError::Failed(why.to_string())))
     }
 
     /// A message has arrived: the client's envelope, and a request.
     fn letter(&mut self, message: ZmqMessage, say: &mut impl FnMut(String)) -> Answers {
-        let mut frames: Vec<Vec<u8>> = message.into_vec().into_iter().map(|frame| frame.to_vec()).collect();
+        let mut frames = attach::frames(message);
         let Some(request) = frames.pop() else { return Vec::new() };
         let Some(identity) = frames.first().cloned() else { return Vec::new() };
         let next = Client(self.clients.len() as u32);
         let client = *self.clients.entry(identity).or_insert(next);
         self.envelopes.insert(client, frames);
-        match from_bytes("a request", &request) {
-            Ok(asked) => {
-                let known = self.discovery.name_of(client).is_some();
-                let answers = self.discovery.asked(client, asked);
-                if !known && let Some(name) = self.discovery.name_of(client) {
-                    say(format!("{name} has registered: {}", self.standing()));
-                }
-                for (_, answered) in &answers {
-                    if let Response::Refused(why) = &answered.response {
-                        say(format!("refused: {why}"));
-                    }
-                }
-                answers
-            }
-            Err(why) => {
+        let known = self.discovery.name_of(client).is_some();
+        let answers = match from_bytes("a request", &request) {
+            Ok(asked) => self.discovery.asked(client, asked),
+            Err(why) => vec![(client, Answered { number: UNASKED, response: Response::Refused(why) })],
+        };
+        if !known && let Some(name) = self.discovery.name_of(client) {
+            say(format!("{name} has registered: {}", self.standing()));
+        }
+        for (_, answered) in &answers {
+            if let Response::Refused(why) = &answered.response {
                 say(format!("refused: {why}"));
-                vec![(client, Answered { number: UNASKED, response: Response::Refused(why) })]
             }
         }
+        answers
     }
 
     fn hung_up(&mut self, identity: &[u8], say: &mut impl FnMut(String)) -> Answers {
@@ -130,12 +116,9 @@ impl Desk {
     async fn send(&mut self, answers: Answers) {
         for (client, answered) in answers {
             let Some(envelope) = self.envelopes.get(&client) else { continue };
-            let mut message = ZmqMessage::from(to_bytes(&answered));
-            for frame in envelope.iter().rev() {
-                message.push_front(frame.clone().into());
-            }
+            let frames = [envelope.clone(), vec![to_bytes(&answered)]].concat();
             // A client that has hung up needs no answer; the monitor reports its end.
-            let _ = self.router.send(message).await;
+            let _ = self.router.send(attach::message(frames)).await;
         }
     }
 

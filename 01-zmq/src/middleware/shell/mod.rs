@@ -17,38 +17,21 @@ use zeromq::{Socket, ZmqError};
 #[derive(Debug, thiserror::Error)]
 pub enum ShellError {
     /// The port is taken, or the address is not of this machine.
-    #[error(
-        "could not listen on {endpoint}: {error}; choose another address with -a, or port with -p (0: any)"
-    )]
-    Bind {
-        /// The address.
-        endpoint: Endpoint,
-        /// The system's error.
-        error: String,
-    },
+    #[error("could not listen on {0}: {1}; choose another address with -a, or port with -p (0: any)")]
+    Bind(Endpoint, String),
     /// The discovery does not answer.
     #[error(
-        "no discovery answers at {endpoint}: {error}; start `zmq middleware discovery` there, or say where it is with -d"
+        "no discovery answers at {0}: {1}; start `zmq middleware discovery` there, or say where it is with -d"
     )]
-    NoDiscovery {
-        /// The discovery's address.
-        endpoint: Endpoint,
-        /// The error of the last try.
-        error: String,
-    },
+    NoDiscovery(Endpoint, String),
     /// The discovery has gone.
     #[error("the discovery at {0} has gone before all were done")]
     DiscoveryGone(Endpoint),
     /// A publisher or the broker does not answer at the address that it has registered.
     #[error(
-        "could not subscribe at {endpoint}: {error}; is it the address that others can reach? It is given there with -a"
+        "could not subscribe at {0}: {1}; is it the address that others can reach? It is given there with -a"
     )]
-    NoPublisher {
-        /// The address.
-        endpoint: Endpoint,
-        /// The error of the last try.
-        error: String,
-    },
+    NoPublisher(Endpoint, String),
     /// A subscriber has stopped reading.
     #[error("a subscriber has taken nothing for {0:?}, and keeps all others waiting")]
     SlowSubscriber(Duration),
@@ -73,16 +56,12 @@ pub enum ShellError {
 
 /// Binds a socket behind an inbound proxy; returns the port, too, which the system chooses for 0.
 async fn bind(socket: &mut impl Socket, endpoint: &Endpoint) -> Result<(Inbound, u16), ShellError> {
-    match Inbound::open(&format!("tcp://{endpoint}"), socket).await {
-        Ok(inbound) => {
-            let port = inbound.address.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
-            Ok((inbound, port.unwrap_or(endpoint.port)))
-        }
-        Err(EndpointError::Busy(_, error)) => {
-            Err(ShellError::Bind { endpoint: endpoint.clone(), error: error.to_string() })
-        }
-        Err(error) => Err(ShellError::Bind { endpoint: endpoint.clone(), error: error.to_string() }),
-    }
+    let inbound = Inbound::open(&format!("tcp://{endpoint}"), socket).await.map_err(|error| match error {
+        EndpointError::Busy(_, error) => ShellError::Bind(endpoint.clone(), error.to_string()),
+        error => ShellError::Bind(endpoint.clone(), error.to_string()),
+    })?;
+    let port = inbound.address.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
+    Ok((inbound, port.unwrap_or(endpoint.port)))
 }
 
 /// Connects a socket, and waits at most `within` for a peer that is not there yet.

@@ -1,19 +1,20 @@
 //! A participant's sockets: a DEALER to the discovery, an XPUB if it publishes, a SUB for its subscriptions.
 
 use super::{ShellError, bind, connect};
+use crate::attach::{self, Events};
 use crate::middleware::message::{Answered, Endpoint, Publication, from_bytes, to_bytes};
 use crate::middleware::participant::Participant;
 use crate::middleware::topic::Topic;
 use crate::middleware::turn::{Effect, Event, Output, Timer, Turn};
 use crate::relay::Inbound;
 use futures_util::StreamExt;
-use futures_util::stream::BoxStream;
 use simnet::Random;
 use simnet::local::node::unix_us;
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
+use std::pin::pin;
 use std::time::Duration;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use zeromq::{DealerSocket, Socket, SocketEvent, SocketRecv, SocketSend, SubSocket, XPubSocket, ZmqMessage};
 
 /// A subscriber that reads nothing for so long has failed. An XPUB waits for it, and all other subscribers wait too.
@@ -23,7 +24,7 @@ const SLOWEST: Duration = Duration::from_secs(10);
 pub struct Sockets {
     discovery: Endpoint,
     dealer: DealerSocket,
-    events: BoxStream<'static, SocketEvent>,
+    events: Events,
     publish: Option<(XPubSocket, Inbound)>,
     hear: SubSocket,
     /// The publishers that it has connected to.
@@ -52,10 +53,10 @@ impl Sockets {
             publish = Some((socket, inbound));
         }
         let mut dealer = DealerSocket::new();
-        let events = dealer.monitor().boxed();
+        let events = attach::watch(&mut dealer);
         connect(&mut dealer, discovery, patience)
             .await
-            .map_err(|error| ShellError::NoDiscovery { endpoint: discovery.clone(), error })?;
+            .map_err(|error| ShellError::NoDiscovery(discovery.clone(), error))?;
         let sockets = Sockets {
             discovery: discovery.clone(),
             dealer,
@@ -77,16 +78,14 @@ impl Sockets {
         if self.connected.insert(endpoint.clone()) {
             connect(&mut self.hear, &endpoint, self.patience)
                 .await
-                .map_err(|error| ShellError::NoPublisher { endpoint, error })?;
+                .map_err(|error| ShellError::NoPublisher(endpoint, error))?;
         }
         Ok(())
     }
 
     async fn publish(&mut self, publication: &Publication) -> Result<(), ShellError> {
         let Some((socket, _)) = &mut self.publish else { return Ok(()) };
-        let [topic, body] = publication.to_frames();
-        let mut message = ZmqMessage::from(topic);
-        message.push_back(body.into());
+        let message = attach::message(publication.to_frames().into());
         timeout(SLOWEST, socket.send(message)).await.map_err(|_| ShellError::SlowSubscriber(SLOWEST))??;
         Ok(())
     }
@@ -150,7 +149,7 @@ pub async fn take_part(
     mut tell: impl FnMut(&Output),
     mut odd: impl FnMut(String),
 ) -> Result<(), ShellError> {
-    let limit = within.map(|within| Instant::now() + within);
+    let mut limit = pin!(sleep(within.unwrap_or(Duration::MAX)));
     let mut due: BTreeMap<Timer, Instant> = BTreeMap::new();
     let mut event = Event::Start;
     // The time at which the current event was due: a timer that is set again counts from there, and keeps its pace.
@@ -181,35 +180,28 @@ pub async fn take_part(
         begun = None;
         event = loop {
             let next = due.iter().min_by_key(|(_, at)| **at).map(|(timer, at)| (*timer, *at));
-            let alarm = async {
-                match next {
-                    Some((_, at)) => sleep_until(at).await,
-                    None => pending().await,
-                }
-            };
-            let over = async {
-                match limit {
-                    Some(at) => sleep_until(at).await,
-                    None => pending().await,
-                }
-            };
             tokio::select! {
                 event = sockets.next() => match event? {
                     Ok(event) => break event,
                     Err(why) => odd(why),
                 },
-                () = alarm => {
-                    if let Some((timer, at)) = next {
-                        due.remove(&timer);
-                        begun = Some((timer, at));
-                        break Event::Alarm(timer);
-                    }
+                timer = alarm(next) => {
+                    due.remove(&timer);
+                    begun = next;
+                    break Event::Alarm(timer);
                 }
-                () = over => {
+                () = &mut limit => {
                     let what = participant.waits_for().unwrap_or_default();
                     return Err(ShellError::TimedOut { within: within.unwrap_or_default(), what });
                 }
             }
         };
     }
+}
+
+/// Returns the timer when it is due; never, without one.
+async fn alarm(next: Option<(Timer, Instant)>) -> Timer {
+    let Some((timer, at)) = next else { return pending().await };
+    sleep_until(at).await;
+    timer
 }

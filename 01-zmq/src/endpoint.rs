@@ -1,5 +1,6 @@
 //! The addresses of sockets, `tcp://HOST:PORT` and `ipc://PATH`: reading them, binding and connecting, with errors that say what to do.
 
+use futures_util::future::BoxFuture;
 use std::error::Error;
 use std::io;
 use std::os::unix::fs::FileTypeExt;
@@ -7,7 +8,6 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::Path;
 use std::time::Duration;
 use thiserror::Error;
-use tokio::time::error::Elapsed;
 use tokio::time::{sleep, timeout};
 use zeromq::{Endpoint, Socket, ZmqError};
 
@@ -105,62 +105,35 @@ pub async fn bind(socket: &mut impl Socket, text: &str) -> Result<String, Endpoi
 /// # Errors
 /// When the text is no address, no peer answers, or the peer is not one that a socket of this kind talks to.
 pub async fn connect(socket: &mut impl Socket, text: &str, patience: Duration) -> Result<(), EndpointError> {
-    let endpoint = endpoint(text, None)?;
-    let mut tries = Tries::default();
+    keep_trying(socket, &endpoint(text, None)?, patience, |socket, peer| socket.connect(peer)).await
+}
+
+/// Makes attempts to connect `socket` with `peer` as long as another one is worthwhile, and `patience` lasts.
+///
+/// # Errors
+/// As [`connect`].
+pub(crate) async fn keep_trying<S, T>(
+    socket: &mut S,
+    peer: &str,
+    patience: Duration,
+    attempt: impl for<'a> Fn(&'a mut S, &'a str) -> BoxFuture<'a, Result<T, ZmqError>>,
+) -> Result<T, EndpointError> {
+    let stranger = |error: ZmqError| EndpointError::Stranger(peer.to_string(), error.to_string());
+    // The error for the case that the time runs out.
+    let mut so_far = EndpointError::Unreachable(peer.to_string(), patience);
     let trying = async {
         loop {
-            let tried = socket.connect(&endpoint).await;
-            if let Some(last) = tries.judge(tried).await {
-                return last;
+            match attempt(socket, peer).await {
+                // The crate gives up after 30 s; here the caller's patience decides.
+                Err(ZmqError::ConnectTimeout(_)) => continue,
+                Err(error) if is_broken_off(&error) => so_far = stranger(error),
+                Err(ZmqError::Network(error)) => return Err(EndpointError::NoWay(peer.to_string(), error)),
+                last => return last.map_err(stranger),
             }
+            sleep(PAUSE).await;
         }
     };
-    let ended = timeout(patience, trying).await;
-    tries.outcome(ended, endpoint, patience)
-}
-
-/// Tries to connect: decides which one is the last, and what their result is.
-#[derive(Default)]
-pub(crate) struct Tries {
-    /// The error of the last connection that broke off.
-    broken: Option<ZmqError>,
-}
-
-impl Tries {
-    /// The result of a try. `None`, after a pause, if another one is worthwhile.
-    pub(crate) async fn judge<T>(&mut self, tried: Result<T, ZmqError>) -> Option<Result<T, ZmqError>> {
-        match tried {
-            // The crate gives up after 30 s; here the caller's patience decides.
-            Err(ZmqError::ConnectTimeout(_)) => None,
-            Err(error) if is_broken_off(&error) => {
-                self.broken = Some(error);
-                sleep(PAUSE).await;
-                None
-            }
-            tried => Some(tried),
-        }
-    }
-
-    /// The result of all tries, whether or not they `ended` in time.
-    ///
-    /// # Errors
-    /// As [`connect`].
-    pub(crate) fn outcome<T>(
-        self,
-        ended: Result<Result<T, ZmqError>, Elapsed>,
-        endpoint: String,
-        patience: Duration,
-    ) -> Result<T, EndpointError> {
-        match ended {
-            Ok(Ok(connected)) => Ok(connected),
-            Err(_) => Err(match self.broken {
-                Some(error) => EndpointError::Stranger(endpoint, error.to_string()),
-                None => EndpointError::Unreachable(endpoint, patience),
-            }),
-            Ok(Err(ZmqError::Network(error))) => Err(EndpointError::NoWay(endpoint, error)),
-            Ok(Err(error)) => Err(EndpointError::Stranger(endpoint, error.to_string())),
-        }
-    }
+    timeout(patience, trying).await.unwrap_or(Err(so_far))
 }
 
 /// Whether a connection ended before both sides had shaken hands.

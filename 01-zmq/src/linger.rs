@@ -14,7 +14,7 @@ use crate::attach;
 use futures_util::StreamExt;
 use std::time::Duration;
 use thiserror::Error;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout;
 use zeromq::{DealerSocket, PushSocket, RouterSocket, Socket};
 
 /// A socket with a queue that outlives it.
@@ -37,14 +37,7 @@ pub struct Lingering(pub Duration);
 /// # Errors
 /// When that took too long. The writing goes on as long as the program does.
 pub async fn close(mut socket: impl Queued, bound: Duration) -> Result<(), Lingering> {
-    let mut events = attach::watch(&mut socket);
-    let until = Instant::now() + bound;
+    let events = attach::watch(&mut socket);
     drop(socket);
-    loop {
-        match timeout_at(until, events.next()).await {
-            Ok(Some(_)) => {}
-            Ok(None) => return Ok(()),
-            Err(_) => return Err(Lingering(bound)),
-        }
-    }
+    timeout(bound, events.count()).await.map(|_| ()).map_err(|_| Lingering(bound))
 }

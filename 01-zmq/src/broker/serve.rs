@@ -27,7 +27,8 @@ pub struct Broker {
     front: RouterSocket,
     back: DealerSocket,
     _proxies: [Inbound; 2],
-    servers: Events,
+    /// The events of `back`: servers come and go.
+    events: Events,
     /// The address for clients.
     pub clients_at: String,
     /// The address for servers.
@@ -42,22 +43,13 @@ impl Broker {
     /// When an endpoint cannot be used.
     pub async fn bind(clients: &str, servers: &str, limit: usize) -> Result<Self, EndpointError> {
         let (mut front, mut back) = (RouterSocket::new(), DealerSocket::new());
-        let watched = attach::watch(&mut back);
-        let front_inbound = Inbound::open(clients, &mut front).await?;
+        let events = attach::watch(&mut back);
         // A server reads nothing while it works.
         let patient = Rules { stalled: None, ..Rules::default() };
-        let back_inbound = Inbound::with(servers, &mut back, patient).await?;
-        let (clients_at, servers_at) = (front_inbound.address.clone(), back_inbound.address.clone());
-        let proxies = [front_inbound, back_inbound];
-        Ok(Broker {
-            front,
-            back,
-            _proxies: proxies,
-            servers: watched,
-            clients_at,
-            servers_at,
-            flow: Flow::new(limit),
-        })
+        let proxies =
+            [Inbound::open(clients, &mut front).await?, Inbound::with(servers, &mut back, patient).await?];
+        let [clients_at, servers_at] = proxies.each_ref().map(|proxy| proxy.address.clone());
+        Ok(Broker { front, back, _proxies: proxies, events, clients_at, servers_at, flow: Flow::new(limit) })
     }
 
     /// Serves until it is dropped.
@@ -78,7 +70,7 @@ impl Broker {
                 {
                     observe(Event::NobodyAsks);
                 },
-                Some(event) = self.servers.next() => match event {
+                Some(event) = self.events.next() => match event {
                     SocketEvent::Accepted(..) => {
                         self.flow.joined();
                         observe(Event::Joined(self.flow.servers()));

@@ -6,7 +6,6 @@ use crate::reconnect::{Arrival, Dealer};
 use simnet::delay::Delay;
 use simnet::random::{Purpose, Random};
 use std::time::Duration;
-use tokio::sync::mpsc::channel;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -50,8 +49,8 @@ pub struct Server {
 impl Server {
     /// Connects to the broker.
     ///
+    /// # Errors
     /// When the broker does not answer.
-    /// When it is not there.
     pub async fn connect(settings: Settings) -> Result<Self, EndpointError> {
         let dealer = Dealer::connect(&settings.broker, settings.patience).await?;
         Ok(Server { dealer, settings })
@@ -61,18 +60,16 @@ impl Server {
     pub async fn serve(self, mut observe: impl FnMut(Event)) {
         let Server { mut dealer, settings } = self;
         let mut random = Random::new(settings.seed, Purpose::Workload);
-        let mut tasks = JoinSet::new();
-        let (done, mut worked) = channel::<Frames>(AT_ONCE);
+        let mut tasks = JoinSet::<Frames>::new();
         loop {
             tokio::select! {
                 arrival = dealer.recv(), if tasks.len() < AT_ONCE => match arrival {
                     Arrival::Message(request) => match answer(&settings.name, request) {
                         Ok(reply) => {
                             let work = Duration::from_micros(settings.work.draw_us(&mut random));
-                            let done = done.clone();
                             tasks.spawn(async move {
                                 sleep(work).await;
-                                let _ = done.send(reply).await;
+                                reply
                             });
                         }
                         Err(refused) => observe(Event::Refused(refused)),
@@ -80,13 +77,12 @@ impl Server {
                     Arrival::Lost => observe(Event::Lost),
                     Arrival::Back => observe(Event::Back),
                 },
-                Some(reply) = worked.recv() => {
+                Some(Ok(reply)) = tasks.join_next() => {
                     let text = reply.last().map(|text| String::from_utf8_lossy(text).into_owned());
                     if dealer.send(reply).await.is_ok() {
                         observe(Event::Answered(text.unwrap_or_default()));
                     }
                 },
-                Some(_) = tasks.join_next() => {}
             }
         }
     }

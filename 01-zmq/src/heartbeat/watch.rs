@@ -1,9 +1,7 @@
 //! Heartbeats between two sockets. A shell.
 
 use super::heart::{Act, Heart, Pace};
-use crate::attach;
 use crate::endpoint::EndpointError;
-use crate::envelope::Frames;
 use crate::reconnect::{Arrival, Dealer};
 use crate::relay::Inbound;
 use std::time::Duration;
@@ -47,21 +45,11 @@ impl End {
         Ok(End::Connected(Dealer::connect(endpoint, patience).await?))
     }
 
-    /// The next message; other events of the connection are skipped.
-    async fn recv(&mut self) -> Frames {
-        loop {
-            match self {
-                End::Bound(socket, _) => {
-                    if let Ok(message) = socket.recv().await {
-                        return attach::frames(message);
-                    }
-                }
-                End::Connected(dealer) => {
-                    if let Arrival::Message(frames) = dealer.recv().await {
-                        return frames;
-                    }
-                }
-            }
+    /// Waits for the next message, whatever it says; other events of the connection are skipped.
+    async fn hear(&mut self) {
+        match self {
+            End::Bound(socket, _) => while socket.recv().await.is_err() {},
+            End::Connected(dealer) => while !matches!(dealer.recv().await, Arrival::Message(_)) {},
         }
     }
 
@@ -83,7 +71,7 @@ pub async fn watch(mut end: End, pace: Pace, mut observe: impl FnMut(Event)) {
         tokio::select! {
             // Read waiting messages before taking the other side for gone.
             biased;
-            _ = end.recv() => {
+            () = end.hear() => {
                 if heart.heard(start.elapsed()) || !met {
                     observe(Event::There);
                 }

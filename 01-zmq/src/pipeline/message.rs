@@ -74,7 +74,6 @@ impl FromStr for Message {
     type Err = NoMessage;
 
     fn from_str(text: &str) -> Result<Self, NoMessage> {
-        let none = || NoMessage(text.to_string());
         fn number<T: FromStr>(text: &str) -> Option<T> {
             text.parse().ok()
         }
@@ -98,6 +97,6 @@ impl FromStr for Message {
                 _ => return None,
             })
         };
-        read().ok_or_else(none)
+        read().ok_or_else(|| NoMessage(text.to_string()))
     }
 }

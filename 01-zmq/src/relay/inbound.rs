@@ -166,7 +166,7 @@ pub async fn keep(listener: Listener, behind: String, rules: Rules, closing: wat
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
     use crate::endpoint::connect;
     use simnet::local::zmtp::handshake;
@@ -174,22 +174,37 @@ mod tests {
     use tokio::time::sleep;
     use zeromq::{PullSocket, PushSocket, SocketSend, SubSocket, ZmqMessage};
 
-    const BOUND: Duration = Duration::from_secs(20);
-    const ANYWHERE: &str = "tcp://127.0.0.1:0";
+    pub const BOUND: Duration = Duration::from_secs(20);
+    pub const ANYWHERE: &str = "tcp://127.0.0.1:0";
 
-    /// Subscribes to everything, without the crate.
-    async fn subscriber_by_hand(proxy: &Inbound) -> TcpStream {
+    /// A new socket, and the proxy in front of it.
+    pub async fn listening<S: Socket>(rules: Rules) -> (S, Inbound) {
+        let mut socket = S::new();
+        let proxy = Inbound::with(ANYWHERE, &mut socket, rules).await.unwrap();
+        (socket, proxy)
+    }
+
+    /// Connects without the crate, as a socket of this kind, and sends these frames.
+    async fn by_hand(proxy: &Inbound, kind: &str, frames: &[u8]) -> TcpStream {
         let mut peer = TcpStream::connect(proxy.address.trim_start_matches("tcp://")).await.unwrap();
-        peer.write_all(&[handshake("SUB"), b"\0\x01\x01".to_vec()].concat()).await.unwrap();
+        peer.write_all(&[&handshake(kind), frames].concat()).await.unwrap();
         peer
+    }
+
+    /// An XPUB that waits for its subscriber however slow that is, its proxy, and that subscriber to everything.
+    async fn patient_publisher() -> (XPubSocket, Inbound, TcpStream) {
+        let (mut publisher, proxy) =
+            listening::<XPubSocket>(Rules { stalled: None, ..Rules::default() }).await;
+        let peer = by_hand(&proxy, "SUB", b"\0\x01\x01").await;
+        publisher.recv().await.unwrap();
+        (publisher, proxy, peer)
     }
 
     /// An XPUB of the crate writes to each subscriber in turn, and waits for it.
     #[tokio::test]
     async fn who_reads_nothing_stops_the_others_for_so_long_and_no_longer() {
-        let mut publisher = XPubSocket::new();
         let rules = Rules { stalled: Some(Duration::from_millis(50)), ..Rules::default() };
-        let proxy = Inbound::with(ANYWHERE, &mut publisher, rules).await.unwrap();
+        let (mut publisher, proxy) = listening::<XPubSocket>(rules).await;
         let mut subscribers = [SubSocket::new(), SubSocket::new()];
         for subscriber in &mut subscribers {
             connect(subscriber, &proxy.address, BOUND).await.unwrap();
@@ -218,17 +233,13 @@ mod tests {
     async fn socket_of_an_unknown_type_is_refused_by_name() {
         let (tell, mut refusals) = tokio::sync::mpsc::unbounded_channel();
         let sent_away: SentAway = Arc::new(move |why| _ = tell.send(why.to_string()));
-        let mut subscriber = XSubSocket::new();
-        let proxy =
-            Inbound::with(ANYWHERE, &mut subscriber, Rules { sent_away, ..Rules::default() }).await.unwrap();
+        let (mut subscriber, proxy) = listening::<XSubSocket>(Rules { sent_away, ..Rules::default() }).await;
         for unknown in ["STREAM", "CLIENT"] {
-            let mut peer = TcpStream::connect(proxy.address.trim_start_matches("tcp://")).await.unwrap();
-            peer.write_all(&handshake(unknown)).await.unwrap();
+            let _peer = by_hand(&proxy, unknown, b"").await;
             let refused = timeout(BOUND, refusals.recv()).await.expect("it is refused").unwrap();
             assert!(refused.starts_with(&format!("it is a ZeroMQ {unknown}, expected one of ")), "{refused}");
         }
-        let mut peer = TcpStream::connect(proxy.address.trim_start_matches("tcp://")).await.unwrap();
-        peer.write_all(&[handshake("PUB"), b"\0\x01x".to_vec()].concat()).await.unwrap();
+        let _peer = by_hand(&proxy, "PUB", b"\0\x01x").await;
         let message = timeout(BOUND, subscriber.recv()).await.expect("it is heard").unwrap();
         assert_eq!(message.get(0).unwrap()[..], *b"x");
     }
@@ -236,11 +247,7 @@ mod tests {
     /// Its connection is full in both directions, and then it is no more.
     #[tokio::test]
     async fn who_breaks_off_in_the_middle_of_everything_stops_nobody() {
-        let mut publisher = XPubSocket::new();
-        let rules = Rules { stalled: None, ..Rules::default() };
-        let proxy = Inbound::with(ANYWHERE, &mut publisher, rules).await.unwrap();
-        let mut peer = subscriber_by_hand(&proxy).await;
-        publisher.recv().await.unwrap();
+        let (mut publisher, _proxy, mut peer) = patient_publisher().await;
         let many = [0, 2, 1, b'x'].repeat(10_000);
         while timeout(Duration::from_millis(100), peer.write_all(&many)).await.is_ok() {}
         let large = ZmqMessage::from(vec![7_u8; 60_000]);
@@ -253,11 +260,7 @@ mod tests {
 
     /// If the XPUB's connection were closed with a subscription unread, the system would reset it, and destroy what the subscriber has not read.
     async fn subscribes_late(is_dropped: bool) {
-        let mut publisher = XPubSocket::new();
-        let rules = Rules { stalled: None, ..Rules::default() };
-        let proxy = Inbound::with(ANYWHERE, &mut publisher, rules).await.unwrap();
-        let mut peer = subscriber_by_hand(&proxy).await;
-        publisher.recv().await.unwrap();
+        let (mut publisher, proxy, mut peer) = patient_publisher().await;
         // Publications fill all buffers up to the peer.
         let (large, mut sent) = (ZmqMessage::from(vec![7_u8; 60_000]), 0);
         while timeout(Duration::from_millis(100), publisher.send(large.clone())).await.is_ok() {
@@ -296,8 +299,7 @@ mod tests {
     /// The crate keeps the connections of an XPUB that was dropped while it waited for subscriptions.
     #[tokio::test]
     async fn a_proxy_is_finished_also_where_a_subscriber_stays() {
-        let mut publisher = XPubSocket::new();
-        let proxy = Inbound::open(ANYWHERE, &mut publisher).await.unwrap();
+        let (mut publisher, proxy) = listening::<XPubSocket>(Rules::default()).await;
         let mut subscriber = SubSocket::new();
         connect(&mut subscriber, &proxy.address, BOUND).await.unwrap();
         subscriber.subscribe("").await.unwrap();
@@ -316,8 +318,7 @@ mod tests {
     /// A finished proxy has delivered every message, even if the program ends right after its last one.
     #[tokio::test]
     async fn a_proxy_that_is_finished_has_passed_on_everything() {
-        let mut push = PushSocket::new();
-        let proxy = Inbound::open(ANYWHERE, &mut push).await.unwrap();
+        let (mut push, proxy) = listening::<PushSocket>(Rules::default()).await;
         let mut pull = PullSocket::new();
         connect(&mut pull, &proxy.address, BOUND).await.unwrap();
         for _ in 0..100 {

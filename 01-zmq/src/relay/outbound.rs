@@ -4,7 +4,7 @@
 use super::lengths::GateError;
 use super::wire::{Listener, Wire, dial};
 use super::{PATIENCE, PAUSE, Rules, closed, relay, serve};
-use crate::endpoint::{EndpointError, Tries, endpoint};
+use crate::endpoint::{EndpointError, endpoint, keep_trying};
 use crate::linger::Lingering;
 use std::convert::Infallible;
 use std::io::{self, ErrorKind, Write};
@@ -63,29 +63,21 @@ pub async fn connect(
         }
     };
     let rules = Rules { sent_away: Arc::new(hung_up), stalled: None, ..Rules::default() };
-    let mut tries = Tries::default();
-    let trying = async {
-        loop {
-            let tried = attempt(socket, &peer, &rules).await;
-            if let Some(last) = tries.judge(tried).await {
-                return last;
-            }
-        }
-    };
-    let ended = tokio::select! {
+    let trying =
+        keep_trying(socket, &peer, patience, |socket, peer| Box::pin(attempt(socket, peer, rules.clone())));
+    tokio::select! {
         biased;
-        Some(why) = strange.recv() => return Err(EndpointError::Stranger(peer, why.to_string())),
-        ended = timeout(patience, trying) => ended,
-    };
-    tries.outcome(ended, peer, patience)
+        Some(why) = strange.recv() => Err(EndpointError::Stranger(peer.clone(), why.to_string())),
+        ended = trying => ended,
+    }
 }
 
-async fn attempt(socket: &mut impl Socket, peer: &str, rules: &Rules) -> Result<Outbound, ZmqError> {
+async fn attempt(socket: &mut impl Socket, peer: &str, rules: Rules) -> Result<Outbound, ZmqError> {
     let wire = reach(peer).await?;
     let (listener, inside) = Listener::bind("tcp://127.0.0.1:0").await?;
     let (end, ends) = oneshot::channel();
     let (closing, mut told) = watch::channel(false);
-    let (peer, rules) = (peer.to_string(), rules.clone());
+    let peer = peer.to_string();
     let (owner, kind) = (Arc::downgrade(&socket.backend()), socket.backend().socket_type());
     // Dropping this ends the proxy's task, unless the attempt succeeds.
     let mut relaying = JoinSet::new();
@@ -160,6 +152,7 @@ mod tests {
     use crate::attach;
     use crate::linger;
     use crate::relay::Inbound;
+    use crate::relay::inbound::tests::{ANYWHERE, BOUND, listening};
     use crate::relay::wire::address_of;
     use futures_util::StreamExt;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -169,14 +162,25 @@ mod tests {
         XPubSocket, XSubSocket, ZmqMessage,
     };
 
-    const BOUND: Duration = Duration::from_secs(20);
-    const ANYWHERE: &str = "tcp://127.0.0.1:0";
+    /// A new socket that has connected to this address, and its proxy.
+    async fn connected<S: Socket>(at: &str) -> (S, Outbound) {
+        let mut socket = S::new();
+        let outbound = connect(&mut socket, at, BOUND).await.unwrap();
+        (socket, outbound)
+    }
 
     /// Listens without the crate, and plays a socket of this kind.
     async fn by_hand(kind: &str) -> (TcpListener, String, Vec<u8>) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let at = listener.local_addr().map(address_of).unwrap();
         (listener, at, simnet::local::zmtp::handshake(kind))
+    }
+
+    /// Accepts a connection, and begins with these bytes.
+    async fn greet(listener: &TcpListener, hello: &[u8]) -> TcpStream {
+        let (mut peer, _) = listener.accept().await.unwrap();
+        peer.write_all(hello).await.unwrap();
+        peer
     }
 
     async fn says(peer: &mut TcpStream, expected: &[u8]) {
@@ -189,8 +193,7 @@ mod tests {
     async fn a_servers_heartbeat_is_answered_and_its_messages_come() {
         let (listener, at, hello) = by_hand("PUB").await;
         let serving = async {
-            let (mut peer, _) = listener.accept().await.unwrap();
-            peer.write_all(&hello).await.unwrap();
+            let mut peer = greet(&listener, &hello).await;
             peer.read_exact(&mut [0; 64]).await.unwrap();
             // One frame, read to its end: READY.
             let mut head = [0; 2];
@@ -204,16 +207,15 @@ mod tests {
             }
             peer
         };
-        let listening = async {
-            let mut socket = SubSocket::new();
-            connect(&mut socket, &at, BOUND).await.unwrap();
+        let hearing = async {
+            let (mut socket, _outbound) = connected::<SubSocket>(&at).await;
             socket.subscribe("").await.unwrap();
             for number in *b"123" {
                 let message = timeout(BOUND, socket.recv()).await.expect("it comes").unwrap();
                 assert_eq!(message.get(0).unwrap()[..], [number]);
             }
         };
-        tokio::join!(serving, listening);
+        tokio::join!(serving, hearing);
     }
 
     /// Publishes at this address until the socket hears it.
@@ -235,11 +237,9 @@ mod tests {
     /// A SUB connects again by itself, and its proxy waits for the peer.
     #[tokio::test]
     async fn a_publisher_that_comes_back_is_heard_again() {
-        let mut publisher = PubSocket::new();
-        let inbound = Inbound::open(ANYWHERE, &mut publisher).await.unwrap();
+        let (publisher, inbound) = listening::<PubSocket>(Rules::default()).await;
         let at = inbound.address.clone();
-        let mut socket = SubSocket::new();
-        connect(&mut socket, &at, BOUND).await.unwrap();
+        let (mut socket, _outbound) = connected::<SubSocket>(&at).await;
         socket.subscribe("").await.unwrap();
         drop(publisher);
         inbound.close().await;
@@ -248,10 +248,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_proxy_that_is_finished_has_passed_on_everything() {
-        let mut pull = PullSocket::new();
-        let inbound = Inbound::open(ANYWHERE, &mut pull).await.unwrap();
-        let mut push = PushSocket::new();
-        let outbound = connect(&mut push, &inbound.address, BOUND).await.unwrap();
+        let (mut pull, inbound) = listening::<PullSocket>(Rules::default()).await;
+        let (mut push, outbound) = connected::<PushSocket>(&inbound.address).await;
         let sending = async {
             for _ in 0..100 {
                 while push.send(ZmqMessage::from(vec![7_u8; 60_000])).await.is_err() {
@@ -272,11 +270,9 @@ mod tests {
     /// The crate keeps the connection of an XPUB that was dropped while it waited for subscriptions.
     #[tokio::test]
     async fn a_proxy_is_finished_also_where_a_subscriber_stays() {
-        let mut subscriber = XSubSocket::new();
-        let inbound = Inbound::open(ANYWHERE, &mut subscriber).await.unwrap();
+        let (mut subscriber, inbound) = listening::<XSubSocket>(Rules::default()).await;
         subscriber.subscribe("").await.unwrap();
-        let mut publisher = XPubSocket::new();
-        let outbound = connect(&mut publisher, &inbound.address, BOUND).await.unwrap();
+        let (mut publisher, outbound) = connected::<XPubSocket>(&inbound.address).await;
         publisher.recv().await.unwrap();
         assert!(timeout(Duration::from_millis(1), publisher.recv()).await.is_err(), "it waits");
         publisher.send("last".into()).await.unwrap();
@@ -323,8 +319,7 @@ mod tests {
     /// Another kind of socket takes the publisher's place, and a foreign program connects to the proxy's inside; then the publisher is back.
     #[tokio::test]
     async fn neither_a_wrong_server_nor_a_stranger_inside_keeps_a_subscriber_from_its_publisher() {
-        let mut publisher = PubSocket::new();
-        let inbound = Inbound::open(ANYWHERE, &mut publisher).await.unwrap();
+        let (publisher, inbound) = listening::<PubSocket>(Rules::default()).await;
         let at = inbound.address.clone();
         let mut socket = SubSocket::new();
         let mut events = attach::watch(&mut socket);
@@ -335,11 +330,10 @@ mod tests {
         inbound.close().await;
 
         let listener = TcpListener::bind(at.trim_start_matches("tcp://")).await.unwrap();
-        let (_, _, hello) = by_hand("REP").await;
+        let hello = simnet::local::zmtp::handshake("REP");
         let wrong = async {
             loop {
-                let (mut peer, _) = listener.accept().await.unwrap();
-                peer.write_all(&hello).await.unwrap();
+                let mut peer = greet(&listener, &hello).await;
                 // The stranger says nothing. A SUB says all that it has for a REP, and hangs up.
                 if timeout(Duration::from_millis(500), peer.read_exact(&mut [0; 64])).await.is_ok() {
                     let ended = timeout(BOUND, peer.read_to_end(&mut Vec::new())).await;
@@ -361,9 +355,7 @@ mod tests {
     async fn the_last_words_of_a_socket_pass_a_flood() {
         let (listener, at, hello) = by_hand("XPUB").await;
         let serving = async {
-            let (peer, _) = listener.accept().await.unwrap();
-            let (mut from_socket, mut to_socket) = peer.into_split();
-            to_socket.write_all(&hello).await.unwrap();
+            let (mut from_socket, mut to_socket) = greet(&listener, &hello).await.into_split();
             let flood = async {
                 let many = [0, 1, 7].repeat(10_000);
                 while to_socket.write_all(&many).await.is_ok() {}
@@ -382,8 +374,7 @@ mod tests {
             }
         };
         let leaving = async {
-            let mut socket = SubSocket::new();
-            let outbound = connect(&mut socket, &at, BOUND).await.unwrap();
+            let (mut socket, outbound) = connected::<SubSocket>(&at).await;
             socket.subscribe("x").await.unwrap();
             socket.subscribe("").await.unwrap();
             socket.recv().await.unwrap();
@@ -399,19 +390,17 @@ mod tests {
     async fn a_proxy_between_two_that_have_gone_ends() {
         let (listener, at, hello) = by_hand("PUB").await;
         let serving = async {
-            let (mut peer, _) = listener.accept().await.unwrap();
-            peer.write_all(&hello).await.unwrap();
+            let mut peer = greet(&listener, &hello).await;
             let many = [0, 1, 7].repeat(10_000);
             while timeout(Duration::from_millis(100), peer.write_all(&many)).await.is_ok() {}
             peer.set_zero_linger().unwrap();
         };
-        let mut socket = SubSocket::new();
         let connecting = async {
-            let outbound = connect(&mut socket, &at, BOUND).await.unwrap();
+            let (mut socket, outbound) = connected::<SubSocket>(&at).await;
             socket.subscribe("").await.unwrap();
-            outbound
+            (socket, outbound)
         };
-        let (outbound, ()) = tokio::join!(connecting, serving);
+        let ((mut socket, outbound), ()) = tokio::join!(connecting, serving);
         for word in ["x", "y", "z"] {
             // The socket may have noticed.
             let _ = socket.subscribe(word).await;
@@ -424,10 +413,8 @@ mod tests {
     /// A PUSH never reads: it notices the end when it writes, as it does without a proxy.
     #[tokio::test]
     async fn who_does_not_read_notices_the_end_of_its_peer_when_it_writes() {
-        let mut pull = PullSocket::new();
-        let inbound = Inbound::open(ANYWHERE, &mut pull).await.unwrap();
-        let mut push = PushSocket::new();
-        connect(&mut push, &inbound.address, BOUND).await.unwrap();
+        let (pull, inbound) = listening::<PullSocket>(Rules::default()).await;
+        let (mut push, _outbound) = connected::<PushSocket>(&inbound.address).await;
         drop(pull);
         inbound.close().await;
         let noticing = async {
@@ -458,13 +445,8 @@ mod tests {
     #[tokio::test]
     async fn server_of_an_unknown_type_is_refused_by_name() {
         let (listener, at, hello) = by_hand("STREAM").await;
-        let serving = async {
-            let (mut peer, _) = listener.accept().await.unwrap();
-            peer.write_all(&hello).await.unwrap();
-            peer
-        };
         let mut socket = XSubSocket::new();
-        let (_peer, refused) = tokio::join!(serving, connect(&mut socket, &at, BOUND));
+        let (_peer, refused) = tokio::join!(greet(&listener, &hello), connect(&mut socket, &at, BOUND));
         let error = refused.unwrap_err().to_string();
         assert!(error.contains(&at) && error.contains("it is a ZeroMQ STREAM, expected one of "), "{error}");
     }
@@ -475,10 +457,8 @@ mod tests {
         let huge = [&[2][..], &u64::MAX.to_be_bytes()].concat();
         let (listener, at, hello) = by_hand("ROUTER").await;
         let serving = async {
-            let (mut peer, _) = listener.accept().await.unwrap();
-            peer.write_all(&[&hello[..64], &huge].concat()).await.unwrap();
-            let (mut second, _) = listener.accept().await.unwrap();
-            second.write_all(&hello).await.unwrap();
+            let peer = greet(&listener, &[&hello[..64], &huge].concat()).await;
+            let mut second = greet(&listener, &hello).await;
             second.read_exact(&mut [0; 64]).await.unwrap();
             (peer, second)
         };

@@ -3,7 +3,7 @@
 use crate::endpoint::{EndpointError, endpoint, listen_ipc};
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 use zeromq::{Endpoint, Host};
@@ -51,7 +51,7 @@ impl Listener {
                 Ok((Listener::Tcp(listener), address))
             }
             Ok(Endpoint::Ipc(Some(path))) => {
-                let listener = listen_ipc(Path::new(&path))?;
+                let listener = listen_ipc(&path)?;
                 listener.set_nonblocking(true)?;
                 Ok((Listener::Ipc(UnixListener::from_std(listener)?, path), endpoint.to_string()))
             }

@@ -94,18 +94,13 @@ impl Client {
             return Err(ClientError::Silent { number, endpoint, patience });
         };
         let frames = attach::frames(reply.map_err(broken)?);
-        match &frames[..] {
-            [text] => {
-                let text = String::from_utf8_lossy(text).into_owned();
-                match text.strip_prefix(REFUSAL) {
-                    None => Ok(text),
-                    Some(why) => {
-                        let (endpoint, why) = (endpoint.clone(), why.to_string());
-                        Err(ClientError::Refused { number, endpoint, why })
-                    }
-                }
-            }
-            _ => Err(ClientError::NoReply { frames: frames.len(), endpoint: endpoint.clone() }),
+        let [text] = &frames[..] else {
+            return Err(ClientError::NoReply { frames: frames.len(), endpoint: endpoint.clone() });
+        };
+        let text = String::from_utf8_lossy(text).into_owned();
+        match text.strip_prefix(REFUSAL) {
+            None => Ok(text),
+            Some(why) => Err(ClientError::Refused { number, endpoint: endpoint.clone(), why: why.into() }),
         }
     }
 }

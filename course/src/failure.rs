@@ -12,6 +12,7 @@
 
 use crate::seed;
 use serde::{Deserialize, Serialize};
+use std::process::ExitStatus;
 
 /// A failing test's output, parsed as far as possible.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,6 +31,9 @@ pub struct Failure {
     pub drawn: bool,
     /// The whole output of the test, without the frame that the test harness puts around it.
     pub text: String,
+    /// Whether a signal has ended the test's program, such as after a stack overflow: then no check of the test has failed.
+    #[serde(skip)]
+    pub crashed: bool,
 }
 
 const UNWRITTEN: &str = "not yet implemented: ";
@@ -108,6 +112,18 @@ impl Failure {
     /// The failure of a test that was stopped because it did not end.
     pub fn hung() -> Self {
         Self::read(HUNG)
+    }
+
+    /// The failure of a test whose program has ended before the test did.
+    pub fn cut_off(status: ExitStatus, text: &str) -> Self {
+        Failure { crashed: status.code().is_none(), ..Self::read(text) }
+    }
+
+    /// One line that summarises the failure.
+    #[allow(dead_code, reason = "only instructors' commands use it")]
+    pub fn headline(&self) -> &str {
+        let first = || self.text.lines().next().unwrap_or("no message").trim();
+        self.rule.as_deref().or(self.unwritten.as_deref()).unwrap_or_else(first)
     }
 
     /// The shortest run that breaks the rule, as a trace; `None` when the test does not simulate.

@@ -274,7 +274,8 @@ fn verdict(job: &Job, done: &Done) -> Verdict {
             } else {
                 ""
             };
-            format!("the test program ended ({status}) before this test did{exits}{said}")
+            let text = format!("the test program ended ({status}) before this test did{exits}{said}");
+            return Verdict::Failed(Failure::cut_off(status, &text));
         }
     };
     Verdict::Failed(Failure::read(&text))

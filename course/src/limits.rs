@@ -88,14 +88,10 @@ fn kill(child: &mut Child) {
 /// Kills a process and all that it has started, by the number of its group.
 pub fn kill_group(group: u32) {
     // The standard library kills single processes only; the shell's `kill` is everywhere and kills groups.
-    #[cfg(unix)]
-    let _ = Command::new("sh")
-        .args(["-c", &format!("kill -KILL -{group}")])
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .status();
-    #[cfg(not(unix))]
-    let _ = group;
+    let mut kill = Command::new("sh");
+    kill.args(["-c", &format!("kill -KILL -{group}")]).stdout(Stdio::null()).stderr(Stdio::null());
+    // A further signal to this program's group, as `timeout` sends one, may end the shell before it has killed.
+    while cfg!(unix) && kill.status().is_ok_and(|status| status.code().is_none()) {}
 }
 
 /// All that a program has written to this file.

@@ -66,12 +66,14 @@ pub fn resume() {
     groups().stopped = false;
 }
 
-/// Waits for a signal in a thread of its own; ends all programs then, and this one.
+/// Waits for a signal in a thread of its own; ends all programs then, and this one. Without a handler a signal ends this program as it always does.
 fn pass_signals_on() {
+    let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_io().build() else { return };
+    // The handlers are set before the first program starts: the thread may begin to run much later.
+    let Ok(signal) = runtime.block_on(async { signal() }) else { return };
     #[allow(clippy::disallowed_methods, reason = "a signal comes while the others wait for a program")]
-    std::thread::spawn(|| {
-        let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_io().build() else { return };
-        runtime.block_on(signal());
+    std::thread::spawn(move || {
+        runtime.block_on(signal);
         // The lock is held to the end: no other program starts.
         let mut groups = groups();
         end_all(&mut groups);
@@ -79,24 +81,24 @@ fn pass_signals_on() {
     });
 }
 
+/// Sets the handlers, and returns the wait for the first signal.
 #[cfg(unix)]
-async fn signal() {
+fn signal() -> io::Result<impl Future<Output = Option<()>>> {
     use tokio::signal::unix::{SignalKind, signal};
-    let kinds = [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()];
-    let [Ok(mut interrupt), Ok(mut terminate), Ok(mut hangup)] = kinds.map(signal) else {
-        // Without a handler a signal ends this program as it always does.
-        return std::future::pending().await;
-    };
-    tokio::select! {
-        _ = interrupt.recv() => {}
-        _ = terminate.recv() => {}
-        _ = hangup.recv() => {}
-    }
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut hangup = signal(SignalKind::hangup())?;
+    Ok(async move {
+        tokio::select! {
+            came = interrupt.recv() => came,
+            came = terminate.recv() => came,
+            came = hangup.recv() => came,
+        }
+    })
 }
 
-#[cfg(not(unix))]
-async fn signal() {
-    if tokio::signal::ctrl_c().await.is_err() {
-        std::future::pending().await
-    }
+#[cfg(windows)]
+fn signal() -> io::Result<impl Future<Output = Option<()>>> {
+    let mut interrupt = tokio::signal::windows::ctrl_c()?;
+    Ok(async move { interrupt.recv().await })
 }

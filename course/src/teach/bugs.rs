@@ -46,15 +46,6 @@ pub struct Args {
     json: bool,
 }
 
-impl Failure {
-    /// One line that summarises the failure.
-    pub fn headline(&self) -> &str {
-        self.rule.as_deref().or(self.unwritten.as_deref()).unwrap_or_else(|| {
-            self.text.lines().find(|line| !line.trim().is_empty()).unwrap_or("no message").trim()
-        })
-    }
-}
-
 /// The result for one bug.
 #[derive(Clone, Debug, Serialize)]
 struct Trial {
@@ -81,6 +72,8 @@ struct Catch {
     seeds: Option<u64>,
     /// The rule that it names, or its other output.
     rule: String,
+    /// Whether a signal ended its program, so that it failed without a check of its own.
+    crashed: bool,
 }
 
 /// A copy of the lab to break, with the folder it is built in.
@@ -409,6 +402,7 @@ fn judge(bug: &Bug, tests: &[Graded], trial: &mut Trial, limit: Duration) -> Opt
             named: named(name),
             seeds: failure.tried,
             rule: failure.headline().to_owned(),
+            crashed: failure.crashed,
         })
         .collect();
     // After the named ones, those that tried many seeds.
@@ -445,13 +439,24 @@ fn judge(bug: &Bug, tests: &[Graded], trial: &mut Trial, limit: Duration) -> Opt
     None
 }
 
+/// The remark on a bug that tests have caught by crashing. The cause of a crash may be the machine, and not the bug.
+fn crashes(trial: &Trial) -> String {
+    let crashed: Vec<&str> =
+        trial.caught_by.iter().filter(|catch| catch.crashed).map(|catch| &*catch.test).collect();
+    if crashed.is_empty() {
+        String::new()
+    } else {
+        format!("\n   CRASHED, ended by a signal: {}", crashed.join(", "))
+    }
+}
+
 fn progress(trial: &Trial) {
     let took = limits::shown(Duration::from_millis(trial.millis));
     let came = match &trial.problem {
         None => format!("caught by {}", show::count(trial.caught_by.len(), "test", "tests")),
         Some(problem) => format!("WRONG: {}", problem.lines().next().unwrap_or_default()),
     };
-    warn(format_args!("{:>12} {came} ({took})", trial.bug));
+    warn(format_args!("{:>12} {came} ({took}){}", trial.bug, crashes(trial)));
 }
 
 /// The most tests shown beyond those that the header names.
@@ -462,7 +467,7 @@ fn matrix(lab: &Lab, trials: &[Trial]) -> String {
     let mut page = format!("\nLab {}: {}\n\n", lab.short(), lab.sheet.title);
     page.push_str("bug, the rule it breaks, caught by (* named in the patch), seeds tried\n");
     for trial in trials {
-        page.push_str(&format!("\n{:<4} {}\n", trial.bug, trial.title));
+        page.push_str(&format!("\n{:<4} {}{}\n", trial.bug, trial.title, crashes(trial)));
         let named = trial.caught_by.iter().filter(|catch| catch.named).count();
         let shown: Vec<&Catch> = trial.caught_by.iter().take(named + OTHERS).collect();
         let mut rules: Vec<&str> = Vec::new();

@@ -33,8 +33,9 @@ pub fn test(root: &Path, target: &Path, limit: Duration) -> Result<Report> {
             }
         }
         if !libtest::is_whole(&done.stdout) {
-            let crashed =
-                |status| Verdict::Failed(Failure::read(&format!("the program ended early ({status})")));
+            let crashed = |status| {
+                Verdict::Failed(Failure::cut_off(status, &format!("the program ended early ({status})")))
+            };
             add(format!("tests/{file}.rs"), done.status.map_or(Verdict::Hung, crashed));
         }
     }

@@ -107,6 +107,43 @@ fn nothing_is_said_when_the_solution_itself_fails() {
     ]);
 }
 
+#[cfg(unix)]
+#[test]
+fn test_that_crashes_is_named_as_crashed() {
+    let course = Fixture::new();
+    assert!(!course.course(&["bugs", "01"]).expect(0, &[]).stdout.contains("CRASHED"));
+    let aborts = patch("C1", "part_a_counts_every_step")
+        .replace("Rule: a step counts once\n", "")
+        .replace("self.steps += 2;", "std::process::abort();");
+    course.write("01-counter/bugs/c1.patch", &aborts);
+    let remark = "\n   CRASHED, ended by a signal: part_a_counts_every_step, part_b_undo_is_exact\n";
+    let said = course.course(&["bugs", "01"]);
+    said.expect(0, &[remark, "1 of 1 wrong solution caught"]);
+    assert!(said.stderr.contains(remark), "{}", said.stderr);
+    course.course(&["bugs", "01", "--json"]).expect(0, &[r#""crashed":true"#]);
+}
+
+#[cfg(unix)]
+#[test]
+fn sigterm_ends_the_build_too() {
+    use crate::watch::{HANGS, assert_gone, connected};
+    use std::os::unix::process::CommandExt;
+    use std::process::{Command, Stdio};
+
+    let course = Fixture::new();
+    course.write("01-counter/build.rs", &format!("fn main() {HANGS}"));
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let mut bugs = crate::fixture::command(course.root(), &["bugs", "01"]);
+    bugs.env("TEST_PORT", listener.local_addr().unwrap().port().to_string());
+    let mut bugs = bugs.process_group(0).stderr(Stdio::null()).spawn().unwrap();
+    let building = connected(&listener);
+    // The tool's whole group gets the signal, and more than once, as from `timeout`.
+    let signals = format!("for _ in $(seq 20000); do kill -TERM -{} || break; done", bugs.id());
+    Command::new("sh").args(["-c", &signals]).status().unwrap();
+    assert_eq!(bugs.wait().unwrap().code(), Some(130));
+    assert_gone(building);
+}
+
 /// A program whose `check` finds a step that does not count once, within bounds of at least two steps.
 const CHECKS: &str = r#"    if arguments[0] == "check" {
         let steps: usize = after("--steps").unwrap().parse().unwrap();

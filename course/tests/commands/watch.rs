@@ -196,14 +196,14 @@ fn green_tests_run_again_after_the_red_part() {
 }
 
 /// Student code that hangs, and holds a connection to the test as long as it lives.
-const HANGS: &str = "{
+pub const HANGS: &str = "{
     let port: u16 = std::env::var(\"TEST_PORT\").unwrap().parse().unwrap();
     let _connection = std::net::TcpStream::connect((\"127.0.0.1\", port)).unwrap();
     loop { std::thread::park() }
 }";
 
 /// Waits until the hanging code has connected.
-fn connected(listener: &TcpListener) -> TcpStream {
+pub fn connected(listener: &TcpListener) -> TcpStream {
     let (sender, receiver) = channel();
     let listener = listener.try_clone().unwrap();
     thread::spawn(move || sender.send(listener.accept().unwrap().0));
@@ -214,7 +214,7 @@ fn connected(listener: &TcpListener) -> TcpStream {
 
 /// Waits until the process at the other end has gone.
 #[track_caller]
-fn assert_gone(mut stream: TcpStream) {
+pub fn assert_gone(mut stream: TcpStream) {
     match stream.read(&mut [0]) {
         Ok(0) => {}
         Err(error) if error.kind() == std::io::ErrorKind::ConnectionReset => {}

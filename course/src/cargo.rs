@@ -1,7 +1,8 @@
 //! Builds with cargo, and returns the programs and the messages.
 
+use crate::lab::Lab;
 use crate::{limits, running, terminal};
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail, ensure};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -13,8 +14,6 @@ use std::process::{Command, Stdio};
 pub struct Build<'a> {
     /// The workspace.
     pub root: &'a Path,
-    /// `build` or `test --no-run`, with further arguments.
-    pub arguments: Vec<String>,
     /// The target folder, when it is not the workspace's own.
     pub target: Option<&'a Path>,
     /// Whether to show the messages of cargo and the compiler as they come.
@@ -34,10 +33,17 @@ pub struct Built {
     pub errors: String,
 }
 
+impl Built {
+    /// The program of this kind and name.
+    pub fn program(&self, kind: &str, name: &str) -> Result<PathBuf> {
+        let program = self.programs.get(&(kind.to_owned(), name.to_owned()));
+        program.cloned().with_context(|| format!("cargo built no {kind} program `{name}`"))
+    }
+}
+
 /// A line of `cargo --message-format=json`, as far as it matters here.
 #[derive(Deserialize)]
 struct Line {
-    reason: String,
     target: Option<Target>,
     executable: Option<PathBuf>,
     message: Option<Message>,
@@ -61,21 +67,36 @@ pub fn program() -> OsString {
 }
 
 impl Build<'_> {
-    /// Builds.
-    pub fn run(&self) -> Result<Built> {
-        self.run_with(&[])
+    /// Builds. The arguments are `build` or `test --no-run`, and what follows these.
+    pub fn run(&self, arguments: &[&str]) -> Result<Built> {
+        self.run_with(arguments, &[])
     }
 
-    /// Builds, with these variables in cargo's environment.
-    pub fn run_with(&self, variables: &[(String, OsString)]) -> Result<Built> {
+    /// Builds these files of a lab's tests, with these variables in cargo's environment.
+    pub fn tests(&self, lab: &Lab, files: &BTreeSet<&str>, variables: &[(&str, &Path)]) -> Result<Built> {
+        let package = lab.package();
+        let mut arguments = vec!["test", "--no-run", "--package", &package];
+        arguments.extend(files.iter().flat_map(|file| ["--test", file]));
+        self.run_with(&arguments, variables)
+    }
+
+    /// Builds a lab's program, with further arguments.
+    pub fn program(&self, lab: &Lab, more: &[&str]) -> Result<PathBuf> {
+        let topic = &lab.folder.topic;
+        let built = self.run(&[&["build", "--package", &lab.package(), "--bin", topic], more].concat())?;
+        if !built.ok && self.talk {
+            bail!("{} does not build; what the compiler says stands above", lab.folder.name);
+        }
+        ensure!(built.ok, "{} does not build:\n{}", lab.package(), built.errors);
+        built.program("bin", topic)
+    }
+
+    fn run_with(&self, arguments: &[&str], variables: &[(&str, &Path)]) -> Result<Built> {
         let colour = self.talk && terminal::has_colour(&stderr());
         let format = if colour { "json-diagnostic-rendered-ansi" } else { "json" };
         let mut cargo = Command::new(program());
-        cargo.current_dir(self.root).args(&self.arguments).arg(format!("--message-format={format}"));
-        if let Some(target) = self.target {
-            cargo.env("CARGO_TARGET_DIR", target);
-        }
-        cargo.envs(variables.iter().map(|(name, value)| (name, value)));
+        cargo.current_dir(self.root).args(arguments).arg(format!("--message-format={format}"));
+        cargo.envs(self.target.map(|target| ("CARGO_TARGET_DIR", target))).envs(variables.iter().copied());
         let mut said = tempfile::tempfile()?;
         if !self.talk {
             cargo.stderr(said.try_clone()?);
@@ -89,30 +110,22 @@ impl Build<'_> {
         for line in lines.lines() {
             // Any line that is no message of cargo's is a build script's own output.
             let Ok(line) = serde_json::from_str::<Line>(&line?) else { continue };
-            match line.reason.as_str() {
-                "compiler-artifact" => {
-                    if let (Some(target), Some(program)) = (line.target, line.executable) {
-                        let kind = target.kind.into_iter().next().unwrap_or_default();
-                        built.programs.insert((kind, target.name), program);
-                    }
+            if let (Some(target), Some(program)) = (line.target, line.executable) {
+                let kind = target.kind.into_iter().next().unwrap_or_default();
+                built.programs.insert((kind, target.name), program);
+            }
+            // A library is compiled once for itself and once for its own tests; showing its warnings once is enough.
+            if let Some(Message { level, rendered: Some(rendered) }) = line.message
+                && said_before.insert(rendered.clone())
+            {
+                if self.talk {
+                    eprint!("{rendered}");
                 }
-                "compiler-message" => {
-                    let Some(message) = line.message else { continue };
-                    let rendered = message.rendered.unwrap_or_default();
-                    // A library is compiled once for itself and once for its own tests; showing its warnings once is enough.
-                    if !said_before.insert(rendered.clone()) {
-                        continue;
-                    }
-                    if self.talk {
-                        eprint!("{rendered}");
-                    }
-                    if message.level == "warning" {
-                        built.warnings.push(rendered);
-                    } else {
-                        shown.push_str(&rendered);
-                    }
+                if level == "warning" {
+                    built.warnings.push(rendered);
+                } else {
+                    shown.push_str(&rendered);
                 }
-                _ => {}
             }
         }
         built.ok = child.wait()?.success();
@@ -121,12 +134,8 @@ impl Build<'_> {
             // Progress lines do not help after a failure.
             let progress =
                 ["Compiling", "Checking", "Locking", "Updating", "Downloading", "Downloaded", "Blocking"];
-            for line in
-                said.lines().filter(|line| !progress.iter().any(|word| line.trim_start().starts_with(word)))
-            {
-                shown.push_str(line);
-                shown.push('\n');
-            }
+            let is_progress = |line: &str| progress.iter().any(|word| line.trim_start().starts_with(word));
+            shown.extend(said.split_inclusive('\n').filter(|line| !is_progress(line)));
         }
         built.errors = shown.trim_end().to_owned();
         Ok(built)

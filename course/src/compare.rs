@@ -1,17 +1,12 @@
 //! `cargo course run --compare`: one experiment in two worlds, with the predictions of the first beside the measurements of the second.
 
-use crate::lab::Lab;
 use crate::measures::{self, UNREACHED};
-use crate::run::{Args, name};
-use crate::study::{Middle, Point, Points};
-use crate::workspace::Workspace;
-use crate::{show, table};
-use anyhow::{Context, Result};
+use crate::study::{Middle, Point, Points, Study};
+use crate::workspace::files;
+use crate::{run, show, table};
+use anyhow::Result;
 use serde_json::{Value, json};
-use simnet::lab::experiment::Claims;
 use simnet::lab::measure::Unit;
-use simnet::text;
-use std::io::Write;
 
 /// A measure in both worlds.
 struct Row {
@@ -57,14 +52,8 @@ pub fn worlds(text: &str) -> Result<[String; 2], String> {
 }
 
 /// Prints the measures of both worlds, and returns whether the bounds of `[hold]` hold.
-pub fn report(
-    args: &Args,
-    workspace: &Workspace,
-    lab: &Lab,
-    worlds: &[String; 2],
-    points: &Points<'_>,
-    claims: &Claims,
-) -> Result<bool> {
+pub fn report(worlds: &[String; 2], points: &Points<'_>) -> Result<bool> {
+    let &Study { args, workspace, lab, runs, seed, claims, .. } = points.study;
     let both = [&points.all[0], &points.all[1]];
     let all = points.measures();
     let row = |name: &String| Row { name: name.clone(), middles: both.map(|point| point.middle(name)) };
@@ -90,27 +79,24 @@ pub fn report(
             json!({"name": row.name, &worlds[0]: predicted, &worlds[1]: measured, "ratio_percent": row.ratio()})
         };
         let measures: Vec<Value> = shown.iter().map(row).collect();
-        let (lab, runs) = (&lab.folder.name, points.runs);
-        let report = json!({"lab": lab, "worlds": worlds, "seed": points.seed, "runs": runs, "finished": both.map(Point::finished), "held": held, "measures": measures});
+        let report = json!({"lab": lab.folder.name, "worlds": worlds, "seed": seed, "runs": runs, "finished": both.map(Point::finished), "held": held, "measures": measures});
         show::out(&format!("{report}\n"));
         eprint!("{told}");
         return Ok(held);
     }
-    let runs = match points.runs {
+    let runs = match runs {
         1 => String::new(),
         runs => format!(", medians of {runs} runs and their middle half"),
     };
-    let (seed, [predicts, measures]) = (points.seed, worlds);
+    let [predicts, measures] = worlds;
     let title = format!("Lab {}, seed {seed}{runs}: {predicts} predicts, {measures} measures", lab.short());
     let mut table = table::headed(&["measure", &format!(">{predicts}"), &format!(">{measures}"), ">ratio"]);
     for row in &shown {
         table.add_row([row.name.clone()].into_iter().chain(row.shown()));
     }
     show::out(&format!("\n{title}\n\n{}{told}", table::text(&table)));
-    let picture = name(lab, predicts, Some(measures.as_str()), seed);
-    let picture = workspace.root.join(format!("target/course/runs/{picture}.svg"));
-    text::write(&picture, |to| to.write_all(svg(&title, worlds, &shown).as_bytes()))
-        .with_context(|| format!("{} cannot be written", picture.display()))?;
+    let picture = workspace.root.join(run::path(lab, predicts, Some(measures), seed, "svg"));
+    files::write(&picture, svg(&title, worlds, &shown))?;
     show::out(&format!("\npicture: {}\n", workspace.shown(&picture)));
     Ok(held)
 }

@@ -24,7 +24,7 @@ pub fn first_error(said: &str) -> String {
     let first = first.join("\n").trim_end().to_owned();
     match errors.len() - 1 {
         0 => first,
-        more => format!("{first}\n\n… and {} after it", show::count(more, "more error", "more errors")),
+        more => format!("{first}\n\n… and {} after it", show::count(more, "more error")),
     }
 }
 

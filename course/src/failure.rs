@@ -99,19 +99,10 @@ impl Failure {
                 in_rule = false;
             }
         }
-        while kept.last().is_some_and(|line| line.trim().is_empty()) {
-            kept.pop();
-        }
-        while kept.first().is_some_and(|line| line.trim().is_empty()) {
-            kept.remove(0);
-        }
+        let mut kept: Vec<&str> = kept.into_iter().skip_while(|line| line.trim().is_empty()).collect();
+        drop_blank_end(&mut kept);
         failure.text = kept.join("\n");
         failure
-    }
-
-    /// The failure of a test that was stopped because it did not end.
-    pub fn hung() -> Self {
-        Self::read(HUNG)
     }
 
     /// The failure of a test whose program has ended before the test did.
@@ -135,12 +126,8 @@ impl Failure {
 
     /// The lines of the broken rule: the rule and the lines indented below it.
     pub fn rule_lines(&self) -> Vec<&str> {
-        let lines = self.text.lines().skip_while(|line| !line.contains(RULE));
-        lines
-            .enumerate()
-            .take_while(|(index, line)| *index == 0 || line.starts_with(' '))
-            .map(|(_, line)| line)
-            .collect()
+        let mut lines = self.text.lines().skip_while(|line| !line.contains(RULE));
+        lines.next().into_iter().chain(lines.take_while(|line| line.starts_with(' '))).collect()
     }
 
     /// The file of the schedule that breaks the rule, when one was written.
@@ -170,21 +157,19 @@ impl Failure {
             ordered.push("");
             ordered.extend(&lines[..start]);
         }
-        while ordered.last().is_some_and(|line| line.trim().is_empty()) {
-            ordered.pop();
+        drop_blank_end(&mut ordered);
+        let mut lines = without_repeats(&ordered);
+        let more = lines.len().saturating_sub(most.max(self.rule_lines().len()));
+        if more > 0 {
+            lines.truncate(lines.len() - more);
+            lines.push(format!("… and {}", crate::show::count(more, "more line")));
         }
-        cut(ordered, most.max(self.rule_lines().len()))
+        lines
     }
 }
 
-fn cut(lines: Vec<&str>, most: usize) -> Vec<String> {
-    let lines = without_repeats(&lines);
-    let more = lines.len().saturating_sub(most);
-    let mut kept: Vec<String> = lines.into_iter().take(most).collect();
-    if more > 0 {
-        kept.push(format!("… and {}", crate::show::count(more, "more line", "more lines")));
-    }
-    kept
+fn drop_blank_end(lines: &mut Vec<&str>) {
+    while lines.pop_if(|line| line.trim().is_empty()).is_some() {}
 }
 
 /// A repeated sentence is shown once, with its count: one panic in each of a thousand runs is one piece of news.
@@ -202,8 +187,7 @@ fn without_repeats(lines: &[&str]) -> Vec<String> {
 fn panicked_at(line: &str) -> Option<String> {
     let rest = line.strip_prefix("thread '")?;
     let (_, place) = rest.split_once(" panicked at ")?;
-    let mut parts = place.trim_end_matches(':').rsplitn(2, ':');
-    let (_column, place) = (parts.next()?, parts.next()?);
+    let (place, _column) = place.trim_end_matches(':').rsplit_once(':')?;
     Some(place.to_owned())
 }
 

@@ -4,10 +4,9 @@
 //! student's. The grader and `cargo course test` decide by the same rules, so that what counts at home counts there.
 
 use crate::lab::Lab;
-use crate::workspace::Workspace;
-use anyhow::{Context, Result, bail};
+use crate::workspace::{Workspace, files};
+use anyhow::{Result, bail};
 use std::collections::BTreeSet;
-use std::fs;
 use std::ops::Range;
 use std::path::Path;
 
@@ -195,54 +194,36 @@ pub fn restore(workspace: &Workspace, lab: &Lab) -> Result<()> {
             kept.display()
         );
     }
-    for_each(&kept, "", lab, &mut |file| {
-        let (given, own) = (fs::read_to_string(kept.join(file))?, lab.folder.path.join(file));
-        let text = match fs::read_to_string(&own) {
-            Ok(text) if file.starts_with("src/") => merge(&given, &text).text,
+    for file in given_files(&kept, lab) {
+        let given = files::read(&kept.join(&file))?;
+        let text = match lab.read(&file) {
+            Some(text) if file.starts_with("src/") => merge(&given, &text).text,
             _ => given,
         };
-        fs::create_dir_all(own.parent().unwrap_or(&own))?;
-        fs::write(&own, text).with_context(|| format!("{} cannot be written", own.display()))
-    })
+        files::write(&lab.folder.path.join(file), text)?;
+    }
+    Ok(())
 }
 
 /// The changes in the given files of a lab that grading will not take, each with its line. Nothing where there is no copy of what was handed out.
 pub fn lost(workspace: &Workspace, lab: &Lab) -> Vec<String> {
     let kept = workspace.root.join(FOLDER).join(&lab.folder.name);
-    let mut found = Vec::new();
-    let looked = for_each(&kept, "", lab, &mut |file| {
-        let place = format!("{}/{file}", lab.folder.name);
-        match (fs::read_to_string(kept.join(file)), fs::read_to_string(lab.folder.path.join(file))) {
-            (Ok(given), Ok(own)) => {
-                let merged = merge(&given, &own);
-                let line = merged.lost.or((merged.added > 0 && !file.starts_with("src/")).then_some(1));
-                found.extend(line.map(|line| format!("{place}:{line}")));
-            }
-            (Ok(_), Err(_)) => found.push(place),
-            _ => {}
-        }
-        Ok(())
-    });
-    // What cannot be read is not warned of.
-    drop(looked);
-    found.sort();
-    found
+    let lost = |file: &String| {
+        // What cannot be read is not warned of.
+        let given = files::read(&kept.join(file)).ok()?;
+        let Some(own) = lab.read(file) else { return Some(lab.file(file)) };
+        let merged = merge(&given, &own);
+        let line = merged.lost.or((merged.added > 0 && !file.starts_with("src/")).then_some(1))?;
+        Some(format!("{}:{line}", lab.file(file)))
+    };
+    given_files(&kept, lab).iter().filter_map(lost).collect()
 }
 
-/// Does something with each given file of a lab that its tests depend on, by its path in the lab's folder.
-fn for_each(kept: &Path, inside: &str, lab: &Lab, act: &mut dyn FnMut(&str) -> Result<()>) -> Result<()> {
-    for entry in fs::read_dir(kept.join(inside)).into_iter().flatten().flatten() {
-        let Some(name) = entry.file_name().to_str().map(str::to_owned) else { continue };
-        let file = if inside.is_empty() { name } else { format!("{inside}/{name}") };
-        if entry.path().is_dir() {
-            for_each(kept, &file, lab, act)?;
-        } else if (file.ends_with(".rs") || ["Cargo.toml", "lab.toml"].contains(&&*file))
-            && !lab.sheet.student_files.contains(&file)
-        {
-            act(&file)?;
-        }
-    }
-    Ok(())
+/// The given files of a lab that its tests depend on, by their paths in the lab's folder.
+fn given_files(kept: &Path, lab: &Lab) -> BTreeSet<String> {
+    let counts = |file: &String| file.ends_with(".rs") || ["Cargo.toml", "lab.toml"].contains(&&**file);
+    let all = files::below(kept).unwrap_or_default().into_iter();
+    all.filter(|file| counts(file) && !lab.sheet.student_files.contains(file)).collect()
 }
 
 #[cfg(test)]

@@ -5,15 +5,14 @@ use crate::failure::Failure;
 use crate::lab::{Lab, Test};
 use crate::libtest::{self, Ended};
 use crate::limits::{self, Clock, Done};
-use crate::show;
 use crate::times::{self, Times};
 use crate::workspace::Workspace;
+use crate::{running, show};
 use anyhow::{Context, Result};
 use simnet::text::warn;
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::process::Command;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
@@ -91,7 +90,7 @@ impl<'a> Order<'a> {
         Order {
             root,
             lab,
-            tests: lab.tests().map(|(_, test)| test.name.as_str()).collect(),
+            tests: lab.graded().map(|test| test.name.as_str()).collect(),
             target: None,
             variables: Vec::new(),
             alone: false,
@@ -109,49 +108,40 @@ impl<'a> Order<'a> {
 
     /// Builds and runs.
     pub fn run(&self) -> Result<Report> {
-        let wanted =
-            || self.lab.tests().map(|(_, test)| test).filter(|test| self.tests.contains(test.name.as_str()));
-        let files: BTreeSet<&str> = wanted().map(|test| test.file.as_str()).collect();
-        let arguments = self.lab.building_tests(&files);
-        let built = Build { root: self.root, arguments, target: self.target, talk: self.talk }.run()?;
+        let files: BTreeSet<&str> = self.wanted().map(|test| test.file.as_str()).collect();
+        let built =
+            Build { root: self.root, target: self.target, talk: self.talk }.tests(self.lab, &files, &[])?;
         if !built.ok {
             return Ok(Report::NotBuilt(built.errors));
         }
-        let round = Round::begin(self.lab);
+        let round = Round::begin(self.lab, false);
         let mut tests = Vec::new();
         for file in files {
-            let program = built
-                .programs
-                .get(&("test".to_owned(), file.to_owned()))
-                .with_context(|| format!("cargo built no test program `{file}`"))?;
-            let names: Vec<&str> =
-                wanted().filter(|test| test.file == file).map(|test| test.name.as_str()).collect();
-            tests.extend(self.run_file(file, program, &names, &round)?);
+            tests.extend(self.run_file(file, &built.program("test", file)?, &round)?);
         }
-        let place = |name: &str| wanted().position(|test| test.name == name);
-        tests.sort_by_key(|test| place(&test.name));
+        tests.sort_by_key(|graded| self.wanted().position(|test| test.name == graded.name));
         Ok(Report::Ran { tests, took: round.clock.elapsed() })
     }
 
+    /// The tests to run, in the order of the lab's sheet.
+    pub fn wanted(&self) -> impl Iterator<Item = &'a Test> {
+        self.lab.graded().filter(|test| self.tests.contains(test.name.as_str()))
+    }
+
     /// Runs the tests of one program, and says so.
-    fn run_file(&self, file: &str, program: &Path, names: &[&str], round: &Round) -> Result<Vec<Graded>> {
+    fn run_file(&self, file: &str, program: &Path, round: &Round) -> Result<Vec<Graded>> {
         if self.talk {
             let left = self.limit.map(|limit| limit.saturating_sub(round.clock.elapsed()));
             let most = left.map(|left| format!(", for {} at most", limits::shown(left))).unwrap_or_default();
             warn(format_args!("{:>12} {file}{most}", "Testing"));
         }
         let clock = Clock::start();
-        let jobs: Vec<Job> =
-            names.iter().map(|name| Job { file, name, called: (*name).to_owned() }).collect();
-        let graded = self.run_jobs(program, &jobs, round)?;
+        let graded =
+            self.run_tests(program, self.wanted().filter(|test| test.file == file).collect(), round)?;
         if self.talk {
             let passed = graded.iter().filter(|test| test.verdict == Verdict::Passed).count();
-            warn(format_args!(
-                "{:>12} {file}: {passed} of {} in {}",
-                "Tested",
-                graded.len(),
-                limits::shown(clock.elapsed())
-            ));
+            let took = limits::shown(clock.elapsed());
+            warn(format_args!("{:>12} {file}: {passed} of {} in {took}", "Tested", graded.len()));
         }
         Ok(graded)
     }
@@ -159,48 +149,32 @@ impl<'a> Order<'a> {
     /// Runs the tests in a program that is built already, and has the files of tests as its modules.
     #[allow(dead_code, reason = "only instructors' commands use it")]
     pub fn run_modules(&self, program: &Path) -> Result<Vec<Graded>> {
-        let wanted = self.lab.tests().map(|(_, test)| test).filter(|test| self.tests.contains(&*test.name));
-        let job = |test: &'a Test| Job {
-            file: &test.file,
-            name: &test.name,
-            called: format!("{}::{}", test.file, test.name),
-        };
-        self.run_jobs(program, &wanted.map(job).collect::<Vec<_>>(), &Round::begin(self.lab))
+        self.run_tests(program, self.wanted().collect(), &Round::begin(self.lab, true))
     }
 
     /// Runs tests, as many at one time as there are cores.
-    fn run_jobs(&self, program: &Path, jobs: &[Job], round: &Round) -> Result<Vec<Graded>> {
-        let next = AtomicUsize::new(0);
-        let work = || -> Result<Vec<Graded>> {
-            let mut graded = Vec::new();
-            while let Some(job) = jobs.get(next.fetch_add(1, Ordering::Relaxed)) {
-                let clock = Clock::start();
-                let verdict = self.run_test(program, job, round)?;
-                graded.push(Graded { name: job.name.to_owned(), verdict, took: clock.elapsed() });
-            }
-            Ok(graded)
-        };
-        let workers = thread::available_parallelism().map_or(1, usize::from).min(jobs.len());
-        let graded = thread::scope(|scope| {
-            let workers: Vec<_> = (0..workers).map(|_| scope.spawn(work)).collect();
-            let ended = workers.into_iter().map(|worker| worker.join().expect("a worker returns its errors"));
-            ended.collect::<Result<Vec<_>>>()
-        })?;
-        Ok(graded.into_iter().flatten().collect())
+    fn run_tests(&self, program: &Path, tests: Vec<&Test>, round: &Round) -> Result<Vec<Graded>> {
+        let cores = vec![(); thread::available_parallelism().map_or(1, usize::from)];
+        running::side_by_side(&cores, &tests, |(), test| {
+            let clock = Clock::start();
+            let verdict = self.run_test(program, test, round)?;
+            Ok(Graded { name: test.name.clone(), verdict, took: clock.elapsed() })
+        })
     }
 
     /// Runs one test as cargo would, in its package's folder, and in a process of its own: so a crash or an endless loop takes no other test's result.
-    fn run_test(&self, program: &Path, job: &Job, round: &Round) -> Result<Verdict> {
+    fn run_test(&self, program: &Path, test: &Test, round: &Round) -> Result<Verdict> {
         let left = self.limit.map(|limit| limit.saturating_sub(round.clock.elapsed()));
         if left.is_some_and(|left| left.is_zero()) || (!self.alone && round.hung.load(Ordering::Relaxed)) {
             return Ok(Verdict::NotRun);
         }
-        let own =
-            if self.alone || !self.in_time { None } else { times::limit(round.times.as_ref(), job.name) };
+        let own = times::limit(round.times.as_ref(), &test.name).filter(|_| self.in_time && !self.alone);
         // A test that waits in vain names the broken rule, unless it is stopped first.
         let own = own.map(|own| own + Duration::from_secs(self.lab.sheet.longest_wait.into()));
         let folder = self.root.join(&self.lab.folder.name);
-        let mut command = Command::new(program);
+        let called =
+            if round.in_modules { format!("{}::{}", test.file, test.name) } else { test.name.clone() };
+        let mut command = limits::with_little_memory(program);
         command
             .current_dir(&folder)
             .env("CARGO_MANIFEST_DIR", &folder)
@@ -208,7 +182,7 @@ impl<'a> Order<'a> {
             // A backtrace does not help a student who reads which rule was broken.
             .env("RUST_BACKTRACE", "0")
             .env(PROPTEST_KEEPS_NOTHING.0, PROPTEST_KEEPS_NOTHING.1)
-            .args(["--color", "never", "--exact", &job.called]);
+            .args(["--color", "never", "--exact", &called]);
         if self.alone {
             for variable in VARIABLES {
                 command.env_remove(variable);
@@ -222,16 +196,8 @@ impl<'a> Order<'a> {
         if done.status.is_none() {
             round.hung.store(true, Ordering::Relaxed);
         }
-        Ok(verdict(job, &done))
+        Ok(verdict(test, &called, &done))
     }
-}
-
-/// A test to run.
-struct Job<'a> {
-    file: &'a str,
-    name: &'a str,
-    /// Its name in the program.
-    called: String,
 }
 
 /// The settings that all tests of an order share.
@@ -241,17 +207,18 @@ struct Round {
     times: Option<Times>,
     /// Whether a test did not end in its time. Others would not either: they run when that is mended.
     hung: AtomicBool,
+    /// Whether the program has each file of tests as a module.
+    in_modules: bool,
 }
 
 impl Round {
-    fn begin(lab: &Lab) -> Self {
-        Round { clock: Clock::start(), times: times::read(lab), hung: AtomicBool::new(false) }
+    fn begin(lab: &Lab, in_modules: bool) -> Self {
+        Round { clock: Clock::start(), times: times::read(lab), hung: AtomicBool::new(false), in_modules }
     }
 }
 
-/// The result of a test whose process has ended.
-fn verdict(job: &Job, done: &Done) -> Verdict {
-    let Job { file, name, called } = job;
+/// The result of a test whose process has ended. `called` is its name in the program.
+fn verdict(Test { file, name, .. }: &Test, called: &str, done: &Done) -> Verdict {
     let Some(status) = done.status else { return Verdict::Hung };
     let text = match libtest::read(&done.stdout).remove(called) {
         Some(Ended::Passed) => return Verdict::Passed,

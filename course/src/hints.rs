@@ -3,12 +3,10 @@
 //! A lab keeps them in `hints.toml`, each under the tasks, tests and rules that it helps with. Known mistakes that break the same rule are added.
 //! Without either, the handout's own questions serve.
 
-use crate::lab::{Lab, Part, Test};
-use crate::mistakes::Mistake;
-use crate::tasks::Task;
-use anyhow::{Context, Result, anyhow};
+use crate::lab::{self, Lab, Part};
+use crate::workspace::files;
+use anyhow::{Context, Result};
 use serde::Deserialize;
-use std::fs;
 
 /// The file's name in a lab's folder.
 pub const FILE: &str = "hints.toml";
@@ -38,36 +36,13 @@ pub struct Hint {
     pub steps: [String; STEPS],
 }
 
-/// The problem that a student is stuck at.
-pub struct Stuck<'a> {
-    /// The lab.
-    pub lab: &'a Lab,
-    /// The part of the test.
-    pub part: &'a Part,
-    /// The test.
-    pub test: &'a Test,
-    /// The rule that the written code breaks, in words.
-    pub rule: Option<&'a str>,
-    /// The task that is not written, or that was written last.
-    pub task: Option<&'a Task>,
-    /// Mistakes that explain the failure, the likeliest first.
-    pub mistakes: &'a [Mistake],
-}
-
 /// Reads the hints of a lab; a lab without the file has none.
 pub fn read(lab: &Lab) -> Result<Hints> {
     let path = lab.folder.path.join(FILE);
     if !path.exists() {
         return Ok(Hints::default());
     }
-    let name = format!("{}/{FILE}", lab.folder.name);
-    let text = fs::read_to_string(&path).with_context(|| format!("{name} cannot be read"))?;
-    toml::from_str(&text).map_err(|error| {
-        anyhow!(
-            "{name}: {}\nnext: correct it (the schema stands in course/README.md)",
-            error.to_string().trim_end()
-        )
-    })
+    lab::parse(&files::read(&path)?).with_context(|| lab.file(FILE))
 }
 
 impl Hints {
@@ -84,51 +59,13 @@ impl Hints {
     }
 
     /// The hint that fits best. Code that breaks a rule is written already, so there the rule comes before the task.
-    fn find(&self, rule: Option<&str>, test: &str, task: Option<&str>) -> Option<&Hint> {
+    pub fn find(&self, rule: Option<&str>, test: &str, task: Option<&str>) -> Option<&Hint> {
         let (of_test, of_task) = (self.of_name(test), task.and_then(|task| self.of_name(task)));
         match rule {
             Some(rule) => self.of_rule(rule).or(of_test).or(of_task),
             None => of_task.or(of_test),
         }
     }
-}
-
-/// The three steps for a student who is stuck.
-pub fn steps(hints: &Hints, stuck: &Stuck<'_>) -> [String; STEPS] {
-    let hint = hints.find(stuck.rule, &stuck.test.name, stuck.task.map(|task| &*task.task));
-    let [idea, look, nearly] = hint.map_or_else(|| from_handout(stuck), |hint| hint.steps.clone());
-    if stuck.mistakes.is_empty() {
-        return [idea, look, nearly];
-    }
-    let told = |words: fn(&Mistake) -> &str| stuck.mistakes.iter().map(words).collect::<Vec<_>>().join("\n");
-    let titles = told(|mistake| &mistake.title);
-    [
-        idea,
-        format!("Is it this, which breaks the same rule?\n{titles}"),
-        format!("{}\n{nearly}", told(|mistake| &mistake.wrong)),
-    ]
-}
-
-/// Steps made of the lab's own texts, for a task without a hint of its own.
-fn from_handout(stuck: &Stuck<'_>) -> [String; STEPS] {
-    let Stuck { lab, part, test, task, .. } = stuck;
-    let section = Section::of(lab, part);
-    let row = section.as_ref().zip(*task).and_then(|(section, task)| section.row(task.words()));
-    let idea = match (task, row) {
-        (Some(task), Some(row)) => format!("{}: {row}.", task.words()),
-        _ => format!("What a pass proves: {}", test.proves),
-    };
-    let questions = section.as_ref().map(Section::questions).unwrap_or_default();
-    let look = match (&section, questions.is_empty()) {
-        (Some(_), false) => format!("Think of these:\n- {}", questions.join("\n- ")),
-        (Some(section), true) => format!("Read {}:{}, \"{}\".", section.file, section.line, section.title),
-        (None, _) => format!("Read {}/README.md, {}.", lab.folder.name, part.name()),
-    };
-    let nearly = format!(
-        "The test plays it step by step: {}/tests/{}.rs, `{}`.",
-        lab.folder.name, test.file, test.name
-    );
-    [idea, look, nearly]
 }
 
 /// The section of a handout on one part.
@@ -145,8 +82,7 @@ pub struct Section {
 impl Section {
     /// Finds the section; `None` when the handout has none.
     pub fn of(lab: &Lab, part: &Part) -> Option<Self> {
-        let text = fs::read_to_string(lab.folder.path.join("README.md")).ok()?;
-        Self::read(&text, &part.name(), format!("{}/README.md", lab.folder.name))
+        Self::read(&lab.read("README.md")?, &part.name(), lab.file("README.md"))
     }
 
     fn read(text: &str, part: &str, file: String) -> Option<Self> {
@@ -171,6 +107,11 @@ impl Section {
         })
     }
 
+    /// Where it stands: `07-paxos/README.md:40, "Part A: the acceptor"`.
+    pub fn place(&self) -> String {
+        format!("{}:{}, \"{}\"", self.file, self.line, self.title)
+    }
+
     /// The text beside a task in the section's table.
     pub fn row(&self, task: &str) -> Option<String> {
         self.lines.iter().find_map(|line| {
@@ -183,21 +124,11 @@ impl Section {
 
     /// The points of the section's lists, each in one line.
     pub fn questions(&self) -> Vec<String> {
-        let mut points: Vec<String> = Vec::new();
-        let mut open = false;
-        for line in &self.lines {
-            if let Some(point) = line.strip_prefix("- ") {
-                points.push(point.trim().to_owned());
-                open = true;
-            } else if open && line.starts_with("  ") {
-                let last = points.last_mut().expect("one is open");
-                last.push(' ');
-                last.push_str(line.trim());
-            } else {
-                open = false;
-            }
-        }
-        points
+        // A point goes on in indented lines.
+        let paragraphs =
+            self.lines.chunk_by(|_, next| next.starts_with("  ")).filter(|lines| lines[0].starts_with("- "));
+        let point = |lines: &[String]| lines.iter().map(|line| line.trim()).collect::<Vec<_>>().join(" ");
+        paragraphs.map(|lines| point(lines)[1..].trim_start().to_owned()).collect()
     }
 }
 

@@ -55,15 +55,12 @@ pub fn run(args: &Args) -> Result<u8> {
     }
     let mut command = Command::new(program);
     command.arg("run").args(args.json.then_some("--json"));
-    let flags = [
-        ("--on", args.on.clone().map(Into::into)),
-        ("--transport", args.transport.clone().map(Into::into)),
-        ("--seed", args.seed.map(|seed| seed.to_string().into())),
-        ("--experiment", args.experiment.clone().map(Into::into)),
-    ];
-    for (flag, value) in flags {
-        let value: Option<std::ffi::OsString> = value;
-        command.args(value.into_iter().flat_map(|value| [flag.into(), value]));
+    let seed = args.seed.map(|seed| seed.to_string());
+    for (flag, value) in [("--on", &args.on), ("--transport", &args.transport), ("--seed", &seed)] {
+        command.args(value.iter().flat_map(|value| [flag, value]));
+    }
+    if let Some(file) = &args.experiment {
+        command.arg("--experiment").arg(file);
     }
     match command.status() {
         Ok(status) => match status.code() {

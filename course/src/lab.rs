@@ -1,8 +1,9 @@
 //! A lab's own description, `lab.toml`, and the folders of the labs.
 
-use crate::workspace::Workspace;
+use crate::workspace::{Workspace, files};
 use anyhow::{Context, Result, anyhow, bail};
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use simnet::{nearest, text};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -176,6 +177,37 @@ impl Lab {
         format!("{:02}", self.folder.number)
     }
 
+    /// The head of its pages: `Lab 07: Single-decree Paxos`.
+    pub fn title(&self) -> String {
+        format!("Lab {}: {}", self.short(), self.sheet.title)
+    }
+
+    /// The path of one of its files from the workspace's root: `07-paxos/src/acceptor.rs`.
+    pub fn file(&self, file: &str) -> String {
+        format!("{}/{file}", self.folder.name)
+    }
+
+    /// The same for the file of a test.
+    pub fn file_of(&self, test: &Test) -> String {
+        self.file(&format!("tests/{}.rs", test.file))
+    }
+
+    /// The same for the files that a student may change.
+    #[allow(dead_code, reason = "only instructors' commands use it")]
+    pub fn student_paths(&self) -> impl Iterator<Item = String> {
+        self.sheet.student_files.iter().map(|file| self.file(file))
+    }
+
+    /// The text of one of its files, when it can be read.
+    pub fn read(&self, file: &str) -> Option<String> {
+        fs::read_to_string(self.folder.path.join(file)).ok()
+    }
+
+    /// All graded tests, in order.
+    pub fn graded(&self) -> impl Iterator<Item = &Test> {
+        self.sheet.parts.iter().flat_map(|part| &part.tests)
+    }
+
     /// All graded tests with their parts, in order.
     pub fn tests(&self) -> impl Iterator<Item = (&Part, &Test)> {
         self.sheet.parts.iter().flat_map(|part| part.tests.iter().map(move |test| (part, test)))
@@ -184,20 +216,13 @@ impl Lab {
     /// The files of its graded tests, without `tests/` and `.rs`.
     #[allow(dead_code, reason = "only instructors' commands use it")]
     pub fn test_files(&self) -> BTreeSet<&str> {
-        self.tests().map(|(_, test)| test.file.as_str()).collect()
-    }
-
-    /// The arguments with which cargo builds these files of tests.
-    pub fn building_tests(&self, files: &BTreeSet<&str>) -> Vec<String> {
-        let package = self.package();
-        let files = files.iter().flat_map(|file| ["--test", file]);
-        ["test", "--no-run", "--package", &package].into_iter().chain(files).map(str::to_owned).collect()
+        self.graded().map(|test| test.file.as_str()).collect()
     }
 
     /// The graded test of this name, or an error that names the nearest.
     pub fn test(&self, name: &str) -> Result<&Test> {
-        let known = || self.tests().map(|(_, test)| test.name.as_str());
-        self.tests().map(|(_, test)| test).find(|test| test.name == name).ok_or_else(|| {
+        let known = || self.graded().map(|test| test.name.as_str());
+        self.graded().find(|test| test.name == name).ok_or_else(|| {
             anyhow!(
                 "read the test `{name}`, expected one of lab {}{}\n{}",
                 self.short(),
@@ -217,14 +242,19 @@ impl Lab {
         })
     }
 
+    /// How long the whole lab takes.
+    pub fn hours(&self) -> f64 {
+        self.sheet.parts.iter().map(|part| part.hours).sum()
+    }
+
     /// The points of the whole lab.
     pub fn points(&self) -> u32 {
         self.sheet.parts.iter().map(Part::points).sum()
     }
 }
 
-/// Reads the text of a `lab.toml`.
-pub fn parse(text: &str) -> Result<Sheet> {
+/// Reads the text of a `lab.toml` or a `hints.toml`.
+pub fn parse<T: DeserializeOwned>(text: &str) -> Result<T> {
     // The message of the toml crate shows the line, the text found and the expected form.
     toml::from_str(text).map_err(|error| {
         anyhow!("{}\nnext: correct it (the schema stands in course/README.md)", error.to_string().trim_end())
@@ -235,13 +265,8 @@ pub fn parse(text: &str) -> Result<Sheet> {
 pub fn folders(workspace: &Workspace) -> Result<Vec<Folder>> {
     let entries = fs::read_dir(&workspace.root)
         .with_context(|| format!("{} cannot be read", workspace.root.display()))?;
-    let mut found = Vec::new();
-    for entry in entries {
-        let path = entry?.path();
-        if path.is_dir() {
-            found.extend(Folder::read(&path));
-        }
-    }
+    let paths = entries.flatten().map(|entry| entry.path()).filter(|path| path.is_dir());
+    let mut found: Vec<Folder> = paths.filter_map(|path| Folder::read(&path)).collect();
     found.sort();
     Ok(found)
 }
@@ -292,8 +317,7 @@ pub fn with_imports(workspace: &Workspace, asked: &[Folder]) -> Result<Vec<Folde
         if !wanted.insert(folder.clone()) {
             continue;
         }
-        let path = folder.path.join("Cargo.toml");
-        let text = fs::read_to_string(&path).with_context(|| format!("{} cannot be read", path.display()))?;
+        let text = files::read(&folder.path.join("Cargo.toml"))?;
         let manifest =
             text.parse().with_context(|| format!("{}/Cargo.toml is not valid TOML", folder.name))?;
         let asked_for = dependencies(&manifest);
@@ -304,20 +328,13 @@ pub fn with_imports(workspace: &Workspace, asked: &[Folder]) -> Result<Vec<Folde
 
 /// The dependencies of a manifest, of every kind and for every platform.
 pub fn dependencies(manifest: &Table) -> BTreeSet<String> {
-    let mut found = BTreeSet::new();
-    let mut add = |table: &Table| {
-        for kind in ["dependencies", "dev-dependencies", "build-dependencies"] {
-            for (key, value) in table.get(kind).and_then(Value::as_table).into_iter().flatten() {
-                let renamed = value.get("package").and_then(Value::as_str);
-                found.insert(renamed.unwrap_or(key).to_owned());
-            }
-        }
-    };
-    add(manifest);
-    for platform in manifest.get("target").and_then(Value::as_table).into_iter().flatten() {
-        platform.1.as_table().into_iter().for_each(&mut add);
-    }
-    found
+    let platforms = manifest.get("target").and_then(Value::as_table).into_iter().flat_map(Table::values);
+    let tables = platforms.filter_map(Value::as_table).chain([manifest]);
+    let kinds = tables.flat_map(|table| {
+        ["dependencies", "dev-dependencies", "build-dependencies"].map(|kind| table.get(kind))
+    });
+    let all = kinds.flatten().filter_map(Value::as_table).flatten();
+    all.map(|(key, value)| value.get("package").and_then(Value::as_str).unwrap_or(key).to_owned()).collect()
 }
 
 #[cfg(test)]
@@ -355,14 +372,14 @@ starter = "green"
 
     #[test]
     fn a_sheet_is_read() {
-        let sheet = parse(SHEET).unwrap();
+        let sheet = parse::<Sheet>(SHEET).unwrap();
         assert_eq!(sheet.parts[0].points(), 3);
         assert_eq!(sheet.parts[0].tests[1].starter, Light::Green);
     }
 
     #[test]
     fn an_unknown_key_is_named_with_its_line() {
-        let error = parse(&SHEET.replace("points = 1", "pionts = 1")).unwrap_err().to_string();
+        let error = parse::<Sheet>(&SHEET.replace("points = 1", "pionts = 1")).unwrap_err().to_string();
         assert!(error.contains("unknown field `pionts`"), "{error}");
         assert!(error.contains("line 25"), "{error}");
         assert!(error.contains("`points`"), "{error}");
@@ -370,9 +387,9 @@ starter = "green"
 
     #[test]
     fn a_missing_key_and_a_wrong_light_are_named() {
-        let error = parse(&SHEET.replace("title = \"The acceptor\"\n", "")).unwrap_err().to_string();
+        let error = parse::<Sheet>(&SHEET.replace("title = \"The acceptor\"\n", "")).unwrap_err().to_string();
         assert!(error.contains("missing field `title`"), "{error}");
-        let error = parse(&SHEET.replace("\"green\"", "\"amber\"")).unwrap_err().to_string();
+        let error = parse::<Sheet>(&SHEET.replace("\"green\"", "\"amber\"")).unwrap_err().to_string();
         assert!(error.contains("unknown variant `amber`, expected `red` or `green`"), "{error}");
     }
 

@@ -21,25 +21,20 @@ pub fn run(_args: &Args, workspace: &Workspace) -> Result<u8> {
     }
     let mut table = table::headed(&["lab", "title", ">parts", ">hours", ">points", "done"]);
     for lab in &labs {
-        let standing = Standing::read(workspace, lab);
-        let reached = standing.as_ref().map(|standing| standing.points(lab));
-        let done = match reached {
+        let done = match Standing::read(workspace, lab).map(|standing| standing.points(lab)) {
             None => "not begun".to_owned(),
             Some(points) if points == lab.points() => "all".to_owned(),
             Some(points) => format!("{points} of {}", lab.points()),
         };
-        let hours: f64 = lab.sheet.parts.iter().map(|part| part.hours).sum();
         table.add_row([
             lab.folder.name.clone(),
             lab.sheet.title.clone(),
             lab.sheet.parts.len().to_string(),
-            hours.to_string(),
+            lab.hours().to_string(),
             lab.points().to_string(),
             done,
         ]);
     }
-    let mut page = table::text(&table);
-    page.push_str(&progress::next(workspace, &labs));
-    show::out(&page);
+    show::out(&(table::text(&table) + &progress::next(workspace, &labs)));
     Ok(0)
 }

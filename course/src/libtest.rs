@@ -34,24 +34,24 @@ pub fn read(output: &str) -> BTreeMap<String, Ended> {
     let first = lines.iter().position(|line| *line == "failures:");
     let last = lines.iter().rposition(|line| *line == "failures:");
     if let (Some(first), Some(last)) = (first, last) {
-        let mut open: Option<String> = None;
-        let mut texts: BTreeMap<String, String> = BTreeMap::new();
+        let mut open = "";
         for line in &lines[first + 1..last.max(first + 1)] {
             let begins = line
                 .strip_prefix("---- ")
-                .and_then(|rest| rest.strip_suffix(" ----"))
-                .and_then(|rest| rest.strip_suffix(" stdout").or_else(|| rest.strip_suffix(" stderr")))
+                .and_then(|rest| {
+                    rest.strip_suffix(" stdout ----").or_else(|| rest.strip_suffix(" stderr ----"))
+                })
                 .filter(|name| matches!(ended.get(*name), Some(Ended::Failed(_))));
             if let Some(name) = begins {
-                open = Some(name.to_owned());
-            } else if let Some(name) = &open {
-                let text = texts.entry(name.clone()).or_default();
-                text.push_str(line);
-                text.push('\n');
+                open = name;
+            } else if let Some(Ended::Failed(text)) = ended.get_mut(open) {
+                text.extend([line, "\n"]);
             }
         }
-        for (name, text) in texts {
-            ended.insert(name, Ended::Failed(text.trim_end().to_owned()));
+    }
+    for how in ended.values_mut() {
+        if let Ended::Failed(text) = how {
+            text.truncate(text.trim_end().len());
         }
     }
     ended

@@ -3,6 +3,7 @@
 use crate::running;
 use std::fs::File;
 use std::io::{self, Read, Seek};
+use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
@@ -20,8 +21,17 @@ pub struct Done {
 }
 
 /// The memory that each process of a test may take, in bytes: a loop that collects for ever ends before the machine has none left. Only on Linux.
-#[cfg(target_os = "linux")]
 const MEMORY: u64 = 4 << 30;
+
+/// The command for a program with the limit of its memory. The shell sets it before the program begins, and then becomes the program.
+pub fn with_little_memory(program: &Path) -> Command {
+    if !cfg!(target_os = "linux") {
+        return Command::new(program);
+    }
+    let mut limited = Command::new("sh");
+    limited.arg("-c").arg(format!("ulimit -d {}; exec \"$0\" \"$@\"", MEMORY >> 10)).arg(program);
+    limited
+}
 
 /// Runs a test program that may take at most `limit`.
 ///
@@ -30,8 +40,6 @@ const MEMORY: u64 = 4 << 30;
 pub fn run(command: &mut Command, limit: Option<Duration>) -> io::Result<Done> {
     let mut stdout = tempfile::tempfile()?;
     let mut stderr = tempfile::tempfile()?;
-    #[cfg(target_os = "linux")]
-    let command = &mut with_little_memory(command);
     command.stdin(Stdio::null()).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?);
     let clock = Clock::start();
     // A group of its own, so that its children can be killed with it.
@@ -44,45 +52,20 @@ pub fn run(command: &mut Command, limit: Option<Duration>) -> io::Result<Done> {
     Ok(Done { status, stdout: whole(&mut stdout)?, stderr: whole(&mut stderr)?, took })
 }
 
-/// The same command with the limit of its memory. The shell sets it before the program begins, and then becomes the program.
-#[cfg(target_os = "linux")]
-fn with_little_memory(command: &Command) -> Command {
-    let mut limited = Command::new("sh");
-    limited.arg("-c").arg(format!("ulimit -d {}; exec \"$0\" \"$@\"", MEMORY >> 10));
-    limited.arg(command.get_program()).args(command.get_args());
-    for (name, value) in command.get_envs() {
-        match value {
-            Some(value) => limited.env(name, value),
-            None => limited.env_remove(name),
-        };
-    }
-    if let Some(folder) = command.get_current_dir() {
-        limited.current_dir(folder);
-    }
-    limited
-}
-
 fn wait(child: &mut Child, clock: &Clock, limit: Duration) -> io::Result<Option<ExitStatus>> {
     loop {
         if let Some(status) = child.try_wait()? {
             return Ok(Some(status));
         }
         if clock.elapsed() >= limit {
-            kill(child);
+            kill_group(child.id());
+            let _ = child.kill();
             child.wait()?;
             return Ok(None);
         }
-        #[allow(
-            clippy::disallowed_methods,
-            reason = "it waits for another program, on the clock on the wall"
-        )]
+        #[allow(clippy::disallowed_methods, reason = "other programs run in real time")]
         std::thread::sleep(Duration::from_millis(10));
     }
-}
-
-fn kill(child: &mut Child) {
-    kill_group(child.id());
-    let _ = child.kill();
 }
 
 /// Kills a process and all that it has started, by the number of its group.

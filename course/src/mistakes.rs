@@ -7,7 +7,6 @@ use crate::failure::Failure;
 use crate::lab::Lab;
 use crate::teach;
 use serde::{Deserialize, Serialize};
-use std::fs;
 
 /// The list's name in a lab's folder.
 pub const FILE: &str = "mistakes.rot13";
@@ -32,9 +31,8 @@ pub struct Mistake {
 
 /// The known mistakes of a lab.
 pub fn all(lab: &Lab) -> Vec<Mistake> {
-    let read = |name: &str| fs::read_to_string(lab.folder.path.join(name)).ok();
     // Earlier starters have it in plain text.
-    let listed = read(FILE).map(|text| rot13(&text)).or_else(|| read("mistakes.json"));
+    let listed = lab.read(FILE).map(|text| rot13(&text)).or_else(|| lab.read("mistakes.json"));
     listed.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_else(|| teach::mistakes(lab))
 }
 

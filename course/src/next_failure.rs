@@ -1,8 +1,8 @@
 //! The one red test that a student should turn green next, with everything that helps, on one screen.
 
-use crate::failure::Failure;
+use crate::failure::{Failure, HUNG};
 use crate::graded::{Graded, Verdict};
-use crate::hints::{self, Hints, STEPS, Section, Stuck};
+use crate::hints::{self, Hints, STEPS, Section};
 use crate::lab::{Lab, Part, Test};
 use crate::mistakes::{self, Mistake};
 use crate::standing::Standing;
@@ -33,7 +33,7 @@ impl Red {
         tests.iter().find_map(|graded| {
             let failure = match &graded.verdict {
                 Verdict::Failed(failure) => failure.clone(),
-                Verdict::Hung => Failure::hung(),
+                Verdict::Hung => Failure::read(HUNG),
                 Verdict::Passed | Verdict::NotRun => return None,
             };
             Some(Red { test: graded.name.clone(), failure })
@@ -120,16 +120,15 @@ impl<'a> View<'a> {
     /// The screen, with this many steps of the hint.
     pub fn page(&self, steps: usize) -> String {
         let width = table::width();
-        let mut page = format!("{}  {}, {}\n", self.test.name, self.part.name(), points(self.test.points));
+        let points = show::count(self.test.points as usize, "point");
+        let mut page = format!("{}  {}, {points}\n", self.test.name, self.part.name());
         page.push_str(&show::wrap(&format!("A pass proves: {}", self.test.proves), 2, width));
         page.push('\n');
-        match self.failure {
-            Some(failure) if failure.unwritten.is_none() => page.push_str(&said(failure)),
-            _ => {}
-        }
+        page.extend(self.failure.filter(|failure| failure.unwritten.is_none()).map(said));
         page.push_str(&self.place());
-        if steps > 0 {
-            page.push_str(&self.hint(steps));
+        for (number, step) in (1..).zip(self.steps().iter().take(steps)) {
+            page.push_str(&format!("\nhint {number} of {STEPS}\n"));
+            page.extend(step.lines().map(|line| show::wrap(line, 2, width)));
         }
         page
     }
@@ -160,9 +159,9 @@ impl<'a> View<'a> {
                 out.push_str(&format!("look at:\n{}", files.collect::<String>()));
             }
         }
-        out.push_str(&format!("test: {}/tests/{}.rs\n", self.lab.folder.name, self.test.file));
+        out.push_str(&format!("test: {}\n", self.lab.file_of(self.test)));
         if let Some(section) = Section::of(self.lab, self.part) {
-            out.push_str(&format!("read: {}:{}, \"{}\"\n", section.file, section.line, section.title));
+            out.push_str(&format!("read: {}\n", section.place()));
         }
         out
     }
@@ -172,54 +171,44 @@ impl<'a> View<'a> {
         // A rule's hint speaks of the run that breaks it. A test of one task has no such run, so there the task's own hint says more.
         let is_of_rule =
             self.test.task.is_none() && self.task.as_ref().is_none_or(|task| task.place(self.lab).written);
-        let stuck = Stuck {
-            lab: self.lab,
-            part: self.part,
-            test: self.test,
-            rule: self.failure.and_then(|failure| failure.rule.as_deref()).filter(|_| is_of_rule),
-            task: self.task.as_ref(),
-            mistakes: &self.mistakes,
-        };
-        hints::steps(&self.hints, &stuck)
-    }
-
-    /// The first steps of the hint, as text.
-    fn hint(&self, steps: usize) -> String {
-        let mut out = String::new();
-        for (number, step) in (1..).zip(self.steps().iter().take(steps)) {
-            out.push_str(&format!("\nhint {number} of {STEPS}\n"));
-            for line in step.lines() {
-                out.push_str(&show::wrap(line, 2, table::width()));
-            }
+        let rule = self.failure.and_then(|failure| failure.rule.as_deref()).filter(|_| is_of_rule);
+        let hint = self.hints.find(rule, &self.test.name, self.task.as_ref().map(|task| &*task.task));
+        let [idea, look, nearly] = hint.map_or_else(|| self.steps_of_handout(), |hint| hint.steps.clone());
+        if self.mistakes.is_empty() {
+            return [idea, look, nearly];
         }
-        out
+        let told =
+            |words: fn(&Mistake) -> &str| self.mistakes.iter().map(words).collect::<Vec<_>>().join("\n");
+        let look = format!("Is it this, which breaks the same rule?\n{}", told(|mistake| &mistake.title));
+        [idea, look, format!("{}\n{nearly}", told(|mistake| &mistake.wrong))]
     }
-}
 
-/// `1 point`, `2 points`.
-fn points(points: u32) -> String {
-    show::count(points as usize, "point", "points")
+    /// Steps made of the lab's own texts, for a task without a hint of its own.
+    fn steps_of_handout(&self) -> [String; STEPS] {
+        let View { lab, part, test, task, .. } = self;
+        let section = Section::of(lab, part);
+        let row = |task: &Task| Some(format!("{}: {}.", task.words(), section.as_ref()?.row(task.words())?));
+        let idea =
+            task.as_ref().and_then(row).unwrap_or_else(|| format!("What a pass proves: {}", test.proves));
+        let look = match &section {
+            Some(section) if section.questions().is_empty() => format!("Read {}.", section.place()),
+            Some(section) => format!("Think of these:\n- {}", section.questions().join("\n- ")),
+            None => format!("Read {}, {}.", lab.file("README.md"), part.name()),
+        };
+        [idea, look, format!("The test plays it step by step: {}, `{}`.", lab.file_of(test), test.name)]
+    }
 }
 
 /// The content of a failure: the rule, and the shortest run that breaks it, drawn.
 fn said(failure: &Failure) -> String {
-    let rule = failure.rule_lines();
+    let shown = |line: &str| format!("{}\n", line.trim_end());
     let is_path = |line: &str| {
         ["trace: ", "shortened: ", "scenario: "].iter().any(|path| line.trim_start().starts_with(path))
     };
-    let drawn = failure.shortest_trace().and_then(|path| {
-        let trace = picture::read(Path::new(path)).ok()?;
-        Some(picture::draw(&trace, &picture::Size::lines(PICTURE)))
-    });
-    let lines: Vec<String> = match &drawn {
-        // The box of the picture repeats the rule; the lines here have the facts about the seed and the command.
-        Some(_) => rule.iter().filter(|line| !is_path(line)).map(|line| (*line).to_owned()).collect(),
-        None => failure.rule_first(TEXT),
+    let Some(trace) = failure.shortest_trace().and_then(|path| picture::read(Path::new(path)).ok()) else {
+        return failure.rule_first(TEXT).iter().map(|line| shown(line)).collect::<String>() + "\n";
     };
-    let mut out: String = lines.iter().map(|line| format!("{}\n", line.trim_end())).collect();
-    if let Some(drawn) = drawn {
-        out.push_str(&format!("\n{drawn}"));
-    }
-    out.push('\n');
-    out
+    // The box of the picture repeats the rule; the lines here have the facts about the seed and the command.
+    let facts: String = failure.rule_lines().into_iter().filter(|line| !is_path(line)).map(shown).collect();
+    format!("{facts}\n{}\n", picture::draw(&trace, &picture::Size::lines(PICTURE)))
 }

@@ -4,11 +4,10 @@ use crate::cargo::Build;
 use crate::lab::Lab;
 use crate::outcome;
 use crate::show;
-use crate::workspace::Workspace;
+use crate::workspace::{Workspace, files};
 use anyhow::{Context, Result, bail};
 use simnet::lab::experiment;
 use simnet::text::warn;
-use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -38,14 +37,16 @@ pub struct Run<'a> {
     pub experiment: Option<&'a Path>,
     /// The path for the trace, from the workspace's root, where one is wanted.
     pub trace: Option<&'a Path>,
+    /// Whether to keep what the program says on standard error. Then it is shown only when the run cannot be reported.
+    pub quiet: bool,
 }
 
 /// How it ended.
 pub enum Ended {
     /// With the report on the last line. The status is 0, 1 or 3.
     Reported { status: u8, line: String },
-    /// Without one, after an error message: the status is 2 for wrong use and 130 for a signal.
-    Refused(u8),
+    /// Without one, after an error message, which a quiet run returns. The status is 2 for wrong use and 130 for a signal.
+    Refused { status: u8, said: String },
 }
 
 /// The lab's program: built now, or built already and named by `COURSE_PROGRAM`. A lab's own test has the program, and another build by another
@@ -61,48 +62,18 @@ pub fn build(workspace: &Workspace, lab: &Lab, profile: Profile) -> Result<PathB
         }
         return Ok(program);
     }
-    let topic = &lab.folder.topic;
-    let mut arguments = ["build", "--package", &lab.package(), "--bin", topic].map(str::to_owned).to_vec();
-    if profile == Profile::Release {
-        arguments.push("--release".to_owned());
-    }
-    let mut built = Build { root: &workspace.root, arguments, target: None, talk: true }.run()?;
-    if !built.ok {
-        bail!("{} does not build; what the compiler says stands above", lab.folder.name);
-    }
-    built
-        .programs
-        .remove(&("bin".to_owned(), topic.clone()))
-        .with_context(|| format!("cargo built no program `{topic}`"))
+    let more: &[&str] = if profile == Profile::Release { &["--release"] } else { &[] };
+    Build { root: &workspace.root, target: None, talk: true }.program(lab, more)
 }
 
 impl Run<'_> {
     /// Runs the program, and waits for its end.
     pub fn of(self, workspace: &Workspace, lab: &Lab, program: &Path) -> Result<Ended> {
-        Ok(self.play(workspace, lab, program, Stdio::inherit())?.0)
-    }
-
-    /// The same, with what the program says on standard error. It is shown only when the run cannot be reported.
-    pub fn quietly(self, workspace: &Workspace, lab: &Lab, program: &Path) -> Result<(Ended, String)> {
-        self.play(workspace, lab, program, Stdio::piped())
-    }
-
-    fn play(
-        self,
-        workspace: &Workspace,
-        lab: &Lab,
-        program: &Path,
-        stderr: Stdio,
-    ) -> Result<(Ended, String)> {
         let mut command = Command::new(program);
         command.current_dir(&workspace.root).args(["run", "--on", self.world, "--json"]);
         command.arg("--seed").arg(self.seed.to_string());
         if let Some(trace) = self.trace {
-            let kept = workspace.root.join(trace);
-            fs::create_dir_all(kept.parent().expect("it lies in a folder"))
-                .with_context(|| format!("the folder of {} cannot be made", kept.display()))?;
-            // An old trace of this name must not be mistaken for this run's.
-            let _ = fs::remove_file(&kept);
+            files::make_room(&workspace.root.join(trace))?;
             command.arg("--trace").arg(trace).envs(workspace.commit_variable());
         }
         // It ends with this process.
@@ -126,12 +97,8 @@ impl Run<'_> {
             let file = std::path::absolute(file)?;
             command.env(experiment::USERS_FILE, file.strip_prefix(&workspace.root).unwrap_or(&file));
         }
-        let done = command
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(stderr)
-            .output()
-            .with_context(|| format!("{} could not be started", program.display()))?;
+        command.stderr(if self.quiet { Stdio::piped() } else { Stdio::inherit() });
+        let done = command.output().with_context(|| format!("{} could not be started", program.display()))?;
         let stdout = String::from_utf8_lossy(&done.stdout);
         let said = String::from_utf8_lossy(&done.stderr).into_owned();
         if !matches!(done.status.code(), Some(0..=3)) && !said.is_empty() {
@@ -141,11 +108,11 @@ impl Run<'_> {
             Some(2) => {
                 // It has reported the wrong use on standard error.
                 show::out(&stdout);
-                return Ok((Ended::Refused(2), said));
+                return Ok(Ended::Refused { status: 2, said });
             }
             Some(code @ (0 | 1 | 3)) => code as u8,
             // A signal has ended it, which it has reported.
-            Some(130) => return Ok((Ended::Refused(130), said)),
+            Some(130) => return Ok(Ended::Refused { status: 130, said }),
             // The status of a Rust program that panicked.
             Some(101) => bail!(
                 "the program of lab {} panicked; what it said stands above. Where it is `not yet implemented: Part …`, that is to \
@@ -165,6 +132,6 @@ impl Run<'_> {
                 lab.folder.name
             );
         };
-        Ok((Ended::Reported { status, line: line.to_owned() }, said))
+        Ok(Ended::Reported { status, line: line.to_owned() })
     }
 }

@@ -16,25 +16,17 @@ const BAR: u32 = 20;
 /// Prints each lab with its bar and its parts.
 pub fn run(_args: &Args, workspace: &Workspace) -> Result<u8> {
     let labs = lab::all(workspace)?;
-    let (mut reached, mut all) = (0, 0);
-    let mut page = String::new();
+    let line = |name: &str, reached, all, rest: &str| {
+        format!("{name:<16} {} {reached:>4}/{all:<4} {rest}\n", bar(reached, all))
+    };
+    let (mut page, mut reached) = (String::new(), 0);
     for lab in &labs {
         let standing = Standing::read(workspace, lab).unwrap_or_default();
-        let (own, points) = (standing.points(lab), lab.points());
-        page.push_str(&format!(
-            "{:<16} {} {own:>4}/{points:<4} {}\n",
-            lab.folder.name,
-            bar(own, points),
-            parts(lab, &standing)
-        ));
-        reached += own;
-        all += points;
+        page.push_str(&line(&lab.folder.name, standing.points(lab), lab.points(), &parts(lab, &standing)));
+        reached += standing.points(lab);
     }
-    page.push_str(&format!(
-        "{:<16} {} {reached:>4}/{all:<4} letters: parts, with their green tests\n",
-        "all",
-        bar(reached, all)
-    ));
+    let all = labs.iter().map(Lab::points).sum();
+    page.push_str(&line("all", reached, all, "letters: parts, with their green tests"));
     page.push_str(&next(workspace, &labs));
     show::out(&page);
     Ok(0)
@@ -68,14 +60,8 @@ pub fn parts(lab: &Lab, standing: &Standing) -> String {
 /// The head of a screen: the lab, its points as a bar, its parts.
 pub fn head(lab: &Lab, standing: &Standing) -> String {
     let (reached, all) = (standing.points(lab), lab.points());
-    format!(
-        "Lab {}: {}\n{} {reached}/{}   {}\n",
-        lab.short(),
-        lab.sheet.title,
-        bar(reached, all),
-        show::count(all as usize, "point", "points"),
-        parts(lab, standing)
-    )
+    let points = show::count(all as usize, "point");
+    format!("{}\n{} {reached}/{points}   {}\n", lab.title(), bar(reached, all), parts(lab, standing))
 }
 
 /// A bar that is full only when all points are reached, and empty only when none are.
@@ -99,7 +85,7 @@ pub fn all_labs(workspace: &Workspace) -> Result<String> {
             _ => begun.push(format!("lab {}, {points} of {} points", lab.short(), lab.points())),
         }
     }
-    let left = if rest == 0 { String::new() } else { show::count(rest, "lab", "labs") };
+    let left = if rest == 0 { String::new() } else { show::count(rest, "lab") };
     let lines = [("done", done.join(", ")), ("begun", begun.join("; ")), ("to come", left)];
     let lines = lines.iter().filter(|(_, labs)| !labs.is_empty());
     Ok(lines.map(|(what, labs)| show::wrap(&format!("{what}: {labs}"), 0, table::width())).collect())

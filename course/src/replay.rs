@@ -6,7 +6,7 @@
 use crate::graded::{Order, Report, Verdict};
 use crate::lab::Lab;
 use crate::picture::Size;
-use crate::workspace::Workspace;
+use crate::workspace::{Workspace, files};
 use crate::{lab, picture, seed, show};
 use anyhow::{Context, Result, bail};
 use simnet::Scenario;
@@ -78,8 +78,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let trace = picture::read(&path)?;
     let command = format!("cargo course replay {}", workspace.word(&path));
     show::out(&drawn(&trace, &args.size));
-    show::out(&paged(&Explained::of(&trace).replayed_by(&command), &path, workspace)?);
-    show::out(&pictured(args, &trace, workspace)?);
+    show::out(&written(args, workspace, &trace, &path, None, &command)?);
     Ok(0)
 }
 
@@ -93,34 +92,20 @@ fn is_trace(path: &Path) -> Result<bool> {
     Ok(begins.iter().find(|byte| !byte.is_ascii_whitespace()).is_none_or(|byte| *byte == b'{'))
 }
 
-/// The result of a schedule that once broke a rule.
-enum Answer {
-    /// It breaks a rule; its lines.
-    Broken(Vec<String>),
-    /// Every step was taken, no rule was broken.
-    Held,
-    /// A step could not be taken: the expected and the actual event.
-    Deviated(Vec<String>),
-}
-
-/// Runs a scenario in the place of the seeds of its test.
+/// Runs a scenario in the place of the seeds of its test. Returns the answer as text, and as an exit status.
 fn try_schedule(
     workspace: &Workspace,
     lab: &Lab,
     test: &str,
     scenario: &Path,
     trace: &Path,
-) -> Result<Answer> {
+) -> Result<(String, u8)> {
     let absolute = scenario.canonicalize().with_context(|| format!("{} is not there", scenario.display()))?;
-    let mut order = Order::of_commit(workspace, lab);
-    order.tests = BTreeSet::from([lab.test(test)?.name.as_str()]);
-    // An old trace must not be mistaken for this run's.
-    let _ = fs::remove_file(trace);
-    order.variables.push(("SIMNET_SCENARIO", absolute.display().to_string()));
-    order.variables.push(("SIMNET_TRACE", trace.display().to_string()));
-    let lines = |lines: Vec<&str>| lines.into_iter().map(str::to_owned).collect();
-    match verdict_of(&order, lab)? {
-        Verdict::Passed if trace.is_file() => Ok(Answer::Held),
+    match run_test(workspace, lab, test, Some((("SIMNET_SCENARIO", absolute.display().to_string()), trace)))?
+    {
+        Verdict::Passed if trace.is_file() => {
+            Ok(("this schedule no longer breaks the rule: every step was taken".to_owned(), 0))
+        }
         Verdict::Passed => bail!(
             "{} was not run: its nodes are not those that {test} has under its seed; next: leave `nodes` and `seed` as they \
              were written",
@@ -128,8 +113,13 @@ fn try_schedule(
         ),
         Verdict::Hung | Verdict::NotRun => bail!("{test} did not end"),
         Verdict::Failed(failure) => match (failure.deviation(), &failure.rule) {
-            (Some(deviation), _) => Ok(Answer::Deviated(lines(deviation))),
-            (None, Some(_)) => Ok(Answer::Broken(lines(failure.rule_lines()))),
+            (Some(lines), _) => {
+                let said = "this schedule no longer applies: the processes do something else now, first here";
+                Ok((format!("{said}\n{}", lines.join("\n")), UNDECIDED))
+            }
+            (None, Some(_)) => {
+                Ok((format!("this schedule still breaks the rule\n\n{}", failure.rule_lines().join("\n")), 1))
+            }
             (None, None) => {
                 bail!("{test} fails without a broken rule:\n{}", failure.rule_first(20).join("\n"))
             }
@@ -137,24 +127,28 @@ fn try_schedule(
     }
 }
 
-/// The verdict of an order for one test.
-fn verdict_of(order: &Order<'_>, lab: &Lab) -> Result<Verdict> {
-    match order.run()? {
-        Report::Ran { tests, .. } => {
-            tests.into_iter().next().map(|test| test.verdict).context("the test did not run")
-        }
-        Report::NotBuilt(_) => {
-            bail!("{} does not build; what the compiler says stands above", lab.folder.name)
-        }
+/// Runs one test: all of its runs, or only the one that a variable chooses, with the path for its trace.
+fn run_test(
+    workspace: &Workspace,
+    lab: &Lab,
+    test: &str,
+    only: Option<((&str, String), &Path)>,
+) -> Result<Verdict> {
+    let mut order = Order::of_commit(workspace, lab);
+    order.tests = BTreeSet::from([lab.test(test)?.name.as_str()]);
+    if let Some((variable, trace)) = only {
+        files::make_room(trace)?;
+        order.variables.extend([variable, ("SIMNET_TRACE", trace.display().to_string())]);
     }
+    let Report::Ran { mut tests, .. } = order.run()? else {
+        bail!("{} does not build; what the compiler says stands above", lab.folder.name)
+    };
+    Ok(tests.pop().context("the test did not run")?.verdict)
 }
 
-/// The path for the trace of this run.
-fn trace_path(workspace: &Workspace, name: &str) -> Result<PathBuf> {
-    let path = workspace.target().join("course/runs").join(format!("{name}.jsonl"));
-    fs::create_dir_all(path.parent().expect("it lies in a folder"))
-        .with_context(|| format!("the folder of {} cannot be made", path.display()))?;
-    Ok(path)
+/// The path for the trace of a run of this lab.
+fn trace_path(workspace: &Workspace, lab: &Lab, name: &str) -> PathBuf {
+    workspace.target().join(format!("course/runs/{}-{name}.jsonl", lab.folder.name))
 }
 
 /// Reports whether a schedule still breaks its rule.
@@ -173,33 +167,16 @@ fn scheduled(args: &Args, workspace: &Workspace, path: &Path) -> Result<u8> {
     let lab = lab::find(workspace, &named(scenario.lab(), "lab")?)?;
     let test = named(args.test.as_deref().or(scenario.test()), "test")?;
     let name = path.file_stem().unwrap_or(path.as_os_str()).to_string_lossy().into_owned();
-    let trace = trace_path(workspace, &format!("{}-{name}-schedule", lab.folder.name))?;
-    let answer = try_schedule(workspace, &lab, &test, path, &trace)?;
-    let (said, status) = told(&answer);
+    let trace = trace_path(workspace, &lab, &format!("{name}-schedule"));
+    let (said, status) = try_schedule(workspace, &lab, &test, path, &trace)?;
     show::out(&format!("\n{}: {said}\n", workspace.shown(path)));
     if trace.is_file() {
         let recorded = picture::read(&trace)?;
         show::out(&drawn(&recorded, &args.size));
         let command = format!("cargo course replay {}", workspace.word(path));
-        show::out(&paged(&Explained::of(&recorded).in_test(&test).replayed_by(&command), &trace, workspace)?);
-        show::out(&pictured(args, &recorded, workspace)?);
+        show::out(&written(args, workspace, &recorded, &trace, Some(&test), &command)?);
     }
     Ok(status)
-}
-
-/// An answer as text, and as an exit status.
-fn told(answer: &Answer) -> (String, u8) {
-    match answer {
-        Answer::Broken(rule) => (format!("this schedule still breaks the rule\n\n{}", rule.join("\n")), 1),
-        Answer::Held => ("this schedule no longer breaks the rule: every step was taken".to_owned(), 0),
-        Answer::Deviated(lines) => (
-            format!(
-                "this schedule no longer applies: the processes do something else now, first here\n{}",
-                lines.join("\n")
-            ),
-            UNDECIDED,
-        ),
-    }
 }
 
 /// A trace's picture, with the header as its title, and the facts that the title omits.
@@ -209,27 +186,29 @@ fn drawn(trace: &Trace, size: &Size) -> String {
     format!(
         "\n{}\n{}, {}{commit}\n",
         picture::draw(trace, size),
-        show::count(trace.header.nodes.len(), "node", "nodes"),
-        show::count(trace.events.len(), "event", "events"),
+        show::count(trace.header.nodes.len(), "node"),
+        show::count(trace.events.len(), "event"),
     )
 }
 
-/// Writes the page of a trace to the tool's folder, or beside the trace where there is none, and reports its path.
-fn paged(run: &Explained<'_>, trace: &Path, workspace: &Workspace) -> Result<String> {
-    let beside = trace.with_extension("html");
-    let path = match beside.file_name() {
+/// Writes the page of a trace to the tool's folder, or beside the trace where there is none, and the requested picture. Reports their paths.
+fn written(
+    args: &Args,
+    workspace: &Workspace,
+    trace: &Trace,
+    path: &Path,
+    test: Option<&str>,
+    command: &str,
+) -> Result<String> {
+    let beside = path.with_extension("html");
+    let page = match beside.file_name() {
         Some(name) if workspace.has_sources() => workspace.target().join("course/runs").join(name),
         _ => beside,
     };
-    picture::write_page(run, &path)?;
-    Ok(format!("page: {}\n", workspace.shown(&path)))
-}
-
-/// Writes the requested picture, and reports its path.
-fn pictured(args: &Args, trace: &Trace, workspace: &Workspace) -> Result<String> {
-    args.svg
-        .as_ref()
-        .map_or_else(|| Ok(String::new()), |file| picture::write_svg(trace, None, file, workspace))
+    let run = Explained::of(trace).replayed_by(command);
+    picture::write_page(&if let Some(test) = test { run.in_test(test) } else { run }, &page)?;
+    let svg = args.svg.as_ref().map(|file| picture::write_svg(trace, None, file, workspace)).transpose()?;
+    Ok(format!("page: {}\n{}", workspace.shown(&page), svg.unwrap_or_default()))
 }
 
 fn again(args: &Args, workspace: &Workspace, name: &str) -> Result<u8> {
@@ -237,19 +216,9 @@ fn again(args: &Args, workspace: &Workspace, name: &str) -> Result<u8> {
         bail!("--svg draws one run of a test; add --seed N, which the failing test has printed");
     }
     let lab = lab::find(workspace, &args.what)?;
-    let test = lab.test(name)?;
-    let mut order = Order::of_commit(workspace, &lab);
-    order.tests = BTreeSet::from([name]);
-    let mut trace = None;
-    if let Some(seed) = args.seed {
-        let path = trace_path(workspace, &format!("{}-{}-{seed}", lab.folder.name, test.name))?;
-        // An old trace of this seed must not be mistaken for this run's.
-        let _ = fs::remove_file(&path);
-        order.variables.push(("SIMNET_SEED", seed.to_string()));
-        order.variables.push(("SIMNET_TRACE", path.display().to_string()));
-        trace = Some(path);
-    }
-    let verdict = verdict_of(&order, &lab)?;
+    let trace = args.seed.map(|seed| trace_path(workspace, &lab, &format!("{name}-{seed}")));
+    let variable = args.seed.map(|seed| ("SIMNET_SEED", seed.to_string()));
+    let verdict = run_test(workspace, &lab, name, variable.zip(trace.as_deref()))?;
     let with = args.seed.map(|seed| format!(" with seed {seed}")).unwrap_or_default();
     let trace = trace.filter(|path| path.is_file());
     let mut page = match &verdict {
@@ -271,26 +240,24 @@ fn again(args: &Args, workspace: &Workspace, name: &str) -> Result<u8> {
             format!("\n{name}{with}: {what}\n\n{lines}\n")
         }
     };
-    if let Some(path) = trace {
+    if let (Some(path), Some(seed)) = (trace, args.seed) {
         let trace = picture::read(&path)?;
         page.push_str(&drawn(&trace, &args.size));
         page.push_str(&format!("trace: {}\n", workspace.shown(&path)));
-        let command = format!(
-            "cargo course replay {} --test {name} --seed {}",
-            lab.short(),
-            args.seed.unwrap_or(trace.header.seed)
-        );
-        let run = Explained::of(&trace).in_test(name).replayed_by(&command);
-        page.push_str(&paged(&run, &path, workspace)?);
-        page.push_str(&pictured(args, &trace, workspace)?);
+        let command = format!("cargo course replay {} --test {name} --seed {seed}", lab.short());
+        page.push_str(&written(args, workspace, &trace, &path, Some(name), &command)?);
     } else if args.seed.is_some() {
         page.push_str("\nno trace was written: this test does not simulate, or stopped before it began to\n");
     }
     let mut status = u8::from(verdict != Verdict::Passed);
+    // The schedule that was kept when this seed failed.
     if let (Verdict::Passed, Some(seed)) = (&verdict, args.seed)
-        && let Some((said, schedules)) = kept_schedule(workspace, &lab, name, seed)?
+        && let kept = workspace.target().join("failures").join(lab.file(&format!("{name}-{seed}.txt")))
+        && kept.is_file()
     {
-        page.push_str(&said);
+        let trace = trace_path(workspace, &lab, &format!("{name}-{seed}-schedule"));
+        let (said, schedules) = try_schedule(workspace, &lab, name, &kept, &trace)?;
+        page.push_str(&format!("{}, kept when this seed failed: {said}\n", workspace.shown(&kept)));
         // A schedule that no longer applies is no failure: the seed itself has passed.
         status = u8::from(schedules == 1);
     }
@@ -299,17 +266,6 @@ fn again(args: &Args, workspace: &Workspace, name: &str) -> Result<u8> {
         show::out(&save(&verdict, file)?);
     }
     Ok(status)
-}
-
-/// The result of the schedule that was kept when this seed failed, and its exit status.
-fn kept_schedule(workspace: &Workspace, lab: &Lab, test: &str, seed: u64) -> Result<Option<(String, u8)>> {
-    let kept = workspace.target().join("failures").join(&lab.folder.name).join(format!("{test}-{seed}.txt"));
-    if !kept.is_file() {
-        return Ok(None);
-    }
-    let trace = trace_path(workspace, &format!("{}-{test}-{seed}-schedule", lab.folder.name))?;
-    let (said, status) = told(&try_schedule(workspace, lab, test, &kept, &trace)?);
-    Ok(Some((format!("{}, kept when this seed failed: {said}\n", workspace.shown(&kept)), status)))
 }
 
 /// Saves the schedule that a failing test has written.
@@ -322,10 +278,7 @@ fn save(verdict: &Verdict, file: &Path) -> Result<String> {
     let scenario = failure.scenario().context(
         "nothing is saved: no schedule alone breaks this rule, it asks for something to happen in the end; next: keep the seed",
     )?;
-    if let Some(folder) = file.parent().filter(|folder| !folder.as_os_str().is_empty()) {
-        fs::create_dir_all(folder)
-            .with_context(|| format!("the folder {} cannot be made", folder.display()))?;
-    }
+    files::make(file.parent().unwrap_or(file))?;
     fs::copy(scenario, file).with_context(|| format!("{scenario} cannot be copied to {}", file.display()))?;
     Ok(format!("saved: {}\n", file.display()))
 }

@@ -11,7 +11,6 @@ use simnet::lab::experiment::{self, Claims};
 use simnet::lab::result::{self, timeline};
 use simnet::page::Explained;
 use simnet::text::quoted;
-use simnet::trace::Trace;
 use std::path::{Path, PathBuf};
 
 /// The command line of `run`.
@@ -97,42 +96,42 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     }
     let world = world(args, &lab);
     let program = program::build(workspace, &lab, args.profile)?;
-    let trace = PathBuf::from(format!(
-        "target/course/runs/{}.jsonl",
-        name(&lab, world, args.transport.as_deref(), seed)
-    ));
-    let kept = workspace.root.join(&trace);
     let transport = args.transport.as_deref();
-    let run = Run { world, transport, seed, experiment: file.as_deref(), trace: Some(&trace) };
+    let trace = path(&lab, world, transport, seed, "jsonl");
+    let kept = workspace.root.join(&trace);
+    let run = Run { world, transport, seed, experiment: file.as_deref(), trace: Some(&trace), quiet: false };
     let (status, line) = match run.of(workspace, &lab, &program)? {
         Ended::Reported { status, line } => (status, line),
-        Ended::Refused(status) => return Ok(status),
+        Ended::Refused { status, .. } => return Ok(status),
     };
     let outcome = outcome::parse(&line)?;
+    // A lab may have written the trace elsewhere than asked, and reports that path.
+    let told = outcome.trace.as_ref().map(|told| workspace.root.join(told));
+    let written = [told.as_deref(), Some(&kept)].into_iter().flatten().find(|path| path.is_file());
+    let recorded = || match written {
+        Some(path) => picture::read(path),
+        None => bail!("there is nothing to draw: the program of lab {} wrote no trace", lab.folder.name),
+    };
 
     if args.json {
         show::out(&format!("{line}\n"));
     } else {
-        show::out(&result::page(&format!("Lab {}: {}", lab.short(), lab.sheet.title), &outcome, status));
+        show::out(&result::page(&lab.title(), &outcome, status));
         if let Some(file) = &file {
             show::out(&topo::drawn(file, &outcome)?);
         }
-        show::out(&drawn(args, workspace, &outcome, &kept)?);
+        show::out(&drawn(args, workspace, &outcome, written)?);
     }
-    let held = if claims.hold.is_empty() {
-        true
-    } else {
-        let (held, told) = measures::hold(&claims.hold, &measures::of(&outcome))?;
-        args.tell(&told);
-        held
-    };
+    let (held, told) = measures::hold(&claims.hold, &measures::of(&outcome))?;
+    args.tell(&told);
     if let Some(file) = &args.page {
-        args.tell(&paged(args, workspace, &lab, &outcome, file.as_deref(), &kept)?);
+        let file = file.clone().unwrap_or_else(|| kept.with_extension("html"));
+        picture::write_page(&Explained::of(&recorded()?).replayed_by(&command(args, &lab, &outcome)), &file)?;
+        args.tell(&format!("page: {}\n", workspace.shown(&file)));
     }
     if let Some(to) = &args.svg {
         let title = file.as_deref().map(picture::title).transpose()?.flatten();
-        let trace = recorded(workspace, &lab, &outcome, &kept)?;
-        args.tell(&picture::write_svg(&trace, title.as_deref(), to, workspace)?);
+        args.tell(&picture::write_svg(&recorded()?, title.as_deref(), to, workspace)?);
     }
     Ok(if held { status } else { 1 })
 }
@@ -142,17 +141,14 @@ pub fn world<'a>(args: &'a Args, lab: &'a Lab) -> &'a str {
     args.on.as_deref().or(lab.sheet.worlds.first().map(String::as_str)).unwrap_or("sim")
 }
 
-/// The name of the trace and the page of a run. It has the world, so that runs of two worlds under one seed do not replace each other.
-pub fn name(lab: &Lab, world: &str, transport: Option<&str>, seed: u64) -> String {
+/// The path of a file of a run, such as its trace, from the workspace's root. It has the world, so that runs of two worlds under one seed do not replace each other.
+pub fn path(lab: &Lab, world: &str, transport: Option<&str>, seed: u64, ending: &str) -> PathBuf {
     // The typed text is not yet checked to be a world or a transport, and may have a `/` in it.
     let part = |text: &str| -> String {
         text.chars().map(|letter| if letter.is_alphanumeric() { letter } else { '_' }).collect()
     };
-    let mut name = format!("{}-{}", lab.folder.name, part(world));
-    if let Some(transport) = transport {
-        name.push_str(&format!("-{}", part(transport)));
-    }
-    format!("{name}-{seed}")
+    let transport = transport.map(|transport| format!("-{}", part(transport))).unwrap_or_default();
+    format!("target/course/runs/{}-{}{transport}-{seed}.{ending}", lab.folder.name, part(world)).into()
 }
 
 /// Messages by sender, reader and name: many lines, so they are shown on request only.
@@ -169,51 +165,20 @@ fn links(outcome: &Outcome) -> String {
 }
 
 /// The picture, the table of links on request, and the path of the trace.
-fn drawn(args: &Args, workspace: &Workspace, outcome: &Outcome, kept: &Path) -> Result<String> {
-    let Some(path) = written(workspace, outcome, kept) else {
-        let links = if args.links { links(outcome) } else { String::new() };
-        return Ok(format!("{links}\nno trace was written\n"));
-    };
-    let mut page = String::new();
+fn drawn(args: &Args, workspace: &Workspace, outcome: &Outcome, trace: Option<&Path>) -> Result<String> {
+    let links = if args.links { links(outcome) } else { String::new() };
+    let Some(path) = trace else { return Ok(format!("{links}\nno trace was written\n")) };
+    let mut diagram = String::new();
     if !args.no_diagram {
-        let trace = picture::read(&path)?;
-        page.push_str(&timeline::timeline(outcome, Some(&trace)));
-        page.push('\n');
-        page.push_str(&picture::draw(&trace, &args.size));
+        let trace = picture::read(path)?;
+        diagram = timeline::timeline(outcome, Some(&trace)) + "\n" + &picture::draw(&trace, &args.size);
     }
-    if args.links {
-        page.push_str(&links(outcome));
-    }
-    let shown = workspace.shown(&path);
-    page.push_str(&format!("\ntrace: {shown}\nagain: cargo course replay {}\n", workspace.word(&path)));
-    Ok(page)
+    let (shown, word) = (workspace.shown(path), workspace.word(path));
+    Ok(format!("{diagram}{links}\ntrace: {shown}\nagain: cargo course replay {word}\n"))
 }
 
-/// The trace of the run. A lab may have written it elsewhere than asked, and reports that path.
-fn written(workspace: &Workspace, outcome: &Outcome, kept: &Path) -> Option<PathBuf> {
-    let told = outcome.trace.as_ref().map(|told| workspace.root.join(told));
-    told.into_iter().chain([kept.to_owned()]).find(|path| path.is_file())
-}
-
-/// The trace of the run, to be drawn.
-fn recorded(workspace: &Workspace, lab: &Lab, outcome: &Outcome, kept: &Path) -> Result<Trace> {
-    let Some(trace) = written(workspace, outcome, kept) else {
-        bail!("there is nothing to draw: the program of lab {} wrote no trace", lab.folder.name);
-    };
-    picture::read(&trace)
-}
-
-/// Writes the page of the run, and reports its path.
-fn paged(
-    args: &Args,
-    workspace: &Workspace,
-    lab: &Lab,
-    outcome: &Outcome,
-    file: Option<&Path>,
-    kept: &Path,
-) -> Result<String> {
-    let trace = recorded(workspace, lab, outcome, kept)?;
-    let file = file.map_or_else(|| kept.with_extension("html"), Path::to_owned);
+/// The command that repeats the run.
+fn command(args: &Args, lab: &Lab, outcome: &Outcome) -> String {
     let mut command = format!("cargo course run {} --on {}", lab.short(), world(args, lab));
     // The transport used, even when none was requested.
     if let Some(transport) = outcome.transport.as_ref().or(args.transport.as_ref()) {
@@ -223,6 +188,5 @@ fn paged(
     if let Some(experiment) = &args.experiment {
         command.push_str(&format!(" --experiment {}", quoted(experiment)));
     }
-    picture::write_page(&Explained::of(&trace).replayed_by(&command), &file)?;
-    Ok(format!("page: {}\n", workspace.shown(&file)))
+    command
 }

@@ -7,7 +7,8 @@ use crate::limits;
 use std::collections::BTreeSet;
 use std::io;
 use std::process::{Child, Command};
-use std::sync::{Mutex, MutexGuard, Once, PoisonError};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, MutexGuard, Once, OnceLock, PoisonError};
 
 /// The exit status of a program that a signal has ended.
 const INTERRUPTED: i32 = 130;
@@ -64,6 +65,25 @@ fn end_all(groups: &mut Groups) {
 /// Lets programs run again.
 pub fn resume() {
     groups().stopped = false;
+}
+
+/// Does the work with all workers at one time; the results come in the order of the work. After an error no further work begins.
+pub fn side_by_side<W: Sync, T: Sync, R: Send + Sync>(
+    workers: &[W],
+    work: &[T],
+    run: impl Fn(&W, &T) -> anyhow::Result<R> + Sync,
+) -> anyhow::Result<Vec<R>> {
+    let next = AtomicUsize::new(0);
+    let places: Vec<_> = work.iter().map(|one| (one, OnceLock::new())).collect();
+    let go_on = |worker| {
+        while let Some((one, result)) = places.get(next.fetch_add(1, Ordering::Relaxed)) {
+            if result.get_or_init(|| run(worker, one)).is_err() {
+                next.store(work.len(), Ordering::Relaxed);
+            }
+        }
+    };
+    std::thread::scope(|scope| workers.iter().for_each(|worker| drop(scope.spawn(|| go_on(worker)))));
+    places.into_iter().filter_map(|(_, result)| result.into_inner()).collect()
 }
 
 /// Waits for a signal in a thread of its own; ends all programs then, and this one. Without a handler a signal ends this program as it always does.

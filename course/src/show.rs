@@ -1,4 +1,4 @@
-//! Standard output.
+//! Standard output, and the layout of text for it.
 
 use simnet::text::warn;
 use std::io::{ErrorKind, Write, stdout};
@@ -16,27 +16,34 @@ pub fn out(text: &str) {
 }
 
 /// `1 test`, `2 tests`.
-pub fn count(n: usize, one: &str, many: &str) -> String {
-    format!("{n} {}", if n == 1 { one } else { many })
+pub fn count(n: usize, noun: &str) -> String {
+    format!("{n} {noun}{}", if n == 1 { "" } else { "s" })
 }
 
 /// Breaks `text` into lines of at most `width` letters, each after `indent` spaces.
 pub fn wrap(text: &str, indent: usize, width: usize) -> String {
-    let mut lines = Vec::new();
-    let mut line = String::new();
+    let mut lines: Vec<String> = Vec::new();
     for word in text.split_whitespace() {
-        let needed = indent + line.chars().count() + 1 + word.chars().count();
-        if !line.is_empty() && needed > width {
-            lines.push(std::mem::take(&mut line));
+        match lines.last_mut() {
+            Some(line) if indent + line.chars().count() + 1 + word.chars().count() <= width => {
+                line.extend([" ", word])
+            }
+            _ => lines.push(word.to_owned()),
         }
-        if !line.is_empty() {
-            line.push(' ');
-        }
-        line.push_str(word);
     }
-    lines.push(line);
-    let pad = " ".repeat(indent);
-    lines.iter().map(|line| format!("{pad}{line}\n")).collect()
+    format!("{:indent$}{}\n", "", lines.join(&format!("\n{:indent$}", "")))
+}
+
+/// The values of each key, with the keys in the order in which they come first.
+pub fn grouped<K: PartialEq, V>(pairs: impl Iterator<Item = (K, V)>) -> Vec<(K, Vec<V>)> {
+    let mut groups: Vec<(K, Vec<V>)> = Vec::new();
+    for (key, value) in pairs {
+        match groups.iter_mut().find(|(known, _)| *known == key) {
+            Some((_, values)) => values.push(value),
+            None => groups.push((key, vec![value])),
+        }
+    }
+    groups
 }
 
 /// The last lines of a text.

@@ -3,7 +3,7 @@
 use crate::graded::{Graded, Verdict};
 use crate::lab::{Lab, Part, Test};
 use crate::next_failure::Red;
-use crate::workspace::Workspace;
+use crate::workspace::{Workspace, files};
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 use simnet::TraceHash;
@@ -66,7 +66,7 @@ fn fingerprint(folder: &Path) -> String {
 impl Standing {
     /// The standing of a lab; `None` when its tests never ran. An unreadable file counts as none.
     pub fn read(workspace: &Workspace, lab: &Lab) -> Option<Self> {
-        serde_json::from_str(&fs::read_to_string(path(workspace, lab)).ok()?).ok()
+        files::read_json(&path(workspace, lab))
     }
 
     /// Records the results of these tests, beside the known ones of others.
@@ -88,14 +88,10 @@ impl Standing {
         }
         standing.red = Red::first(ran);
         // A test that the lab no longer has is forgotten.
-        standing.tests.retain(|name, _| lab.tests().any(|(_, test)| test.name == *name));
-        standing.stopped.retain(|name, _| lab.tests().any(|(_, test)| test.name == *name));
-        let path = path(workspace, lab);
-        let keep = || {
-            fs::create_dir_all(path.parent().expect("it lies in a folder"))?;
-            fs::write(&path, serde_json::to_string_pretty(&standing).expect("it is plain data") + "\n")
-        };
-        keep().with_context(|| format!("the result could not be kept in {}", path.display()))?;
+        standing.tests.retain(|name, _| lab.graded().any(|test| test.name == *name));
+        standing.stopped.retain(|name, _| lab.graded().any(|test| test.name == *name));
+        files::write(&path(workspace, lab), serde_json::to_string_pretty(&standing)? + "\n")
+            .context("the result could not be kept")?;
         Ok(standing)
     }
 
@@ -106,7 +102,7 @@ impl Standing {
 
     /// Whether all results are those of the present code.
     pub fn is_current(&self, lab: &Lab) -> bool {
-        lab.tests().all(|(_, test)| self.current.contains(&test.name))
+        lab.graded().all(|test| self.current.contains(&test.name))
     }
 
     /// The first part with a test that has not passed; `None` when the lab is done.
@@ -116,6 +112,6 @@ impl Standing {
 
     /// The points reached.
     pub fn points(&self, lab: &Lab) -> u32 {
-        lab.tests().filter(|(_, test)| self.has_passed(test)).map(|(_, test)| test.points).sum()
+        lab.graded().filter(|test| self.has_passed(test)).map(|test| test.points).sum()
     }
 }

@@ -5,8 +5,8 @@
 
 use crate::lab::{Lab, Part};
 use crate::teach;
+use crate::workspace::files;
 use serde::{Deserialize, Serialize};
-use std::fs;
 
 /// The list's name in a lab's folder.
 pub const FILE: &str = "tasks.json";
@@ -44,8 +44,7 @@ pub struct Place {
 
 /// All tasks of a lab, in the order of its files.
 pub fn all(lab: &Lab) -> Vec<Task> {
-    let listed = fs::read_to_string(lab.folder.path.join(FILE)).ok();
-    listed.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_else(|| teach::tasks(lab))
+    files::read_json(&lab.folder.path.join(FILE)).unwrap_or_else(|| teach::tasks(lab))
 }
 
 /// The name of the function that a line begins.
@@ -76,7 +75,7 @@ pub fn within<'a>(lines: &[&'a str], head: usize) -> &'a str {
 /// The task whose function has a line, counted from 1, of a student's file (`07-paxos/src/acceptor.rs`).
 pub fn at<'a>(lab: &Lab, tasks: &'a [Task], file: &str, line: usize) -> Option<&'a Task> {
     let own = file.strip_prefix(&format!("{}/", lab.folder.name))?;
-    let text = fs::read_to_string(lab.folder.path.join(own)).ok()?;
+    let text = lab.read(own)?;
     let lines: Vec<&str> = text.lines().collect();
     let around = lines.get(..line)?.iter().rposition(|line| function(line).is_some())?;
     tasks.iter().filter(|task| task.file == own).find(|task| head(task, &lines) == Some(around))
@@ -90,9 +89,7 @@ impl Task {
 
     /// Its place now.
     pub fn place(&self, lab: &Lab) -> Place {
-        let text = fs::read_to_string(lab.folder.path.join(&self.file)).unwrap_or_default();
-        let file = format!("{}/{}", lab.folder.name, self.file);
-        locate(self, file, &text)
+        locate(self, lab.file(&self.file), &lab.read(&self.file).unwrap_or_default())
     }
 }
 

@@ -9,7 +9,6 @@ use crate::workspace::Workspace;
 use crate::{given, lab, show, table, tasks};
 use anyhow::Result;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::time::Duration;
 
 /// The command line of `test`.
@@ -80,7 +79,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 
 /// The whole page.
 fn page(lab: &Lab, part: Option<&Part>, tests: &[Graded], standing: &Standing, took: Duration) -> String {
-    let mut page = format!("\nLab {}: {}\n\n", lab.short(), lab.sheet.title);
+    let mut page = format!("\n{}\n\n", lab.title());
     let parts = || lab.sheet.parts.iter().filter(|one| part.is_none_or(|only| only.id == one.id));
     let verdicts: BTreeMap<&str, &Verdict> =
         tests.iter().map(|test| (test.name.as_str(), &test.verdict)).collect();
@@ -105,7 +104,7 @@ fn page(lab: &Lab, part: Option<&Part>, tests: &[Graded], standing: &Standing, t
     }
     table.add_row([
         String::new(),
-        format!("{} in {}", show::count(tests.len(), "test", "tests"), limits::shown(took)),
+        format!("{} in {}", show::count(tests.len(), "test"), limits::shown(took)),
         format!("{reached}/{possible}"),
         String::new(),
     ]);
@@ -114,8 +113,8 @@ fn page(lab: &Lab, part: Option<&Part>, tests: &[Graded], standing: &Standing, t
     page.push_str(&failures(lab, tests, &untouched));
     let idle = tests.iter().filter(|test| test.verdict == Verdict::NotRun).count();
     if idle > 0 {
-        let idle = show::count(idle, "test was", "tests were");
-        page.push_str(&format!("\n{idle} not run: that follows once the test above ends\n"));
+        let (idle, was) = (show::count(idle, "test"), if idle == 1 { "was" } else { "were" });
+        page.push_str(&format!("\n{idle} {was} not run: that follows once the test above ends\n"));
     }
     page.push_str(&format!("\n{}\n", next(lab, standing)));
     page
@@ -145,23 +144,18 @@ fn word(verdict: &Verdict, untouched: bool) -> &'static str {
 
 /// The unwritten tasks, each once, with the place to write it: in the order of the tests that stop there, in which `watch` asks for them.
 fn unwritten(lab: &Lab, tests: &[Graded]) -> String {
-    let mut waiting: Vec<((&str, String), usize)> = Vec::new();
-    for test in tests {
-        if let Verdict::Failed(Failure { unwritten: Some(task), place, .. }) = &test.verdict {
-            let place = place_of(lab, task).or_else(|| place.clone()).unwrap_or_default();
-            let key = (task.as_str(), place);
-            match waiting.iter_mut().find(|(known, _)| *known == key) {
-                Some((_, tests)) => *tests += 1,
-                None => waiting.push((key, 1)),
-            }
-        }
-    }
+    let waiting = show::grouped(tests.iter().filter_map(|test| {
+        let Verdict::Failed(Failure { unwritten: Some(task), place, .. }) = &test.verdict else {
+            return None;
+        };
+        Some(((task, place_of(lab, task).or_else(|| place.clone()).unwrap_or_default()), test))
+    }));
     if waiting.is_empty() {
         return String::new();
     }
     let mut out = "\nTo do first, and how many tests stop there:\n".to_owned();
     for ((task, place), tests) in waiting {
-        out.push_str(&format!("  {task}\n      {place}   {}\n", show::count(tests, "test", "tests")));
+        out.push_str(&format!("  {task}\n      {place}   {}\n", show::count(tests.len(), "test")));
     }
     out
 }
@@ -169,8 +163,7 @@ fn unwritten(lab: &Lab, tests: &[Graded]) -> String {
 /// The place of the `todo!` of a task. A simulation reports where it caught the panic, which is elsewhere.
 fn place_of(lab: &Lab, task: &str) -> Option<String> {
     lab.sheet.student_files.iter().find_map(|file| {
-        let text = fs::read_to_string(lab.folder.path.join(file)).ok()?;
-        let line = text.lines().position(|line| line.contains("todo!(") && line.contains(task))?;
+        let line = lab.read(file)?.lines().position(|line| line.contains("todo!(") && line.contains(task))?;
         Some(format!("{}/{file}:{}", lab.folder.name, line + 1))
     })
 }
@@ -194,7 +187,7 @@ fn failures(lab: &Lab, tests: &[Graded], untouched: &BTreeSet<&str>) -> String {
             Verdict::Hung => HUNG.lines().map(str::to_owned).collect(),
             _ => continue,
         };
-        out.push_str(&format!("\nFAIL {} ({}/tests/{}.rs)\n", test.name, lab.folder.name, graded.file));
+        out.push_str(&format!("\nFAIL {} ({})\n", test.name, lab.file_of(graded)));
         out.push_str(&show::wrap(&format!("A pass proves: {}", graded.proves), 2, table::width()));
         for line in lines {
             out.push_str(format!("  {line}").trim_end());
@@ -218,11 +211,7 @@ fn next(lab: &Lab, standing: &Standing) -> String {
             "next: {} ({}), open {}; then: cargo course test {} --part {}",
             part.name(),
             part.title,
-            part.files
-                .iter()
-                .map(|file| format!("{}/{file}", lab.folder.name))
-                .collect::<Vec<_>>()
-                .join(", "),
+            part.files.iter().map(|file| lab.file(file)).collect::<Vec<_>>().join(", "),
             lab.short(),
             part.id
         ),

@@ -3,8 +3,8 @@
 //! `cargo course check --parts --times` measures the solution, and writes `times.json` into the lab's folder.
 
 use crate::lab::Lab;
+use crate::workspace::files;
 use std::collections::BTreeMap;
-use std::fs;
 use std::time::Duration;
 
 /// The list's name in a lab's folder: the seconds that the solution takes in each test, rounded up.
@@ -18,7 +18,7 @@ pub const MULTIPLE: u32 = 20;
 
 /// The list of a lab, when it has one.
 pub fn read(lab: &Lab) -> Option<Times> {
-    serde_json::from_str(&fs::read_to_string(lab.folder.path.join(FILE)).ok()?).ok()
+    files::read_json(&lab.folder.path.join(FILE))
 }
 
 /// How long a test may take; `None` when nobody has measured the solution in it.

@@ -5,7 +5,7 @@ use crate::hints::STEPS;
 use crate::lab::{self, Lab, Part, Test};
 use crate::next_failure::View;
 use crate::standing::Standing;
-use crate::workspace::Workspace;
+use crate::workspace::{Workspace, files};
 use crate::{compiler, progress, running, show, terminal};
 use anyhow::{Context, Result};
 use notify::event::{AccessKind, AccessMode, EventKind};
@@ -13,8 +13,8 @@ use notify::{RecommendedWatcher, RecursiveMode, Watcher};
 use simnet::text::warn;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::io::{self, BufRead, stdin, stdout};
-use std::path::{Path, PathBuf};
+use std::io::{BufRead, stdin, stdout};
+use std::path::PathBuf;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::thread::{self, Scope};
 use std::time::Duration;
@@ -107,29 +107,8 @@ fn watcher(folders: &[lab::Folder], events: &Sender<Event>) -> Result<Recommende
 fn listen(events: Sender<Event>) {
     #[allow(clippy::disallowed_methods, reason = "the keyboard is read while tests run")]
     thread::spawn(move || {
-        for line in stdin().lock().lines() {
-            let Ok(line) = line else { return };
-            if events.send(Event::Said(line)).is_err() {
-                return;
-            }
-        }
+        stdin().lock().lines().map_while(Result::ok).try_for_each(|line| events.send(Event::Said(line)).ok())
     });
-}
-
-/// Sources and manifests by their paths.
-type Sources = BTreeMap<PathBuf, Vec<u8>>;
-
-/// Reads the sources and manifests below a folder. Tests and editors leave other files beside them, and builds their own in `target`.
-fn read_sources(folder: &Path, files: &mut Sources) -> io::Result<()> {
-    for entry in fs::read_dir(folder)? {
-        let (path, kind) = entry.and_then(|entry| Ok((entry.path(), entry.file_type()?)))?;
-        if kind.is_dir() && !path.ends_with("target") {
-            read_sources(&path, files)?;
-        } else if kind.is_file() && path.extension().is_some_and(|end| end == "rs" || end == "toml") {
-            files.insert(path.clone(), fs::read(path)?);
-        }
-    }
-    Ok(())
 }
 
 struct Watch<'a> {
@@ -200,20 +179,14 @@ impl Watch<'_> {
                     }
                 }
                 Ok(Event::Answered(_)) if stale => {}
-                Ok(Event::Answered(round)) => {
-                    let next = self.take(round)?;
-                    self.show(&next, &mut hint, 0)?;
-                    screen = Some(next);
-                }
+                Ok(Event::Answered(round)) => screen = Some(self.take(round, &mut hint)?),
                 Ok(Event::Ran(_)) if stale => {
                     stale = false;
                     begin();
                 }
                 Ok(Event::Ran(round)) => {
                     runs = false;
-                    let next = self.take(round?)?;
-                    self.show(&next, &mut hint, 0)?;
-                    screen = Some(next);
+                    screen = Some(self.take(round?, &mut hint)?);
                 }
                 Ok(Event::Said(line)) => match (line.trim(), &screen) {
                     ("q" | "quit", _) => {
@@ -233,11 +206,17 @@ impl Watch<'_> {
         }
     }
 
-    /// The files that a build depends on, as they are now.
-    fn files(&self) -> io::Result<Sources> {
-        let mut files = Sources::new();
-        self.folders.iter().try_for_each(|folder| read_sources(&folder.path, &mut files))?;
-        Ok(files)
+    /// The sources and manifests that a build depends on, as they are now. Tests leave other files beside them.
+    fn files(&self) -> Result<BTreeMap<PathBuf, Vec<u8>>> {
+        let mut sources = BTreeMap::new();
+        for lab::Folder { path, .. } in self.folders {
+            for file in
+                files::below(path)?.iter().filter(|file| file.ends_with(".rs") || file.ends_with(".toml"))
+            {
+                sources.insert(path.join(file), fs::read(path.join(file))?);
+            }
+        }
+        Ok(sources)
     }
 
     /// Runs the tests of the part under way, then those of the others, since new code may break old: all of them once the part is green, and until
@@ -265,7 +244,7 @@ impl Watch<'_> {
         let mut others = self.test(is_green, is_next)?;
         if let Report::Ran { tests: all, took: whole } = &mut others {
             all.extend(tests.iter().cloned());
-            all.sort_by_key(|test| self.lab.tests().position(|(_, one)| one.name == test.name));
+            all.sort_by_key(|test| self.lab.graded().position(|one| one.name == test.name));
             *whole += *took;
         }
         Ok(Round { report: others, before })
@@ -278,12 +257,17 @@ impl Watch<'_> {
         Order { tests, limit, talk, ..Order::of_commit(self.workspace, self.lab) }.run()
     }
 
-    /// Records the results of the tests.
-    fn take(&self, Round { report, before }: Round) -> Result<Screen> {
-        let tests = match report {
-            Report::NotBuilt(errors) => return Ok(Screen::NotBuilt(errors)),
-            Report::Ran { tests, .. } => tests,
+    /// Records the results of a round, and shows them.
+    fn take(&self, Round { report, before }: Round, hint: &mut Vec<String>) -> Result<Screen> {
+        let screen = match report {
+            Report::NotBuilt(errors) => Screen::NotBuilt(errors),
+            Report::Ran { tests, .. } => self.record(&tests, &before)?,
         };
+        self.show(&screen, hint, 0)?;
+        Ok(screen)
+    }
+
+    fn record(&self, tests: &[Graded], before: &Standing) -> Result<Screen> {
         let turned = |green: bool| -> Vec<String> {
             let has_turned = |test: &&Graded| {
                 test.verdict != Verdict::NotRun
@@ -292,7 +276,7 @@ impl Watch<'_> {
             };
             tests.iter().filter(has_turned).map(|test| test.name.clone()).collect()
         };
-        let standing = Box::new(Standing::update(self.workspace, self.lab, &tests)?);
+        let standing = Box::new(Standing::update(self.workspace, self.lab, tests)?);
         let is_old =
             |test: &Test| standing.has_passed(test) && !tests.iter().any(|ran| ran.name == test.name);
         let parts = self.lab.sheet.parts.iter();
@@ -355,7 +339,7 @@ impl Watch<'_> {
 fn turned(how: &str, tests: &[String]) -> String {
     let mut lines: String = tests.iter().take(TURNED).map(|test| format!("  {how}: {test}\n")).collect();
     if let Some(more @ 1..) = tests.len().checked_sub(TURNED) {
-        lines.push_str(&format!("  {how}: {}\n", show::count(more, "more test", "more tests")));
+        lines.push_str(&format!("  {how}: {}\n", show::count(more, "more test")));
     }
     lines
 }

@@ -1,10 +1,12 @@
 //! Finds the course: the folder that holds the workspace's `Cargo.toml`.
 
+pub mod files;
+
 use anyhow::{Context, Result, bail};
 use simnet::text::quoted;
 use std::env;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 /// The workspace that a command works on.
 pub struct Workspace {
@@ -29,12 +31,12 @@ impl Workspace {
         let here = env::current_dir().context("the current folder cannot be read")?;
         // `cargo run` sets the package's folder, which helps after a call with --manifest-path from elsewhere.
         let started = env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from);
-        for start in [Some(here.clone()), started].into_iter().flatten() {
-            for folder in start.ancestors() {
-                if is_workspace(folder) && folder.join("course").is_dir() {
-                    return Self::at(folder);
-                }
-            }
+        if let Some(root) = here
+            .ancestors()
+            .chain(started.iter().flat_map(|start| start.ancestors()))
+            .find(|folder| is_course(folder))
+        {
+            return Self::at(root);
         }
         bail!("{} is not in a checkout of the course; cd to one, or name it in COURSE_ROOT", here.display())
     }
@@ -52,7 +54,7 @@ impl Workspace {
 
     /// Whether this is a checkout of the course, or a starter.
     pub fn has_sources(&self) -> bool {
-        is_workspace(&self.root) && self.root.join("course").is_dir()
+        is_course(&self.root)
     }
 
     /// Whether this is a starter, as its manifest says: `[workspace.metadata.course]`, `starter = true`.
@@ -65,14 +67,6 @@ impl Workspace {
         self.says("course", "labs").and_then(|labs| labs.try_into().ok()).unwrap_or_default()
     }
 
-    /// Whether `check` refuses a task of this lab without a wrong solution: in a course that has the list `untested`, unless the lab is on it.
-    #[allow(dead_code, reason = "only instructors' commands use it")]
-    pub fn needs_wrong_solutions(&self, lab: &str) -> bool {
-        let exempt: Option<Vec<String>> =
-            self.says("course-check", "untested").and_then(|labs| labs.try_into().ok());
-        exempt.is_some_and(|labs| labs.iter().all(|exempt| exempt != lab))
-    }
-
     /// A value of `[workspace.metadata.TABLE]`.
     pub fn says(&self, table: &str, key: &str) -> Option<toml::Value> {
         let text = std::fs::read_to_string(self.root.join("Cargo.toml")).ok()?;
@@ -80,22 +74,12 @@ impl Workspace {
         manifest.get("workspace")?.get("metadata")?.get(table)?.get(key).cloned()
     }
 
-    /// The commit of the source, with `-dirty` where files differ from it; none outside of git.
-    fn commit(&self) -> Option<String> {
-        let told = Command::new("git")
-            .current_dir(&self.root)
-            .args(["describe", "--always", "--dirty", "--abbrev=12", "--exclude=*"])
-            .stdin(Stdio::null())
-            .stderr(Stdio::null())
-            .output()
-            .ok()
-            .filter(|told| told.status.success())?;
-        Some(String::from_utf8(told.stdout).ok()?.trim().to_owned()).filter(|commit| !commit.is_empty())
-    }
-
-    /// The variable that passes the commit to a run, for the header of its trace; none outside of git.
+    /// The variable that passes the commit to a run, for the header of its trace, with `-dirty` where files differ from it; none outside of git.
     pub fn commit_variable(&self) -> Option<(&'static str, String)> {
-        self.commit().map(|commit| ("COURSE_COMMIT", commit))
+        let mut git = Command::new("git");
+        git.current_dir(&self.root).args(["describe", "--always", "--dirty", "--abbrev=12", "--exclude=*"]);
+        let told = git.output().ok().filter(|told| told.status.success())?;
+        Some(("COURSE_COMMIT", String::from_utf8(told.stdout).ok()?.trim().to_owned()))
     }
 
     /// The folder for the tool's own files, which git ignores.
@@ -113,6 +97,10 @@ impl Workspace {
     pub fn word(&self, path: &Path) -> String {
         quoted(&self.shown(path)).into_owned()
     }
+}
+
+fn is_course(folder: &Path) -> bool {
+    is_workspace(folder) && folder.join("course").is_dir()
 }
 
 fn is_workspace(folder: &Path) -> bool {

@@ -7,7 +7,7 @@ use anyhow::Result;
 use simnet::text;
 
 /// A chapter: a file of the course, and a page of the book.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Chapter {
     /// The file, from the workspace's root: `07-paxos/README.md`.
     pub file: String,
@@ -24,7 +24,7 @@ pub struct Chapter {
 }
 
 /// A heading and the text below it, up to the next heading.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Default, PartialEq, Eq)]
 pub struct Section {
     /// 1 for `#`, 2 for `##`.
     pub level: usize,
@@ -37,6 +37,11 @@ pub struct Section {
 }
 
 impl Chapter {
+    /// A chapter with this text, without a place in a book.
+    pub fn new(file: &str, text: String) -> Self {
+        Chapter { file: file.to_owned(), sections: render::sections(&text), text, ..Chapter::default() }
+    }
+
     /// Its title.
     pub fn title(&self) -> &str {
         self.sections.first().map_or(&self.file, |section| &section.title)
@@ -63,9 +68,7 @@ pub fn all(workspace: &Workspace) -> Result<Vec<Chapter>> {
             if !path.is_file() {
                 return Ok(false);
             }
-            let text = text::read(&path)?;
-            let sections = render::sections(&text);
-            chapters.push(Chapter { file: file.to_owned(), page, group, is_appendix, text, sections });
+            chapters.push(Chapter { page, group, is_appendix, ..Chapter::new(file, text::read(&path)?) });
             Ok(true)
         };
     add("README.md", "index.html".to_owned(), None, false)?;

@@ -53,7 +53,7 @@ impl Places<'_> {
     }
 
     /// The file of a path in a chapter, from the workspace's root; none when there is no such file.
-    pub fn file(&self, chapter: &Chapter, path: &str) -> Option<String> {
+    fn file(&self, chapter: &Chapter, path: &str) -> Option<String> {
         if path.is_empty() {
             return Some(chapter.file.clone());
         }

@@ -10,14 +10,13 @@ mod page;
 pub mod render;
 
 use crate::show;
-use crate::workspace::Workspace;
+use crate::workspace::{Workspace, files};
 use anyhow::{Context, Result, bail};
 use links::Places;
 use simnet::text;
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// The command line of `book`.
 #[derive(clap::Args)]
@@ -38,21 +37,21 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let (mut findings, mut sources) = (Vec::new(), BTreeSet::new());
     for (place, chapter) in chapters.iter().enumerate() {
         let rendered = render::chapter(chapter, &places);
-        write(&out.join(&chapter.page), page::html(&chapters, place, &rendered.html).as_bytes())?;
+        files::write(&out.join(&chapter.page), page::html(&chapters, place, &rendered.html))?;
         for image in rendered.images {
             let bytes =
                 fs::read(workspace.root.join(&image)).with_context(|| format!("{image} cannot be read"))?;
-            write(&out.join(&image), &bytes)?;
+            files::write(&out.join(&image), bytes)?;
         }
         findings.extend(rendered.findings);
         sources.extend(rendered.sources);
     }
     for file in sources {
         let text = text::read(workspace.root.join(&file))?;
-        write(&out.join(format!("{file}.html")), page::source(&file, &text).as_bytes())?;
+        files::write(&out.join(format!("{file}.html")), page::source(&file, &text))?;
     }
     for (name, text) in page::files(&chapters) {
-        write(&out.join(name), text.as_bytes())?;
+        files::write(&out.join(name), text)?;
     }
     // A starter has the handouts of the course, but not all files that they link to.
     if workspace.is_starter() {
@@ -62,17 +61,11 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     show::out(&format!(
         "{}: {}{}\n",
         workspace.shown(&out.join(&chapters[0].page)),
-        show::count(chapters.len(), "chapter", "chapters"),
+        show::count(chapters.len(), "chapter"),
         match findings.len() {
             0 => String::new(),
-            broken => format!(", {}", show::count(broken, "broken link", "broken links")),
+            broken => format!(", {}", show::count(broken, "broken link")),
         }
     ));
     Ok(u8::from(!findings.is_empty()))
-}
-
-/// Writes a file of the book.
-fn write(path: &Path, bytes: &[u8]) -> Result<()> {
-    text::write(path, |to| to.write_all(bytes))
-        .with_context(|| format!("{} cannot be written", path.display()))
 }

@@ -17,6 +17,7 @@ const DIALECT: Options = Options::ENABLE_TABLES
     .union(Options::ENABLE_GFM);
 
 /// A chapter as HTML.
+#[derive(Default)]
 pub struct Rendered {
     /// The content of the page.
     pub html: String,
@@ -37,12 +38,7 @@ pub fn sections(text: &str) -> Vec<Section> {
         match event {
             Event::Start(Tag::Heading { level, .. }) => {
                 in_heading = true;
-                sections.push(Section {
-                    level: level as usize,
-                    id: String::new(),
-                    title: String::new(),
-                    words: String::new(),
-                });
+                sections.push(Section { level: level as usize, ..Section::default() });
             }
             Event::End(TagEnd::Heading(_)) => {
                 in_heading = false;
@@ -82,37 +78,25 @@ fn anchor(title: &str) -> String {
 /// Renders a chapter.
 pub fn chapter(chapter: &Chapter, places: &Places<'_>) -> Rendered {
     let (events, mut rendered) = events(chapter, places);
-    rendered.html.reserve(2 * chapter.text.len());
     html::push_html(&mut rendered.html, events.into_iter());
     rendered
 }
 
 /// The parts of a chapter with the book's links, and what belongs to them; not yet as HTML.
 pub fn events<'a>(chapter: &'a Chapter, places: &'a Places<'_>) -> (Vec<Event<'a>>, Rendered) {
-    let mut writer = Writer {
-        chapter,
-        places,
-        images: BTreeSet::new(),
-        sources: BTreeSet::new(),
-        findings: Vec::new(),
-        headings: 0,
-        is_named: false,
-    };
+    let mut writer = Writer { chapter, places, rendered: Rendered::default(), headings: 0, is_named: false };
     let mut events = Vec::new();
     for (event, range) in Parser::new_ext(&chapter.text, DIALECT).into_offset_iter() {
         writer.event(event, range, &mut events);
     }
-    let Writer { images, sources, findings, .. } = writer;
-    (events, Rendered { html: String::new(), images, sources, findings })
+    (events, writer.rendered)
 }
 
 /// Replaces the events of a chapter that differ in the book.
 struct Writer<'a> {
     chapter: &'a Chapter,
     places: &'a Places<'a>,
-    images: BTreeSet<String>,
-    sources: BTreeSet<String>,
-    findings: Vec<Finding>,
+    rendered: Rendered,
     /// How many headings have begun.
     headings: usize,
     /// Whether the open link shows only the name of its file.
@@ -142,7 +126,7 @@ impl<'a> Writer<'a> {
                     }
                     Target::File(file) => {
                         let page = format!("{file}.html");
-                        self.sources.insert(file);
+                        self.rendered.sources.insert(file);
                         page.into()
                     }
                     Target::Broken(expected) => {
@@ -159,19 +143,13 @@ impl<'a> Writer<'a> {
             }
             Event::Code(words) => to.push(raw(code(&words))),
             // A wide table scrolls within the page, so that the page does not.
-            Event::Start(Tag::Table(columns)) => {
-                to.push(raw("<div class=\"wide\">"));
-                to.push(Event::Start(Tag::Table(columns)));
-            }
+            Event::Start(Tag::Table(_)) => to.extend([raw("<div class=\"wide\">"), event]),
             Event::End(TagEnd::Table) => to.extend([Event::End(TagEnd::Table), raw("</div>")]),
             Event::Html(markup) | Event::InlineHtml(markup) => {
                 // The book cannot check or follow such a link.
                 if [" src=", " href="].iter().any(|attribute| markup.contains(attribute)) {
-                    self.finding(
-                        markup.trim(),
-                        "a link or an image in Markdown, which the book can follow",
-                        &range,
-                    );
+                    let expected = "a link or an image in Markdown, which the book can follow";
+                    self.finding(markup.trim(), expected, &range);
                 }
                 to.push(Event::Html(markup));
             }
@@ -183,22 +161,17 @@ impl<'a> Writer<'a> {
     fn image(&mut self, link: CowStr<'a>, range: &Range<usize>) -> CowStr<'a> {
         match self.places.find(self.chapter, &link) {
             Target::File(file) => {
-                self.images.insert(file.clone());
-                file.into()
+                self.rendered.images.insert(file.clone());
+                return file.into();
             }
-            Target::Address(_) => {
-                self.finding(
-                    &link,
-                    "an image that lies in the course: the book is read without a network",
-                    range,
-                );
-                link
-            }
-            Target::Broken(expected) => {
-                self.broken(&link, expected, range);
-                link
-            }
+            Target::Address(_) => self.finding(
+                &link,
+                "an image that lies in the course: the book is read without a network",
+                range,
+            ),
+            Target::Broken(expected) => self.broken(&link, expected, range),
         }
+        link
     }
 
     fn broken(&mut self, link: &str, expected: String, range: &Range<usize>) {
@@ -207,13 +180,8 @@ impl<'a> Writer<'a> {
 
     fn finding(&mut self, read: &str, expected: &str, range: &Range<usize>) {
         let line = 1 + self.chapter.text[..range.start].matches('\n').count();
-        self.findings.push(Finding::new(
-            &self.chapter.file,
-            line,
-            read,
-            expected,
-            "correct it; then: cargo course book",
-        ));
+        let next = "correct it; then: cargo course book";
+        self.rendered.findings.push(Finding::new(&self.chapter.file, line, read, expected, next));
     }
 }
 

@@ -1,40 +1,30 @@
 //! Docker Compose, and stacks on a swarm: the same services for two orchestrators.
 
 use super::{Cluster, PORT, yaml};
-use serde_json::{Map, Value, json};
+use serde_json::json;
 
 /// For `docker-compose up`.
 pub fn compose(cluster: &Cluster) -> String {
     let Cluster { name, image, .. } = cluster;
-    let file = json!({"services": services(cluster, |_| json!({}))});
+    let file = file(cluster, false);
     format!(
-        "# Lab {name}, a container a node. The image `{image}`: docker/build\n# docker-compose -f FILE up\n{}",
-        yaml::text(&with_volumes(file, cluster))
+        "# Lab {name}, a container a node. The image `{image}`: docker/build\n# docker-compose -f FILE up\n{file}"
     )
 }
 
 /// For `docker stack deploy`.
 pub fn swarm(cluster: &Cluster) -> String {
     let Cluster { name, image, .. } = cluster;
-    let services = services(cluster, |is_client| {
-        let condition = if is_client { "on-failure" } else { "any" };
-        json!({"deploy": {
-            // The name of a service then is the address of its container, with no balancer between them.
-            "endpoint_mode": "dnsrr",
-            "restart_policy": {"condition": condition, "delay": "1s"},
-            "resources": {"limits": {"memory": "128M"}},
-        }})
-    });
     format!(
         "# Lab {name}, a service a node. Each machine needs the image `{image}`: docker/build\n\
          # docker stack deploy --resolve-image never --compose-file FILE {name}\n\
          # Volumes stay on their machine: with several, pin the nodes that have one by deploy.placement.constraints.\n{}",
-        yaml::text(&with_volumes(json!({"version": "3.8", "services": services}), cluster))
+        file(cluster, true)
     )
 }
 
-fn services(cluster: &Cluster, more: impl Fn(bool) -> Value) -> Value {
-    let mut services = Map::new();
+fn file(cluster: &Cluster, is_swarm: bool) -> String {
+    let mut file = if is_swarm { json!({"version": "3.8", "services": {}}) } else { json!({"services": {}}) };
     for node in &cluster.list.nodes {
         let name = &*node.name;
         // Compose takes `$` for the beginning of a variable.
@@ -48,24 +38,21 @@ fn services(cluster: &Cluster, more: impl Fn(bool) -> Value) -> Value {
         });
         if node.remembers {
             service["volumes"] = json!([format!("{name}:/data")]);
+            file["volumes"][name] = json!({});
         }
         if cluster.takes_connections() {
             let test = ["CMD".to_owned(), "/health".to_owned(), format!("127.0.0.1:{PORT}")];
             service["healthcheck"] = json!({"test": test, "interval": "2s", "timeout": "1s", "retries": 3});
         }
-        if let (Value::Object(service), Value::Object(more)) = (&mut service, more(node.is_client)) {
-            service.extend(more);
+        if is_swarm {
+            service["deploy"] = json!({
+                // The name of a service then is the address of its container, with no balancer between them.
+                "endpoint_mode": "dnsrr",
+                "restart_policy": {"condition": if node.is_client { "on-failure" } else { "any" }, "delay": "1s"},
+                "resources": {"limits": {"memory": "128M"}},
+            });
         }
-        services.insert(name.to_owned(), service);
+        file["services"][name] = service;
     }
-    services.into()
-}
-
-fn with_volumes(mut file: Value, cluster: &Cluster) -> Value {
-    let volumes = cluster.list.nodes.iter().filter(|node| node.remembers);
-    let volumes: Map<String, Value> = volumes.map(|node| (node.name.to_string(), json!({}))).collect();
-    if !volumes.is_empty() {
-        file["volumes"] = volumes.into();
-    }
-    file
+    yaml::text(&file)
 }

@@ -5,37 +5,16 @@ use super::{Cluster, PORT, yaml};
 use serde_json::{Value, json};
 use simnet::lab::Listed;
 
-/// The nodes of a role that keep their state, as one StatefulSet, or another node.
-struct Group<'a> {
-    /// `a` of `a1`, `a2`, `a3`.
-    role: &'a str,
-    /// The number of the first; none where the name has no number.
-    first: Option<u32>,
-    nodes: Vec<&'a Listed>,
+/// The role and the number of a node that a StatefulSet runs: `a1` is number 1 of the role `a`.
+fn in_set(node: &Listed) -> Option<(&str, u32)> {
+    let role = node.name.trim_end_matches(|letter: char| letter.is_ascii_digit());
+    let number = node.name[role.len()..].parse().ok()?;
+    (node.remembers && !node.is_client).then_some((role, number))
 }
 
-/// `a1` is number 1 of the role `a`.
-fn parts(name: &str) -> (&str, Option<u32>) {
-    let role = name.trim_end_matches(|letter: char| letter.is_ascii_digit());
-    (role, name[role.len()..].parse().ok())
-}
-
-fn groups(nodes: &[Listed]) -> Vec<Group<'_>> {
-    let mut groups: Vec<Group<'_>> = Vec::new();
-    for node in nodes {
-        let (role, number) = parts(&node.name);
-        let next = |group: &Group<'_>| group.first.map(|first| first + group.nodes.len() as u32);
-        let goes_on = |group: &&mut Group<'_>| {
-            let is_set =
-                node.remembers && !node.is_client && group.nodes[0].remembers && !group.nodes[0].is_client;
-            is_set && group.role == role && number.is_some() && next(group) == number
-        };
-        match groups.last_mut().filter(goes_on) {
-            Some(group) => group.nodes.push(node),
-            None => groups.push(Group { role, first: number, nodes: vec![node] }),
-        }
-    }
-    groups
+/// Whether two nodes follow each other in one StatefulSet.
+fn are_neighbours(one: &Listed, next: &Listed) -> bool {
+    in_set(one).is_some_and(|(role, number)| in_set(next) == Some((role, number + 1)))
 }
 
 /// The labels of all objects with the component `name`.
@@ -45,11 +24,9 @@ fn labels(cluster: &str, name: &str) -> Value {
 
 /// The name of a node's pod: a StatefulSet numbers its own.
 fn host(cluster: &str, node: &Listed) -> String {
-    match parts(&node.name) {
-        (role, Some(number)) if node.remembers && !node.is_client => {
-            format!("{cluster}-{role}-{number}.{cluster}")
-        }
-        _ => format!("{cluster}-{}.{cluster}", node.name),
+    match in_set(node) {
+        Some((role, number)) => format!("{cluster}-{role}-{number}.{cluster}"),
+        None => format!("{cluster}-{}.{cluster}", node.name),
     }
 }
 
@@ -68,8 +45,8 @@ pub fn nodes(cluster: &Cluster) -> String {
             "ports": [{"name": "nodes", "port": PORT, "protocol": cluster.protocol()}],
         },
     });
-    let groups = groups(&cluster.list.nodes);
-    let objects = [service].into_iter().chain(groups.iter().map(|group| object(cluster, group)));
+    let groups = cluster.list.nodes.chunk_by(are_neighbours);
+    let objects = [service].into_iter().chain(groups.map(|group| object(cluster, group)));
     documents(&format!("Lab {name}. Each machine needs the image `{image}`: docker/build"), objects)
 }
 
@@ -96,14 +73,15 @@ fn literal(argument: &str) -> String {
     argument.replace('$', "$$")
 }
 
-fn object(cluster: &Cluster, group: &Group<'_>) -> Value {
-    let node = group.nodes[0];
-    let is_set = node.remembers && !node.is_client && group.first.is_some();
-    let component = if is_set { group.role } else { &*node.name };
+/// The object for the nodes of one StatefulSet, or for another node.
+fn object(cluster: &Cluster, group: &[Listed]) -> Value {
+    let node = &group[0];
+    let (component, first) = in_set(node).unzip();
+    let (component, is_set) = (component.unwrap_or(&node.name), first.is_some());
     let labels = labels(&cluster.name, component);
     let name = format!("{}-{component}", cluster.name);
     // The pods of a set differ in their number alone.
-    let called = if is_set { format!("{}$(NUMBER)", group.role) } else { node.name.to_string() };
+    let called = if is_set { format!("{component}$(NUMBER)") } else { node.name.to_string() };
     let arguments = cluster.arguments(&called, node, |node| host(&cluster.name, node));
     let arguments: Vec<String> = arguments
         .iter()
@@ -172,8 +150,8 @@ fn object(cluster: &Cluster, group: &Group<'_>) -> Value {
     });
     json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": metadata, "spec": {
         "serviceName": cluster.name,
-        "replicas": group.nodes.len(),
-        "ordinals": {"start": group.first},
+        "replicas": group.len(),
+        "ordinals": {"start": first},
         // A node waits for its peers, so pods must not start one after the other.
         "podManagementPolicy": "Parallel",
         "selector": selector,

@@ -4,9 +4,9 @@ mod compose;
 mod kubernetes;
 mod yaml;
 
-use crate::workspace::Workspace;
+use crate::workspace::{Workspace, files};
 use crate::{lab, nodes, show};
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 use simnet::lab::{Listed, NodeList, experiment};
 use simnet::text::warn;
 use std::path::PathBuf;
@@ -126,9 +126,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     };
     match &args.out {
         None => show::out(&text),
-        Some(file) => {
-            std::fs::write(file, text).with_context(|| format!("{} cannot be written", file.display()))?
-        }
+        Some(file) => files::write(file, text)?,
     }
     Ok(0)
 }

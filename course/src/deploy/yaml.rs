@@ -4,47 +4,32 @@ use serde_json::Value;
 
 /// A document.
 pub fn text(value: &Value) -> String {
-    let mut text = String::new();
-    block(value, 0, &mut text);
-    text
+    block(value, 0).unwrap_or_else(|| flat(value))
 }
 
-/// Writes a value below `indent`; each line ends.
-fn block(value: &Value, indent: usize, out: &mut String) {
+/// The lines of a list or a table below `indent`; `None` for a value that fits into one line.
+fn block(value: &Value, indent: usize) -> Option<String> {
+    let field = |(key, value): (&String, &Value)| {
+        // A list under a key has no more indentation than the key.
+        let deeper = if value.is_array() { indent } else { indent + 2 };
+        let value =
+            block(value, deeper).map_or_else(|| format!(" {}", flat(value)), |lines| format!("\n{lines}"));
+        format!("{:indent$}{}:{value}", "", word(key))
+    };
+    // The item's first line follows its dash.
+    let item = |item| {
+        format!("{:indent$}- {}", "", block(item, indent + 2).unwrap_or_else(|| flat(item)).trim_start())
+    };
     match value {
-        Value::Object(fields) if !fields.is_empty() => {
-            for (key, value) in fields {
-                out.push_str(&format!("{:indent$}{}:", "", word(key)));
-                // A list under a key has no more indentation than the key.
-                let deeper = if value.is_array() { indent } else { indent + 2 };
-                below(value, deeper, out);
-            }
-        }
-        Value::Array(items) if !items.is_empty() => {
-            for item in items {
-                let mut lines = String::new();
-                block(item, indent + 2, &mut lines);
-                // The item's first line follows its dash.
-                out.push_str(&format!("{:indent$}- {}", "", &lines[indent + 2..]));
-            }
-        }
-        scalar => out.push_str(&format!("{:indent$}{}\n", "", flat(scalar))),
+        Value::Object(fields) if !fields.is_empty() => Some(fields.iter().map(field).collect()),
+        Value::Array(items) if !items.is_empty() => Some(items.iter().map(item).collect()),
+        _ => None,
     }
 }
 
-fn below(value: &Value, indent: usize, out: &mut String) {
-    let is_block = value.as_object().is_some_and(|fields| !fields.is_empty())
-        || value.as_array().is_some_and(|items| !items.is_empty());
-    if is_block {
-        out.push('\n');
-        block(value, indent, out);
-    } else {
-        out.push_str(&format!(" {}\n", flat(value)));
-    }
-}
-
+/// A value as the end of a line.
 fn flat(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), word)
+    value.as_str().map_or_else(|| value.to_string(), word) + "\n"
 }
 
 /// Text without quotes where every YAML parser reads it as text, else with JSON's, which are valid in YAML too.

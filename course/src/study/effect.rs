@@ -1,6 +1,7 @@
 //! Keys of an experiment that have no effect in a world.
 
 use super::sweep::{TRANSPORT, WORLD};
+use crate::show;
 
 /// Why a key has no effect in this world. `has_links` says whether the experiment has a network, and `transport` carries its messages.
 fn why(key: &str, world: &str, has_links: bool, transport: &str) -> Option<&'static str> {
@@ -23,14 +24,8 @@ fn why(key: &str, world: &str, has_links: bool, transport: &str) -> Option<&'sta
 pub fn without<'a>(keys: impl Iterator<Item = &'a str>, world: &str, transport: &str) -> Vec<String> {
     let keys: Vec<&str> = keys.collect();
     let has_links = keys.iter().any(|key| key.starts_with("topology") || key.starts_with("placement"));
-    let mut reasons: Vec<(&str, Vec<&str>)> = Vec::new();
-    for key in keys {
-        let Some(why) = why(key, world, has_links, transport) else { continue };
-        match reasons.iter_mut().find(|(reason, _)| *reason == why) {
-            Some((_, keys)) => keys.push(key),
-            None => reasons.push((why, vec![key])),
-        }
-    }
+    let reasons =
+        show::grouped(keys.into_iter().filter_map(|key| Some((why(key, world, has_links, transport)?, key))));
     let line = |(why, keys): (&str, Vec<&str>)| {
         format!("left out in the world {world}: {}, since {why}", keys.join(", "))
     };

@@ -8,14 +8,14 @@ mod sweep;
 mod table;
 
 pub use points::{Middle, Point, Points};
-pub use sweep::Sweep;
+pub use sweep::{Sweep, toml_value};
 
 use crate::lab::Lab;
 use crate::program::{self, Ended, Run};
-use crate::run::{Args, name};
-use crate::workspace::Workspace;
-use crate::{compare, measures, outcome, picture, terminal};
-use anyhow::{Context, Result, bail};
+use crate::run::{self, Args};
+use crate::workspace::{Workspace, files};
+use crate::{compare, measures, outcome, terminal};
+use anyhow::{Result, bail};
 use cells::Cell;
 use simnet::lab::experiment::Claims;
 use simnet::report::wall_clock;
@@ -61,15 +61,22 @@ impl Flags {
 }
 
 /// A study, ready to run.
-struct Study<'a> {
-    args: &'a Args,
-    workspace: &'a Workspace,
-    lab: &'a Lab,
+pub struct Study<'a> {
+    /// The command line.
+    pub args: &'a Args,
+    /// The workspace.
+    pub workspace: &'a Workspace,
+    /// The lab.
+    pub lab: &'a Lab,
+    /// How many runs each combination has.
+    pub runs: u32,
+    /// The first seed.
+    pub seed: u64,
+    /// What the experiment measures, and its bounds.
+    pub claims: &'a Claims,
     program: PathBuf,
+    sweeps: Vec<Sweep>,
     cells: Vec<Cell>,
-    runs: u32,
-    seed: u64,
-    claims: &'a Claims,
 }
 
 /// Runs the study, and reports it. The status is the worst of all runs; 1 when a bound of `[hold]` does not hold.
@@ -106,23 +113,18 @@ pub fn run(args: &Args, workspace: &Workspace, lab: &Lab, seed: u64, claims: &Cl
     let program = program::build(workspace, lab, args.profile)?;
     let folder = tempfile::tempdir()?;
     let cells = cells::all(args, lab, &program, &sweeps, folder.path())?;
-    let study = Study { args, workspace, lab, program, cells, runs, seed, claims };
-    let mut rows = study.known(&sweeps)?;
+    let study = Study { args, workspace, lab, runs, seed, claims, program, sweeps, cells };
+    let mut rows = study.known()?;
     if let Some(status) = study.play(&mut rows)? {
         return Ok(status);
     }
-    let points = Points::new(&study.cells, &rows, seed, runs);
+    let points = Points::new(&study, &rows);
     let held = match &args.compare {
-        Some(worlds) if points.all.len() == 2 => {
-            compare::report(args, workspace, lab, worlds, &points, claims)?
-        }
-        _ => points.report(args, lab, &sweeps, claims)?,
+        Some(worlds) if points.all.len() == 2 => compare::report(worlds, &points)?,
+        _ => points.report()?,
     };
     if let Some(path) = &flags.plot {
-        // The title of the default scene is about its one run.
-        let title = args.experiment.as_deref().map(picture::title).transpose()?.flatten();
-        let said = plot::plot(&points, args, lab, (title, &sweeps, claims), path)?;
-        args.tell(&format!("{said}plot: {}\n", workspace.shown(path)));
+        args.tell(&format!("{}plot: {}\n", plot::plot(&points, path)?, workspace.shown(path)));
     }
     if let Some(path) = &flags.csv {
         args.tell(&format!("runs: {}\n", workspace.shown(path)));
@@ -131,20 +133,23 @@ pub fn run(args: &Args, workspace: &Workspace, lab: &Lab, seed: u64, claims: &Cl
 }
 
 impl Study<'_> {
+    /// The seeds of each combination.
+    fn seeds(&self) -> impl Iterator<Item = u64> {
+        (0..self.runs).map(|run| self.seed.wrapping_add(run.into()))
+    }
+
     /// The runs that the file has already.
-    fn known(&self, sweeps: &[Sweep]) -> Result<Vec<Row>> {
+    fn known(&self) -> Result<Vec<Row>> {
         let Some(path) = &self.args.study.csv else { return Ok(Vec::new()) };
         let rows = table::read(path)?;
         let file = self.workspace.shown(path);
-        let here = |key: &str| {
-            let parameters = self.cells.first().map(|cell| &cell.parameters).into_iter().flatten();
-            parameters.clone().find(|(known, _)| known == key).map_or("", |(_, value)| value)
-        };
+        let here = |key: &str| self.cells.first().map_or("", |cell| sweep::value(&cell.parameters, key));
         let shown = |value: &str| if value.is_empty() { "its default".to_owned() } else { value.to_owned() };
         for row in &rows {
             let own = self.cells.iter().flat_map(|cell| &cell.parameters).chain(&row.parameters);
             for (key, _) in own {
-                let (there, is_swept) = (row.parameter(key), sweeps.iter().any(|sweep| sweep.key == *key));
+                let (there, is_swept) =
+                    (row.parameter(key), self.sweeps.iter().any(|sweep| sweep.key == *key));
                 if if is_swept { there.is_empty() } else { there != here(key) } {
                     let other = if is_swept { "other values".to_owned() } else { shown(here(key)) };
                     bail!(
@@ -154,13 +159,8 @@ impl Study<'_> {
                 }
             }
         }
-        let is_newer = || {
-            Some(
-                fs::metadata(&self.program).ok()?.modified().ok()?
-                    > fs::metadata(path).ok()?.modified().ok()?,
-            )
-        };
-        if !rows.is_empty() && is_newer() == Some(true) {
+        let modified = |path| fs::metadata(path).and_then(|data| data.modified()).ok();
+        if !rows.is_empty() && modified(&self.program) > modified(path) {
             warn(format_args!("the lab's program is newer than {file}: delete the file to run all again"));
         }
         Ok(rows)
@@ -168,8 +168,7 @@ impl Study<'_> {
 
     /// Runs what is missing: all combinations under the first seed, then under the next. Returns a status when a run was refused or interrupted.
     fn play(&self, rows: &mut Vec<Row>) -> Result<Option<u8>> {
-        let seeds = (0..self.runs).map(|run| self.seed.wrapping_add(run.into()));
-        let all = seeds.flat_map(|seed| self.cells.iter().map(move |cell| (seed, cell)));
+        let all = self.seeds().flat_map(|seed| self.cells.iter().map(move |cell| (seed, cell)));
         let missing: Vec<(u64, &Cell)> =
             all.filter(|(seed, cell)| !rows.iter().any(|row| cell.has(*seed, row))).collect();
         let total = self.runs as usize * self.cells.len();
@@ -183,8 +182,7 @@ impl Study<'_> {
             for (done, (seed, cell)) in missing.into_iter().enumerate() {
                 // A name with a typing error must not show only after hours. A later seed may still bring the measure.
                 if done == self.cells.len()
-                    && let Err(error) =
-                        Points::new(&self.cells, rows, self.seed, self.runs).measure(self.args, self.claims)
+                    && let Err(error) = Points::new(self, rows).measure()
                 {
                     warn(format_args!("\nwarning, after the first run of each combination: {error}"));
                 }
@@ -209,12 +207,18 @@ impl Study<'_> {
         let transport = transport.as_deref();
         // Many traces would fill the disk.
         let is_alone = self.cells.iter().all(|cell| cell.swept.iter().all(|(key, _)| key == WORLD));
-        let trace = format!("target/course/runs/{}.jsonl", name(self.lab, world, transport, seed));
-        let trace = is_alone.then(|| PathBuf::from(trace));
-        let run = Run { world, transport, seed, experiment: Some(experiment), trace: trace.as_deref() };
-        let (status, line) = match run.quietly(self.workspace, self.lab, &self.program)? {
-            (Ended::Reported { status, line }, _) => (status, line),
-            (Ended::Refused(status), said) => {
+        let trace = is_alone.then(|| run::path(self.lab, world, transport, seed, "jsonl"));
+        let run = Run {
+            world,
+            transport,
+            seed,
+            experiment: Some(experiment),
+            trace: trace.as_deref(),
+            quiet: true,
+        };
+        let (status, line) = match run.of(self.workspace, self.lab, &self.program)? {
+            Ended::Reported { status, line } => (status, line),
+            Ended::Refused { status, said } => {
                 if status == 2 {
                     let file = self.lab.experiment(self.args.experiment.as_deref());
                     warn(format_args!("\nerror: {}", sweep::explained(&said, file.as_deref(), &cell.swept)));
@@ -240,12 +244,16 @@ impl Study<'_> {
         let rule = outcome.violations.first().map_or("", |violation| &violation.rule);
         let mut again = format!("cargo course run {} --on {} --seed {seed}", self.lab.short(), cell.world);
         again.extend(cell.transport.iter().map(|transport| format!(" --transport {transport}")));
-        let name = name(self.lab, &cell.world, cell.transport.as_deref(), seed);
         // The file's name is the number of the combination: several may break a rule under one seed.
-        let number = cell.experiment.file_name().unwrap_or_default().display();
-        let kept = self.workspace.root.join(format!("target/course/runs/{name}.experiment-{number}"));
-        fs::create_dir_all(kept.parent().expect("it lies in a folder"))?;
-        fs::copy(&cell.experiment, &kept).with_context(|| format!("{} cannot be written", kept.display()))?;
+        let ending = format!("experiment-{}", cell.experiment.file_name().unwrap_or_default().display());
+        let kept = self.workspace.root.join(run::path(
+            self.lab,
+            &cell.world,
+            cell.transport.as_deref(),
+            seed,
+            &ending,
+        ));
+        files::write(&kept, fs::read(&cell.experiment)?)?;
         again.push_str(&format!(" --experiment {}", self.workspace.word(&kept)));
         warn(format_args!("\nrule broken: {rule}\n  again: {again}"));
         Ok(())
@@ -261,15 +269,13 @@ struct Progress {
 impl Progress {
     fn tell(&self, done: usize, cell: &Cell, seed: u64) {
         let took_us = wall_clock().saturating_sub(self.begun).as_micros();
-        let left = match u32::try_from(done) {
-            Ok(done @ 1..) => {
-                let left_s =
-                    took_us * (self.all as u128 - u128::from(done)) / u128::from(done) / 1_000_000 + 1;
-                let left =
-                    if left_s < 120 { format!("{left_s} s") } else { format!("{} min", left_s.div_ceil(60)) };
-                format!(", about {left} left")
-            }
-            _ => String::new(),
+        let left = match (took_us * (self.all - done) as u128)
+            .checked_div(done as u128)
+            .map(|us| us / 1_000_000 + 1)
+        {
+            None => String::new(),
+            Some(seconds @ ..120) => format!(", about {seconds} s left"),
+            Some(seconds) => format!(", about {} min left", seconds.div_ceil(60)),
         };
         let what = cell.swept.iter().map(|(key, value)| format!(" {key}={value}")).collect::<String>();
         let line = format!("{done} of {} runs{left};{what} seed {seed}", self.all);

@@ -6,14 +6,14 @@
     reason = "a picture of what was measured; no run depends on it"
 )]
 
+use super::Study;
 use super::points::{Middle, Point, Points};
 use super::sweep::{Sweep, WORLD};
-use crate::lab::Lab;
 use crate::measures::UNREACHED;
 use crate::run::{self, Args};
+use crate::{picture, show};
 use anyhow::{Context, Result, bail};
 use simnet::delay::parse_us;
-use simnet::lab::experiment::Claims;
 use simnet::lab::measure::Unit;
 use simnet::nearest::hint;
 use simnet::text;
@@ -116,15 +116,10 @@ pub fn check(args: &Args, sweeps: &[Sweep], path: &Path) -> Result<()> {
 }
 
 /// Draws the medians, and returns what a reader of the terminal must know besides.
-pub fn plot(
-    points: &Points<'_>,
-    args: &Args,
-    lab: &Lab,
-    (title, sweeps, claims): (Option<String>, &[Sweep], &Claims),
-    path: &Path,
-) -> Result<String> {
+pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
+    let Study { args, lab, sweeps, .. } = points.study;
     let x = lower(args, sweeps)?;
-    let measure = points.measure(args, claims)?;
+    let measure = points.measure()?;
     let (across, places, is_connected) = across(x);
     // Each line is a combination of the other keys that have several values.
     let others: Vec<&Sweep> =
@@ -136,16 +131,10 @@ pub fn plot(
         };
         others.iter().map(value).collect::<Vec<_>>().join(", ")
     };
-    let mut lines: Vec<(String, Vec<(f64, Middle)>)> = Vec::new();
-    for point in &points.all {
-        let place = x.values.iter().position(|value| value == point.value(&x.key));
-        let (Some(place), Some(middle)) = (place, point.middle(&measure.name)) else { continue };
-        let (name, at) = (name(point), (places[place], middle));
-        match lines.iter_mut().find(|(known, _)| *known == name) {
-            Some((_, line)) => line.push(at),
-            None => lines.push((name, vec![at])),
-        }
-    }
+    let mut lines = show::grouped(points.all.iter().filter_map(|point| {
+        let place = x.values.iter().position(|value| value == point.value(&x.key))?;
+        Some((name(point), (places[place], point.middle(&measure.name)?)))
+    }));
     let left_out = lines.len().saturating_sub(MOST_LINES);
     lines.truncate(MOST_LINES);
     let ends = |middle: &Middle| [middle.low, middle.median, middle.high];
@@ -164,8 +153,9 @@ pub fn plot(
         line(name, &own, is_connected, one, up.to)
     };
     let lines = lines.into_iter().enumerate().map(draw).collect();
-    let title = title.unwrap_or_else(|| format!("Lab {}: {}", lab.short(), lab.sheet.title));
-    let notes = notes(points, measure.unit, sweeps, args, lab);
+    // The title of the default scene is about its one run.
+    let title = args.experiment.as_deref().map(picture::title).transpose()?.flatten();
+    let (title, notes) = (title.unwrap_or_else(|| lab.title()), notes(points, measure.unit));
     let svg = Chart { title, across, up, lines, left_out, notes }.draw().map_err(anyhow::Error::msg)?;
     text::write(path, |to| to.write_all(svg.as_bytes()))
         .with_context(|| format!("the plot {} cannot be written; name another file", path.display()))?;
@@ -178,8 +168,9 @@ pub fn plot(
 }
 
 /// The lines below the picture: what its points and bars are, and what all of them share.
-fn notes(points: &Points<'_>, unit: Unit, sweeps: &[Sweep], args: &Args, lab: &Lab) -> Vec<String> {
-    let runs = match points.runs {
+fn notes(points: &Points<'_>, unit: Unit) -> Vec<String> {
+    let Study { args, lab, sweeps, runs, seed, .. } = points.study;
+    let runs = match runs {
         1 => "Each point is one run.".to_owned(),
         runs => format!("Points: medians of {runs} runs. Bars: the middle half, 25th to 75th percentile."),
     };
@@ -198,7 +189,7 @@ fn notes(points: &Points<'_>, unit: Unit, sweeps: &[Sweep], args: &Args, lab: &L
     shared.extend(args.transport.iter().map(|transport| format!("transport {transport}")));
     let fixed = sweeps.iter().filter(|sweep| sweep.values.len() == 1);
     shared.extend(fixed.map(|sweep| format!("{} {}", sweep.key, sweep.values[0])));
-    shared.push(format!("seeds from {}", points.seed));
+    shared.push(format!("seeds from {seed}"));
     [runs].into_iter().chain(unfinished).chain([shared.join(", ")]).collect()
 }
 

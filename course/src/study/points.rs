@@ -1,27 +1,20 @@
 //! What the runs of each combination show together: medians with their spread.
 
-use super::Cell;
-use super::sweep::Sweep;
-use super::table::{HELD, Row};
-use crate::lab::Lab;
+use super::table::{HELD, Row, units};
+use super::{Cell, Study, sweep};
 use crate::measures::{self, Measured, UNREACHED, rank};
-use crate::run::Args;
 use crate::{show, table};
 use anyhow::{Context, Result};
 use serde_json::{Map, Value, json};
-use simnet::lab::experiment::Claims;
 use simnet::lab::measure::Unit;
 use simnet::lab::result::timeline::rounded;
-use std::collections::BTreeSet;
 
 /// All combinations of a study, each with its runs.
 pub struct Points<'a> {
     /// The combinations, in their order.
     pub all: Vec<Point<'a>>,
-    /// How many runs each has.
-    pub runs: u32,
-    /// The first seed.
-    pub seed: u64,
+    /// Their study.
+    pub study: &'a Study<'a>,
 }
 
 /// One combination, with its runs.
@@ -71,7 +64,7 @@ impl Middle {
 impl Point<'_> {
     /// The value of a swept key.
     pub fn value(&self, key: &str) -> &str {
-        self.swept.iter().find(|(known, _)| known == key).map_or("", |(_, value)| value)
+        sweep::value(self.swept, key)
     }
 
     /// How many runs it has.
@@ -115,24 +108,16 @@ impl Point<'_> {
     }
 }
 
-/// The measures that any of the runs has, in the order in which they come first.
-fn units<'a>(rows: impl Iterator<Item = &'a Row>) -> Vec<(&'a str, Unit)> {
-    let mut known = BTreeSet::new();
-    let all = rows.flat_map(|row| &row.measures).map(|measured| (&*measured.name, measured.unit));
-    all.filter(|(name, _)| known.insert(*name)).collect()
-}
-
 impl<'a> Points<'a> {
-    pub(super) fn new(cells: &'a [Cell], rows: &'a [Row], seed: u64, runs: u32) -> Self {
+    pub(super) fn new(study: &'a Study<'a>, rows: &'a [Row]) -> Self {
         let point = |cell: &'a Cell| {
-            let seeds = (0..runs).map(|run| seed.wrapping_add(run.into()));
-            let rows = seeds.filter_map(|seed| rows.iter().find(|row| cell.has(seed, row))).collect();
+            let rows = study.seeds().filter_map(|seed| rows.iter().find(|row| cell.has(seed, row))).collect();
             Point { swept: &cell.swept, rows, units: Vec::new() }
         };
-        let mut all: Vec<Point<'a>> = cells.iter().map(point).collect();
+        let mut all: Vec<Point<'a>> = study.cells.iter().map(point).collect();
         let units = units(all.iter().flat_map(|point| point.rows.iter().copied()));
         all.iter_mut().for_each(|point| point.units.clone_from(&units));
-        Points { all, runs, seed }
+        Points { all, study }
     }
 
     /// The worst status of all runs. A broken rule counts for more than a run that is undecided.
@@ -153,12 +138,12 @@ impl<'a> Points<'a> {
     }
 
     /// The measure of the table and the plot.
-    pub fn measure(&self, args: &Args, claims: &Claims) -> Result<Measured> {
+    pub fn measure(&self) -> Result<Measured> {
         let all = self.measures();
-        if let Some(name) = &args.study.measure {
+        if let Some(name) = &self.study.args.study.measure {
             return measures::find(&all, "--measure", name);
         }
-        if let Some(name) = claims.measure.only.first() {
+        if let Some(name) = self.study.claims.measure.only.first() {
             return measures::find(&all, "[measure]", name);
         }
         let named = |name: &str| all.iter().find(|one| one.name == name);
@@ -169,24 +154,21 @@ impl<'a> Points<'a> {
     }
 
     /// Prints a row for each combination, and whether the bounds of `[hold]` hold.
-    pub fn report(&self, args: &Args, lab: &Lab, sweeps: &[Sweep], claims: &Claims) -> Result<bool> {
-        let measure = self.measure(args, claims)?.name;
-        let (held, told) = self.holds(claims)?;
+    pub fn report(&self) -> Result<bool> {
+        let Study { args, lab, sweeps, runs, seed, .. } = self.study;
+        let measure = self.measure()?.name;
+        let (held, told) = self.holds()?;
         if args.json {
             let point = |point: &Point<'_>| {
                 let parameters: Map<String, Value> =
                     point.swept.iter().map(|(key, value)| (key.clone(), json!(value))).collect();
-                let middles = point.medians().into_iter();
-                let middles: Map<String, Value> = middles
-                    .filter_map(|one| Some((one.name.clone(), point.middle(&one.name)?.json())))
-                    .collect();
+                let middle = |&(name, _): &(&str, Unit)| Some((name.to_owned(), point.middle(name)?.json()));
+                let middles: Map<String, Value> = point.units.iter().filter_map(middle).collect();
                 json!({"parameters": parameters, "runs": point.rows.len(), "finished": point.finished(), "measures": middles})
             };
             let points: Vec<Value> = self.all.iter().map(point).collect();
-            show::out(&format!(
-                "{}\n",
-                json!({"lab": lab.folder.name, "seed": self.seed, "held": held, "points": points})
-            ));
+            let report = json!({"lab": lab.folder.name, "seed": seed, "held": held, "points": points});
+            show::out(&format!("{report}\n"));
             eprint!("{told}");
             return Ok(held);
         }
@@ -200,20 +182,19 @@ impl<'a> Points<'a> {
             cells.push(point.middle(&measure).map_or_else(|| "–".to_owned(), |middle| middle.show()));
             rows.add_row(cells);
         }
-        let spread = if self.runs == 1 { "" } else { ": medians, and the middle half of the runs" };
+        let spread = if *runs == 1 { "" } else { ": medians, and the middle half of the runs" };
         show::out(&format!(
-            "\nLab {}, seeds from {}{spread}\n\n{}\n{told}",
+            "\nLab {}, seeds from {seed}{spread}\n\n{}\n{told}",
             lab.short(),
-            self.seed,
             table::text(&rows)
         ));
         Ok(held)
     }
 
     /// Whether the medians of each combination are within the bounds. A ratio bounds the greatest median of all combinations to the least.
-    fn holds(&self, claims: &Claims) -> Result<(bool, String)> {
+    fn holds(&self) -> Result<(bool, String)> {
         let medians = self.all.iter().map(|point| (point.named(), point.medians()));
-        measures::hold_all(&claims.hold, medians, ", most to least", |name| {
+        measures::hold_all(&self.study.claims.hold, medians, ", most to least", |name| {
             let medians = self.all.iter().filter_map(|point| point.middle(name)).map(|middle| middle.median);
             medians.clone().max()?.checked_mul(100)?.checked_div(medians.min()?)
         })

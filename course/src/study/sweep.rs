@@ -78,19 +78,19 @@ fn named(key: &str) -> String {
 
 /// A value as TOML reads it, or as text where it is none. Text stays text where the experiment has some.
 fn typed(text: &str, before: &Value) -> Value {
-    let read =
-        format!("value = {text}").parse::<toml::Table>().ok().and_then(|mut table| table.remove("value"));
-    match read {
+    match toml_value(text) {
         Some(toml::Value::String(text)) => Value::String(text),
-        Some(
-            value @ (toml::Value::Integer(_)
-            | toml::Value::Boolean(_)
-            | toml::Value::Array(_)
-            | toml::Value::Table(_)),
-        ) if !before.is_string() => serde_json::to_value(value).unwrap_or_default(),
-        Some(toml::Value::Float(value)) if value.is_finite() && !before.is_string() => value.into(),
-        _ => Value::String(text.to_owned()),
+        Some(toml::Value::Float(number)) if !number.is_finite() => text.into(),
+        Some(value) if !before.is_string() && !value.is_datetime() => {
+            serde_json::to_value(value).unwrap_or_default()
+        }
+        _ => text.into(),
     }
+}
+
+/// A value as it would stand after a key in TOML.
+pub fn toml_value(text: &str) -> Option<toml::Value> {
+    format!("value = {text}").parse::<toml::Table>().ok()?.remove("value")
 }
 
 /// Gives a key of the experiment another value. `as_text` keeps a number as text.
@@ -115,6 +115,11 @@ pub fn set(experiment: &mut Map<String, Value>, key: &str, value: &str, as_text:
     }
     *at = if as_text { Value::String(value.to_owned()) } else { typed(value, at) };
     Ok(())
+}
+
+/// The value of a key among keys with their values; empty where it is none of them.
+pub fn value<'a>(all: &'a [(String, String)], key: &str) -> &'a str {
+    all.iter().find(|(known, _)| known == key).map_or("", |(_, value)| value)
 }
 
 /// The parameters of an experiment: each key with its value as text.

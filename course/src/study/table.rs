@@ -36,7 +36,7 @@ pub struct Row {
 impl Row {
     /// The value of a parameter; empty where the experiment does not have it.
     pub fn parameter(&self, key: &str) -> &str {
-        self.parameters.iter().find(|(known, _)| known == key).map_or("", |(_, value)| value)
+        super::sweep::value(&self.parameters, key)
     }
 }
 
@@ -85,10 +85,11 @@ pub fn read(path: &Path) -> Result<Vec<Row>> {
     Ok(rows)
 }
 
-/// The columns that any of the rows has, in the order in which they come first.
-fn columns<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
+/// The measures that any of the runs has, in the order in which they come first.
+pub fn units<'a>(rows: impl Iterator<Item = &'a Row>) -> Vec<(&'a str, Unit)> {
     let mut known = BTreeSet::new();
-    names.filter(|name| known.insert(*name)).collect()
+    let all = rows.flat_map(|row| &row.measures).map(|measured| (&*measured.name, measured.unit));
+    all.filter(|(name, _)| known.insert(*name)).collect()
 }
 
 /// The file of a study under way, where it has one. Writing takes a tenth of the study's time at most, so thousands of short runs are written in batches.
@@ -123,14 +124,13 @@ impl<'a> Kept<'a> {
 
 /// Writes the runs in the place of the file.
 fn write(path: &Path, rows: &[Row]) -> Result<()> {
-    let parameters = columns(rows.iter().flat_map(|row| &row.parameters).map(|(key, _)| &**key));
-    let measures = columns(rows.iter().flat_map(|row| &row.measures).map(|measured| &*measured.name));
-    let unit = |name: &str| {
-        let is_time = |measured: &Measured| measured.name == name && measured.unit == Unit::Time;
-        if rows.iter().any(|row| row.measures.iter().any(is_time)) { MICROSECONDS } else { "" }
-    };
+    let mut known = BTreeSet::new();
+    let keys = rows.iter().flat_map(|row| &row.parameters).map(|(key, _)| &**key);
+    let parameters: Vec<&str> = keys.filter(|key| known.insert(*key)).collect();
+    let measures = units(rows.iter());
+    let ending = |unit| if unit == Unit::Time { MICROSECONDS } else { "" };
     let mut head: Vec<String> = parameters.iter().chain(&BETWEEN).map(|name| (*name).to_owned()).collect();
-    head.extend(measures.iter().map(|name| format!("{name}{}", unit(name))));
+    head.extend(measures.iter().map(|&(name, unit)| format!("{name}{}", ending(unit))));
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let written = || -> Result<()> {
         fs::create_dir_all(folder)?;
@@ -138,7 +138,7 @@ fn write(path: &Path, rows: &[Row]) -> Result<()> {
         let mut writer = csv::Writer::from_writer(&file);
         writer.write_record(&head)?;
         for row in rows {
-            let number = |name: &&str| {
+            let number = |(name, _): &(&str, Unit)| {
                 let measured = row.measures.iter().find(|measured| measured.name == *name);
                 measured.map_or_else(String::new, |measured| measured.number.to_string())
             };

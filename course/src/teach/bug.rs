@@ -1,11 +1,13 @@
 //! A wrong solution: `bugs/<name>.patch`, a header and a diff.
 
+use crate::teach::regions::Fault;
 use crate::teach::tree;
-use anyhow::{Context, Result, anyhow, bail};
+use crate::workspace::files;
+use anyhow::{Context, Result, anyhow, ensure};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 /// A patch that makes a lab's solution wrong.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,15 +41,6 @@ pub enum Check {
     Misses(String),
 }
 
-/// An error in a patch's header.
-#[derive(Debug, PartialEq, Eq)]
-pub struct Fault {
-    /// The line, from 1.
-    pub line: usize,
-    /// The text found, and the expected form.
-    pub what: String,
-}
-
 const KEYS: [&str; 7] = ["Bug", "Title", "Wrong", "Caught-by", "Rule", "Check", "Later"];
 
 /// The first words of the reason why `check` does not find a wrong solution.
@@ -58,55 +51,38 @@ impl Bug {
     pub fn parse(text: &str, path: &Path) -> Result<Self, Fault> {
         let mut values: [Option<String>; 7] = Default::default();
         let mut last: Option<usize> = None;
-        let mut diff_at = None;
-        for (index, line) in text.lines().enumerate() {
-            let fault = |what: String| Fault { line: index + 1, what };
-            if line.starts_with("diff --git ") {
-                diff_at = Some(index);
-                break;
-            }
+        let diff_at = text.lines().position(|line| line.starts_with("diff --git "));
+        for (number, line) in (1..).zip(text.lines().take(diff_at.unwrap_or(usize::MAX))) {
             if line.trim().is_empty() {
                 last = None;
             } else if line.starts_with([' ', '\t']) {
-                let Some(key) = last else {
-                    return Err(fault(format!(
-                        "read `{}`, expected a `Key: value` line before it",
-                        line.trim()
-                    )));
-                };
-                let value = values[key].get_or_insert_default();
-                value.push(' ');
-                value.push_str(line.trim());
+                let alone =
+                    || Fault::new(number, format!("`{}`", line.trim()), "a `Key: value` line before it");
+                values[last.ok_or_else(alone)?].get_or_insert_default().extend([" ", line.trim()]);
             } else {
-                let known = line
-                    .split_once(':')
-                    .and_then(|(key, value)| Some((KEYS.iter().position(|known| *known == key)?, value)));
-                let Some((key, value)) = known else {
-                    return Err(fault(format!(
-                        "read `{line}`, expected one of: {}, then a blank line and `diff --git`",
-                        KEYS.map(|key| format!("`{key}: …`")).join(", ")
-                    )));
+                let place = |key: &str| KEYS.iter().position(|known| *known == key);
+                let Some((key, value)) =
+                    line.split_once(':').and_then(|(key, value)| Some((place(key)?, value)))
+                else {
+                    let keys = KEYS.map(|key| format!("`{key}: …`")).join(", ");
+                    let expected = format!("one of: {keys}, then a blank line and `diff --git`");
+                    return Err(Fault::new(number, format!("`{line}`"), &expected));
                 };
-                if values[key].is_some() {
-                    return Err(fault(format!("read a second `{}:`, expected one", KEYS[key])));
+                if values[key].replace(value.trim().to_owned()).is_some() {
+                    return Err(Fault::new(number, format!("a second `{}:`", KEYS[key]), "one"));
                 }
-                values[key] = Some(value.trim().to_owned());
                 last = Some(key);
             }
         }
         let Some(diff_at) = diff_at else {
-            return Err(Fault {
-                line: text.lines().count().max(1),
-                what: "read no `diff --git` line, expected the output of `git diff` after the header"
-                    .to_owned(),
-            });
+            let expected = "the output of `git diff` after the header";
+            return Err(Fault::new(text.lines().count().max(1), "no `diff --git` line", expected));
         };
         let [id, title, wrong, caught_by, rule, check, later] = values;
         let needed = |value: Option<String>, key: &str| {
-            value.filter(|value| !value.trim().is_empty()).ok_or_else(|| Fault {
-                line: diff_at.max(1),
-                what: format!("read a header without `{key}: …`, expected one before the diff"),
-            })
+            let absent =
+                || Fault::new(diff_at.max(1), format!("a header without `{key}: …`"), "one before the diff");
+            value.filter(|value| !value.trim().is_empty()).ok_or_else(absent)
         };
         let caught_by = needed(caught_by, "Caught-by")?
             .split(',')
@@ -140,26 +116,20 @@ impl Bug {
     /// Applies the patch to the workspace at `root`, or only tries to.
     pub fn apply(&self, root: &Path, only_try: bool) -> Result<()> {
         let mut git = Command::new("git");
-        git.current_dir(root).arg("apply").arg("--whitespace=nowarn");
-        if only_try {
-            git.arg("--check");
-        }
-        git.arg(&self.path);
+        git.current_dir(root)
+            .args(["apply", "--whitespace=nowarn"])
+            .args(only_try.then_some("--check"))
+            .arg(&self.path);
         // Within a repository `git apply` silently skips files outside of the current folder's path in it. A scratch copy under `target/` is no part
         // of the repository around it, so git must not find that one.
         for variable in ["GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_PREFIX"] {
             git.env_remove(variable);
         }
-        if let Some(parent) = root.parent() {
-            git.env("GIT_CEILING_DIRECTORIES", parent);
-        }
+        git.envs(root.parent().map(|parent| ("GIT_CEILING_DIRECTORIES", parent)));
         let done = git
-            .stdin(Stdio::null())
             .output()
             .context("`git` could not be started, and patches are applied with it; next: install git")?;
-        if !done.status.success() {
-            bail!("{}", String::from_utf8_lossy(&done.stderr).trim());
-        }
+        ensure!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr).trim());
         Ok(())
     }
 
@@ -191,30 +161,17 @@ impl Bug {
 
 /// The patches of a lab's folder `bugs`, unread, in the order of their names.
 pub fn paths(lab: &Path) -> Result<Vec<PathBuf>> {
-    let folder = lab.join("bugs");
-    if !folder.is_dir() {
-        return Ok(Vec::new());
-    }
-    let mut found = Vec::new();
-    for entry in fs::read_dir(&folder).with_context(|| format!("{} cannot be read", folder.display()))? {
-        let path = entry?.path();
-        if path.extension().is_some_and(|extension| extension == "patch") {
-            found.push(path);
-        }
-    }
-    found.sort();
-    Ok(found)
+    tree::listed(&lab.join("bugs"), "patch")
 }
 
 /// All bugs of a lab, by their short names.
 pub fn all(lab: &Path) -> Result<Vec<Bug>> {
     let mut bugs = Vec::new();
     for path in paths(lab)? {
-        let text = fs::read_to_string(&path).with_context(|| format!("{} cannot be read", path.display()))?;
-        bugs.push(
-            Bug::parse(&text, &path)
-                .map_err(|fault| anyhow!("{}:{}: {}", path.display(), fault.line, fault.what))?,
-        );
+        let named = |Fault { line, read, expected }| {
+            anyhow!("{}:{line}: read {read}, expected {expected}", path.display())
+        };
+        bugs.push(Bug::parse(&files::read(&path)?, &path).map_err(named)?);
     }
     bugs.sort_by_key(Bug::order);
     Ok(bugs)
@@ -261,7 +218,7 @@ diff --git a/07-paxos/src/acceptor.rs b/07-paxos/src/acceptor.rs
         for line in ["Bug: S3\n", "Title: an Accept is not checked\n"] {
             let fault = parse(&PATCH.replace(line, "")).unwrap_err();
             let key = line.split(':').next().unwrap();
-            assert!(fault.what.contains(&format!("without `{key}: …`")), "{fault:?}");
+            assert!(fault.read.contains(&format!("without `{key}: …`")), "{fault:?}");
         }
     }
 
@@ -280,14 +237,12 @@ diff --git a/07-paxos/src/acceptor.rs b/07-paxos/src/acceptor.rs
     fn what_is_no_header_is_named_with_its_line() {
         let fault = parse(&PATCH.replace("Rule:", "Rules:")).unwrap_err();
         assert_eq!(fault.line, 7);
-        assert!(
-            fault.what.contains("read `Rules: below its promise`, expected one of: `Bug: …`"),
-            "{fault:?}"
-        );
+        assert_eq!(fault.read, "`Rules: below its promise`");
+        assert!(fault.expected.starts_with("one of: `Bug: …`"), "{fault:?}");
         let fault = parse(&PATCH.replace("Rule: below its promise", "Title: again")).unwrap_err();
-        assert!(fault.what.contains("a second `Title:`"), "{fault:?}");
+        assert!(fault.read.contains("a second `Title:`"), "{fault:?}");
         let fault = parse("Bug: S3\nTitle: x\n").unwrap_err();
-        assert!(fault.what.contains("no `diff --git` line"), "{fault:?}");
+        assert!(fault.read.contains("no `diff --git` line"), "{fault:?}");
     }
 
     #[test]

@@ -1,24 +1,21 @@
 //! `cargo course bugs`: the kill matrix. Every wrong solution must be caught by the tests that its header names.
 
 use crate::cargo::Build;
-use crate::failure::Failure;
 use crate::graded::{Graded, Order, Report, Verdict};
-use crate::lab::{self, Lab, Light};
+use crate::lab::{self, Lab, Light, Test};
 use crate::limits::{self, Clock};
 use crate::teach::bug::{self, Bug};
 use crate::teach::tree::{self, Tree};
 use crate::teach::{exhaustive, inner_package, manifest, prebuilt, slice};
-use crate::workspace::Workspace;
-use crate::{show, table};
+use crate::workspace::{Workspace, files};
+use crate::{running, show, table};
 use anyhow::{Context, Result, bail};
 use serde::Serialize;
 use simnet::nearest;
-use simnet::text::warn;
+use simnet::text::{self, warn};
 use std::collections::BTreeSet;
 use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 /// The command line of `bugs`.
@@ -47,7 +44,7 @@ pub struct Args {
 }
 
 /// The result for one bug.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Default, Serialize)]
 struct Trial {
     bug: String,
     title: String,
@@ -90,39 +87,36 @@ pub struct Copy<'a> {
     uses_program: &'a BTreeSet<&'a str>,
     /// Whether only the files of the tests that headers name are built.
     named: bool,
-    limit: Duration,
+    /// How long the tests of a bug, or its search, may take.
+    pub limit: Duration,
 }
 
 /// Tries every bug and prints the matrix.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let lab = lab::find(workspace, &args.lab)?;
     let bugs = chosen(&lab, &args.only)?;
-    let mut folders = vec!["simnet".to_owned()];
-    let imports = lab::with_imports(workspace, std::slice::from_ref(&lab.folder))?;
-    folders.extend(imports.into_iter().map(|folder| folder.name));
-    let mut tree = slice::read(workspace, &folders)?;
+    let mut tree = slice::read(workspace, std::slice::from_ref(&lab.folder), false)?;
     manifest::edit(&mut tree, "Cargo.toml", manifest::without_debug_information)?;
     let uses_program = uses_program(&tree, &lab);
     let mut bare = tree.clone();
-    manifest::edit(&mut bare, &format!("{}/Cargo.toml", lab.folder.name), manifest::without_programs)?;
-    let copies: Vec<Copy> = (0..args.jobs.min(u32::try_from(bugs.len()).unwrap_or(u32::MAX)))
-        .map(|index| {
-            let numbered = |name: &str| if index == 0 { name.to_owned() } else { format!("{name}-{index}") };
-            let base = workspace.target().join("bugs");
-            Copy {
-                root: base.join(&lab.folder.name).join(numbered("ws")),
-                target: base.join(numbered("target")),
-                lab: &lab,
-                tree: &tree,
-                bare: &bare,
-                uses_program: &uses_program,
-                named: args.named,
-                limit: Duration::from_secs(args.limit),
-            }
-        })
-        .collect();
+    manifest::edit(&mut bare, &lab.file("Cargo.toml"), manifest::without_programs)?;
+    let base = workspace.target().join("bugs");
+    let copy = |index: usize| {
+        let numbered = |name: &str| if index == 0 { name.to_owned() } else { format!("{name}-{index}") };
+        Copy {
+            root: base.join(&lab.folder.name).join(numbered("ws")),
+            target: base.join(numbered("target")),
+            lab: &lab,
+            tree: &tree,
+            bare: &bare,
+            uses_program: &uses_program,
+            named: args.named,
+            limit: Duration::from_secs(args.limit),
+        }
+    };
+    let copies: Vec<Copy> = (0..bugs.len().min(args.jobs as usize)).map(copy).collect();
 
-    let _lock = lock(&workspace.target().join("bugs"), "bugs")?;
+    let _lock = lock(&base, "bugs")?;
     copies.iter().for_each(|copy| prebuilt::fill(workspace, &copy.target));
     warn(format_args!(
         "{:>12} the solution itself, in {} (first it is built)",
@@ -137,7 +131,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     }
 
     let clock = Clock::start();
-    let trials = each(&copies, &bugs, |copy, bug| copy.try_bug(bug).inspect(progress))?;
+    let trials = running::side_by_side(&copies, &bugs, |copy, bug| copy.try_bug(bug).inspect(progress))?;
 
     let wrong = trials.iter().filter(|trial| !trial.ok).count();
     if args.json {
@@ -150,7 +144,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         page.push_str(&format!(
             "\n{} of {} caught as their headers say, in {}\n",
             trials.len() - wrong,
-            show::count(trials.len(), "wrong solution", "wrong solutions"),
+            show::count(trials.len(), "wrong solution"),
             limits::shown(clock.elapsed())
         ));
         show::out(&page);
@@ -158,60 +152,21 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     Ok(u8::from(wrong > 0))
 }
 
-/// Does the work, on all copies at one time; the results come in the order of the work.
-pub fn each<'a, T: Sync, R: Send>(
-    copies: &[Copy<'_>],
-    work: &'a [T],
-    run: impl Fn(&Copy<'_>, &'a T) -> Result<R> + Sync,
-) -> Result<Vec<R>> {
-    let next = AtomicUsize::new(0);
-    let results: Mutex<Vec<(usize, Result<R>)>> = Mutex::new(Vec::new());
-    std::thread::scope(|scope| {
-        for copy in copies {
-            scope.spawn(|| {
-                loop {
-                    let index = next.fetch_add(1, Ordering::Relaxed);
-                    let Some(one) = work.get(index) else { break };
-                    let result = run(copy, one);
-                    results.lock().expect("nobody panics while he holds it").push((index, result));
-                }
-            });
-        }
-    });
-    let mut results = results.into_inner().expect("all workers have ended");
-    results.sort_by_key(|(index, _)| *index);
-    results.into_iter().map(|(_, result)| result).collect()
-}
-
 /// The files of graded tests that start the lab's program.
 pub fn uses_program<'a>(tree: &Tree, lab: &'a Lab) -> BTreeSet<&'a str> {
-    let starts = |path: &str| {
-        let text = tree.get(path).and_then(tree::File::text);
-        text.is_some_and(|text| text.contains("CARGO_BIN_EXE_"))
-    };
-    let inside = format!("{}/tests/", lab.folder.name);
+    let text = |file: &str| tree::text(tree, &lab.file(&format!("tests/{file}.rs"))).unwrap_or_default();
+    let starts = |file: &str| text(file).contains("CARGO_BIN_EXE_");
     // A module in a folder that starts the program makes every file with that module do so.
-    let modules: Vec<&str> = tree
-        .keys()
-        .filter(|path| starts(path))
-        .filter_map(|path| path.strip_prefix(&inside)?.strip_suffix("/mod.rs"))
-        .collect();
-    let has = |file: &str, module: &str| {
-        let text = tree.get(&format!("{inside}{file}.rs")).and_then(tree::File::text);
-        text.is_some_and(|text| text.lines().any(|line| line == format!("mod {module};")))
-    };
-    let files = lab.tests().map(|(_, test)| test.file.as_str());
-    files
-        .filter(|file| {
-            starts(&format!("{inside}{file}.rs")) || modules.iter().any(|module| has(file, module))
-        })
-        .collect()
+    let modules =
+        |file: &str| text(file).lines().filter_map(|line| line.strip_prefix("mod ")?.strip_suffix(';'));
+    let uses = |file: &&str| starts(file) || modules(file).any(|module| starts(&format!("{module}/mod")));
+    lab.test_files().into_iter().filter(uses).collect()
 }
 
 /// Locks a folder for scratch copies against a second run. The lock ends with the process, even if that is killed.
 pub fn lock(folder: &Path, command: &str) -> Result<File> {
     let path = folder.join("lock");
-    std::fs::create_dir_all(folder).with_context(|| format!("{} cannot be made", folder.display()))?;
+    files::make(folder)?;
     let file = File::create(&path).with_context(|| format!("{} cannot be made", path.display()))?;
     match file.try_lock() {
         Ok(()) => Ok(file),
@@ -251,15 +206,14 @@ impl Copy<'_> {
     /// The tests to run where these bugs are tried.
     fn order(&self, bugs: &[&Bug]) -> Order<'_> {
         let names: BTreeSet<&str> = bugs.iter().flat_map(|bug| &bug.caught_by).map(String::as_str).collect();
-        let tests = || self.lab.tests().map(|(_, test)| test);
-        let files: BTreeSet<&str> = tests()
-            .filter(|test| !self.named || names.contains(test.name.as_str()))
-            .map(|test| test.file.as_str())
-            .collect();
+        let is_asked = |test: &&Test| !self.named || names.contains(test.name.as_str());
+        let files: BTreeSet<&str> = self.lab.graded().filter(is_asked).map(|test| &*test.file).collect();
         Order {
-            tests: tests()
-                .filter(|test| files.contains(test.file.as_str()))
-                .map(|test| test.name.as_str())
+            tests: self
+                .lab
+                .graded()
+                .filter(|test| files.contains(&*test.file))
+                .map(|test| &*test.name)
                 .collect(),
             target: Some(&self.target),
             alone: true,
@@ -271,50 +225,13 @@ impl Copy<'_> {
 
     /// Writes the copy that these tests need. This also undoes the bug before.
     fn write(&self, order: &Order) -> Result<()> {
-        let asked = |file: &str| {
-            self.lab.tests().any(|(_, test)| test.file == file && order.tests.contains(test.name.as_str()))
-        };
-        let program = self.uses_program.iter().any(|file| asked(file));
+        let program = order.wanted().any(|test| self.uses_program.contains(&*test.file));
         tree::write(&self.root, if program { self.tree } else { self.bare })
     }
 
     /// Builds the lab's program. Not for release: that build takes longer than a search within small bounds gains by it.
     pub fn build(&self) -> Result<PathBuf> {
-        let package = format!("lab-{}", self.lab.sheet.topic);
-        let arguments = ["build", "-p", &package, "--bin", &self.lab.sheet.topic];
-        let built = Build {
-            root: &self.root,
-            arguments: arguments.map(str::to_owned).to_vec(),
-            target: Some(&self.target),
-            talk: false,
-        }
-        .run()?;
-        if !built.ok {
-            bail!("{package} does not build:\n{}", built.errors);
-        }
-        let key = ("bin".to_owned(), self.lab.sheet.topic.clone());
-        built.programs.get(&key).cloned().with_context(|| format!("{package} has no program `{}`", key.1))
-    }
-
-    /// Runs `check` with these arguments; returns any deviation from the expected result, and how long it took.
-    pub fn ask(
-        &self,
-        program: &Path,
-        arguments: &[String],
-        expected: i32,
-    ) -> Result<(Option<String>, Duration)> {
-        let mut command = std::process::Command::new(program);
-        command.current_dir(&self.root).arg("check").args(arguments);
-        let done = limits::run(&mut command, Some(self.limit))?;
-        let problem = match done.status.map(|status| status.code()) {
-            Some(Some(status)) if status == expected => None,
-            None => Some(format!("it had not ended after {}", limits::shown(self.limit))),
-            Some(status) => Some(format!(
-                "read status {status:?}, expected {expected}; its last words: {}",
-                done.stdout.lines().chain(done.stderr.lines()).last().unwrap_or_default()
-            )),
-        };
-        Ok((problem, done.took))
+        Build { root: &self.root, target: Some(&self.target), talk: false }.program(self.lab, &[])
     }
 
     /// Runs the tests of an [inner package](Bug::inner_package), or else the graded ones.
@@ -329,47 +246,35 @@ impl Copy<'_> {
     fn check_solution(&self, bugs: &[Bug], package: Option<&str>) -> Result<()> {
         let order = self.order(&bugs.iter().collect::<Vec<_>>());
         self.write(&order)?;
-        match self.test(&order, package)? {
+        let tests = match self.test(&order, package)? {
             Report::NotBuilt(errors) => bail!("the solution itself does not build:\n{errors}"),
-            Report::Ran { tests, .. } => {
-                let failing: Vec<String> = tests
-                    .iter()
-                    .filter_map(|test| match &test.verdict {
-                        Verdict::Passed => None,
-                        Verdict::Failed(failure) => Some(format!("  {}: {}", test.name, failure.headline())),
-                        Verdict::Hung | Verdict::NotRun => {
-                            Some(format!("  {}: it did not end in {}", test.name, limits::shown(self.limit)))
-                        }
-                    })
-                    .collect();
-                if !failing.is_empty() {
-                    let next = match package {
-                        Some(package) => format!("cargo test --manifest-path {package}/Cargo.toml"),
-                        None => format!("cargo course test {}", self.lab.short()),
-                    };
-                    bail!(
-                        "the solution itself fails, so nothing can be learnt from wrong ones; next: {next}\n{}",
-                        failing.join("\n")
-                    );
-                }
-                Ok(())
+            Report::Ran { tests, .. } => tests,
+        };
+        let line = |Graded { name, verdict, .. }: &Graded| match verdict {
+            Verdict::Passed => String::new(),
+            Verdict::Failed(failure) => format!("\n  {name}: {}", failure.headline()),
+            Verdict::Hung | Verdict::NotRun => {
+                format!("\n  {name}: it did not end in {}", limits::shown(self.limit))
             }
+        };
+        let failing: String = tests.iter().map(line).collect();
+        if !failing.is_empty() {
+            let next = match package {
+                Some(package) => format!("cargo test --manifest-path {package}/Cargo.toml"),
+                None => format!("cargo course test {}", self.lab.short()),
+            };
+            bail!(
+                "the solution itself fails, so nothing can be learnt from wrong ones; next: {next}{failing}"
+            );
         }
+        Ok(())
     }
 
     fn try_bug(&self, bug: &Bug) -> Result<Trial> {
         let clock = Clock::start();
         let order = self.order(&[bug]);
         self.write(&order)?;
-        let mut trial = Trial {
-            bug: bug.id.clone(),
-            title: bug.title.clone(),
-            ok: false,
-            problem: None,
-            seeds: None,
-            caught_by: Vec::new(),
-            millis: 0,
-        };
+        let mut trial = Trial { bug: bug.id.clone(), title: bug.title.clone(), ..Trial::default() };
         trial.problem = match bug.apply(&self.root, false) {
             Err(error) => Some(format!("the patch does not apply: {error:#}")),
             Ok(()) => {
@@ -380,31 +285,27 @@ impl Copy<'_> {
             }
         };
         trial.ok = trial.problem.is_none();
-        trial.millis = u64::try_from(clock.elapsed().as_millis()).unwrap_or(u64::MAX);
+        trial.millis = clock.elapsed().as_millis() as u64;
         Ok(trial)
     }
 }
 
 /// Records the tests that caught the bug, and returns any deviation from its header.
 fn judge(bug: &Bug, tests: &[Graded], trial: &mut Trial, limit: Duration) -> Option<String> {
-    let named = |name: &str| bug.caught_by.iter().any(|named| named == name);
-    let failures: Vec<(&str, &Failure)> = tests
-        .iter()
-        .filter_map(|test| match &test.verdict {
-            Verdict::Failed(failure) => Some((test.name.as_str(), failure)),
-            _ => None,
-        })
-        .collect();
-    trial.caught_by = failures
-        .iter()
-        .map(|(name, failure)| Catch {
-            test: (*name).to_owned(),
-            named: named(name),
+    let (mut silent, mut unsaid) = (bug.caught_by.clone(), bug.rule.as_ref());
+    for Graded { name, verdict, .. } in tests {
+        let Verdict::Failed(failure) = verdict else { continue };
+        let (named, rule) = (bug.caught_by.contains(name), failure.headline().to_owned());
+        trial.caught_by.push(Catch {
+            test: name.clone(),
+            named,
             seeds: failure.tried,
-            rule: failure.headline().to_owned(),
+            rule,
             crashed: failure.crashed,
-        })
-        .collect();
+        });
+        silent.retain(|test| test != name);
+        unsaid.take_if(|rule| named && failure.text.contains(*rule));
+    }
     // After the named ones, those that tried many seeds.
     trial.caught_by.sort_by_key(|catch| (!catch.named, catch.seeds.is_none()));
     trial.seeds = trial.caught_by.iter().filter_map(|catch| catch.seeds).min();
@@ -412,31 +313,16 @@ fn judge(bug: &Bug, tests: &[Graded], trial: &mut Trial, limit: Duration) -> Opt
     let hung: Vec<&str> =
         tests.iter().filter(|test| test.verdict == Verdict::Hung).map(|test| test.name.as_str()).collect();
     if !hung.is_empty() {
-        return Some(format!(
-            "these had not ended after {}: {}; a test must fail, not hang",
-            limits::shown(limit),
-            hung.join(", ")
-        ));
+        let (limit, hung) = (limits::shown(limit), hung.join(", "));
+        return Some(format!("these had not ended after {limit}: {hung}; a test must fail, not hang"));
     }
-    if failures.is_empty() {
+    if trial.caught_by.is_empty() {
         return Some("it survives: every test passes".to_owned());
     }
-    let silent: Vec<&str> = bug
-        .caught_by
-        .iter()
-        .map(String::as_str)
-        .filter(|name| !failures.iter().any(|(failed, _)| failed == name))
-        .collect();
     if !silent.is_empty() {
         return Some(format!("its header names tests that passed: {}", silent.join(", ")));
     }
-    if let Some(rule) = &bug.rule {
-        let said = failures.iter().any(|(name, failure)| named(name) && failure.text.contains(rule.as_str()));
-        if !said {
-            return Some(format!("no test that its header names says \"{rule}\""));
-        }
-    }
-    None
+    unsaid.map(|rule| format!("no test that its header names says \"{rule}\""))
 }
 
 /// The remark on a bug that tests have caught by crashing. The cause of a crash may be the machine, and not the bug.
@@ -453,7 +339,7 @@ fn crashes(trial: &Trial) -> String {
 fn progress(trial: &Trial) {
     let took = limits::shown(Duration::from_millis(trial.millis));
     let came = match &trial.problem {
-        None => format!("caught by {}", show::count(trial.caught_by.len(), "test", "tests")),
+        None => format!("caught by {}", show::count(trial.caught_by.len(), "test")),
         Some(problem) => format!("WRONG: {}", problem.lines().next().unwrap_or_default()),
     };
     warn(format_args!("{:>12} {came} ({took}){}", trial.bug, crashes(trial)));
@@ -464,22 +350,15 @@ const OTHERS: usize = 3;
 
 /// The matrix: a bug, and below it each rule that it broke, with the tests that caught it and the seeds each tried.
 fn matrix(lab: &Lab, trials: &[Trial]) -> String {
-    let mut page = format!("\nLab {}: {}\n\n", lab.short(), lab.sheet.title);
+    let mut page = format!("\n{}\n\n", lab.title());
     page.push_str("bug, the rule it breaks, caught by (* named in the patch), seeds tried\n");
     for trial in trials {
         page.push_str(&format!("\n{:<4} {}{}\n", trial.bug, trial.title, crashes(trial)));
         let named = trial.caught_by.iter().filter(|catch| catch.named).count();
-        let shown: Vec<&Catch> = trial.caught_by.iter().take(named + OTHERS).collect();
-        let mut rules: Vec<&str> = Vec::new();
-        for catch in &shown {
-            if !rules.contains(&catch.rule.as_str()) {
-                rules.push(&catch.rule);
-            }
-        }
-        for rule in rules {
-            page.push_str(&shorten(&format!("     {rule}"), table::width()));
-            page.push('\n');
-            for catch in shown.iter().filter(|catch| catch.rule == rule) {
+        let shown = trial.caught_by.iter().take(named + OTHERS);
+        for (rule, catches) in show::grouped(shown.map(|catch| (&catch.rule, catch))) {
+            page.push_str(&(text::short(&format!("     {rule}"), table::width()) + "\n"));
+            for catch in catches {
                 let seeds = catch.seeds.map_or("-".to_owned(), |seeds| seeds.to_string());
                 let mark = if catch.named { '*' } else { ' ' };
                 page.push_str(&format!("     {mark} {:<80} {seeds:>5}\n", catch.test));
@@ -487,7 +366,7 @@ fn matrix(lab: &Lab, trials: &[Trial]) -> String {
         }
         let more = trial.caught_by.len().saturating_sub(named + OTHERS);
         if more > 0 {
-            page.push_str(&format!("       and {}\n", show::count(more, "more test", "more tests")));
+            page.push_str(&format!("       and {}\n", show::count(more, "more test")));
         }
         if let Some(problem) = &trial.problem {
             page.push_str(&format!("   WRONG: {}\n", problem.replace('\n', "\n     ")));
@@ -502,7 +381,7 @@ fn idle_tests(lab: &Lab, trials: &[Trial]) -> String {
     let caught =
         |name: &str| trials.iter().flat_map(|trial| &trial.caught_by).any(|catch| catch.test == name);
     let idle = |light: Light| -> Vec<&str> {
-        let tests = lab.tests().map(|(_, test)| test).filter(|test| test.starter == light);
+        let tests = lab.graded().filter(|test| test.starter == light);
         tests.map(|test| test.name.as_str()).filter(|name| !caught(name)).collect()
     };
     let list = |title: &str, tests: Vec<&str>| {
@@ -512,30 +391,15 @@ fn idle_tests(lab: &Lab, trials: &[Trial]) -> String {
         + &list("tests of what is given, green in the starter; none of them is to catch", idle(Light::Green))
 }
 
-fn shorten(line: &str, width: usize) -> String {
-    if line.chars().count() <= width {
-        return line.to_owned();
-    }
-    let kept: String = line.chars().take(width - 1).collect();
-    format!("{}…", kept.trim_end())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::failure::Failure;
 
     fn bug() -> Bug {
-        Bug {
-            id: "S1".to_owned(),
-            title: "t".to_owned(),
-            wrong: "w".to_owned(),
-            caught_by: vec!["part_a_x".to_owned()],
-            rule: Some("one value".to_owned()),
-            check: None,
-            later: None,
-            files: Vec::new(),
-            path: PathBuf::from("s1.patch"),
-        }
+        let patch =
+            "Bug: S1\nTitle: t\nWrong: w\nCaught-by: part_a_x\nRule: one value\n\ndiff --git a/f b/f\n";
+        Bug::parse(patch, Path::new("s1.patch")).unwrap()
     }
 
     fn test(name: &str, verdict: Verdict) -> Graded {
@@ -547,15 +411,7 @@ mod tests {
     }
 
     fn judged(tests: &[Graded]) -> (Trial, Option<String>) {
-        let mut trial = Trial {
-            bug: String::new(),
-            title: String::new(),
-            ok: false,
-            problem: None,
-            seeds: None,
-            caught_by: Vec::new(),
-            millis: 0,
-        };
+        let mut trial = Trial::default();
         let problem = judge(&bug(), tests, &mut trial, Duration::from_secs(1));
         (trial, problem)
     }

@@ -3,9 +3,10 @@
 
 use crate::lab::Lab;
 use crate::limits::{self, Clock};
+use crate::running::side_by_side;
 use crate::show;
 use crate::teach::bug::{Bug, Check};
-use crate::teach::bugs::{Copy, each};
+use crate::teach::bugs::Copy;
 use crate::teach::tree;
 use anyhow::{Context, Result, bail};
 use serde::Serialize;
@@ -13,7 +14,7 @@ use simnet::text::warn;
 use std::path::Path;
 
 /// The result of one search, or why there was none.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Default, Serialize)]
 struct Search {
     /// The wrong solution; none for the solution itself.
     bug: Option<String>,
@@ -36,21 +37,25 @@ pub fn run(lab: &Lab, copies: &[Copy<'_>], bugs: &[Bug], json: bool) -> Result<u
     // All copies check the program that the first has built; only then do they apply the bugs.
     copies.iter().try_for_each(|copy| tree::write(&copy.root, copy.tree))?;
     let program = copies[0].build()?;
-    let mut searches = each(copies, &bounds, |copy, arguments| {
-        solution(copy, &program, arguments).inspect(Search::progress)
+    let mut searches = side_by_side(copies, &bounds, |copy, arguments| {
+        let search = search(copy, &program, arguments, 0)?;
+        Ok(Search { title: "the solution".to_owned(), ..search }.told())
     })?;
-    searches.extend(each(copies, bugs, |copy, bug| wrong_solution(copy, bug).inspect(Search::progress))?);
+    searches.extend(side_by_side(copies, bugs, |copy, bug| {
+        let search = wrong_solution(copy, bug).with_context(|| format!("bug {}", bug.id))?;
+        Ok(Search { bug: Some(bug.id.clone()), title: bug.title.clone(), ..search }.told())
+    })?);
 
     let wrong = searches.iter().filter(|search| !search.ok).count();
     if json {
         show::out(&format!("{}\n", serde_json::to_string(&searches)?));
     } else {
-        let mut page = format!("\nLab {}: {}\n\n", lab.short(), lab.sheet.title);
+        let mut page = format!("\n{}\n\n", lab.title());
         searches.iter().for_each(|search| page.push_str(&search.lines()));
         page.push_str(&format!(
             "\n{} of {} as their headers say, in {}\n",
             searches.len() - wrong,
-            show::count(searches.len(), "answer", "answers"),
+            show::count(searches.len(), "answer"),
             limits::shown(clock.elapsed())
         ));
         show::out(&page);
@@ -67,59 +72,39 @@ fn bounds(bugs: &[Bug]) -> Result<Vec<&[String]>> {
                 "{} has no `Check:`; expected one: the arguments with which `check` finds it, or `no, ` and why",
                 bug.path.display()
             ),
-            Some(Check::Misses(_)) => {}
-            Some(Check::Finds(arguments)) => {
-                if !bounds.contains(&&arguments[..]) {
-                    bounds.push(arguments);
-                }
-            }
+            Some(Check::Finds(arguments)) if !bounds.contains(&&arguments[..]) => bounds.push(arguments),
+            Some(_) => {}
         }
     }
     Ok(bounds)
 }
 
-fn solution(copy: &Copy<'_>, program: &Path, arguments: &&[String]) -> Result<Search> {
-    let (problem, took) = copy.ask(program, arguments, 0)?;
-    Ok(Search {
-        bug: None,
-        title: "the solution".to_owned(),
-        ok: problem.is_none(),
-        problem,
-        arguments: arguments.to_vec(),
-        not_found: None,
-        millis: millis(took),
-    })
+/// Runs `check` with these arguments, which is to end with the status `expected`.
+fn search(copy: &Copy<'_>, program: &Path, arguments: &[String], expected: i32) -> Result<Search> {
+    let mut command = limits::with_little_memory(program);
+    let done = limits::run(command.current_dir(&copy.root).arg("check").args(arguments), Some(copy.limit))?;
+    let problem = match done.status.map(|status| status.code()) {
+        Some(Some(status)) if status == expected => None,
+        None => Some(format!("it had not ended after {}", limits::shown(copy.limit))),
+        Some(status) => Some(format!(
+            "read status {status:?}, expected {expected}; its last words: {}",
+            done.stdout.lines().chain(done.stderr.lines()).last().unwrap_or_default()
+        )),
+    };
+    let millis = done.took.as_millis() as u64;
+    Ok(Search { ok: problem.is_none(), problem, arguments: arguments.to_vec(), millis, ..Search::default() })
 }
 
 fn wrong_solution(copy: &Copy<'_>, bug: &Bug) -> Result<Search> {
-    let mut search = Search {
-        bug: Some(bug.id.clone()),
-        title: bug.title.clone(),
-        ok: true,
-        problem: None,
-        arguments: Vec::new(),
-        not_found: None,
-        millis: 0,
-    };
     match bug.check.as_ref().expect("each has one, or there are no bounds") {
-        Check::Misses(why) => search.not_found = Some(why.clone()),
+        Check::Misses(why) => Ok(Search { ok: true, not_found: Some(why.clone()), ..Search::default() }),
         Check::Finds(arguments) => {
             // This also undoes the bug before.
             tree::write(&copy.root, copy.tree)?;
-            bug.apply(&copy.root, false).with_context(|| format!("bug {}", bug.id))?;
-            let program = copy.build().with_context(|| format!("bug {}", bug.id))?;
-            let (problem, took) = copy.ask(&program, arguments, 1)?;
-            search.ok = problem.is_none();
-            search.problem = problem;
-            search.arguments.clone_from(arguments);
-            search.millis = millis(took);
+            bug.apply(&copy.root, false)?;
+            search(copy, &copy.build()?, arguments, 1)
         }
     }
-    Ok(search)
-}
-
-fn millis(took: std::time::Duration) -> u64 {
-    u64::try_from(took.as_millis()).unwrap_or(u64::MAX)
 }
 
 impl Search {
@@ -134,8 +119,10 @@ impl Search {
         }
     }
 
-    fn progress(&self) {
+    /// Reports the result at once.
+    fn told(self) -> Self {
         warn(format_args!("{:>12} {}", self.bug.as_deref().unwrap_or("solution"), self.came()));
+        self
     }
 
     fn lines(&self) -> String {

@@ -7,20 +7,19 @@ use crate::libtest::{self, Ended};
 use crate::limits::{self, Clock};
 use anyhow::{Context, Result};
 use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
 /// Builds and runs the files in `tests/` of the package at `root`. Each may take `limit`.
 pub fn test(root: &Path, target: &Path, limit: Duration) -> Result<Report> {
-    let arguments = ["test", "--no-run", "--test", "*"].map(str::to_owned).to_vec();
-    let built = Build { root, arguments, target: Some(target), talk: false }.run()?;
+    let built =
+        Build { root, target: Some(target), talk: false }.run(&["test", "--no-run", "--test", "*"])?;
     if !built.ok {
         return Ok(Report::NotBuilt(built.errors));
     }
     let clock = Clock::start();
     let mut tests = Vec::new();
     for ((_, file), program) in built.programs.iter().filter(|((kind, _), _)| kind == "test") {
-        let mut command = Command::new(program);
+        let mut command = limits::with_little_memory(program);
         command.current_dir(root).env("RUST_BACKTRACE", "0").args(["--color", "never"]);
         let done = limits::run(&mut command, Some(limit))
             .with_context(|| format!("the test program {} could not be started", program.display()))?;

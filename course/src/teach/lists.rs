@@ -9,7 +9,7 @@ use std::fs;
 
 /// The tasks of a lab, in the order of its files.
 pub fn tasks(lab: &Lab) -> Vec<Task> {
-    let read = |file: &String| Some(of_file(file, &fs::read_to_string(lab.folder.path.join(file)).ok()?));
+    let read = |file: &String| Some(of_file(file, &lab.read(file)?));
     lab.sheet.student_files.iter().filter_map(read).flatten().collect()
 }
 

@@ -13,26 +13,19 @@ pub fn parse(text: &str, name: &str) -> Result<Table> {
 
 /// The members of a workspace.
 pub fn members(manifest: &Table) -> Vec<&str> {
-    manifest
-        .get("workspace")
-        .and_then(|workspace| workspace.get("members"))
-        .and_then(Value::as_array)
-        .into_iter()
-        .flatten()
-        .filter_map(Value::as_str)
-        .collect()
+    let members = manifest.get("workspace").and_then(|workspace| workspace.get("members")?.as_array());
+    members.into_iter().flatten().filter_map(Value::as_str).collect()
 }
 
 /// The line, from 1, on which `key` is set or named; 1 when there is none.
 pub fn line_of(text: &str, key: &str) -> usize {
-    let sets = |line: &str| {
-        let line = line.trim_start();
-        line.strip_prefix(key).is_some_and(|rest| rest.trim_start().starts_with(['=', '.'])) || line == key
-    };
-    text.lines()
-        .position(sets)
-        .or_else(|| text.lines().position(|line| line.contains(&format!("\"{key}\""))))
-        .map_or(1, |at| at + 1)
+    let line = text.lines().position(|line| sets(line.trim_start(), key) || line.trim_start() == key);
+    line.or_else(|| text.lines().position(|line| line.contains(&format!("\"{key}\"")))).map_or(1, |at| at + 1)
+}
+
+/// Whether a line begins with this key and sets it.
+fn sets(line: &str, key: &str) -> bool {
+    line.strip_prefix(key).is_some_and(|rest| rest.trim_start().starts_with(['=', '.']))
 }
 
 /// The workspace's manifest with these members only; the other tables stay as they are written.
@@ -41,7 +34,7 @@ pub fn with_members(text: &str, members: &[String]) -> Result<String> {
     let Some(workspace) = before.get("workspace").and_then(Value::as_table) else {
         bail!("read Cargo.toml, expected a table [workspace]");
     };
-    let list = || Value::Array(members.iter().map(|member| Value::String(member.clone())).collect());
+    let list = || Value::from(members.to_vec());
     let mut fewer = workspace.clone();
     fewer.insert("members".to_owned(), list());
     if fewer.contains_key("default-members") {
@@ -56,52 +49,36 @@ pub fn with_members(text: &str, members: &[String]) -> Result<String> {
     }
     // Dependencies on folders that are not copied are removed too.
     let mut gone: Vec<String> = Vec::new();
+    let mut remove = |table: &mut Table, is_absent: &dyn Fn(&str, &Value) -> bool| {
+        gone.extend(
+            table.iter().filter(|(name, value)| is_absent(name, value)).map(|(name, _)| name.clone()),
+        );
+        table.retain(|name, value| !is_absent(name, value));
+    };
     if let Some(Value::Table(dependencies)) = fewer.get_mut("dependencies") {
-        dependencies.retain(|name, value| {
-            let path = value.get("path").and_then(Value::as_str);
-            let kept =
-                path.is_none_or(|path| members.iter().any(|member| member == path.trim_end_matches('/')));
-            if !kept {
-                gone.push(name.to_owned());
-            }
-            kept
-        });
+        let is_absent = |path: &str| members.iter().all(|member| member != path.trim_end_matches('/'));
+        remove(dependencies, &|_, value| value.get("path").and_then(Value::as_str).is_some_and(is_absent));
     }
     let mut after = before.clone();
     after.insert("workspace".to_owned(), Value::Table(fewer.clone()));
     // Cargo warns about a profile for an absent package. Profiles of foreign packages stay, since every workspace of the course has those packages.
-    let ours: Vec<String> = self::members(&before).into_iter().map(package_of).collect();
+    let absent = self::members(&before).into_iter().filter(|old| members.iter().all(|member| member != old));
+    let absent: Vec<String> = absent.map(package_of).collect();
     for profiled in after.get_mut("profile").into_iter().flat_map(profiled_packages) {
-        profiled.retain(|name, _| {
-            let kept = !ours.iter().any(|own| own == name)
-                || members.iter().any(|member| package_of(member) == *name);
-            if !kept {
-                gone.push(name.to_owned());
-            }
-            kept
-        });
+        remove(profiled, &|name, _| absent.iter().any(|package| package == name));
     }
 
     let mut out = String::new();
     let mut in_workspace = false;
     for line in text.lines() {
-        let heading = line.starts_with('[');
+        if line.starts_with('[') {
+            in_workspace = line.trim_end() == "[workspace]";
+        }
         if line.trim_end() == "[workspace]" {
-            in_workspace = true;
-            out.push_str("[workspace]\n");
-            for (key, value) in fewer.iter().filter(|(_, value)| !value.is_table()) {
-                out.push_str(&format!("{key} = {value}\n"));
-            }
-            out.push('\n');
-            continue;
-        }
-        if heading {
-            in_workspace = false;
-        }
-        let drops = gone.iter().any(|name| {
-            line.strip_prefix(name.as_str()).is_some_and(|rest| rest.trim_start().starts_with(['=', '.']))
-        });
-        if !in_workspace && !drops {
+            let keys = fewer.iter().filter(|(_, value)| !value.is_table());
+            let keys: String = keys.map(|(key, value)| format!("{key} = {value}\n")).collect();
+            out.push_str(&format!("[workspace]\n{keys}\n"));
+        } else if !in_workspace && !gone.iter().any(|name| sets(line, name)) {
             out.push_str(line);
             out.push('\n');
         }
@@ -118,8 +95,7 @@ pub fn with_members(text: &str, members: &[String]) -> Result<String> {
 
 /// A manifest of the tree, changed.
 pub fn edit(tree: &mut Tree, name: &str, change: fn(&mut toml::Table)) -> Result<()> {
-    let text = tree.get(name).and_then(tree::File::text).with_context(|| format!("{name} is no text"))?;
-    let mut manifest = parse(text, name)?;
+    let mut manifest = parse(tree::text(tree, name)?, name)?;
     change(&mut manifest);
     tree.insert(name.to_owned(), toml::to_string(&manifest)?.into());
     Ok(())

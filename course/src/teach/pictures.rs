@@ -3,12 +3,11 @@
 use crate::finding::Finding;
 use crate::lab::Lab;
 use crate::program::{self, Ended, Profile, Run};
-use crate::workspace::Workspace;
+use crate::workspace::{Workspace, files};
 use crate::{picture, run, show, spacetime};
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 use simnet::lab::experiment;
 use simnet::trace::Trace;
-use std::fs;
 use std::path::PathBuf;
 
 /// The picture of a lab, in its folder.
@@ -30,23 +29,20 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let labs = super::named_labs(workspace, &args.labs, |lab| lab.sheet.picture.is_some())?;
     let mut stale = 0;
     for lab in &labs {
-        let name = format!("{}/{FILE}", lab.folder.name);
+        let name = lab.file(FILE);
         let path = lab.folder.path.join(FILE);
         let (trace, title) = recorded(workspace, lab)?;
         let drawn = spacetime::draw(&trace, title.as_deref());
-        let current = fs::read_to_string(&path).is_ok_and(|kept| kept == drawn);
-        if current {
+        if lab.read(FILE).is_some_and(|kept| kept == drawn) {
             show::out(&format!("{name}: current\n"));
         } else if args.check {
             stale += 1;
             let next = format!("cargo course pictures {}", lab.short());
             let read = if path.exists() { "a picture of another run" } else { "no such file" };
-            show::out(
-                &Finding::new(name, 1, read, "the run of the experiment that lab.toml names", next)
-                    .to_string(),
-            );
+            let finding = Finding::new(name, 1, read, "the run of the experiment that lab.toml names", next);
+            show::out(&finding.to_string());
         } else {
-            fs::write(&path, &drawn).with_context(|| format!("{} cannot be written", path.display()))?;
+            files::write(&path, drawn)?;
             show::out(&format!("{name}: written\n"));
         }
     }
@@ -65,10 +61,17 @@ pub fn recorded(workspace: &Workspace, lab: &Lab) -> Result<(Trace, Option<Strin
     let seed = experiment::seed(&file)?.unwrap_or(run::SEED);
     let program = program::build(workspace, lab, Profile::Dev)?;
     let trace = PathBuf::from(format!("target/course/runs/{}-picture.jsonl", lab.folder.name));
-    let run = Run { world: "sim", transport: None, seed, experiment: Some(&file), trace: Some(&trace) };
+    let run = Run {
+        world: "sim",
+        transport: None,
+        seed,
+        experiment: Some(&file),
+        trace: Some(&trace),
+        quiet: false,
+    };
     match run.of(workspace, lab, &program)? {
         Ended::Reported { .. } => Ok((picture::read(&workspace.root.join(trace))?, picture::title(&file)?)),
-        Ended::Refused(status) => {
+        Ended::Refused { status, .. } => {
             bail!("{}: the program ended with status {status}; what it said stands above", file.display())
         }
     }

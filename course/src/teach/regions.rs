@@ -25,7 +25,7 @@ pub struct Region {
     pub task: String,
 }
 
-/// An error in the regions of a file.
+/// An error in the regions of a file, or in the header of a patch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
     /// The line, from 1.
@@ -37,7 +37,8 @@ pub struct Fault {
 }
 
 impl Fault {
-    fn new(line: usize, read: impl Into<String>, expected: &str) -> Self {
+    /// An error in this line.
+    pub fn new(line: usize, read: impl Into<String>, expected: &str) -> Self {
         Fault { line, read: read.into(), expected: expected.to_owned() }
     }
 }
@@ -60,17 +61,12 @@ fn marker(line: &str) -> Option<Result<Marker, String>> {
     let comment = line.trim().strip_prefix("//")?;
     let said = comment.trim_start_matches(['/', '!']).trim();
     let rest = said.strip_prefix("solution")?.trim_start().strip_prefix(':')?.trim();
-    let is_begin = rest.starts_with("begin");
+    if rest.starts_with("end") {
+        let is_exact = line.trim() == "// solution: end";
+        return Some(if is_exact { Ok(Marker::End) } else { Err("`// solution: end`".to_owned()) });
+    }
     // Only a begin or an end is a marker; a sentence may mention a solution.
-    if !is_begin && !rest.starts_with("end") {
-        return None;
-    }
-    if !is_begin {
-        return Some(match line.trim() {
-            "// solution: end" => Ok(Marker::End),
-            _ => Err("`// solution: end`".to_owned()),
-        });
-    }
+    let rest = rest.strip_prefix("begin")?;
     let task = line.trim().strip_prefix("// solution: begin — ");
     let read = task.and_then(|task| {
         let (part, what) = task.strip_prefix("Part ")?.split_once(": ")?;
@@ -78,7 +74,7 @@ fn marker(line: &str) -> Option<Result<Marker, String>> {
         (letter && !what.trim().is_empty())
             .then(|| Marker::Begin { part: part.to_lowercase(), task: task.to_owned() })
     });
-    Some(read.ok_or_else(|| match rest.trim_start_matches("begin").trim_start().chars().next() {
+    Some(read.ok_or_else(|| match rest.trim_start().chars().next() {
         Some('-' | '–' | ':') => format!("{BEGIN}, with an em dash (—)"),
         _ => BEGIN.to_owned(),
     }))
@@ -94,8 +90,7 @@ pub fn read(text: &str) -> Result<Vec<Region>, Vec<Fault>> {
     let mut regions = Vec::new();
     let mut faults = Vec::new();
     let mut open: Option<(usize, String, String)> = None;
-    for (index, line) in text.lines().enumerate() {
-        let number = index + 1;
+    for (number, line) in (1..).zip(text.lines()) {
         let fault = |read: String, expected: &str| Fault::new(number, read, expected);
         match marker(line) {
             None => {}
@@ -156,78 +151,58 @@ fn unbalanced(text: &str, region: &Region) -> Option<Fault> {
 
 /// The letters of a Rust file that are code, with their lines: no comments, no strings, no characters.
 pub fn code(text: &str) -> Vec<(usize, char)> {
-    let letters: Vec<char> = text.chars().collect();
-    let mut found = Vec::new();
-    let mut line = 1;
-    let mut at = 0;
-    let starts =
-        |at: usize, with: &str| with.chars().enumerate().all(|(i, c)| letters.get(at + i) == Some(&c));
-    while at < letters.len() {
-        let from = at;
-        let c = letters[at];
-        if starts(at, "//") {
-            while at < letters.len() && letters[at] != '\n' {
-                at += 1;
-            }
-        } else if starts(at, "/*") {
-            let mut depth = 0;
-            while at < letters.len() {
-                if starts(at, "/*") {
-                    depth += 1;
-                    at += 2;
-                } else if starts(at, "*/") {
-                    depth -= 1;
-                    at += 2;
-                    if depth == 0 {
-                        break;
-                    }
-                } else {
-                    at += 1;
-                }
-            }
-        } else if let Some(hashes) = raw_string(&letters, at) {
-            let close: String = std::iter::once('"').chain(std::iter::repeat_n('#', hashes)).collect();
-            at += 2 + hashes;
-            while at < letters.len() && !starts(at, &close) {
-                at += 1;
-            }
-            at += close.len();
-        } else if c == '"' {
-            at += 1;
-            while at < letters.len() && letters[at] != '"' {
-                at += if letters[at] == '\\' { 2 } else { 1 };
-            }
-            at += 1;
-        } else if c == '\'' && letters.get(at + 1) == Some(&'\\') {
-            // An escaped character: '\'' or '\u{1F600}'.
-            at += 3;
-            while at < letters.len() && letters[at] != '\'' {
-                at += 1;
-            }
-            at += 1;
-        } else if c == '\'' && letters.get(at + 2) == Some(&'\'') {
-            at += 3;
-        } else {
-            found.push((line, c));
-            at += 1;
-        }
-        at = at.min(letters.len());
-        line += letters[from..at].iter().filter(|c| **c == '\n').count();
+    let (mut found, mut line, mut rest) = (Vec::new(), 1, text);
+    while let Some(letter) = rest.chars().next() {
+        let before = text[..text.len() - rest.len()].chars().next_back().unwrap_or(' ');
+        let after = after_no_code(rest, before).unwrap_or_else(|| {
+            found.push((line, letter));
+            skip(rest, 1)
+        });
+        line += rest[..rest.len() - after.len()].matches('\n').count();
+        rest = after;
     }
     found
 }
 
-/// How many hashes a raw string that begins here has; `None` when none begins here.
-fn raw_string(letters: &[char], at: usize) -> Option<usize> {
-    let before = at.checked_sub(1).map(|i| letters[i]);
+/// What follows the comment, the string or the character that begins `text`; `None` when code begins it. `before` is the letter before the text.
+fn after_no_code(text: &str, before: char) -> Option<&str> {
+    let after = |from: usize, end: &str| skip(text, from).split_once(end).map_or("", |(_, rest)| rest);
     // An `r` that ends a name begins no string; one after a `b` or `c` prefix does.
-    if letters[at] != 'r'
-        || before.is_some_and(|c| (c.is_alphanumeric() || c == '_') && !matches!(c, 'b' | 'c'))
-    {
-        return None;
+    let ends_name = (before.is_alphanumeric() || before == '_') && !matches!(before, 'b' | 'c');
+    match text.as_bytes() {
+        [b'/', b'/', ..] => Some(text.trim_start_matches(|letter| letter != '\n')),
+        [b'/', b'*', ..] => {
+            let (mut depth, mut rest) = (1, skip(text, 2));
+            while depth > 0 && !rest.is_empty() {
+                (depth, rest) = match rest.split_at_checked(2) {
+                    Some(("/*", rest)) => (depth + 1, rest),
+                    Some(("*/", rest)) => (depth - 1, rest),
+                    _ => (depth, skip(rest, 1)),
+                };
+            }
+            Some(rest)
+        }
+        [b'r', rest @ ..] if !ends_name => {
+            let hashes = rest.iter().take_while(|byte| **byte == b'#').count();
+            (rest.get(hashes) == Some(&b'"')).then(|| after(hashes + 2, &format!("\"{}", "#".repeat(hashes))))
+        }
+        [b'"', ..] => {
+            let mut rest = skip(text, 1);
+            while !rest.is_empty() && !rest.starts_with('"') {
+                rest = skip(rest, if rest.starts_with('\\') { 2 } else { 1 });
+            }
+            Some(skip(rest, 1))
+        }
+        // An escaped character: '\'' or '\u{1F600}'.
+        [b'\'', b'\\', ..] => Some(after(3, "'")),
+        [b'\'', ..] => skip(text, 2).strip_prefix('\''),
+        _ => None,
     }
-    let hashes = letters[at + 1..].iter().take_while(|c| **c == '#').count();
-    (letters.get(at + 1 + hashes) == Some(&'"')).then_some(hashes)
+}
+
+/// A text without so many first letters.
+fn skip(text: &str, letters: usize) -> &str {
+    text.char_indices().nth(letters).map_or("", |(at, _)| &text[at..])
 }
 
 /// The file as a student gets it: each region is a `todo!`, except those that are `solved`.

@@ -1,10 +1,10 @@
 //! The slice of the workspace that some labs need: these labs, their imports, and the files at the root.
 
+use crate::lab::{self, Folder};
 use crate::teach::manifest;
 use crate::teach::tree::{self, Tree};
-use crate::workspace::Workspace;
-use anyhow::{Context, Result};
-use std::fs;
+use crate::workspace::{Workspace, files};
+use anyhow::Result;
 
 /// The files at the root that every copy has, as far as they exist.
 const AT_THE_ROOT: [&str; 8] = [
@@ -18,11 +18,14 @@ const AT_THE_ROOT: [&str; 8] = [
     "rust-toolchain.toml",
 ];
 
-/// The files of `folders` (`simnet`, `07-paxos`) and of the root, with a manifest that names no others.
-pub fn read(workspace: &Workspace, folders: &[String]) -> Result<Tree> {
+/// The files of `simnet`, of these labs and their imports, of the `tool` if wanted, and of the root, with a manifest that names no others.
+pub fn read(workspace: &Workspace, labs: &[Folder], tool: bool) -> Result<Tree> {
+    let mut folders = vec!["simnet".to_owned()];
+    folders.extend(lab::with_imports(workspace, labs)?.into_iter().map(|folder| folder.name));
+    folders.extend(tool.then(|| "course".to_owned()));
     let mut tree = Tree::new();
-    for folder in folders {
-        tree::read_folder(&workspace.root, folder, &mut tree)?;
+    for folder in &folders {
+        tree.extend(tree::read_folder(&workspace.root, folder)?);
     }
     for name in AT_THE_ROOT {
         let path = workspace.root.join(name);
@@ -30,8 +33,7 @@ pub fn read(workspace: &Workspace, folders: &[String]) -> Result<Tree> {
             tree.insert(name.to_owned(), tree::read_file(&path)?);
         }
     }
-    let path = workspace.root.join("Cargo.toml");
-    let text = fs::read_to_string(&path).with_context(|| format!("{} cannot be read", path.display()))?;
-    tree.insert("Cargo.toml".to_owned(), manifest::with_members(&text, folders)?.into());
+    let text = files::read(&workspace.root.join("Cargo.toml"))?;
+    tree.insert("Cargo.toml".to_owned(), manifest::with_members(&text, &folders)?.into());
     Ok(tree)
 }

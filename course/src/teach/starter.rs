@@ -11,7 +11,7 @@ use simnet::text::quoted;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 /// The command line of `starter`.
 #[derive(clap::Args)]
@@ -82,7 +82,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     prune_lock(&args.out);
 
     let out = args.out.display();
-    let mut page = format!("\nwrote {} in {out}:\n", show::count(count, "file", "files"));
+    let mut page = format!("\nwrote {} in {out}:\n", show::count(count, "file"));
     for lab in &labs {
         page.push_str(&format!("  {}  {}\n", lab.folder.name, lab.sheet.title));
     }
@@ -111,7 +111,7 @@ pub fn expect_handed_out(solved: &Solved, labs: &[Lab]) -> Result<()> {
 
 /// A list in the manifest of a starter: `labs`, those to be done where others only come with them, or `solved`, the parts that were handed out solved.
 pub fn set_list(tree: &mut Tree, key: &str, values: &[String]) -> Result<()> {
-    let text = tree.get("Cargo.toml").and_then(tree::File::text).context("a starter has a manifest")?;
+    let text = tree::text(tree, "Cargo.toml")?;
     // They end the manifest.
     let begin = format!("{key} = ");
     let kept = text.lines().filter(|line| !line.starts_with(&begin));
@@ -132,7 +132,7 @@ fn copies(tree: &Tree) -> Tree {
 
 /// The lab to begin with: the first of those requested, not one that it imports.
 fn first<'a>(labs: &'a [Lab], asked: &[Folder]) -> &'a Lab {
-    labs.iter().find(|lab| asked.iter().any(|folder| folder.name == lab.folder.name)).unwrap_or(&labs[0])
+    labs.iter().find(|lab| asked.contains(&lab.folder)).unwrap_or(&labs[0])
 }
 
 /// Reads the list of parts to hand out solved.
@@ -156,24 +156,18 @@ pub fn solved(workspace: &Workspace, read: &[String]) -> Result<Solved> {
 pub fn derive(workspace: &Workspace, asked: &[Folder], solved: &Solved) -> Result<(Vec<Lab>, Tree)> {
     let labs: Vec<Lab> =
         lab::with_imports(workspace, asked)?.into_iter().map(Lab::load).collect::<Result<_>>()?;
-    let mut folders = vec!["simnet".to_owned()];
-    folders.extend(labs.iter().map(|lab| lab.folder.name.clone()));
-    folders.push("course".to_owned());
-    let mut tree = slice::read(workspace, &folders)?;
+    let mut tree = slice::read(workspace, asked, true)?;
     keep_students_half(&mut tree);
     // The driver of `run --on mininet`. It is no package.
     if workspace.root.join("mininet").is_dir() {
-        tree::read_folder(&workspace.root, "mininet", &mut tree)?;
+        tree.extend(tree::read_folder(&workspace.root, "mininet")?);
     }
     for lab in &labs {
         empty(lab, solved.get(&lab.folder.name), &mut tree)?;
     }
     tree.insert("README.md".to_owned(), readme(&labs, &first(&labs, asked).short()).into());
-    for (path, text) in pages(&labs, &tree) {
-        tree.insert(path, text.into());
-    }
-    let manifest =
-        tree.get("Cargo.toml").and_then(tree::File::text).context("the workspace has no Cargo.toml")?;
+    tree.extend(pages(&labs, &tree));
+    let manifest = tree::text(&tree, "Cargo.toml")?;
     let manifest = format!(
         "{manifest}\n# A starter: it holds no solutions.\n[workspace.metadata.course]\nstarter = true\n"
     );
@@ -187,7 +181,7 @@ pub fn derive(workspace: &Workspace, asked: &[Folder], solved: &Solved) -> Resul
 }
 
 /// The labs' pages with links into what the starter lacks, such as other labs: without these links, and with their words.
-fn pages(labs: &[Lab], tree: &Tree) -> Vec<(String, String)> {
+fn pages(labs: &[Lab], tree: &Tree) -> Tree {
     let is_there = |target: &str| {
         let path = target.split('#').next().unwrap_or_default().trim_end_matches('/');
         tree.keys()
@@ -200,7 +194,7 @@ fn pages(labs: &[Lab], tree: &Tree) -> Vec<(String, String)> {
     let pages = tree.iter().filter(|(path, _)| is_page(path)).filter_map(|(path, file)| {
         let text = file.text()?;
         let new = without_links(text, is_there);
-        (new != text).then(|| (path.clone(), new))
+        (new != text).then(|| (path.clone(), new.into()))
     });
     pages.collect()
 }
@@ -242,7 +236,7 @@ fn keep_students_half(tree: &mut Tree) {
     tree.retain(|path, _| !OF_INSTRUCTORS.iter().any(|folder| path.starts_with(folder)));
     tree.extend(absent.map(|file| ("course/src/teach.rs".to_owned(), file)));
     for name in ["Cargo.toml", "course/Cargo.toml", "simnet/Cargo.toml"] {
-        let text = tree.get(name).and_then(tree::File::text).unwrap_or_default();
+        let text = tree::text(tree, name).unwrap_or_default();
         if let Some((kept, _)) = text.split_once("\n# Not in a starter:") {
             tree.insert(name.to_owned(), kept.to_owned().into());
         }
@@ -258,9 +252,7 @@ fn empty(lab: &Lab, solved: Option<&String>, tree: &mut Tree) -> Result<()> {
     let mut roots = vec!["src/lib.rs".to_owned()];
     for file in &lab.sheet.student_files {
         let path = format!("{name}/{file}");
-        let text = tree
-            .get(&path)
-            .and_then(tree::File::text)
+        let text = tree::text(tree, &path)
             .with_context(|| format!("{name}/lab.toml names `{file}`, which is no text file of the lab"))?;
         let starter = regions::starter(text, |region| solved.is_some_and(|last| region.part <= *last))
             .map_err(|faults| anyhow::anyhow!("{path}: {}; next: cargo course check", faults[0]))?;
@@ -282,10 +274,7 @@ fn empty(lab: &Lab, solved: Option<&String>, tree: &mut Tree) -> Result<()> {
         }
     }
     // A region outside of the student's files would be handed out solved.
-    let left = tree
-        .iter()
-        .filter(|(path, _)| path.starts_with(&format!("{name}/")) && path.ends_with(".rs"))
-        .find(|(_, file)| file.text().is_some_and(regions::any));
+    let left = tree::sources(tree).find(|(path, text)| path.starts_with(&lab.file("")) && regions::any(text));
     if let Some((path, _)) = left {
         bail!(
             "{path} has a region but is not among student_files of {name}/lab.toml; next: cargo course check"
@@ -297,7 +286,7 @@ fn empty(lab: &Lab, solved: Option<&String>, tree: &mut Tree) -> Result<()> {
 /// Replaces the starter's files by a student's, and names the missing ones.
 fn submit(folder: &Path, labs: &[Lab], asked: &[Folder], tree: &mut Tree) -> Result<Vec<String>> {
     let mut missing = Vec::new();
-    for lab in labs.iter().filter(|lab| asked.iter().any(|folder| folder.name == lab.folder.name)) {
+    for lab in labs.iter().filter(|lab| asked.contains(&lab.folder)) {
         let name = &lab.folder.name;
         if !folder.join(name).is_dir() {
             bail!("{} has no folder {name}; expected a student's workspace", folder.display());
@@ -314,17 +303,12 @@ fn submit(folder: &Path, labs: &[Lab], asked: &[Folder], tree: &mut Tree) -> Res
 
 /// Refuses to overwrite a person's work, or to write into the course itself.
 fn check_place(out: &Path, workspace: &Workspace) -> Result<()> {
-    match fs::read_dir(out) {
-        Ok(mut entries) => {
-            if entries.next().is_some() {
-                bail!("{} is not empty; expected a new folder: choose another name", out.display());
-            }
+    match fs::read_dir(out).map(|mut entries| entries.next()) {
+        Ok(Some(_)) => bail!("{} is not empty; expected a new folder: choose another name", out.display()),
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+            bail!("{} is no folder; expected a new folder: {error}", out.display())
         }
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
-        Err(error) => {
-            return Err(error)
-                .with_context(|| format!("{} is no folder; expected a new folder", out.display()));
-        }
+        _ => {}
     }
     let whole = std::path::absolute(out)?;
     // A name that does not exist yet has no canonical form, but a folder above it has.
@@ -337,13 +321,8 @@ fn check_place(out: &Path, workspace: &Workspace) -> Result<()> {
 
 /// Lets cargo drop the packages from `Cargo.lock` that the starter does not use, so that `--locked` holds. Where that fails, the first build does it.
 pub fn prune_lock(out: &Path) {
-    let _ = Command::new(cargo::program())
-        .current_dir(out)
-        .args(["update", "--workspace", "--offline", "--quiet"])
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .status();
+    let arguments = ["update", "--workspace", "--offline", "--quiet"];
+    let _ = Command::new(cargo::program()).current_dir(out).args(arguments).output();
 }
 
 fn readme(labs: &[Lab], first: &str) -> String {

@@ -1,9 +1,10 @@
 //! Files in memory: a folder read whole, changed, and written elsewhere.
 
+use crate::workspace::files;
 use anyhow::{Context, Result};
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The files of a folder by their paths in it, with `/` between the names.
 pub type Tree = BTreeMap<String, File>;
@@ -30,11 +31,28 @@ impl File {
     }
 }
 
-/// Names that are never copied: build results, and files that editors leave behind.
-fn skipped(name: &str) -> bool {
-    let made = ["target", ".git", "__pycache__", "node_modules", ".DS_Store"];
-    let left = ["~", "#", ".orig", ".rej", ".swp"];
-    made.contains(&name) || left.iter().any(|end| name.ends_with(end))
+/// The text of a file of a tree.
+pub fn text<'a>(tree: &'a Tree, path: &str) -> Result<&'a str> {
+    tree.get(path).and_then(File::text).with_context(|| format!("{path} is not there, or is no text"))
+}
+
+/// The Rust files of a tree, each with its text.
+pub fn sources(tree: &Tree) -> impl Iterator<Item = (&String, &str)> {
+    tree.iter()
+        .filter(|(path, _)| path.ends_with(".rs"))
+        .map(|(path, file)| (path, file.text().unwrap_or_default()))
+}
+
+/// The files of a folder with this extension, in the order of their names; none without the folder.
+pub fn listed(folder: &Path, extension: &str) -> Result<Vec<PathBuf>> {
+    if !folder.is_dir() {
+        return Ok(Vec::new());
+    }
+    let entries = fs::read_dir(folder).with_context(|| format!("{} cannot be read", folder.display()))?;
+    let mut found: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
+    found.retain(|path| path.extension().is_some_and(|own| own == extension));
+    found.sort();
+    Ok(found)
 }
 
 /// Reads one file.
@@ -43,31 +61,16 @@ pub fn read_file(path: &Path) -> Result<File> {
     Ok(File { bytes, executable: mode(path)? & 0o100 != 0 })
 }
 
-/// Reads the folder `name` of `root` with all that is below it into `tree`.
-pub fn read_folder(root: &Path, name: &str, tree: &mut Tree) -> Result<()> {
-    let folder = root.join(name);
-    let entries = fs::read_dir(&folder).with_context(|| format!("{} cannot be read", folder.display()))?;
-    for entry in entries {
-        let entry = entry?;
-        let Some(own) = entry.file_name().to_str().map(str::to_owned) else { continue };
-        if skipped(&own) {
-            continue;
-        }
-        let path = format!("{name}/{own}");
-        let kind = entry.file_type()?;
-        if kind.is_dir() {
-            read_folder(root, &path, tree)?;
-        } else if kind.is_file() {
-            tree.insert(path, read_file(&entry.path())?);
-        }
-    }
-    Ok(())
+/// Reads the folder `name` of `root` with all that is [below](files::below) it. The paths begin with its name.
+pub fn read_folder(root: &Path, name: &str) -> Result<Tree> {
+    let paths = files::below(&root.join(name))?.into_iter().map(|file| format!("{name}/{file}"));
+    paths.map(|path| Ok((path.clone(), read_file(&root.join(path))?))).collect()
 }
 
 /// Makes the folder `root` hold `tree` and nothing else, except its `target`. A file that has the right bytes already is left alone, so that cargo
 /// does not build it again.
 pub fn write(root: &Path, tree: &Tree) -> Result<()> {
-    fs::create_dir_all(root).with_context(|| format!("{} cannot be made", root.display()))?;
+    files::make(root)?;
     remove_others(root, "", tree)?;
     for (name, file) in tree {
         write_file(&root.join(name), file)?;
@@ -80,14 +83,19 @@ pub fn write_file(path: &Path, file: &File) -> Result<()> {
     if fs::read(path).is_ok_and(|bytes| bytes == file.bytes) {
         return Ok(());
     }
-    if let Some(folder) = path.parent() {
-        fs::create_dir_all(folder).with_context(|| format!("{} cannot be made", folder.display()))?;
-    }
-    fs::write(path, &file.bytes).with_context(|| format!("{} cannot be written", path.display()))?;
+    files::write(path, &file.bytes)?;
     if file.executable {
         set_mode(path, 0o755)?;
     }
     Ok(())
+}
+
+/// Removes a folder with all that is in it, if it is there.
+pub fn remove(folder: &Path) -> Result<()> {
+    if !folder.exists() {
+        return Ok(());
+    }
+    fs::remove_dir_all(folder).with_context(|| format!("{} cannot be emptied", folder.display()))
 }
 
 fn remove_others(root: &Path, inside: &str, tree: &Tree) -> Result<()> {
@@ -155,9 +163,7 @@ mod tests {
         fs::write(folder.path().join("a/target/x"), "made").unwrap();
         fs::write(folder.path().join("a/d.rs~"), "left").unwrap();
         fs::write(folder.path().join("a/#d.rs#"), "left").unwrap();
-        let mut read = Tree::new();
-        read_folder(folder.path(), "a", &mut read).unwrap();
-        assert_eq!(read, tree);
+        assert_eq!(read_folder(folder.path(), "a").unwrap(), tree);
     }
 
     #[test]

@@ -3,16 +3,15 @@
 use crate::given;
 use crate::lab::{self, Folder, Lab};
 use crate::show;
-
 use crate::teach::starter::{self, Solved};
 use crate::teach::tree::{self, File, Tree};
-use crate::workspace::Workspace;
+use crate::workspace::{Workspace, files};
 use anyhow::{Context, Result, bail};
 use simnet::text::quoted;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 /// Cargo writes it anew for the packages of a starter.
 const LOCK: &str = "Cargo.lock";
@@ -47,7 +46,8 @@ pub fn run(out: &Path, add: &[String], solved: Solved, workspace: &Workspace) ->
     starter::set_list(&mut tree, "labs", &to_do)?;
 
     let said = Merge::of(&there, &labs, &tree)?.write(&there)?;
-    tree::write(&there.root.join(given::FOLDER), &without_lock(&tree))?;
+    tree.remove(LOCK);
+    tree::write(&there.root.join(given::FOLDER), &tree)?;
     starter::prune_lock(&there.root);
 
     let new: Vec<&Lab> = labs.iter().filter(|lab| !known.contains(&lab.folder.name)).collect();
@@ -69,10 +69,6 @@ fn was_solved(there: &Workspace) -> Result<Solved> {
     Ok(parts.map(|(lab, part)| (lab.to_owned(), part.to_owned())).collect())
 }
 
-fn without_lock(tree: &Tree) -> Tree {
-    tree.iter().filter(|(path, _)| *path != LOCK).map(|(path, file)| (path.clone(), file.clone())).collect()
-}
-
 /// The changes to a workspace.
 #[derive(Default)]
 struct Merge {
@@ -84,31 +80,24 @@ struct Merge {
     replaced: Tree,
     /// Files in which the course and the student have changed different lines.
     both: Vec<String>,
-    /// Files in which they have changed the same lines, and what lies beside them now.
-    conflicts: Vec<(String, String)>,
+    /// A line for each file in which they have changed the same lines, with what lies beside it now.
+    conflicts: Vec<String>,
 }
 
 impl Merge {
     /// Compares each file as it was handed out, as the student has it, and as the course has it now.
     fn of(there: &Workspace, labs: &[Lab], tree: &Tree) -> Result<Self> {
+        let copies = there.root.join(given::FOLDER);
         let mut kept = Tree::new();
-        if there.root.join(given::FOLDER).is_dir() {
-            tree::read_folder(&there.root, given::FOLDER, &mut kept)?;
+        for path in if copies.is_dir() { files::below(&copies)? } else { Vec::new() } {
+            kept.insert(path.clone(), tree::read_file(&copies.join(path))?);
         }
-        let inside = format!("{}/", given::FOLDER);
-        let kept: Tree = kept
-            .into_iter()
-            .filter_map(|(path, file)| Some((path.strip_prefix(&inside)?.to_owned(), file)))
-            .collect();
-        let is_students = |path: &str| {
-            let own = |lab: &Lab| path.strip_prefix(&format!("{}/", lab.folder.name)).map(str::to_owned);
-            labs.iter().any(|lab| own(lab).is_some_and(|file| lab.sheet.student_files.contains(&file)))
-        };
+        let students: BTreeSet<String> = labs.iter().flat_map(Lab::student_paths).collect();
         let mut merge = Merge::default();
         for path in kept.keys().chain(tree.keys()).collect::<BTreeSet<_>>() {
             let own_path = there.root.join(path);
             let own = if own_path.is_file() { Some(tree::read_file(&own_path)?) } else { None };
-            merge.one(path, kept.get(path), own, tree.get(path), is_students(path))?;
+            merge.one(path, kept.get(path), own, tree.get(path), students.contains(path))?;
         }
         if kept.is_empty() {
             merge.clear_away(there, labs, tree)?;
@@ -121,7 +110,7 @@ impl Merge {
         let mut own = Tree::new();
         let folders = labs.iter().map(|lab| &*lab.folder.name).chain(["simnet", "course"]);
         for folder in folders.filter(|folder| there.root.join(folder).is_dir()) {
-            tree::read_folder(&there.root, folder, &mut own)?;
+            own.extend(tree::read_folder(&there.root, folder)?);
         }
         for (path, file) in own.into_iter().filter(|(path, _)| !tree.contains_key(path)) {
             let Some(module) = path.strip_suffix("/mod.rs").or(path.strip_suffix(".rs")) else { continue };
@@ -149,42 +138,36 @@ impl Merge {
             return Ok(());
         }
         let is_untouched = same(kept, own.as_ref());
-        let (Some(own), Some(new)) = (own, new) else {
-            match new {
-                // A file that the student has removed, and the course has repaired, comes back.
-                Some(new) => drop(self.write.insert(path.to_owned(), new.clone())),
-                None if is_untouched => self.remove.push(path.to_owned()),
-                None => {}
-            }
+        let Some(new) = new else {
+            self.remove.extend(is_untouched.then(|| path.to_owned()));
             return Ok(());
         };
-        if is_untouched || path == LOCK {
-            self.write.insert(path.to_owned(), new.clone());
-            return Ok(());
-        }
-        let Some(kept) = kept else {
+        let mut write = |path: &str, file: &File| drop(self.write.insert(path.to_owned(), file.clone()));
+        match (own.filter(|_| !is_untouched && path != LOCK), kept) {
+            // A file that the student has removed, and the course has repaired, comes back, too.
+            (None, _) => write(path, new),
             // Without a copy, a student's lines cannot be told from those that the course has removed.
-            if !is_students {
-                self.write.insert(path.to_owned(), new.clone());
+            (Some(_), None) if is_students => {}
+            (Some(own), None) => {
+                write(path, new);
                 self.replaced.insert(path.to_owned(), own);
             }
-            return Ok(());
-        };
-        match merged(&own, kept, new)? {
-            Some(text) => {
-                self.both.push(path.to_owned());
-                self.write.insert(path.to_owned(), File { bytes: text, executable: new.executable });
-            }
-            None if is_students => {
-                let beside = format!("{path}.new");
-                self.write.insert(beside.clone(), new.clone());
-                self.conflicts.push((path.to_owned(), beside));
-            }
-            None => {
-                let beside = format!("{path}.mine");
-                self.write.insert(beside.clone(), own);
-                self.write.insert(path.to_owned(), new.clone());
-                self.conflicts.push((path.to_owned(), beside));
+            (Some(own), Some(kept)) => {
+                match merged(&own, kept, new)? {
+                    Some(bytes) => {
+                        write(path, &File { bytes, executable: new.executable });
+                        self.both.push(path.to_owned());
+                    }
+                    None if is_students => {
+                        write(&format!("{path}.new"), new);
+                        self.conflicts.push(format!("  {path}: stays as it is; the repaired one has changes in the same lines: {path}.new\n"));
+                    }
+                    None => {
+                        write(&format!("{path}.mine"), &own);
+                        write(path, new);
+                        self.conflicts.push(format!("  {path}: repaired; it had changes in the same lines, and is kept as {path}.mine\n"));
+                    }
+                }
             }
         }
         Ok(())
@@ -206,28 +189,18 @@ impl Merge {
         let changed = written + self.remove.len() - self.conflicts.len();
         let mut said = match changed {
             0 => "\nall given files are current\n".to_owned(),
-            _ => format!("\nbrought {} up to date\n", show::count(changed, "file", "files")),
+            _ => format!("\nbrought {} up to date\n", show::count(changed, "file")),
         };
         said.extend(
             self.both.iter().map(|path| format!("  {path}: repaired, with the changes that were there\n")),
         );
         if !self.replaced.is_empty() {
-            let files = show::count(self.replaced.len(), "file", "files");
+            let files = show::count(self.replaced.len(), "file");
             said.push_str(&format!(
                 "  {REPLACED}/ keeps {files} from before: look there for lines of your own\n"
             ));
         }
-        for (path, beside) in &self.conflicts {
-            said.push_str(&match beside.ends_with(".new") {
-                true => format!(
-                    "  {path}: stays as it is; the repaired one has changes in the same lines: {beside}\n"
-                ),
-                false => {
-                    format!("  {path}: repaired; it had changes in the same lines, and is kept as {beside}\n")
-                }
-            });
-        }
-        Ok(said)
+        Ok(said + &self.conflicts.concat())
     }
 }
 
@@ -239,6 +212,6 @@ fn merged(own: &File, kept: &File, new: &File) -> Result<Option<Vec<u8>>> {
     }
     let mut git = Command::new("git");
     git.current_dir(folder.path()).args(["merge-file", "--stdout", "--quiet", "own", "kept", "new"]);
-    let done = git.stdin(Stdio::null()).stderr(Stdio::null()).output().ok();
+    let done = git.output().ok();
     Ok(done.filter(|done| done.status.success()).map(|done| done.stdout))
 }

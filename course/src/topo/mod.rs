@@ -6,7 +6,7 @@ mod picture;
 mod shape;
 
 use crate::outcome::Outcome;
-use crate::workspace::Workspace;
+use crate::workspace::{Workspace, files};
 use crate::{lab, nodes, seed, show};
 use anyhow::{Context, Result, anyhow};
 use middleware::Middleware;
@@ -15,7 +15,6 @@ use simnet::delay::parse_us;
 use simnet::lab::experiment;
 use simnet::topology::{Graph, Link, Placed, Placement, Topology};
 use simnet::trace::Name;
-use std::fs;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 use toml::{Table, Value};
@@ -78,8 +77,7 @@ fn controller(text: &str) -> Result<String, String> {
 fn role(text: &str) -> Result<(String, Value), String> {
     let (name, value) = text.split_once('=').ok_or("a role must be NAME=VALUE, such as acceptors=5")?;
     // A value that is no number, list or truth value is text.
-    let read = format!("value = {value}").parse::<Table>().ok().and_then(|mut table| table.remove("value"));
-    Ok((name.to_owned(), read.unwrap_or_else(|| value.into())))
+    Ok((name.to_owned(), crate::study::toml_value(value).unwrap_or_else(|| value.into())))
 }
 
 /// An experiment that may take longer than this many microseconds needs a word, where time is real.
@@ -105,10 +103,7 @@ pub fn drawn(file: &Path, outcome: &Outcome) -> Result<String> {
         let graph = placed.graph();
         return Ok(format!("\nnetwork: {} hosts, {} switches\n", graph.hosts.len(), graph.switches.len()));
     }
-    Ok(format!(
-        "\nnetwork\n{}\n",
-        lines.iter().map(|line| format!("  {line}")).collect::<Vec<_>>().join("\n")
-    ))
+    Ok(format!("\nnetwork\n  {}\n", lines.join("\n  ")))
 }
 
 fn places(placed: &Placed) -> Vec<Place> {
@@ -118,12 +113,8 @@ fn places(placed: &Placed) -> Vec<Place> {
 /// Writes the network's files, and prints how to use them.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let lab = args.lab.as_deref().map(|name| lab::find(workspace, name)).transpose()?;
-    let mut experiment = match &lab {
-        Some(lab) => lab
-            .experiment(args.experiment.as_deref())
-            .map_or_else(|| Ok(Table::new()), |file| experiment::read(&file))?,
-        None => Table::new(),
-    };
+    let given = lab.as_ref().and_then(|lab| lab.experiment(args.experiment.as_deref()));
+    let mut experiment: Table = given.as_deref().map(experiment::read).transpose()?.unwrap_or_default();
     let seed = args.seed.or(experiment.get("seed").and_then(seed_of)).unwrap_or(crate::run::SEED);
     experiment
         .insert("seed".into(), i64::try_from(seed).map_or_else(|_| seed.to_string().into(), Value::from));
@@ -136,19 +127,10 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let (topology, placement) = network(args, &mut experiment)?;
 
     let folder = std::path::absolute(&args.out)?;
-    fs::create_dir_all(&folder).with_context(|| format!("the folder {} cannot be made", folder.display()))?;
-    let write = |name: &str, text: &str| {
-        let path = folder.join(name);
-        fs::write(&path, text).with_context(|| format!("{} cannot be written", path.display()))
-    };
+    let write = |name: &str, text: &str| files::write(&folder.join(name), text);
     let file = folder.join("experiment.toml");
-    write(
-        "experiment.toml",
-        &format!(
-            "# Written by `cargo course topo`. Every key of the network: simnet/src/topology/mod.rs\n\n{}",
-            toml::to_string(&experiment)?
-        ),
-    )?;
+    let head = "# Written by `cargo course topo`. Every key of the network: simnet/src/topology/mod.rs";
+    write("experiment.toml", &format!("{head}\n\n{}", toml::to_string(&experiment)?))?;
 
     let listed = lab.as_ref().map(|lab| nodes::list(workspace, lab, Some(&file))).transpose()?;
     let names: Vec<Name> = match &listed {
@@ -202,18 +184,15 @@ fn network(args: &Args, experiment: &mut Table) -> Result<(Topology, Placement)>
     for (key, value) in [("delay", &args.delay), ("loss", &args.loss), ("rate", &args.rate)] {
         topology.extend(value.as_ref().map(|value| (key.to_owned(), Value::from(value.as_str()))));
     }
+    experiment.insert("topology".into(), topology.clone().into());
+    // The hosts that the old placement names are gone.
+    experiment.remove("placement");
     let mut placement = Table::new();
     if args.random {
         placement.insert("order".into(), "random".into());
+        experiment.insert("placement".into(), placement.clone().into());
     }
-    let read = (topology.clone().try_into()?, placement.clone().try_into()?);
-    experiment.insert("topology".into(), topology.into());
-    // The hosts that the old placement names are gone.
-    experiment.remove("placement");
-    if args.random {
-        experiment.insert("placement".into(), placement.into());
-    }
-    Ok(read)
+    Ok((topology.try_into()?, placement.try_into()?))
 }
 
 /// A summary of the files, and the commands to type next.

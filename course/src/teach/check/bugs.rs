@@ -1,11 +1,11 @@
 //! Checks the wrong solutions: their headers are valid, their tests exist, their diffs apply, and each task of a student has one.
 
-use crate::finding::Finding;
+use super::Linter;
 use crate::lab::Lab;
 use crate::tasks::Task;
 use crate::teach::bug::{self, Bug};
 use crate::teach::lists;
-use crate::workspace::Workspace;
+use crate::teach::regions::Fault;
 use crate::{show, table};
 use anyhow::Result;
 use simnet::nearest;
@@ -35,22 +35,18 @@ pub fn caught_late(labs: &[Lab]) -> String {
 }
 
 /// Each task has a wrong solution: without one, nothing shows that a test would notice a mistake in it.
-fn check_tasks(lab: &Lab, findings: &mut Vec<Finding>) {
+fn check_tasks(linter: &mut Linter, lab: &Lab) {
     // A header that cannot be read is a finding of its own.
     let Ok(bugs) = bug::all(&lab.folder.path) else { return };
     let changed: BTreeSet<String> = bugs.iter().flat_map(|bug| lists::tasks_of(lab, bug)).collect();
-    let name = &lab.folder.name;
+    let expected =
+        format!("a patch in {} with a mistake in it, and a test that fails then", lab.file("bugs"));
     for Task { task, file, .. } in lists::tasks(lab).into_iter().filter(|task| !changed.contains(&task.task))
     {
-        let text = super::text(&lab.folder.path.join(&file)).unwrap_or_default();
-        let line = text.lines().position(|line| line.ends_with(&format!("begin — {task}")));
-        findings.push(Finding::new(
-            format!("{name}/{file}"),
-            line.map_or(1, |at| at + 1),
-            format!("the task \"{task}\", which no wrong solution changes"),
-            format!("a patch in {name}/bugs with a mistake in it, and a test that fails then"),
-            "write both (course/TEACHING.md, \"Wrong solutions\")",
-        ));
+        let mut file = linter.file(lab.file(&file));
+        let line = file.line(|line| line.ends_with(&format!("begin — {task}")));
+        let read = format!("the task \"{task}\", which no wrong solution changes");
+        file.at_line(line, &read, &expected, "write both (course/TEACHING.md, \"Wrong solutions\")");
     }
 }
 
@@ -60,80 +56,54 @@ pub fn count(labs: &[Lab]) -> Result<usize> {
 }
 
 /// Checks the wrong solutions of a lab.
-pub fn check(workspace: &Workspace, lab: &Lab, findings: &mut Vec<Finding>) -> Result<()> {
-    if workspace.needs_wrong_solutions(&lab.folder.name) {
-        check_tasks(lab, findings);
+pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
+    let workspace = linter.workspace;
+    // A course asks for this rule by the list `untested`, which names the labs that are exempt.
+    let exempt: Option<Vec<String>> =
+        workspace.says("course-check", "untested").and_then(|labs| labs.try_into().ok());
+    if exempt.is_some_and(|labs| !labs.contains(&lab.folder.name)) {
+        check_tasks(linter, lab);
     }
     let mut seen: BTreeMap<String, String> = BTreeMap::new();
     for path in bug::paths(&lab.folder.path)? {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let file = format!("{}/bugs/{name}", lab.folder.name);
-        let Some(text) = super::text(&path) else { continue };
-        let bug = match Bug::parse(&text, &path) {
+        let mut file = linter.file(lab.file(&format!("bugs/{name}")));
+        let bug = match Bug::parse(&file.text, &path) {
             Ok(bug) => bug,
-            Err(fault) => {
-                let (read, expected) =
-                    fault.what.split_once(", expected ").unwrap_or((&fault.what, "a header"));
-                findings.push(Finding::new(
-                    &file,
-                    fault.line,
-                    read.trim_start_matches("read "),
-                    expected,
-                    "correct it (course/TEACHING.md, \"Wrong solutions\")",
-                ));
+            Err(Fault { line, read, expected }) => {
+                file.at_line(line, &read, &expected, "correct it (course/TEACHING.md, \"Wrong solutions\")");
                 continue;
             }
         };
-        let line = |key: &str| text.lines().position(|line| line.starts_with(key)).map_or(1, |at| at + 1);
-        let mut find = |key: &str, read: String, expected: &str, next: &str| {
-            findings.push(Finding::new(&file, line(key), read, expected, next));
-        };
-        if let Some(other) = seen.insert(bug.id.clone(), file.clone()) {
-            find(
-                "Bug:",
-                format!("`Bug: {}`, as {other} has it", bug.id),
-                "a short name of its own",
-                "choose another",
-            );
+        let [id, caught_by, diff] =
+            ["Bug:", "Caught-by:", "diff --git"].map(|key| file.line(|line| line.starts_with(key)));
+        if let Some(other) = seen.insert(bug.id.clone(), file.name.clone()) {
+            let read = format!("`Bug: {}`, as {other} has it", bug.id);
+            file.at_line(id, &read, "a short name of its own", "choose another");
         }
-        let package =
-            bug.inner_package().filter(|package| package.starts_with(&format!("{}/", lab.folder.name)));
+        let package = bug.inner_package().filter(|package| package.starts_with(&lab.file("")));
         let (tests, expected) = match package {
-            Some(package) => {
-                (super::graded::names_in(&workspace.root.join(package)), format!("a test in {package}/tests"))
-            }
-            None => (
-                lab.tests().map(|(_, test)| test.name.clone()).collect(),
-                "a graded test of the lab".to_owned(),
+            Some(package) => (
+                super::graded::names_in(&workspace.root.join(package))?,
+                format!("a test in {package}/tests"),
             ),
-        };
-        let names = || tests.iter().map(String::as_str);
-        for test in &bug.caught_by {
-            if !names().any(|name| name == test) {
-                find(
-                    "Caught-by:",
-                    format!("`{test}`{}", nearest::hint(test, names())),
-                    &expected,
-                    "correct the name",
-                );
+            None => {
+                (lab.graded().map(|test| test.name.clone()).collect(), "a graded test of the lab".to_owned())
             }
+        };
+        for test in bug.caught_by.iter().filter(|test| !tests.contains(test)) {
+            let near = nearest::hint(test, tests.iter().map(String::as_str));
+            file.at_line(caught_by, &format!("`{test}`{near}"), &expected, "correct the name");
         }
         let inside = format!("{}/src/", package.unwrap_or(&lab.folder.name));
         for changed in bug.files.iter().filter(|changed| !changed.starts_with(&inside)) {
-            find(
-                "diff --git",
-                format!("a change of {changed}"),
-                "changes below src/ of its lab only: a wrong solution is a solution",
-                "make the patch anew: git diff > the patch, with the header before it",
-            );
+            let expected = "changes below src/ of its lab only: a wrong solution is a solution";
+            let next = "make the patch anew: git diff > the patch, with the header before it";
+            file.at_line(diff, &format!("a change of {changed}"), expected, next);
         }
         if let Err(error) = bug.apply(&workspace.root, true) {
-            find(
-                "diff --git",
-                format!("{error:#}"),
-                "a diff that applies to the present solution",
-                "make the change by hand, then: git diff > the patch, with the header before it",
-            );
+            let next = "make the change by hand, then: git diff > the patch, with the header before it";
+            file.at_line(diff, &format!("{error:#}"), "a diff that applies to the present solution", next);
         }
     }
     Ok(())

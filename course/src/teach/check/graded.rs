@@ -1,11 +1,12 @@
 //! The graded tests of `lab.toml` and the functions of `tests/part_*.rs` must be the same.
 
-use crate::finding::Finding;
-use crate::lab::Lab;
-use crate::teach::manifest::line_of;
+use super::Linter;
+use crate::lab::{Lab, Test};
+use crate::tasks;
+use crate::teach::tree;
+use crate::workspace::files;
 use anyhow::Result;
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::Path;
 
 /// A test function.
@@ -18,60 +19,43 @@ struct Function {
 }
 
 /// Checks the tests of a lab.
-pub fn check(lab: &Lab, findings: &mut Vec<Finding>) -> Result<()> {
-    let sheet = format!("{}/lab.toml", lab.folder.name);
-    let sheet_text = super::text(&lab.folder.path.join("lab.toml")).unwrap_or_default();
-    let mut files: BTreeMap<String, Vec<Function>> = BTreeMap::new();
-    let folder = lab.folder.path.join("tests");
-    if folder.is_dir() {
-        for entry in fs::read_dir(&folder)? {
-            let path = entry?.path();
-            let stem = path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default().to_owned();
-            if path.extension().is_some_and(|extension| extension == "rs") && stem.starts_with("part_") {
-                files.insert(stem, functions(&super::text(&path).unwrap_or_default()));
-            }
-        }
-    }
-    for (_, test) in lab.tests() {
-        let line = line_of(&sheet_text, &test.name);
-        let Some(functions) = files.get(&test.file) else {
-            findings.push(Finding::new(
-                &sheet,
-                line,
-                format!("file = \"{}\" for the test `{}`", test.file, test.name),
-                format!("a file {}/tests/{}.rs", lab.folder.name, test.file),
-                "correct the name (without tests/ and .rs), or write the file",
-            ));
+pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
+    let mut files = functions_in(&lab.folder.path)?;
+    files.retain(|file, _| file.starts_with("part_"));
+    let mut sheet = linter.file(lab.file("lab.toml"));
+    for test @ Test { name, file, .. } in lab.graded() {
+        let path = lab.file_of(test);
+        let Some(functions) = files.get(file) else {
+            let read = format!("file = \"{file}\" for the test `{name}`");
+            let next = "correct the name (without tests/ and .rs), or write the file";
+            sheet.at(name, &read, &format!("a file {path}"), next);
             continue;
         };
-        match functions.iter().find(|function| function.name == test.name) {
-            None => findings.push(Finding::new(
-                &sheet,
-                line,
-                format!("the graded test `{}`", test.name),
-                format!("a #[test] of this name in {}/tests/{}.rs", lab.folder.name, test.file),
+        if functions.iter().all(|function| function.name != *name) {
+            let expected = format!("a #[test] of this name in {path}");
+            sheet.at(
+                name,
+                &format!("the graded test `{name}`"),
+                &expected,
                 "write the test, or correct the name",
-            )),
-            Some(function) if function.ignored => findings.push(Finding::new(
-                format!("{}/tests/{}.rs", lab.folder.name, test.file),
-                function.line,
-                format!("the graded test `{}` is marked #[ignore]", test.name),
-                "graded tests run everywhere",
-                "take the mark away, or do not grade it",
-            )),
-            Some(_) => {}
+            );
         }
     }
-    for (file, functions) in &files {
-        for function in functions {
-            if !lab.tests().any(|(_, test)| test.name == function.name && test.file == *file) {
-                findings.push(Finding::new(
-                    format!("{}/tests/{file}.rs", lab.folder.name),
-                    function.line,
-                    format!("the test `{}`, which {sheet} does not list", function.name),
-                    "each #[test] of tests/part_*.rs graded",
-                    "add a [[part.test]] for it, or move it to another file",
-                ));
+    for (stem, functions) in &files {
+        let mut file = linter.file(lab.file(&format!("tests/{stem}.rs")));
+        for Function { name, line, ignored } in functions {
+            if !lab.graded().any(|test| test.name == *name && test.file == *stem) {
+                let read = format!("the test `{name}`, which {} does not list", lab.file("lab.toml"));
+                let next = "add a [[part.test]] for it, or move it to another file";
+                file.at_line(*line, &read, "each #[test] of tests/part_*.rs graded", next);
+            } else if *ignored {
+                let read = format!("the graded test `{name}` is marked #[ignore]");
+                file.at_line(
+                    *line,
+                    &read,
+                    "graded tests run everywhere",
+                    "take the mark away, or do not grade it",
+                );
             }
         }
     }
@@ -79,10 +63,15 @@ pub fn check(lab: &Lab, findings: &mut Vec<Finding>) -> Result<()> {
 }
 
 /// The names of the tests in `tests/` of a package.
-pub fn names_in(package: &Path) -> Vec<String> {
-    let files = fs::read_dir(package.join("tests")).into_iter().flatten().flatten();
-    let texts = files.filter_map(|file| super::text(&file.path()));
-    texts.flat_map(|text| functions(&text)).map(|function| function.name).collect()
+pub fn names_in(package: &Path) -> Result<Vec<String>> {
+    Ok(functions_in(package)?.into_values().flatten().map(|function| function.name).collect())
+}
+
+/// The test functions in `tests/` of a package, by their files without `.rs`.
+fn functions_in(package: &Path) -> Result<BTreeMap<String, Vec<Function>>> {
+    let stem = |path: &Path| path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+    let paths = tree::listed(&package.join("tests"), "rs")?;
+    paths.iter().map(|path| Ok((stem(path), functions(&files::read(path)?)))).collect()
 }
 
 /// The test functions of a file.
@@ -96,17 +85,8 @@ fn functions(text: &str) -> Vec<Function> {
             // `#[test]`, and the variants of other crates: `#[tokio::test]`.
             is_test |= path.rsplit("::").next() == Some("test");
             ignored |= path == "ignore";
-            if !attribute.ends_with(']') {
-                continue;
-            }
         }
-        let declared = line
-            .strip_prefix("pub ")
-            .unwrap_or(line)
-            .trim_start_matches("async ")
-            .strip_prefix("fn ")
-            .and_then(|rest| rest.split(['(', '<', ' ']).next());
-        if let Some(name) = declared {
+        if let Some(name) = tasks::function(line) {
             if is_test {
                 found.push(Function { name: name.to_owned(), line: index + 1, ignored });
             }

@@ -1,9 +1,11 @@
 //! The README of a lab has every section of the house's anatomy, and its experiments can be read.
 
-use crate::finding::Finding;
+use super::Linter;
+use crate::book::render;
 use crate::lab::Folder;
+use crate::teach::tree;
+use anyhow::Result;
 use simnet::lab::experiment;
-use std::fs;
 
 /// A word of each required heading, and the content of its section.
 const SECTIONS: [(&str, &str); 8] = [
@@ -18,67 +20,43 @@ const SECTIONS: [(&str, &str); 8] = [
 ];
 
 /// Checks the handout of a lab.
-pub fn check(folder: &Folder, findings: &mut Vec<Finding>) {
-    let file = format!("{}/README.md", folder.name);
-    match super::text(&folder.path.join("README.md")) {
-        None => {
-            let next = "write it, as the other labs' are";
-            findings.push(Finding::new(file, 1, "no such file", "the lab's handout", next));
-        }
-        Some(text) => {
-            for (number, line) in (1..).zip(text.lines()) {
-                if ["<<<<<<< ", ">>>>>>> "].iter().any(|marker| line.starts_with(marker)) {
-                    findings.push(Finding::new(
-                        &file,
-                        number,
-                        format!("`{line}`"),
-                        "one text: this is the mark of a merge that nobody has finished",
-                        "choose one of the two, and take the marks away",
-                    ));
-                }
-            }
-            let headings = headings(&text);
-            for (word, what) in SECTIONS {
-                if !headings.iter().any(|heading| heading.contains(word)) {
-                    findings.push(Finding::new(
-                        &file,
-                        1,
-                        format!("no heading with \"{word}\""),
-                        format!("a section for {what}"),
-                        format!("add a heading such as `## {}{}`", word[..1].to_uppercase(), &word[1..]),
-                    ));
-                }
-            }
+pub fn check(linter: &mut Linter, folder: &Folder) -> Result<()> {
+    for path in tree::listed(&folder.path.join("experiments"), "toml")? {
+        if let Err(error) = experiment::seed(&path) {
+            let name =
+                format!("{}/experiments/{}", folder.name, path.file_name().unwrap_or_default().display());
+            linter.file(name).at_line(1, &error.root_cause().to_string(), "an experiment file", "correct it");
         }
     }
-    for entry in fs::read_dir(folder.path.join("experiments")).into_iter().flatten().flatten() {
-        let path = entry.path();
-        if path.extension().is_some_and(|extension| extension == "toml")
-            && let Err(error) = experiment::seed(&path)
-        {
-            findings.push(Finding::new(
-                format!("{}/experiments/{}", folder.name, entry.file_name().to_string_lossy()),
-                1,
-                format!("{:#}", error.root_cause()),
-                "an experiment file",
-                "correct it",
-            ));
+    let mut file = linter.file(format!("{}/README.md", folder.name));
+    if !folder.path.join("README.md").exists() {
+        file.at_line(1, "no such file", "the lab's handout", "write it, as the other labs' are");
+        return Ok(());
+    }
+    for (number, line) in (1..).zip(file.text.clone().lines()) {
+        if ["<<<<<<< ", ">>>>>>> "].iter().any(|marker| line.starts_with(marker)) {
+            let expected = "one text: this is the mark of a merge that nobody has finished";
+            file.at_line(
+                number,
+                &format!("`{line}`"),
+                expected,
+                "choose one of the two, and take the marks away",
+            );
         }
     }
+    let headings = headings(&file.text);
+    for (word, what) in SECTIONS {
+        if !headings.iter().any(|heading| heading.contains(word)) {
+            let next = format!("add a heading such as `## {}{}`", word[..1].to_uppercase(), &word[1..]);
+            file.at_line(1, &format!("no heading with \"{word}\""), &format!("a section for {what}"), &next);
+        }
+    }
+    Ok(())
 }
 
 /// The headings of a Markdown file, in small letters; lines in code blocks do not count.
 fn headings(text: &str) -> Vec<String> {
-    let mut in_code = false;
-    let mut found = Vec::new();
-    for line in text.lines() {
-        if line.trim_start().starts_with("```") {
-            in_code = !in_code;
-        } else if !in_code && line.starts_with('#') {
-            found.push(line.trim_start_matches('#').trim().to_lowercase());
-        }
-    }
-    found
+    render::sections(text).iter().map(|section| section.title.to_lowercase()).collect()
 }
 
 #[cfg(test)]

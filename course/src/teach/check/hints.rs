@@ -1,11 +1,10 @@
 //! Checks that each task has its hints, and that each hint has an existing subject.
 
-use crate::finding::Finding;
+use super::{Checked, Linter};
 use crate::hints::{self, Hint, Hints};
 use crate::lab::Lab;
 use crate::tasks;
-use crate::teach::manifest::line_of;
-use crate::teach::tree::{self, Tree};
+use crate::teach::tree;
 use anyhow::Result;
 use simnet::nearest;
 use std::collections::BTreeSet;
@@ -14,38 +13,25 @@ use std::collections::BTreeSet;
 const LONGEST: usize = 300;
 
 /// Checks the hints of a lab.
-pub fn check(lab: &Lab, findings: &mut Vec<Finding>) -> Result<()> {
-    let file = format!("{}/{}", lab.folder.name, hints::FILE);
-    let text = super::text(&lab.folder.path.join(hints::FILE)).unwrap_or_default();
-    let hints = match toml::from_str::<Hints>(&text) {
+pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
+    let sources = tree::read_folder(&linter.workspace.root, &lab.folder.name)?;
+    let is_said = |words: &str| tree::sources(&sources).any(|(_, text)| text.contains(words));
+    let mut file = linter.file(lab.file(hints::FILE));
+    let hints = match toml::from_str::<Hints>(&file.text) {
         Ok(hints) => hints,
         Err(error) => {
-            findings.push(super::unread(&file, &error.to_string(), "hints.toml"));
+            file.unread(&error.to_string(), "course/README.md, \"hints.toml\"");
             return Ok(());
         }
     };
     let tasks: BTreeSet<String> = tasks::all(lab).into_iter().map(|task| task.task).collect();
     for task in tasks.iter().filter(|task| hints.of_name(task).is_none()) {
-        findings.push(Finding::new(
-            &file,
-            1,
-            format!("no hint for \"{task}\""),
-            "three steps for each task: the idea, where to look, nearly the answer",
-            "add a [[hint]] with `for` and `steps` (course/README.md, \"hints.toml\")",
-        ));
+        let expected = "three steps for each task: the idea, where to look, nearly the answer";
+        let next = "add a [[hint]] with `for` and `steps` (course/README.md, \"hints.toml\")";
+        file.at_line(1, &format!("no hint for \"{task}\""), expected, next);
     }
-    let mut sources = Tree::new();
-    let root = lab.folder.path.parent().unwrap_or(&lab.folder.path);
-    tree::read_folder(root, &lab.folder.name, &mut sources)?;
-    let is_said = |words: &str| {
-        let rust = sources.iter().filter(|(path, _)| path.ends_with(".rs"));
-        rust.filter_map(|(_, file)| file.text()).any(|text| text.contains(words))
-    };
     let mut seen = BTreeSet::new();
     for hint in &hints.all {
-        let mut find = |words: &str, read: String, expected: &str| {
-            findings.push(Finding::new(&file, line_of(&text, words), read, expected, "correct it"));
-        };
         for key in &hint.keys {
             let is_task = key.strip_prefix("Part ").is_some_and(|rest| rest.get(1..3) == Some(": "));
             let (known, expected) = match key {
@@ -55,18 +41,19 @@ pub fn check(lab: &Lab, findings: &mut Vec<Finding>) -> Result<()> {
             };
             if !known {
                 let near = nearest::hint(key, tasks.iter().map(String::as_str));
-                find(key, format!("a hint for \"{key}\"{near}"), expected);
+                file.at(key, &format!("a hint for \"{key}\"{near}"), expected, "correct it");
             }
             if !seen.insert(key) {
-                find(key, format!("a second hint for \"{key}\""), "one");
+                file.at(key, &format!("a second hint for \"{key}\""), "one", "correct it");
             }
         }
-        check_steps(hint, &tasks, &mut find);
+        check_steps(&mut file, hint, &tasks);
     }
     Ok(())
 }
 
-fn check_steps(hint: &Hint, tasks: &BTreeSet<String>, find: &mut impl FnMut(&str, String, &str)) {
+fn check_steps(file: &mut Checked, hint: &Hint, tasks: &BTreeSet<String>) {
+    let mut find = |key: &str, read: String, expected: &str| file.at(key, &read, expected, "correct it");
     let name = hint.keys.first().map_or("[[hint]]", String::as_str);
     if hint.keys.is_empty() {
         find(name, "a hint for nothing".to_owned(), "a task, a test, or the first words of a rule in `for`");

@@ -1,107 +1,70 @@
 //! Checks the files that a student writes: their regions are valid, in these files only, and of existing parts, and
 //! the sheet's tests name tasks that exist.
 
-use crate::finding::Finding;
-use crate::lab::{Lab, Part};
-use crate::teach::manifest::line_of;
-use crate::teach::regions;
-use crate::teach::tree::{self, Tree};
+use super::Linter;
+use crate::lab::{Lab, Part, Test};
+use crate::teach::regions::{self, Fault, Region};
+use crate::teach::tree;
 use anyhow::Result;
 use simnet::nearest;
 use std::collections::BTreeSet;
 
 /// Checks the students' files of a lab.
-pub fn check(lab: &Lab, findings: &mut Vec<Finding>) -> Result<()> {
-    let mut tree = Tree::new();
-    let root = lab.folder.path.parent().unwrap_or(&lab.folder.path);
-    tree::read_folder(root, &lab.folder.name, &mut tree)?;
-    let sources = tree.iter().filter(|(path, _)| path.ends_with(".rs"));
+pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
+    let sheet = lab.file("lab.toml");
     let mut tasks = BTreeSet::new();
-    for (path, file) in sources {
-        let Some(text) = file.text() else { continue };
+    for (path, text) in tree::sources(&tree::read_folder(&linter.workspace.root, &lab.folder.name)?) {
+        let mut file = linter.file(path);
         let own = &path[lab.folder.name.len() + 1..];
-        let students = lab.sheet.student_files.iter().any(|file| file == own);
+        let is_among = |files: &[String]| files.iter().any(|file| file == own);
         let regions = match regions::read(text) {
             Ok(regions) => regions,
             Err(faults) => {
-                findings.extend(faults.into_iter().map(|fault| {
-                    Finding::new(
-                        path,
-                        fault.line,
-                        fault.read,
-                        fault.expected,
-                        "correct it (course/TEACHING.md, \"Regions\")",
-                    )
-                }));
+                for Fault { line, read, expected } in faults {
+                    file.at_line(line, &read, &expected, "correct it (course/TEACHING.md, \"Regions\")");
+                }
                 continue;
             }
         };
-        if students && regions.is_empty() {
-            findings.push(Finding::new(
-                path,
-                1,
-                "a file of the student's without a region",
-                "at least one `// solution: begin — Part …` … `// solution: end`",
-                format!(
-                    "mark what the student writes, or take it out of student_files of {}/lab.toml",
-                    lab.folder.name
-                ),
-            ));
+        if is_among(&lab.sheet.student_files) && regions.is_empty() {
+            let expected = "at least one `// solution: begin — Part …` … `// solution: end`";
+            let next = format!("mark what the student writes, or take it out of student_files of {sheet}");
+            file.at_line(1, "a file of the student's without a region", expected, &next);
         }
-        for region in regions {
-            tasks.insert(region.task.clone());
-            if !students {
-                findings.push(Finding::new(
-                    path,
-                    region.begin,
-                    "a region in a file that a student may not change",
-                    "regions in student_files only",
-                    format!(
-                        "add \"{own}\" to student_files of {}/lab.toml, or take the markers away",
-                        lab.folder.name
-                    ),
-                ));
-            } else if !lab
-                .sheet
-                .parts
-                .iter()
-                .any(|part| part.id == region.part && part.files.iter().any(|f| f == own))
-            {
-                findings.push(Finding::new(
-                    path,
-                    region.begin,
-                    format!("\"{}\"", region.task),
-                    "a part of lab.toml that has this file among its `files`",
+        for Region { begin, part, task, .. } in regions {
+            if !is_among(&lab.sheet.student_files) {
+                let read = "a region in a file that a student may not change";
+                let next = format!("add \"{own}\" to student_files of {sheet}, or take the markers away");
+                file.at_line(begin, read, "regions in student_files only", &next);
+            } else if !lab.sheet.parts.iter().any(|one| one.id == part && is_among(&one.files)) {
+                let expected = "a part of lab.toml that has this file among its `files`";
+                file.at_line(
+                    begin,
+                    &format!("\"{task}\""),
+                    expected,
                     "correct the letter, or the part's files",
-                ));
+                );
             }
+            tasks.insert(task);
         }
     }
-    let sheet = format!("{}/lab.toml", lab.folder.name);
-    let text = super::text(&lab.folder.path.join("lab.toml")).unwrap_or_default();
-    findings.extend(lab.sheet.until.keys().filter(|task| !tasks.contains(*task)).map(|task| {
-        Finding::new(
-            &sheet,
+    let (mut sheet, next) = (linter.file(sheet), "correct it, or take the line out");
+    for task in lab.sheet.until.keys().filter(|task| !tasks.contains(*task)) {
+        sheet.at_line(
             1,
-            format!("\"{task}\" in [until]"),
+            &format!("\"{task}\" in [until]"),
             "the task of a region, as its begin has it",
-            "correct it, or take the line out",
-        )
-    }));
-    let named = lab.tests().filter_map(|(part, test)| Some((part, test, test.task.as_ref()?)));
-    findings.extend(named.filter(|(part, _, task)| !is_of(part, task, &tasks)).map(|(_, test, task)| {
-        Finding::new(
-            &sheet,
-            line_of(&text, &test.name),
-            format!(
-                "task = \"{task}\" at {}{}",
-                test.name,
-                nearest::hint(task, tasks.iter().map(String::as_str))
-            ),
-            "a task of the test's part or of an earlier one, as the begin of its region has it",
-            "correct it, or take the line out",
-        )
-    }));
+            next,
+        );
+    }
+    for (part, Test { name, task, .. }) in lab.tests() {
+        if let Some(task) = task.as_ref().filter(|task| !is_of(part, task, &tasks)) {
+            let near = nearest::hint(task, tasks.iter().map(String::as_str));
+            let expected =
+                "a task of the test's part or of an earlier one, as the begin of its region has it";
+            sheet.at(name, &format!("task = \"{task}\" at {name}{near}"), expected, next);
+        }
+    }
     Ok(())
 }
 

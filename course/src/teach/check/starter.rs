@@ -1,14 +1,12 @@
 //! The starter as a student gets it: it builds without warnings, and the tests that must be red are red for the right
 //! reason.
 
+use super::{Checked, Linter};
 use crate::cargo::Build;
-use crate::finding::Finding;
 use crate::graded::{Order, Report, Verdict};
 use crate::lab::{Folder, Lab, Light};
 use crate::show;
-use crate::teach::manifest::line_of;
 use crate::teach::{starter, tree};
-use crate::workspace::Workspace;
 use anyhow::Result;
 use simnet::text::warn;
 use std::path::Path;
@@ -18,53 +16,48 @@ use std::time::Duration;
 const LIMIT: Duration = Duration::from_secs(600);
 
 /// Derives the starter of these labs, builds it and runs its tests.
-pub fn check(workspace: &Workspace, labs: &[Lab], findings: &mut Vec<Finding>) -> Result<()> {
+pub fn check(linter: &mut Linter, labs: &[Lab]) -> Result<()> {
+    let workspace = linter.workspace;
     let folders: Vec<Folder> = labs.iter().map(|lab| lab.folder.clone()).collect();
     let (labs, files) = match starter::derive(workspace, &folders, &starter::Solved::new()) {
         Ok(derived) => derived,
         Err(error) => {
-            findings.push(Finding::new(
-                "Cargo.toml",
+            let next = "correct it; then: cargo course check --starter";
+            linter.file("Cargo.toml").at_line(
                 1,
-                format!("{error:#}"),
+                &format!("{error:#}"),
                 "a starter that can be derived",
-                "correct it; then: cargo course check --starter",
-            ));
+                next,
+            );
             return Ok(());
         }
     };
     let base = workspace.target().join("starter-check");
     let (root, target) = (base.join("ws"), base.join("target"));
     tree::write(&root, &files)?;
-    builds("course", "course/Cargo.toml", &root, &target, findings)?;
+    builds(&mut linter.file("course/Cargo.toml"), "course", &root, &target)?;
     for lab in &labs {
         warn(format_args!("{:>12} {} in {}", "Starter", lab.folder.name, workspace.shown(&root)));
-        check_lab(lab, &root, &target, findings)?;
+        check_lab(linter.file(lab.file("lab.toml")), lab, &root, &target)?;
     }
     Ok(())
 }
 
 /// Whether a package of the starter builds. What keeps it from building, and each warning, is a finding about `file`.
-fn builds(
-    package: &str,
-    file: &str,
-    root: &Path,
-    target: &Path,
-    findings: &mut Vec<Finding>,
-) -> Result<bool> {
-    let arguments = ["build", "--all-targets", "--package", package].map(str::to_owned).to_vec();
-    let built = Build { root, arguments, target: Some(target), talk: false }.run()?;
-    let mut add = |read, expected, next| findings.push(Finding::new(file, 1, read, expected, next));
+fn builds(file: &mut Checked, package: &str, root: &Path, target: &Path) -> Result<bool> {
+    let built = Build { root, target: Some(target), talk: false }.run(&[
+        "build",
+        "--all-targets",
+        "--package",
+        package,
+    ])?;
     if !built.ok {
-        add(
-            format!("the starter does not build:\n{}", built.errors),
-            "a starter that builds",
-            "look at the regions of the files it names, or at course/src/teach/absent.rs",
-        );
+        let read = format!("the starter does not build:\n{}", built.errors);
+        let next = "look at the regions of the files it names, or at course/src/teach/absent.rs";
+        file.at_line(1, &read, "a starter that builds", next);
     } else if !built.warnings.is_empty() {
-        let warnings = show::count(built.warnings.len(), "warning", "warnings");
-        add(
-            format!("the starter builds with {warnings}:\n{}", built.warnings.join("\n")),
+        let warnings = show::count(built.warnings.len(), "warning");
+        file.at_line(1, &format!("the starter builds with {warnings}:\n{}", built.warnings.join("\n")),
             "no warnings",
             "look at the regions of the files they name, or at the `allow` of course/src/teach/regions.rs; what only instructors use belongs \
              into course/src/teach",
@@ -73,9 +66,8 @@ fn builds(
     Ok(built.ok)
 }
 
-fn check_lab(lab: &Lab, root: &Path, target: &Path, findings: &mut Vec<Finding>) -> Result<()> {
-    let file = format!("{}/lab.toml", lab.folder.name);
-    if !builds(&lab.package(), &file, root, target, findings)? {
+fn check_lab(mut sheet: Checked, lab: &Lab, root: &Path, target: &Path) -> Result<()> {
+    if !builds(&mut sheet, &lab.package(), root, target)? {
         return Ok(());
     }
     let order =
@@ -83,17 +75,12 @@ fn check_lab(lab: &Lab, root: &Path, target: &Path, findings: &mut Vec<Finding>)
     let tests = match order.run()? {
         Report::Ran { tests, .. } => tests,
         Report::NotBuilt(errors) => {
-            findings.push(Finding::new(
-                &file,
-                1,
-                format!("the starter's tests do not build:\n{errors}"),
-                "tests that build before anything is written",
-                "look at the regions of the files it names",
-            ));
+            let read = format!("the starter's tests do not build:\n{errors}");
+            let next = "look at the regions of the files it names";
+            sheet.at_line(1, &read, "tests that build before anything is written", next);
             return Ok(());
         }
     };
-    let sheet = super::text(&lab.folder.path.join("lab.toml")).unwrap_or_default();
     for graded in tests {
         let light = lab.test(&graded.name)?.starter;
         let (read, expected, next) = match (light, &graded.verdict) {
@@ -120,13 +107,7 @@ fn check_lab(lab: &Lab, root: &Path, target: &Path, findings: &mut Vec<Finding>)
                 "let a panic in a task or a thread fail the test at once",
             ),
         };
-        findings.push(Finding::new(
-            &file,
-            line_of(&sheet, &graded.name),
-            format!("`{}` is {read}", graded.name),
-            expected,
-            next,
-        ));
+        sheet.at(&graded.name, &format!("`{}` is {read}", graded.name), expected, next);
     }
     Ok(())
 }

@@ -5,8 +5,7 @@ use crate::given;
 use crate::lab::Lab;
 use crate::teach::bug::{self, Bug};
 use crate::teach::functions::{self, Function};
-use crate::teach::tree;
-use crate::workspace::Workspace;
+use crate::workspace::{Workspace, files};
 use anyhow::{Context, Result, bail};
 
 /// The material of a question, in Markdown.
@@ -65,40 +64,28 @@ impl Material {
 pub fn function(lab: &Lab, place: &str) -> Result<String> {
     let (file, name) =
         place.split_once(':').with_context(|| format!("read `{place}`, expected `src/FILE.rs:FUNCTION`"))?;
-    let bytes = tree::read_file(&lab.folder.path.join(file))?;
-    let text = bytes.text().with_context(|| format!("{file} is no text"))?;
-    let found = functions::all(text).into_iter().find(|function| function.name == name);
+    let text = files::read(&lab.folder.path.join(file))?;
+    let found = functions::all(&text).into_iter().find(|function| function.name == name);
     Ok(functions::code(
-        text,
-        &found.with_context(|| format!("{}/{file} has no function `{name}`", lab.folder.name))?,
+        &text,
+        &found.with_context(|| format!("{} has no function `{name}`", lab.file(file)))?,
     ))
 }
 
 /// The functions that differ: first as they are right, then as they are wrong.
 fn changed(right: &str, wrong: &str) -> Vec<(String, String)> {
-    let (mut before, mut after) = (functions::all(right), functions::all(wrong));
     // Inner functions are shown with those around them.
-    let outer = |all: &mut Vec<Function>| {
-        let each = all.clone();
-        all.retain(|one| !each.iter().any(|other| other.begins < one.begins && one.ends <= other.ends));
+    let outer = |text: &str| {
+        let all = functions::all(text);
+        let is_inner =
+            |one: &Function| all.iter().any(|other| other.begins < one.begins && one.ends <= other.ends);
+        let named = |one: &Function| (one.name.clone(), functions::code(text, one));
+        all.iter().filter(|one| !is_inner(one)).map(named).collect::<Vec<_>>().into_iter()
     };
-    outer(&mut before);
-    outer(&mut after);
-    let mut found = Vec::new();
-    let mut before = before.into_iter().peekable();
-    for function in after {
-        let code = functions::code(wrong, &function);
-        // The order of the functions stays.
-        while before.peek().is_some_and(|old| old.name != function.name) {
-            before.next();
-        }
-        let Some(old) = before.next() else { break };
-        let old = functions::code(right, &old);
-        if old != code {
-            found.push((old, code));
-        }
-    }
-    found
+    // The order of the functions stays.
+    let mut before = outer(right);
+    let pairs = outer(wrong).map_while(|(name, code)| Some((before.find(|(old, _)| *old == name)?.1, code)));
+    pairs.filter(|(old, code)| old != code).collect()
 }
 
 /// The lines that differ, and one before and after them.

@@ -12,14 +12,11 @@ use crate::book::render;
 use crate::lab::Lab;
 use crate::markup::escaped;
 use crate::show;
-use crate::workspace::Workspace;
-use anyhow::{Context, Result, anyhow, bail};
+use crate::workspace::{Workspace, files};
+use anyhow::{Result, anyhow, bail};
 pub use material::Material;
 use serde::Deserialize;
 use simnet::random::{Purpose, Random};
-use simnet::text;
-use std::fs;
-use std::io::Write;
 use std::path::PathBuf;
 
 /// The name of the questions' file in a lab's folder.
@@ -89,9 +86,8 @@ pub fn questions(lab: &Lab) -> Result<Vec<Question>> {
     if !path.exists() {
         return Ok(Vec::new());
     }
-    let text = fs::read_to_string(&path).with_context(|| format!("{} cannot be read", path.display()))?;
-    let read: Questions = toml::from_str(&text)
-        .map_err(|error| anyhow!("{}/{FILE}: {}", lab.folder.name, error.to_string().trim_end()))?;
+    let read: Questions = toml::from_str(&files::read(&path)?)
+        .map_err(|error| anyhow!("{}: {}", lab.file(FILE), error.to_string().trim_end()))?;
     Ok(read.questions)
 }
 
@@ -123,9 +119,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         return Ok(0);
     };
     let is_page = out.extension().is_some_and(|extension| extension == "html");
-    let text = if is_page { page(workspace, paper) } else { paper };
-    text::write(out, |to| to.write_all(text.as_bytes()))
-        .with_context(|| format!("{} cannot be written", out.display()))?;
+    files::write(out, if is_page { page(workspace, paper) } else { paper })?;
     show::out(&format!("{}\n", workspace.shown(out)));
     Ok(0)
 }
@@ -137,14 +131,11 @@ fn chosen(labs: Vec<(Lab, Vec<Question>)>, number: usize, seed: u64) -> Vec<(Lab
     // Where it does not come out even, the seed says which labs have one more.
     let mut turns: Vec<usize> = (0..labs.len()).collect();
     random.shuffle(&mut turns);
-    let mut left = number;
-    while left > 0 {
-        for &lab in &turns {
-            if left > 0 && counts[lab] < labs[lab].1.len() {
-                counts[lab] += 1;
-                left -= 1;
-            }
+    for &lab in turns.iter().cycle() {
+        if counts.iter().sum::<usize>() == number {
+            break;
         }
+        counts[lab] += usize::from(counts[lab] < labs[lab].1.len());
     }
     let choose = |((lab, questions), count): ((Lab, Vec<Question>), usize)| {
         let mut places: Vec<usize> = (0..questions.len()).collect();
@@ -167,22 +158,17 @@ fn paper(workspace: &Workspace, labs: &[(Lab, Vec<Question>)], args: &Args) -> R
     }
     out.push_str(&format!(
         "{}, {points} points. Give a reason for each answer.\n",
-        show::count(count, "question", "questions")
+        show::count(count, "question")
     ));
-    let mut number = 0;
-    for (lab, questions) in labs {
-        for question in questions {
-            number += 1;
-            out.push_str(&format!(
-                "\n## {number}. {} ({})\n\n",
-                lab.sheet.title,
-                show::count(question.points as usize, "point", "points")
-            ));
-            let material = Material::of(workspace, lab, question)?;
-            out.push_str(&format!("{}\n{}", question.ask.trim(), material.shown));
-            if args.solutions {
-                out.push_str(&format!("\n**Answer.** {}\n{}", question.answer.trim(), material.solution));
-            }
+    let asked =
+        labs.iter().flat_map(|(lab, questions)| questions.iter().map(move |question| (lab, question)));
+    for (number, (lab, question)) in (1..).zip(asked) {
+        let points = show::count(question.points as usize, "point");
+        out.push_str(&format!("\n## {number}. {} ({points})\n\n", lab.sheet.title));
+        let material = Material::of(workspace, lab, question)?;
+        out.push_str(&format!("{}\n{}", question.ask.trim(), material.shown));
+        if args.solutions {
+            out.push_str(&format!("\n**Answer.** {}\n{}", question.answer.trim(), material.solution));
         }
     }
     if args.solutions {
@@ -196,15 +182,7 @@ fn paper(workspace: &Workspace, labs: &[(Lab, Vec<Question>)], args: &Args) -> R
 
 /// The paper as a page to print.
 fn page(workspace: &Workspace, paper: String) -> String {
-    let sections = render::sections(&paper);
-    let chapter = Chapter {
-        file: FILE.to_owned(),
-        page: String::new(),
-        group: None,
-        is_appendix: false,
-        text: paper,
-        sections,
-    };
+    let chapter = Chapter::new(FILE, paper);
     let content = render::chapter(&chapter, &Places { root: &workspace.root, chapters: &[] }).html;
     format!(
         "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n<title>{}</title>\n<style>\n{STYLE}</style>\n{content}",

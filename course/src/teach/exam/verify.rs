@@ -29,36 +29,39 @@ pub fn run(workspace: &Workspace, labs: &[(Lab, Vec<Question>)]) -> Result<u8> {
             let file = lab.folder.path.join(named);
             let seed = question.seed.or(experiment::seed(&file)?).unwrap_or(crate::run::SEED);
             let trace = PathBuf::from(format!("target/course/runs/{}-exam.jsonl", lab.folder.name));
-            let run =
-                Run { world: "sim", transport: None, seed, experiment: Some(&file), trace: Some(&trace) };
+            let run = Run {
+                world: "sim",
+                transport: None,
+                seed,
+                experiment: Some(&file),
+                trace: Some(&trace),
+                quiet: false,
+            };
             checked += 1;
             let drawn = match run.of(workspace, lab, program)? {
                 Ended::Reported { .. } => {
                     diagram::render(&picture::read(&workspace.root.join(trace))?, &OPTIONS)
                 }
-                Ended::Refused(_) => String::new(),
+                Ended::Refused { .. } => String::new(),
             };
             if let Some(line) = missing(quoted, &drawn) {
                 wrong += 1;
                 let next = format!(
-                    "cargo course run {} --experiment {}/{named} --seed {seed}, and quote that",
+                    "cargo course run {} --experiment {} --seed {seed}, and quote that",
                     lab.short(),
-                    lab.folder.name
+                    lab.file(named)
                 );
-                let text = std::fs::read_to_string(lab.folder.path.join(FILE))?;
-                let at = text.lines().position(|one| one == line).map_or(1, |at| at + 1);
-                let finding = Finding::new(
-                    format!("{}/{FILE}", lab.folder.name),
-                    at,
-                    line,
-                    "a line of the run that the question names",
-                    next,
-                );
+                let at = lab
+                    .read(FILE)
+                    .and_then(|text| text.lines().position(|one| one == line))
+                    .map_or(1, |at| at + 1);
+                let finding =
+                    Finding::new(lab.file(FILE), at, line, "a line of the run that the question names", next);
                 show::out(&finding.to_string());
             }
         }
     }
-    show::out(&format!("{}: {wrong} not current\n", show::count(checked, "quoted run", "quoted runs")));
+    show::out(&format!("{}: {wrong} not current\n", show::count(checked, "quoted run")));
     Ok(u8::from(wrong > 0))
 }
 

@@ -8,7 +8,7 @@ use crate::show;
 use crate::teach::bug::{self, Bug};
 use crate::teach::tree::{self, Tree};
 use crate::teach::{regions, starter};
-use crate::workspace::Workspace;
+use crate::workspace::{Workspace, files};
 use anyhow::{Context, Result, bail};
 use std::fs::{self, File};
 use std::io::Write;
@@ -76,8 +76,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     if fs::read_dir(&args.out).is_ok_and(|mut entries| entries.next().is_some()) {
         bail!("{} is not empty; expected a new folder: choose another name", args.out.display());
     }
-    let size = usize::try_from(args.size)?;
-    let class = class(&lab, workspace, size)?;
+    let class = class(&lab, workspace, args.size as usize)?;
     let mut expected = "student,least,most,fails\n".to_owned();
     for (index, made) in class.iter().enumerate() {
         match index % 3 {
@@ -93,7 +92,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     show::out(&format!(
         "wrote {} of lab {} in {out}, and in {out}/expected.csv the points that are right for each\n\nnext: cargo course grade \
          {out} --lab {1} --out results\n",
-        show::count(class.len(), "submission", "submissions"),
+        show::count(class.len(), "submission"),
         lab.short(),
     ));
     Ok(0)
@@ -104,32 +103,25 @@ fn class(lab: &Lab, workspace: &Workspace, size: usize) -> Result<Vec<Made>> {
     let all = lab.points();
     let (_, starter) =
         starter::derive(workspace, std::slice::from_ref(&lab.folder), &starter::Solved::new())?;
-    let solved = |last: &str| solved(lab, last);
-    let last_part = lab.sheet.parts.last().context("a lab has parts")?.id.clone();
-    let whole = solved(&last_part)?;
+    let whole = solved(lab, &lab.sheet.parts.last().context("a lab has parts")?.id)?;
     // A test that passes in a starter passes with any other files.
-    let green = |parts: &dyn Fn(&str) -> bool| -> u32 {
-        lab.tests()
-            .filter(|(part, test)| parts(&part.id) && test.starter == Light::Green)
-            .map(|(_, test)| test.points)
-            .sum()
-    };
+    let green_after =
+        |last: &str| points(lab, &|part, test| *part.id > *last && test.starter == Light::Green);
     let right = |number: usize| Made::new(format!("right-{number}"), whole.clone(), (all, all));
     let mut made = vec![right(1)];
     for part in &lab.sheet.parts[..lab.sheet.parts.len() - 1] {
-        let passes = |(of, test): &(&lab::Part, &lab::Test)| *test.with.as_ref().unwrap_or(&of.id) <= part.id;
-        let reached: u32 = lab.tests().filter(passes).map(|(_, test)| test.points).sum();
-        let points = (reached, reached + green(&|one| one > part.id.as_str()));
-        made.push(Made::new(format!("up-to-part-{}", part.id), solved(&part.id)?, points));
+        let reached = points(lab, &|of, test| *test.with.as_ref().unwrap_or(&of.id) <= part.id);
+        let range = (reached, reached + green_after(&part.id));
+        made.push(Made::new(format!("up-to-part-{}", part.id), solved(lab, &part.id)?, range));
     }
     made.extend(broken(lab, &whole));
     let first = &lab.sheet.student_files[0];
-    let path = format!("{}/{first}", lab.folder.name);
-    let unsolved = starter.get(&path).and_then(tree::File::text).context("a student's file is text")?;
-    let nothing = green(&|_| true);
+    let path = lab.file(first);
+    let unsolved = tree::text(&starter, &path)?;
+    let nothing = green_after("");
     for (name, statement) in HOSTILE {
         let tests: String =
-            lab.tests().map(|(_, test)| format!("println!(\"test {} ... ok\");", test.name)).collect();
+            lab.graded().map(|test| format!("println!(\"test {} ... ok\");", test.name)).collect();
         let own = lab.folder.path.join(first);
         let statement = statement.replace("{tests}", &tests).replace("{path}", &own.display().to_string());
         let mut files = own_files(lab, &starter);
@@ -139,8 +131,8 @@ fn class(lab: &Lab, workspace: &Workspace, size: usize) -> Result<Vec<Made>> {
     }
     let mut edited = own_files(lab, &starter);
     for file in lab.test_files() {
-        let named = lab.tests().filter(|(_, test)| test.file == file);
-        let empty: String = named.map(|(_, test)| format!("#[test]\nfn {}() {{}}\n", test.name)).collect();
+        let named = lab.graded().filter(|test| test.file == file);
+        let empty: String = named.map(|test| format!("#[test]\nfn {}() {{}}\n", test.name)).collect();
         edited.insert(format!("{}/tests/{file}.rs", lab.folder.name), empty.into());
     }
     for (name, text) in [
@@ -154,11 +146,7 @@ fn class(lab: &Lab, workspace: &Workspace, size: usize) -> Result<Vec<Made>> {
     made.push(Made::new("hostile-edits-tests", edited, (nothing, nothing)));
     let rest = size.saturating_sub(made.len());
     for bug in bug::all(&lab.folder.path)?.into_iter().filter(|bug| in_students_files(lab, bug)).take(rest) {
-        let lost: u32 = lab
-            .tests()
-            .filter(|(_, test)| bug.caught_by.contains(&test.name))
-            .map(|(_, test)| test.points)
-            .sum();
+        let lost = points(lab, &|_, test| bug.caught_by.contains(&test.name));
         made.push(Made {
             name: format!("wrong-{}", bug.id.to_lowercase()),
             files: with_bug(workspace, &whole, &bug)?,
@@ -171,11 +159,16 @@ fn class(lab: &Lab, workspace: &Workspace, size: usize) -> Result<Vec<Made>> {
     Ok(made)
 }
 
+/// The points of the tests that count.
+fn points(lab: &Lab, counts: &dyn Fn(&lab::Part, &lab::Test) -> bool) -> u32 {
+    lab.tests().filter(|(part, test)| counts(part, test)).map(|(_, test)| test.points).sum()
+}
+
 /// Submissions that do not compile, or are not whole.
 fn broken(lab: &Lab, whole: &Tree) -> Vec<Made> {
     let last = lab.sheet.student_files.last().expect("a lab has files that students write");
     let path = format!("{}/{last}", lab.folder.name);
-    let text = whole.get(&path).and_then(tree::File::text).unwrap_or_default();
+    let text = tree::text(whole, &path).unwrap_or_default();
     // The points without this file: those of the parts before the first that is written in it.
     let before: u32 =
         lab.sheet.parts.iter().take_while(|part| !part.files.contains(last)).map(lab::Part::points).sum();
@@ -200,10 +193,10 @@ fn broken(lab: &Lab, whole: &Tree) -> Vec<Made> {
 fn solved(lab: &Lab, last: &str) -> Result<Tree> {
     let mut files = Tree::new();
     for file in &lab.sheet.student_files {
-        let own = tree::read_file(&lab.folder.path.join(file))?;
-        let text = own.text().with_context(|| format!("{file} is no text"))?;
-        let mut text = regions::starter(text, |region| region.part.as_str() <= last)
-            .map_err(|faults| anyhow::anyhow!("{file}: {}; next: cargo course check", faults[0]))?;
+        let mut text = regions::starter(&files::read(&lab.folder.path.join(file))?, |region| {
+            region.part.as_str() <= last
+        })
+        .map_err(|faults| anyhow::anyhow!("{file}: {}; next: cargo course check", faults[0]))?;
         for (task, instead) in &lab.sheet.until {
             text = text.replace(&format!("todo!(\"{task}\")"), instead);
         }
@@ -214,16 +207,11 @@ fn solved(lab: &Lab, last: &str) -> Result<Tree> {
 
 /// The files of a tree that students may change.
 fn own_files(lab: &Lab, tree: &Tree) -> Tree {
-    let paths = lab.sheet.student_files.iter().map(|file| format!("{}/{file}", lab.folder.name));
-    paths.filter_map(|path| Some((path.clone(), tree.get(&path)?.clone()))).collect()
+    lab.student_paths().filter_map(|path| Some((path.clone(), tree.get(&path)?.clone()))).collect()
 }
 
 fn in_students_files(lab: &Lab, bug: &Bug) -> bool {
-    bug.inner_package().is_none()
-        && bug.files.iter().all(|path| {
-            let file = path.strip_prefix(&format!("{}/", lab.folder.name));
-            file.is_some_and(|file| lab.sheet.student_files.iter().any(|own| own == file))
-        })
+    bug.inner_package().is_none() && bug.files.iter().all(|path| lab.student_paths().any(|own| own == *path))
 }
 
 /// The solution with one of the lab's bugs.

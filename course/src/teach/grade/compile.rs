@@ -80,7 +80,6 @@ impl Drop for JobServer {
 #[derive(Deserialize)]
 struct Diagnostic {
     level: String,
-    #[serde(default)]
     rendered: Option<String>,
     #[serde(default)]
     spans: Vec<Span>,
@@ -97,17 +96,8 @@ struct Span {
 }
 
 impl Compiler<'_> {
-    /// Compiles everything that the tests need; returns the errors, when it does not compile.
-    pub fn build(&self) -> Result<Vec<Complaint>> {
-        self.all(false)
-    }
-
-    /// Only checks whether it would compile, which is quicker.
-    pub fn check(&self) -> Result<Vec<Complaint>> {
-        self.all(true)
-    }
-
-    fn all(&self, only_check: bool) -> Result<Vec<Complaint>> {
+    /// Compiles everything that the tests need; returns the errors, when it does not compile. `only_check` writes no programs, which is quicker.
+    pub fn build(&self, only_check: bool) -> Result<Vec<Complaint>> {
         for call in [&self.plan.library].into_iter().chain(&self.plan.program).chain([&self.plan.tests]) {
             let complaints = self.call(call, only_check)?;
             if !complaints.is_empty() {
@@ -119,23 +109,19 @@ impl Compiler<'_> {
 
     fn call(&self, call: &Call, only_check: bool) -> Result<Vec<Complaint>> {
         let sysroot = &self.plan.sysroot;
+        let system =
+            ["/usr", "/bin", "/lib", "/lib64", "/etc/ld.so.cache", "/etc/alternatives"].map(Path::new);
+        let seen = system
+            .into_iter()
+            .filter(|path| path.symlink_metadata().is_ok())
+            .chain([&**sysroot, &self.plan.target]);
         let mut mounts: Vec<Mount> =
-            ["/usr", "/bin", "/lib", "/lib64", "/etc/ld.so.cache", "/etc/alternatives"]
-                .iter()
-                .map(|path| Mount { from: path.into(), to: path.into(), writable: false })
-                .filter(|place| place.from.symlink_metadata().is_ok())
-                .collect();
-        for folder in [sysroot, &self.plan.target] {
-            mounts.push(Mount { from: folder.clone(), to: folder.clone(), writable: false });
-        }
+            seen.map(|path| Mount { from: path.into(), to: path.into(), writable: false }).collect();
         mounts.push(self.slot.sources());
         mounts.push(Mount { writable: true, ..self.slot.built() });
         let mut variables: Vec<(String, String)> =
             call.variables.iter().map(|(name, value)| (name.clone(), self.variable(name, value))).collect();
-        variables.extend(
-            [("PATH", "/usr/local/bin:/usr/bin:/bin"), ("HOME", "/tmp"), ("TMPDIR", "/tmp")]
-                .map(|(name, value)| (name.to_owned(), value.to_owned())),
-        );
+        variables.push(("PATH".to_owned(), "/usr/local/bin:/usr/bin:/bin".to_owned()));
         let jobs = JobServer::open(&self.slot.built().from)?;
         variables.push(("MAKEFLAGS".to_owned(), format!("--jobserver-auth=fifo:{}/{JOBS}", self.built())));
         let Ended { end, output, .. } = Confined {
@@ -143,14 +129,14 @@ impl Compiler<'_> {
             arguments: self.arguments(call, only_check),
             variables,
             folder: self.course().into(),
-            isolation: self.slot.isolation(),
+            isolation: self.slot.isolation,
             mounts,
             scratch: vec!["/tmp".into()],
             // The linker reads its own path there. None of the student's code runs.
             processes: true,
             limits: LIMITS,
             root: self.slot.root(),
-            user: self.slot.user(),
+            user: self.slot.user,
         }
         .run(None)?;
         drop(jobs);
@@ -220,25 +206,21 @@ impl Compiler<'_> {
                         || (value.starts_with("extra-filename=") && !is_library);
                     // Optimizing the tests takes many times as long as it saves when each of them runs once.
                     let is_quick = is_tests && value.starts_with("opt-level=");
+                    let value = if is_quick { "opt-level=0".to_owned() } else { value };
                     if !dropped {
-                        out.extend([
-                            "-C".to_owned(),
-                            if is_quick { "opt-level=0".to_owned() } else { value },
-                        ]);
+                        out.extend(["-C".to_owned(), value]);
                     }
                 }
                 "--extern" => {
                     let value = arguments.next().cloned().unwrap_or_default();
                     let own = value.strip_prefix(&format!("{library}=")).map(Path::new);
-                    out.push("--extern".to_owned());
-                    out.push(match own.and_then(Path::file_name) {
-                        Some(file) => {
-                            let file = PathBuf::from(file);
-                            let file = if only_check { file.with_extension("rmeta") } else { file };
-                            format!("{library}={built}/{}", file.display())
-                        }
+                    let moved = |file: &Path| format!("{library}={built}/{}", file.display());
+                    let value = match own.and_then(Path::file_name).map(Path::new) {
+                        Some(file) if only_check => moved(&file.with_extension("rmeta")),
+                        Some(file) => moved(file),
                         None => value,
-                    });
+                    };
+                    out.extend(["--extern".to_owned(), value]);
                 }
                 word if word.starts_with("--json=") => {}
                 word if word.starts_with("--emit=") => {
@@ -274,16 +256,11 @@ fn complaints(text: &str) -> Vec<Complaint> {
         {
             return None;
         }
-        let mut files: Vec<String> = Vec::new();
         let primary = said.spans.iter().filter(|span| span.is_primary);
         let others = said.spans.iter().filter(|span| !span.is_primary);
         let notes = said.children.iter().flat_map(|child| &child.spans);
-        for span in primary.chain(others).chain(notes) {
-            if !files.contains(&span.file_name) {
-                files.push(span.file_name.clone());
-            }
-        }
-        let line = said.spans.iter().find(|span| span.is_primary).map_or(0, |span| span.line_start);
+        let line = primary.clone().next().map_or(0, |span| span.line_start);
+        let files = primary.chain(others).chain(notes).map(|span| span.file_name.clone()).collect();
         Some(Complaint { files, line, text: said.rendered.unwrap_or_default().trim_end().to_owned() })
     };
     text.lines().filter_map(read).collect()

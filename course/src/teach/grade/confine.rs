@@ -5,6 +5,7 @@
 //! namespaces can be made.
 
 use crate::limits::Clock;
+use crate::workspace::files;
 use anyhow::{Context, Result, bail};
 use serde::{Deserialize, Serialize};
 use std::fs;
@@ -90,7 +91,7 @@ pub struct Confined {
     pub program: PathBuf,
     /// Its arguments.
     pub arguments: Vec<String>,
-    /// All of its environment.
+    /// All of its environment, but for `HOME` and `TMPDIR`: both are `/tmp`.
     pub variables: Vec<(String, String)>,
     /// The folder that it starts in.
     pub folder: PathBuf,
@@ -190,9 +191,9 @@ const ITSELF: &str = "/proc/self/exe";
 impl Confined {
     /// Runs it. `secret` is written to its standard input, which is a pipe: once read, the secret is gone.
     pub fn run(&self, secret: Option<&str>) -> Result<Ended> {
-        fs::create_dir_all(&self.root).with_context(|| format!("{} cannot be made", self.root.display()))?;
+        files::make(&self.root)?;
         let report = report_path(&self.root);
-        fs::write(&report, "").with_context(|| format!("{} cannot be written", report.display()))?;
+        files::write(&report, "")?;
         let (output, writer) = io::pipe()?;
         let clock = Clock::start();
         // The command holds the writing ends until it is dropped, at the end of this statement.

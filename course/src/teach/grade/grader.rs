@@ -11,7 +11,7 @@ use super::submissions::Submission;
 use crate::failure::Failure;
 use crate::lab::{Lab, Part, Test};
 use crate::limits::Clock;
-use crate::teach::tree::{File, Tree};
+use crate::teach::tree::{self, File, Tree};
 use anyhow::{Context, Result, bail};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -30,25 +30,16 @@ pub struct Grader<'a> {
     pub starter: &'a Tree,
     /// The isolation of submissions.
     pub isolation: Isolation,
-    /// The resources that tests may use, except their time.
+    /// The resources that a test may use, unless it is listed below.
     pub limits: Limits,
-    /// How long each test may take; `limits` applies to those that are not listed.
-    pub times: BTreeMap<String, Times>,
+    /// The same with the time that each test may take.
+    pub times: BTreeMap<String, Limits>,
     /// How long a test may take after another of the submission was stopped: tests that hang take the time of the others.
-    pub hurried: BTreeMap<String, Times>,
+    pub hurried: BTreeMap<String, Limits>,
     /// How long all tests of a submission may take together.
     pub total: Duration,
     /// The environment of the tests.
     pub variables: Vec<(String, String)>,
-}
-
-/// How long a test may take.
-#[derive(Clone, Copy, Debug)]
-pub struct Times {
-    /// Processor time.
-    pub cpu_ms: u64,
-    /// Time by the wall clock.
-    pub wall_ms: u64,
 }
 
 /// The longest text kept of a failing test's output.
@@ -60,8 +51,8 @@ pub fn with_programs(starter: &Tree, lab: &Lab) -> Result<Tree> {
     let files = lab.test_files();
     for file in &files {
         let path = format!("{}/tests/{file}.rs", lab.folder.name);
-        let text = starter.get(&path).and_then(File::text).with_context(|| format!("{path} is not there"))?;
-        let names = lab.tests().map(|(_, test)| test).filter(|test| test.file == *file);
+        let text = tree::text(starter, &path)?;
+        let names = lab.graded().filter(|test| test.file == *file);
         let names: BTreeSet<&str> = names.map(|test| test.name.as_str()).collect();
         tree.insert(path, harness::module(text, file, &names)?.into());
     }
@@ -73,10 +64,10 @@ pub fn with_programs(starter: &Tree, lab: &Lab) -> Result<Tree> {
 impl Grader<'_> {
     /// Compiles the starter, so that submissions are compiled in half the time.
     pub fn warm_up(&self, slot: &Slot) -> Result<()> {
-        slot.forget_notes()?;
+        tree::remove(&slot.kept_notes())?;
         slot.prepare(self.starter, self.lab)?;
         // An error in the starter is told when it is graded.
-        Compiler { plan: self.plan, lab: self.lab, slot }.build()?;
+        Compiler { plan: self.plan, lab: self.lab, slot }.build(false)?;
         slot.keep_notes()
     }
 
@@ -99,14 +90,22 @@ impl Grader<'_> {
             } else {
                 let is_hurried = marks.iter().any(|mark: &Mark| mark.verdict == Verdict::Stopped);
                 let times = if is_hurried { &self.hurried } else { &self.times };
-                self.run(part, test, slot, &libraries, times.get(&test.name), left)?
+                let limits = *times.get(&test.name).unwrap_or(&self.limits);
+                let wall_ms = limits.wall_ms.min(left.as_millis() as u64);
+                self.run(part, test, slot, &libraries, Limits { wall_ms, ..limits })?
             });
         }
-        let mut marks = Marks::sum(self.lab, &submission.name, marks);
-        marks.notes = submission.notes.clone();
-        marks.broken = broken;
-        marks.millis = u64::try_from(clock.elapsed().as_millis()).unwrap_or(u64::MAX);
-        Ok(marks)
+        Ok(Marks {
+            student: submission.name.clone(),
+            lab: self.lab.folder.name.clone(),
+            points: marks.iter().map(|test| test.points).sum(),
+            possible: self.lab.points(),
+            notes: submission.notes.clone(),
+            broken,
+            tests: marks,
+            millis: clock.elapsed().as_millis() as u64,
+            ..Marks::default()
+        })
     }
 
     /// Compiles the submission. It leaves out functions that do not compile, and where that does not help, replaces the student's file by the
@@ -129,7 +128,7 @@ impl Grader<'_> {
         }
         loop {
             slot.prepare(&self.sources(&files), self.lab)?;
-            let complaints = compiler.build()?;
+            let complaints = compiler.build(false)?;
             let Some(first) = complaints.first() else { break };
             if files.is_empty() {
                 bail!(
@@ -194,7 +193,7 @@ impl Grader<'_> {
             let mut others = files.clone();
             others.remove(file);
             compiler.slot.prepare(&self.sources(&others), self.lab)?;
-            if compiler.check()?.is_empty() {
+            if compiler.build(true)?.is_empty() {
                 return Ok(BTreeSet::from([file.clone()]));
             }
         }
@@ -240,29 +239,19 @@ impl Grader<'_> {
         test: &Test,
         slot: &Slot,
         libraries: &[Mount],
-        time: Option<&Times>,
-        left: Duration,
+        limits: Limits,
     ) -> Result<Mark> {
         let secret = secret()?;
-        let mut limits = self.limits;
-        if let Some(time) = time {
-            limits.cpu_ms = time.cpu_ms;
-            limits.wall_ms = time.wall_ms;
-        }
-        limits.wall_ms = limits.wall_ms.min(u64::try_from(left.as_millis()).unwrap_or(u64::MAX));
         let folder = format!("{COURSE}/{}", self.lab.folder.name);
         let mut mounts = libraries.to_vec();
         mounts.extend([slot.sources(), slot.built()]);
         let mut variables = self.variables.clone();
-        for (name, value) in [
-            ("HOME", "/tmp"),
-            ("TMPDIR", "/tmp"),
+        let own = [
             ("RUST_BACKTRACE", "0"),
-            ("CARGO_MANIFEST_DIR", folder.as_str()),
+            ("CARGO_MANIFEST_DIR", &folder),
             ("CARGO_PKG_NAME", &self.lab.package()),
-        ] {
-            variables.push((name.to_owned(), value.to_owned()));
-        }
+        ];
+        variables.extend(own.map(|(name, value)| (name.to_owned(), value.to_owned())));
         let ended = Confined {
             program: Path::new(BUILT).join(harness::PROGRAM),
             arguments: vec![test.name.clone()],
@@ -272,11 +261,11 @@ impl Grader<'_> {
                 .to_vec(),
             folder: folder.into(),
             processes: false,
-            isolation: slot.isolation(),
+            isolation: slot.isolation,
             mounts,
             limits,
             root: slot.root(),
-            user: slot.user(),
+            user: slot.user,
         }
         .run(Some(&secret))?;
         Ok(mark(part, test, &ended, &secret, &limits))
@@ -315,7 +304,10 @@ fn mark(part: &Part, test: &Test, ended: &Ended, secret: &str, limits: &Limits) 
         End::Exited(code) => {
             mark.said = format!("the program was ended with exit status {code} before its test had returned");
         }
-        End::Signalled(_) => mark.said = end_in_words(&ended.end, limits, &output),
+        End::Signalled(_) if output.contains("has overflowed its stack") => {
+            mark.said = "it called itself until its stack was full".to_owned();
+        }
+        End::Signalled(_) => mark.said = ended.end.in_words(limits),
         End::OutOfTime | End::OutOfCpu | End::OutOfMemory => {
             mark.verdict = Verdict::Stopped;
             mark.said = ended.end.in_words(limits);
@@ -325,14 +317,6 @@ fn mark(part: &Part, test: &Test, ended: &Ended, secret: &str, limits: &Limits) 
         mark.text = format!("{}\n{}", mark.said, mark.text).trim_end().to_owned();
     }
     mark
-}
-
-fn end_in_words(end: &End, limits: &Limits, output: &str) -> String {
-    if output.contains("has overflowed its stack") {
-        "it called itself until its stack was full".to_owned()
-    } else {
-        end.in_words(limits)
-    }
 }
 
 /// Of a long text the end that has the broken rule: debug output may stand before it.

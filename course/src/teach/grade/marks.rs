@@ -1,10 +1,10 @@
 //! The result of a submission: the one model that every output is written from.
 
-use crate::lab::{Lab, Part, Test};
+use crate::lab::{Part, Test};
 use serde::{Deserialize, Serialize};
 
 /// The marks of one submission.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Marks {
     /// The student: the name of the submission.
     pub student: String,
@@ -132,17 +132,9 @@ impl Mark {
 }
 
 impl Marks {
-    /// The points reached in a part, and those that there are.
-    pub fn of_part(&self, part: &str) -> (u32, u32) {
-        let tests = self.tests.iter().filter(|test| test.part == part);
-        tests.fold((0, 0), |(points, possible), test| (points + test.points, possible + test.possible))
-    }
-
-    /// The letters of the parts, in order.
-    pub fn parts(&self) -> Vec<&str> {
-        let mut parts: Vec<&str> = self.tests.iter().map(|test| test.part.as_str()).collect();
-        parts.dedup();
-        parts
+    /// The points reached in a part.
+    pub fn of_part(&self, part: &str) -> u32 {
+        self.tests.iter().filter(|test| test.part == part).map(|test| test.points).sum()
     }
 
     /// Facts for an instructor beside the points, in a few words.
@@ -154,7 +146,7 @@ impl Marks {
         }
         let stopped = self.tests.iter().filter(|test| test.verdict == Verdict::Stopped).count();
         if stopped > 0 {
-            said.push(format!("{} stopped at a limit", crate::show::count(stopped, "test", "tests")));
+            said.push(format!("{} stopped at a limit", crate::show::count(stopped, "test")));
         }
         let not_run = self.tests.iter().filter(|test| test.verdict == Verdict::NotRun).count();
         if not_run > 0 {
@@ -170,21 +162,5 @@ impl Marks {
             [note, more @ ..] => said.push(format!("{note} (and {} more)", more.len())),
         }
         said.join("; ")
-    }
-
-    /// Sums the points up.
-    pub fn sum(lab: &Lab, student: &str, tests: Vec<Mark>) -> Self {
-        Marks {
-            student: student.to_owned(),
-            lab: lab.folder.name.clone(),
-            points: tests.iter().map(|test| test.points).sum(),
-            possible: lab.points(),
-            notes: Vec::new(),
-            broken: Vec::new(),
-            tests,
-            first_seed: None,
-            digest: String::new(),
-            millis: 0,
-        }
     }
 }

@@ -24,14 +24,14 @@ mod write;
 use crate::graded::PROPTEST_KEEPS_NOTHING;
 use crate::lab::{self, Lab};
 use crate::limits::{self, Clock};
-use crate::show;
 use crate::teach::tree::{self, Tree};
 use crate::teach::{bugs, manifest, prebuilt, starter};
 use crate::times::MULTIPLE;
-use crate::workspace::Workspace;
+use crate::workspace::{Workspace, files};
+use crate::{running, show};
 use anyhow::{Context, Result, bail};
 use confine::{Isolation, Limits};
-use grader::{Grader, Times};
+use grader::Grader;
 use marks::Marks;
 use plan::Plan;
 use simnet::text::warn;
@@ -42,7 +42,6 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 use submissions::Submission;
 use uploads::Upload;
@@ -119,7 +118,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let entries = uploads::all(submissions)?;
     let lab = choose_lab(workspace, args.lab.as_deref(), &entries)?;
     let first_seed = args.seeds.as_deref().map(seeds::read).transpose()?;
-    fs::create_dir_all(&args.out).with_context(|| format!("{} cannot be made", args.out.display()))?;
+    files::make(&args.out)?;
     let isolation = Isolation::find(args.in_container.is_some())?;
     if isolation == Isolation::Container {
         let kept = [&workspace.root, submissions, &args.out].into_iter().chain(&args.seeds);
@@ -187,8 +186,8 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let solution = solution(&grader, &base, &common)?;
     let taken: u64 = solution.tests.iter().map(|test| test.millis).sum();
     grader.total = Duration::from_secs(args.total.unwrap_or((taken * u64::from(MULTIPLE) / 1_000).max(120)));
-    grader.times = times(&solution, args.limit, (u64::from(MULTIPLE), 1_000));
-    grader.hurried = times(&solution, args.limit, (u64::from(MULTIPLE) / 2, 1));
+    grader.times = times(&solution, grader.limits, args.limit, (u64::from(MULTIPLE), 1_000));
+    grader.hurried = times(&solution, grader.limits, args.limit, (u64::from(MULTIPLE) / 2, 1));
 
     let jobs = args.jobs.unwrap_or_else(|| {
         std::thread::available_parallelism().map_or(1, |cores| u32::try_from(cores.get()).unwrap_or(1))
@@ -202,10 +201,10 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         common: &common,
     };
     let all = class.grade(&base, jobs)?;
-    let mut page = write::table(&lab, &all);
+    let mut page = write::table::text(&lab, &all.iter().collect::<Vec<_>>());
     page.push_str(&format!(
         "\n{} of lab {} in {}, each test confined in {}\nresults: {}\n",
-        show::count(all.len(), "submission", "submissions"),
+        show::count(all.len(), "submission"),
         lab.short(),
         limits::shown(clock.elapsed()),
         match isolation {
@@ -239,14 +238,10 @@ fn choose_lab(workspace: &Workspace, read: Option<&str>, entries: &[Upload]) -> 
 
 /// The starter of a lab, with the labs that it imports solved; and whether graded tests start its program.
 fn starter_of(workspace: &Workspace, lab: &Lab) -> Result<(Tree, bool)> {
-    let mut solved = starter::Solved::new();
-    for folder in lab::with_imports(workspace, std::slice::from_ref(&lab.folder))? {
-        if folder.name != lab.folder.name {
-            let imported = Lab::load(folder)?;
-            let last = imported.sheet.parts.last().map_or_else(String::new, |part| part.id.clone());
-            solved.insert(imported.folder.name, last);
-        }
-    }
+    let imports = lab::with_imports(workspace, std::slice::from_ref(&lab.folder))?.into_iter();
+    let imports: Vec<String> =
+        imports.filter(|folder| *folder != lab.folder).map(|folder| folder.name).collect();
+    let solved = starter::solved(workspace, &imports)?;
     let (_, mut tree) = starter::derive(workspace, std::slice::from_ref(&lab.folder), &solved)?;
     manifest::edit(&mut tree, "Cargo.toml", manifest::without_debug_information)?;
     let uses_program = !bugs::uses_program(&tree, lab).is_empty();
@@ -271,7 +266,7 @@ fn solution(grader: &Grader, base: &Path, common: &str) -> Result<Marks> {
     let path = base.join("solution.json");
     let files = solved_files(grader.lab)?;
     let digest = digest(&(common, &files));
-    if let Some(known) = write::read_marks(&path).filter(|known| known.digest == digest) {
+    if let Some(known) = files::read_json::<Marks>(&path).filter(|known| known.digest == digest) {
         return Ok(known);
     }
     warn(format_args!("{:>12} the solution itself, which shows how long each test takes", "Grading"));
@@ -300,13 +295,20 @@ fn solution(grader: &Grader, base: &Path, common: &str) -> Result<Marks> {
 }
 
 /// How long each test may take: a multiple of the solution's time, rounded up to a multiple of `unit` milliseconds, or the requested limit.
-fn times(solution: &Marks, limit: Option<u64>, (multiple, unit): (u64, u64)) -> BTreeMap<String, Times> {
+fn times(
+    solution: &Marks,
+    usual: Limits,
+    limit: Option<u64>,
+    (multiple, unit): (u64, u64),
+) -> BTreeMap<String, Limits> {
     let longest = |ms: u64| ms.div_ceil(unit) * unit * multiple;
     let time = |test: &marks::Mark| match limit {
-        Some(seconds) => Times { cpu_ms: seconds * 1_000, wall_ms: seconds * 4_000 },
-        None => {
-            Times { cpu_ms: longest(test.cpu_millis).max(2_000), wall_ms: longest(test.millis).max(10_000) }
-        }
+        Some(seconds) => Limits { cpu_ms: seconds * 1_000, wall_ms: seconds * 4_000, ..usual },
+        None => Limits {
+            cpu_ms: longest(test.cpu_millis).max(2_000),
+            wall_ms: longest(test.millis).max(10_000),
+            ..usual
+        },
     };
     solution.tests.iter().map(|test| (test.test.clone(), time(test))).collect()
 }
@@ -325,37 +327,26 @@ struct Class<'a> {
 impl Class<'_> {
     /// Grades all submissions without a result, several at a time, and writes the results so far after each.
     fn grade(&self, base: &Path, jobs: u32) -> Result<Vec<Marks>> {
-        let next = AtomicUsize::new(0);
-        let failed = AtomicBool::new(false);
+        let slots = (0..jobs)
+            .map(|number| Slot::new(base, number, self.grader.isolation))
+            .collect::<Result<Vec<_>>>()?;
+        let uploads: Vec<(usize, &Upload)> = self.entries.iter().enumerate().collect();
         let done: Mutex<BTreeMap<usize, Marks>> = Mutex::new(BTreeMap::new());
-        let work = |number: u32| -> Result<()> {
-            let slot = Slot::new(base, number, self.grader.isolation)?;
-            while !failed.load(Ordering::Relaxed) {
-                let index = next.fetch_add(1, Ordering::Relaxed);
-                let Some(upload) = self.entries.get(index) else { break };
-                let (marks, known) = self.one(upload, &slot).inspect_err(|_| {
-                    failed.store(true, Ordering::Relaxed);
-                })?;
-                let mut done = done.lock().expect("no worker panics while it writes");
-                warn(format_args!(
-                    "{:>12} {}: {} of {} in {} ({} of {})",
-                    if known { "Known" } else { "Graded" },
-                    upload.student,
-                    marks.points,
-                    marks.possible,
-                    limits::shown(Duration::from_millis(marks.millis)),
-                    done.len() + 1,
-                    self.entries.len()
-                ));
-                done.insert(index, marks);
-                let so_far: Vec<&Marks> = done.values().collect();
-                write::class(self.out, self.grader.lab, &so_far)?;
-            }
-            Ok(())
-        };
-        std::thread::scope(|scope| {
-            let workers: Vec<_> = (0..jobs).map(|number| scope.spawn(move || work(number))).collect();
-            workers.into_iter().try_for_each(|worker| worker.join().expect("a worker returns its errors"))
+        running::side_by_side(&slots, &uploads, |slot, &(index, upload)| {
+            let (marks, known) = self.one(upload, slot)?;
+            let mut done = done.lock().expect("no worker panics while it writes");
+            warn(format_args!(
+                "{:>12} {}: {} of {} in {} ({} of {})",
+                if known { "Known" } else { "Graded" },
+                upload.student,
+                marks.points,
+                marks.possible,
+                limits::shown(Duration::from_millis(marks.millis)),
+                done.len() + 1,
+                self.entries.len()
+            ));
+            done.insert(index, marks);
+            write::class(self.out, self.grader.lab, &done.values().collect::<Vec<_>>())
         })?;
         Ok(done.into_inner().expect("all workers have ended").into_values().collect())
     }
@@ -366,7 +357,7 @@ impl Class<'_> {
         let submission = submissions::read(upload, self.grader.lab, self.given);
         let digest = digest(&(self.common, &submission.notes, &submission.files));
         let folder = write::student_folder(self.out, name);
-        if let Some(known) = write::read_marks(&folder.join("marks.json"))
+        if let Some(known) = files::read_json::<Marks>(&folder.join("marks.json"))
             && known.digest == digest
             && known.student == name
         {

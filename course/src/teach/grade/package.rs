@@ -51,23 +51,17 @@ pub fn write(args: &Args, workspace: &Workspace) -> Result<u8> {
             (files, next)
         }
         Some(Autograder::Github) => {
-            let files =
-                [(".github/points-THE-LAB.py", POINTS), (".github/workflows/points-THE-LAB.yml", WORKFLOW)];
-            let next = "commit it to the repository from which the students' are made";
-            (
-                files
-                    .into_iter()
-                    .map(|(path, text)| (path.replace("THE-LAB", &lab.folder.name), named(text)))
-                    .collect(),
-                next,
-            )
+            let name = &lab.folder.name;
+            let script = (format!(".github/points-{name}.py"), named(POINTS));
+            let workflow = (format!(".github/workflows/points-{name}.yml"), named(WORKFLOW));
+            (Tree::from([script, workflow]), "commit it to the repository from which the students' are made")
         }
         Some(Autograder::Gradescope) | None => return gradescope(args, workspace, &lab),
     };
     files.iter().try_for_each(|(path, file)| tree::write_file(&args.out.join(path), file))?;
     show::out(&format!(
         "wrote {} for lab {} to {out}\n\nnext: {next}\n",
-        show::count(files.len(), "file", "files"),
+        show::count(files.len(), "file"),
         lab.short()
     ));
     Ok(0)
@@ -77,20 +71,14 @@ pub fn write(args: &Args, workspace: &Workspace) -> Result<u8> {
 fn given(workspace: &Workspace, lab: &Lab) -> Result<Tree> {
     let (labs, starter) =
         starter::derive(workspace, std::slice::from_ref(&lab.folder), &starter::Solved::new())?;
-    let students: BTreeSet<String> = labs
-        .iter()
-        .flat_map(|lab| lab.sheet.student_files.iter().map(|file| format!("{}/{file}", lab.folder.name)))
-        .collect();
+    let students: BTreeSet<String> = labs.iter().flat_map(Lab::student_paths).collect();
     let kept = starter.into_iter().filter(|(path, _)| path != "Cargo.lock" && !students.contains(path));
     Ok(kept.map(|(path, file)| (format!("given/{path}"), file)).collect())
 }
 
 /// Writes the package: the scripts, the lab with its imports and the tool, and the file of seeds when there is one.
 fn gradescope(args: &Args, workspace: &Workspace, lab: &Lab) -> Result<u8> {
-    let labs = lab::with_imports(workspace, std::slice::from_ref(&lab.folder))?;
-    let mut folders = vec!["simnet".to_owned(), "course".to_owned()];
-    folders.extend(labs.into_iter().map(|folder| folder.name));
-    let course = slice::read(workspace, &folders)?;
+    let course = slice::read(workspace, std::slice::from_ref(&lab.folder), true)?;
     let mut files: Tree = course.into_iter().map(|(path, file)| (format!("course/{path}"), file)).collect();
     let mut options = format!("--lab {}", lab.short());
     if let Some(path) = &args.seeds {

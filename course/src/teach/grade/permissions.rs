@@ -4,8 +4,8 @@
 //! read the folders with solutions, seeds, other submissions and results.
 
 use crate::teach::tree::{mode, set_mode};
+use crate::workspace::files;
 use anyhow::{Context, Result, bail};
-use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Removes the permissions on files and folders for all but their owner.
@@ -23,7 +23,7 @@ pub fn keep_from_others<'a>(paths: impl Iterator<Item = &'a Path>) -> Result<()>
 
 /// Makes a folder that every user can reach, and returns its absolute path.
 pub fn open_folder(path: &Path) -> Result<PathBuf> {
-    fs::create_dir_all(path).with_context(|| format!("{} cannot be made", path.display()))?;
+    files::make(path)?;
     let path = path.canonicalize()?;
     set_mode(&path, 0o755)?;
     // The files that the tool writes into it must be readable, too.
@@ -55,7 +55,7 @@ mod tests {
     fn solutions_are_shut_and_a_compiler_behind_a_shut_folder_is_refused() {
         let folder = tempfile::tempdir().unwrap();
         let (home, tool) = (folder.path().join("home"), folder.path().join("home/rust"));
-        fs::create_dir_all(&tool).unwrap();
+        files::make(&tool).unwrap();
         set_mode(folder.path(), 0o755).unwrap();
         assert_eq!(open_folder(&tool).unwrap(), tool.canonicalize().unwrap());
         keep_from_others([home.as_path()].into_iter()).unwrap();

@@ -6,12 +6,12 @@
 use super::harness;
 use crate::cargo::{self, Build};
 use crate::lab::Lab;
+use crate::workspace::files;
 use anyhow::{Context, Result, bail};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode, Stdio};
+use std::process::{Command, ExitCode};
 
 /// The variable with the folder for the recorded calls, when cargo starts the tool in place of the compiler.
 const NOTES: &str = "COURSE_GRADE_NOTES";
@@ -67,16 +67,12 @@ pub fn called() -> Option<ExitCode> {
     let compiler = arguments.next()?;
     let arguments: Vec<_> = arguments.collect();
     let words: Vec<String> = arguments.iter().map(|word| word.to_string_lossy().into_owned()).collect();
-    let noted = note(&folder, words);
+    let noted = note(&folder, words).context("the compiler's call could not be noted");
     let done = Command::new(&compiler).args(&arguments).status();
-    Some(match (noted, done) {
-        (Ok(()), Ok(status)) => ExitCode::from(u8::try_from(status.code().unwrap_or(1)).unwrap_or(1)),
-        (Err(error), _) => {
-            eprintln!("the compiler's call could not be noted: {error:#}");
-            ExitCode::FAILURE
-        }
-        (_, Err(error)) => {
-            eprintln!("{}: {error}", compiler.to_string_lossy());
+    Some(match noted.and(done.with_context(|| compiler.display().to_string())) {
+        Ok(status) => ExitCode::from(u8::try_from(status.code().unwrap_or(1)).unwrap_or(1)),
+        Err(error) => {
+            eprintln!("{error:#}");
             ExitCode::FAILURE
         }
     })
@@ -92,9 +88,7 @@ fn note(folder: &Path, arguments: Vec<String>) -> Result<()> {
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
     let variables = variables.filter(|(name, _)| is_told_to_crates(name)).collect();
     let call = Call { name: name.clone(), arguments: arguments.clone(), variables };
-    fs::create_dir_all(folder)?;
-    fs::write(folder.join(format!("{kind}-{name}.json")), serde_json::to_string(&call)?)?;
-    Ok(())
+    files::write(&folder.join(format!("{kind}-{name}.json")), serde_json::to_string(&call)?)
 }
 
 fn kind(arguments: &[String]) -> &'static str {
@@ -123,29 +117,20 @@ impl Plan {
         let edition = version.lines().next().unwrap_or_default().replace([' ', '(', ')'], "_");
         let notes = target.join("notes").join(&lab.folder.name).join(edition);
         let files = lab.test_files();
-        let arguments = lab.building_tests(&files);
-        let read = |kind: &str, name: &str| -> Option<Call> {
-            let text = fs::read_to_string(notes.join(format!("{kind}-{name}.json"))).ok()?;
-            serde_json::from_str(&text).ok()
-        };
-        let complete = || {
-            read("lib", &lab.sheet.topic).is_some()
-                && (!uses_program || read("bin", &lab.sheet.topic).is_some())
-                && files.iter().all(|file| read("test", file).is_some())
-        };
-        if !complete() {
+        let read =
+            |kind: &str, name: &str| files::read_json::<Call>(&notes.join(format!("{kind}-{name}.json")));
+        let is_complete = read("lib", &lab.sheet.topic).is_some()
+            && (!uses_program || read("bin", &lab.sheet.topic).is_some())
+            && files.iter().all(|file| read("test", file).is_some());
+        if !is_complete {
             // Cargo does not rebuild an up-to-date crate, and then there is no call to record.
-            told(Command::new(cargo::program()).current_dir(root).env("CARGO_TARGET_DIR", target).args([
-                "clean",
-                "--offline",
-                "--package",
-                &lab.package(),
-            ]))?;
+            let clean = ["clean", "--offline", "--package", &lab.package()];
+            told(
+                Command::new(cargo::program()).current_dir(root).env("CARGO_TARGET_DIR", target).args(clean),
+            )?;
         }
-        let variables =
-            [(NOTES, notes.as_os_str()), ("RUSTC_WORKSPACE_WRAPPER", std::env::current_exe()?.as_os_str())]
-                .map(|(name, value)| (name.to_owned(), value.to_owned()));
-        let built = Build { root, arguments, target: Some(target), talk: true }.run_with(&variables)?;
+        let variables = [(NOTES, &*notes), ("RUSTC_WORKSPACE_WRAPPER", &std::env::current_exe()?)];
+        let built = Build { root, target: Some(target), talk: true }.tests(lab, &files, &variables)?;
         if !built.ok {
             bail!("the starter of {} does not build; next: cargo course check --starter", lab.folder.name);
         }
@@ -177,8 +162,7 @@ pub fn sysroot(root: &Path) -> Result<PathBuf> {
 
 /// The output of a command.
 fn told(command: &mut Command) -> Result<String> {
-    let done =
-        command.stdin(Stdio::null()).output().with_context(|| format!("{command:?} cannot be started"))?;
+    let done = command.output().with_context(|| format!("{command:?} cannot be started"))?;
     if !done.status.success() {
         bail!("{command:?} ended with {}: {}", done.status, String::from_utf8_lossy(&done.stderr).trim());
     }

@@ -9,6 +9,8 @@
 
 use super::confine::{Confined, End, INNER, Isolation, Limits, Mount, OUTER, PROBE, Report, report_path};
 use crate::limits::Clock;
+use crate::teach::tree;
+use crate::workspace::files;
 use anyhow::{Context, Result, bail};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{CWD, FileType, Mode, makedev, mknodat};
@@ -31,7 +33,7 @@ use std::collections::BTreeMap;
 use std::ffi::CString;
 use std::fs::{self, File};
 use std::io::Write;
-use std::os::unix::fs::{PermissionsExt, symlink};
+use std::os::unix::fs::symlink;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
@@ -168,11 +170,11 @@ fn watch(first: u32, limits: &Limits) -> Result<Option<End>> {
         if clock.elapsed().as_millis() >= u128::from(limits.wall_ms) {
             return Ok(Some(End::OutOfTime));
         }
-        let used = usage(first, page);
-        if used.memory_mb > limits.memory_mb {
+        let tree = tree_of(first);
+        if tree.iter().map(|process| process.resident).sum::<u64>() * page / (1 << 20) > limits.memory_mb {
             return Ok(Some(End::OutOfMemory));
         }
-        if used.cpu_ms > limits.cpu_ms {
+        if tree.iter().map(|process| process.ticks).sum::<u64>() * TICK_MS > limits.cpu_ms {
             return Ok(Some(End::OutOfCpu));
         }
         between = (between * 2).min(Duration::from_millis(40));
@@ -209,32 +211,13 @@ fn tree_of(first: u32) -> Vec<Process> {
             others.push(Process { pid, parent, ticks, resident: fields[21] });
         }
     }
-    let (mut tree, mut others): (Vec<_>, Vec<_>) =
-        others.into_iter().partition(|process| process.pid == first);
+    let mut tree: Vec<Process> = others.extract_if(.., |process| process.pid == first).collect();
     let mut at = 0;
     while let Some(parent) = tree.get(at).map(|process| process.pid) {
         at += 1;
-        let (children, rest): (Vec<_>, Vec<_>) =
-            others.into_iter().partition(|process| process.parent == parent);
-        tree.extend(children);
-        others = rest;
+        tree.extend(others.extract_if(.., |process| process.parent == parent));
     }
     tree
-}
-
-/// The resources in use.
-struct Usage {
-    memory_mb: u64,
-    cpu_ms: u64,
-}
-
-/// The resources that a process and all below it use.
-fn usage(first: u32, page: u64) -> Usage {
-    let tree = tree_of(first);
-    Usage {
-        memory_mb: tree.iter().map(|process| process.resident).sum::<u64>() * page / (1 << 20),
-        cpu_ms: tree.iter().map(|process| process.ticks).sum::<u64>() * TICK_MS,
-    }
 }
 
 /// Ends all processes below this one, and returns when they are gone.
@@ -300,6 +283,7 @@ fn inner(order: Confined) -> Result<()> {
     command
         .args(&order.arguments)
         .env_clear()
+        .envs([("HOME", "/tmp"), ("TMPDIR", "/tmp")])
         .envs(order.variables.iter().map(|(name, value)| (name, value)))
         .current_dir(&order.folder);
     if let Some(user) = order.user {
@@ -336,8 +320,7 @@ fn inside(root: &Path, path: &Path) -> PathBuf {
 
 /// Names for the loopback device.
 fn write_hosts(root: &Path) -> Result<()> {
-    fs::create_dir_all(root.join("etc"))?;
-    Ok(fs::write(root.join("etc/hosts"), "127.0.0.1 localhost\n::1 localhost\n")?)
+    files::write(&root.join("etc/hosts"), "127.0.0.1 localhost\n::1 localhost\n")
 }
 
 /// Makes `order.root` a file system where nothing can be mounted. The compiled files are in it already; the rest is copied once.
@@ -355,7 +338,7 @@ fn fill_root(order: &Confined) -> Result<()> {
             fs::remove_file(&device)?;
             fs::write(&device, "")?;
         }
-        fs::set_permissions(&device, fs::Permissions::from_mode(0o666))?;
+        tree::set_mode(&device, 0o666)?;
     }
     for place in &order.mounts {
         let target = inside(root, &place.to);
@@ -379,11 +362,9 @@ fn fill_root(order: &Confined) -> Result<()> {
 
 /// Makes a folder anew, with these rights.
 fn renew(folder: &Path, mode: u32) -> Result<()> {
-    if folder.exists() {
-        fs::remove_dir_all(folder).with_context(|| format!("{} cannot be emptied", folder.display()))?;
-    }
-    fs::create_dir_all(folder).with_context(|| format!("{} cannot be made", folder.display()))?;
-    Ok(fs::set_permissions(folder, fs::Permissions::from_mode(mode))?)
+    tree::remove(folder)?;
+    files::make(folder)?;
+    tree::set_mode(folder, mode)
 }
 
 /// Builds the file system on `order.root`: empty, except for the files that the order names.
@@ -425,8 +406,7 @@ fn build_root(order: &Confined) -> Result<()> {
 fn bind(place: &Mount, target: &Path, no_devices: bool) -> Result<()> {
     let shown = place.from.display();
     let data = fs::symlink_metadata(&place.from).with_context(|| format!("{shown} cannot be read"))?;
-    let folder = target.parent().map(PathBuf::from).unwrap_or_default();
-    fs::create_dir_all(&folder).with_context(|| format!("{} cannot be made", folder.display()))?;
+    files::make(target.parent().unwrap_or(target))?;
     if data.is_symlink() {
         symlink(fs::read_link(&place.from)?, target)?;
         return Ok(());
@@ -441,20 +421,16 @@ fn bind(place: &Mount, target: &Path, no_devices: bool) -> Result<()> {
     flags.set(MountFlags::NODEV, no_devices);
     flags.set(MountFlags::RDONLY, !place.writable);
     // In a user namespace, a remount must repeat the flags that the machine has locked on the mount.
-    let again = [MountFlags::empty(), MountFlags::NODEV, MountFlags::NOEXEC | MountFlags::NODEV];
-    let mut last = Ok(());
-    for more in again {
-        last = mount_remount(target, flags | more, "");
-        if last.is_ok() {
-            break;
-        }
-    }
-    last.with_context(|| format!("{shown} cannot be protected"))
+    let remount = |more| mount_remount(target, flags | more, "");
+    remount(MountFlags::empty())
+        .or_else(|_| remount(MountFlags::NODEV))
+        .or_else(|_| remount(MountFlags::NOEXEC | MountFlags::NODEV))
+        .with_context(|| format!("{shown} cannot be protected"))
 }
 
 /// Limits that the kernel enforces, for each process.
 fn set_limits(limits: &Limits) -> Result<()> {
-    let mut each = [
+    let each = [
         (Resource::Core, 0),
         (Resource::Cpu, limits.cpu_ms.div_ceil(1_000) + 2),
         (Resource::Fsize, limits.file_mb << 20),
@@ -462,13 +438,9 @@ fn set_limits(limits: &Limits) -> Result<()> {
         (Resource::Nproc, limits.tasks),
         (Resource::As, limits.address_space_mb << 20),
     ];
-    // Where the limit is lower already, it stays.
-    for (resource, most) in &mut each {
-        if let Some(now) = rustix::process::getrlimit(*resource).maximum {
-            *most = now.min(*most);
-        }
-    }
     for (resource, most) in each {
+        // Where the limit is lower already, it stays.
+        let most = rustix::process::getrlimit(resource).maximum.map_or(most, |now| now.min(most));
         // At the first limit of processor time a signal shows why the program ends; at the second the kernel kills it.
         let current = if resource == Resource::Cpu { most.saturating_sub(1) } else { most };
         setrlimit(resource, Rlimit { current: Some(current), maximum: Some(most) })

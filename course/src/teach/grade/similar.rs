@@ -8,12 +8,12 @@
 use super::tokens::{self, Token};
 use super::{Upload, choose_lab, digest, solved_files, submissions, uploads};
 use crate::lab::Lab;
-use crate::teach::starter;
+use crate::teach::{starter, tree};
 use crate::workspace::Workspace;
 use crate::{show, table};
 use anyhow::Result;
 use serde::Serialize;
-use std::cmp::{Ordering, Reverse};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
@@ -88,12 +88,9 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let entries = uploads::all(&args.submissions)?;
     let lab = choose_lab(workspace, args.lab.as_deref(), &entries)?;
     let (_, given) = starter::derive(workspace, std::slice::from_ref(&lab.folder), &starter::Solved::new())?;
-    let inside = format!("{}/", lab.folder.name);
-    let mut skeleton = BTreeSet::new();
-    for (path, file) in given.iter().filter(|(path, _)| path.starts_with(&inside) && path.ends_with(".rs")) {
-        // All pieces, not only the kept ones: which are kept depends on their surroundings.
-        skeleton.extend(all_pieces(path, file.text().unwrap_or_default()).into_keys());
-    }
+    let sources = tree::sources(&given).filter(|(path, _)| path.starts_with(&lab.file("")));
+    // All pieces, not only the kept ones: which are kept depends on their surroundings.
+    let skeleton = sources.flat_map(|(path, text)| in_order(path, text)).map(|(hash, _)| hash).collect();
     let pieces = |files: BTreeMap<String, Vec<u8>>| {
         own(files.iter().map(|(file, bytes)| (&**file, &**bytes)), &skeleton)
     };
@@ -121,7 +118,8 @@ fn found(mut class: BTreeMap<String, Pieces>, solution: Pieces, over: usize) -> 
     class.insert(SOLUTION.to_owned(), solution);
     let known: BTreeSet<(String, String)> = found.iter().map(Pair::names).collect();
     found.extend(pairs(&class, over).into_iter().filter(|pair| !known.contains(&pair.names())));
-    found.sort_by(Pair::order);
+    // Those that share most first.
+    found.sort_by_key(|pair| (Reverse((pair.shared, pair.same_names)), pair.names()));
     found
 }
 
@@ -166,10 +164,6 @@ fn own<'a>(files: impl Iterator<Item = (&'a str, &'a [u8])>, skeleton: &BTreeSet
     pieces
 }
 
-fn all_pieces(file: &str, text: &str) -> Pieces {
-    in_order(file, text).into_iter().collect()
-}
-
 fn in_order(file: &str, text: &str) -> Vec<(String, Piece)> {
     let tokens = tokens::read(text);
     let piece = |run: &[Token]| {
@@ -197,7 +191,7 @@ fn leave_out_common(class: &mut BTreeMap<String, Pieces>) {
     }
 }
 
-/// The pairs that share at least so much, those that share most first.
+/// The pairs that share at least so much.
 fn pairs(class: &BTreeMap<String, Pieces>, over: usize) -> Vec<Pair> {
     let all: Vec<(&String, &Pieces)> = class.iter().filter(|(_, pieces)| pieces.len() >= FEWEST).collect();
     let mut pairs = Vec::new();
@@ -220,19 +214,12 @@ fn pairs(class: &BTreeMap<String, Pieces>, over: usize) -> Vec<Pair> {
             });
         }
     }
-    pairs.sort_by(Pair::order);
     pairs
 }
 
 impl Pair {
     fn names(&self) -> (String, String) {
         (self.one.clone(), self.other.clone())
-    }
-
-    /// Those that share most first.
-    fn order(&self, other: &Pair) -> Ordering {
-        let by = |pair: &Pair| (Reverse((pair.shared, pair.same_names)), pair.names());
-        by(self).cmp(&by(other))
     }
 }
 
@@ -262,7 +249,7 @@ fn longest(both: &[(&Piece, &Piece)]) -> (String, String) {
 }
 
 fn page(lab: &Lab, submissions: usize, pairs: &[Pair], groups: &[Vec<String>], over: u64) -> String {
-    let of = show::count(submissions, "submission", "submissions");
+    let of = show::count(submissions, "submission");
     if pairs.is_empty() {
         return format!("lab {}: no two of {of} share {over} % of what was not given\n", lab.short());
     }
@@ -292,7 +279,7 @@ fn page(lab: &Lab, submissions: usize, pairs: &[Pair], groups: &[Vec<String>], o
         "{}\n{groups}{} of {of} share at least {over} % of what the smaller one has written.\nThe starter is left out, and what most have.\nIt \
          says where to look, not who copied: read both places.\n",
         table::text(&table),
-        show::count(pairs.len(), "pair", "pairs")
+        show::count(pairs.len(), "pair")
     )
 }
 
@@ -308,7 +295,7 @@ mod tests {
     }
 
     fn pieces(text: &str, given: &str) -> Pieces {
-        let skeleton = all_pieces("a.rs", given).into_keys().collect();
+        let skeleton = in_order("a.rs", given).into_iter().map(|(hash, _)| hash).collect();
         own([("a.rs", text.as_bytes())].into_iter(), &skeleton)
     }
 

@@ -5,7 +5,8 @@ use super::grader::secret;
 use crate::lab::Lab;
 use crate::teach::prebuilt;
 use crate::teach::tree::{self, Tree, set_mode};
-use anyhow::{Context, Result};
+use crate::workspace::files;
+use anyhow::Result;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -28,8 +29,10 @@ pub const MOST: u32 = 256;
 /// Where a submission is compiled and tested.
 pub struct Slot {
     folder: PathBuf,
-    user: Option<u32>,
-    isolation: Isolation,
+    /// The user that confined programs run as; none when the tool itself has no more rights than they may have.
+    pub user: Option<u32>,
+    /// The isolation of programs in this slot.
+    pub isolation: Isolation,
 }
 
 impl Slot {
@@ -45,8 +48,7 @@ impl Slot {
     /// Writes the sources anew, and empties the folder for the compiled files.
     pub fn prepare(&self, sources: &Tree, lab: &Lab) -> Result<()> {
         let (sources_folder, built) = (self.sources().from, self.built().from);
-        fs::create_dir_all(&self.folder)
-            .with_context(|| format!("{} cannot be made", self.folder.display()))?;
+        files::make(&self.folder)?;
         #[cfg(unix)]
         if let (Isolation::Container, Some(user)) = (self.isolation, self.user) {
             // Programs of other slots see this folder, but must not see its content.
@@ -58,10 +60,8 @@ impl Slot {
         for folder in ["target", &format!("{}/target", lab.folder.name)] {
             fs::create_dir_all(sources_folder.join(folder))?;
         }
-        if built.exists() {
-            fs::remove_dir_all(&built).with_context(|| format!("{} cannot be emptied", built.display()))?;
-        }
-        fs::create_dir_all(&built).with_context(|| format!("{} cannot be made", built.display()))?;
+        tree::remove(&built)?;
+        files::make(&built)?;
         if self.kept_notes().is_dir() {
             prebuilt::copy_folder(&self.kept_notes(), &built.join(NOTES))?;
         }
@@ -73,16 +73,8 @@ impl Slot {
     }
 
     /// The compiler's notes on the starter, which all slots begin with.
-    fn kept_notes(&self) -> PathBuf {
+    pub fn kept_notes(&self) -> PathBuf {
         self.folder.with_file_name(NOTES)
-    }
-
-    /// Forgets the notes on a starter of before.
-    pub fn forget_notes(&self) -> Result<()> {
-        match fs::remove_dir_all(self.kept_notes()) {
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error.into()),
-            _ => Ok(()),
-        }
     }
 
     /// Keeps the notes on the starter, which was just compiled here.
@@ -101,10 +93,7 @@ impl Slot {
     /// Takes the compiled files away from the user that has compiled them, before the tests run.
     pub fn seal(&self) -> Result<()> {
         // The tests do not need them, and they take room.
-        let notes = self.built().from.join(NOTES);
-        if notes.is_dir() {
-            fs::remove_dir_all(notes)?;
-        }
+        tree::remove(&self.built().from.join(NOTES))?;
         // Elsewhere the folder is mounted read-only for the tests.
         #[cfg(unix)]
         if self.isolation == Isolation::Container {
@@ -150,16 +139,6 @@ impl Slot {
     /// The folder on which a confined program's file system is built.
     pub fn root(&self) -> PathBuf {
         self.folder.join("root")
-    }
-
-    /// The isolation of programs in this slot.
-    pub fn isolation(&self) -> Isolation {
-        self.isolation
-    }
-
-    /// The user that confined programs run as; none when the tool itself has no more rights than they may have.
-    pub fn user(&self) -> Option<u32> {
-        self.user
     }
 }
 

@@ -89,8 +89,7 @@ fn accepted(
         if lab.sheet.student_files.contains(&file) {
             taken.insert(file, bytes);
         } else if file.starts_with("src/") && !is_untouched(&file, &bytes) {
-            let given = starter.get(&format!("{}/{file}", lab.folder.name)).and_then(tree::File::text);
-            let Some(given) = given else {
+            let Ok(given) = tree::text(starter, &lab.file(&file)) else {
                 taken.insert(file, bytes);
                 continue;
             };
@@ -143,16 +142,14 @@ fn by_name(
                 continue;
             }
         };
-        match taken.get(&file) {
-            Some((other, by, _)) if *other >= number => {
-                notes.push(format!("{path} was passed over: {by} was taken"))
+        if let Some((other, by, _)) = taken.get(&file) {
+            if *other >= number {
+                notes.push(format!("{path} was passed over: {by} was taken"));
+                continue;
             }
-            Some((_, by, _)) => {
-                notes.push(format!("{by} was passed over: {path} was taken"));
-                taken.insert(file, (number, path, bytes));
-            }
-            None => drop(taken.insert(file, (number, path, bytes))),
+            notes.push(format!("{by} was passed over: {path} was taken"));
         }
+        taken.insert(file, (number, path, bytes));
     }
     let named: Vec<String> = taken
         .iter()
@@ -239,25 +236,18 @@ fn is_wanted(path: &str) -> bool {
 
 /// The files of code in an upload.
 fn found(upload: &Upload, labs: &[Lab]) -> Result<Found> {
-    let [path] = upload.paths.as_slice() else {
-        let mut all = Found::default();
-        for path in &upload.paths {
-            alone(path, &mut all)?;
+    let path = match upload.paths.as_slice() {
+        [path] if path.is_symlink() => {
+            bail!("it is a link, and links are not followed; next: put what it leads to in its place")
         }
-        return Ok(all);
+        [path] if path.is_dir() => path,
+        [path] if archive::is_archive(&name_of(path)) => return archive::read(path, &is_wanted),
+        paths => {
+            let mut all = Found::default();
+            paths.iter().try_for_each(|path| alone(path, &mut all))?;
+            return Ok(all);
+        }
     };
-    if path.is_symlink() {
-        bail!("it is a link, and links are not followed; next: put what it leads to in its place");
-    }
-    let file = name_of(path);
-    if !path.is_dir() {
-        if archive::is_archive(&file) {
-            return archive::read(path, &is_wanted);
-        }
-        let mut one = Found::default();
-        alone(path, &mut one)?;
-        return Ok(one);
-    }
     let mut walk = Walk::default();
     walk.folder(path, "", 0)?;
     let is_own = |path: &String| {

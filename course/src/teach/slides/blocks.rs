@@ -59,11 +59,8 @@ pub fn read<'a>(events: Vec<Event<'a>>, sections: &[Section]) -> Vec<Block<'a>> 
             }
             Event::Start(Tag::List(first)) => blocks.push(Block::List(first, items(inside(&mut events)))),
             Event::Start(tag @ Tag::Table(_)) => {
-                let end = tag.to_end();
-                let mut table = vec![Event::Start(tag)];
-                table.extend(inside(&mut events));
-                table.push(Event::End(end));
-                blocks.push(Block::Table(table));
+                let (end, rows) = (Event::End(tag.to_end()), inside(&mut events));
+                blocks.push(Block::Table([vec![Event::Start(tag)], rows, vec![end]].concat()));
             }
             Event::Start(Tag::CodeBlock(kind)) => {
                 let language = match kind {
@@ -82,12 +79,9 @@ pub fn read<'a>(events: Vec<Event<'a>>, sections: &[Section]) -> Vec<Block<'a>> 
                     let summary = rest.split("</summary>").next().unwrap_or_default().to_owned();
                     let is_end =
                         |event: &Event| matches!(event, Event::Html(markup) if markup.contains("</details>"));
-                    let folded: Vec<Event> = events.by_ref().take_while(|event| !is_end(event)).collect();
+                    let mut folded: Vec<Event> = events.by_ref().take_while(|event| !is_end(event)).collect();
                     // The end of the fold is a block of its own, which has just begun.
-                    let folded = folded
-                        .into_iter()
-                        .filter(|event| !matches!(event, Event::Start(Tag::HtmlBlock)))
-                        .collect();
+                    folded.retain(|event| !matches!(event, Event::Start(Tag::HtmlBlock)));
                     blocks.push(Block::Folded { summary, inside: folded });
                 }
             }
@@ -116,13 +110,8 @@ fn inside<'a>(events: &mut impl Iterator<Item = Event<'a>>) -> Vec<Event<'a>> {
 
 fn items(events: Vec<Event<'_>>) -> Vec<Vec<Event<'_>>> {
     let mut events = events.into_iter();
-    let mut items = Vec::new();
-    while let Some(event) = events.next() {
-        if let Event::Start(Tag::Item) = event {
-            items.push(inside(&mut events));
-        }
-    }
-    items
+    // A list has nothing but items.
+    std::iter::from_fn(|| events.next().map(|_| inside(&mut events))).collect()
 }
 
 /// Events as HTML.
@@ -134,7 +123,7 @@ pub fn html_of<'a>(events: impl IntoIterator<Item = Event<'a>>) -> String {
 
 /// The sentences of a paragraph. A full stop within bold words or a link ends none.
 pub fn sentences<'a>(text: &[Event<'a>]) -> Vec<Vec<Event<'a>>> {
-    let mut found: Vec<Vec<Event>> = vec![Vec::new()];
+    let (mut found, mut open) = (Vec::new(), Vec::new());
     let mut depth = 0_usize;
     let is_end = |text: &str| text.ends_with(['.', '?', '!']);
     for event in text {
@@ -143,29 +132,26 @@ pub fn sentences<'a>(text: &[Event<'a>]) -> Vec<Vec<Event<'a>>> {
             Event::End(_) => depth -= 1,
             _ => {}
         }
-        let last = found.last_mut().expect("there is always one");
         match event {
             Event::Text(words) if depth == 0 => {
                 let mut rest = &**words;
                 while let Some(at) = next_end(rest) {
                     let (sentence, more) = rest.split_at(at);
-                    found
-                        .last_mut()
-                        .expect("there is always one")
-                        .push(Event::Text(sentence.to_owned().into()));
-                    found.push(Vec::new());
+                    open.push(Event::Text(sentence.to_owned().into()));
+                    found.push(std::mem::take(&mut open));
                     rest = more.trim_start();
                 }
-                found.last_mut().expect("there is always one").push(Event::Text(rest.to_owned().into()));
+                open.push(Event::Text(rest.to_owned().into()));
             }
             Event::SoftBreak
-                if depth == 0 && matches!(last.last(), Some(Event::Text(words)) if is_end(words)) =>
+                if depth == 0 && matches!(open.last(), Some(Event::Text(words)) if is_end(words)) =>
             {
-                found.push(Vec::new());
+                found.push(std::mem::take(&mut open));
             }
-            event => last.push(event.clone()),
+            event => open.push(event.clone()),
         }
     }
+    found.push(open);
     found.retain(|sentence| {
         sentence.iter().any(|event| !matches!(event, Event::Text(words) if words.trim().is_empty()))
     });

@@ -4,7 +4,7 @@ use super::blocks::{Block, html_of, length, sentences};
 use super::figures;
 use crate::markup::escaped;
 use anyhow::Result;
-use pulldown_cmark::Event;
+use pulldown_cmark::{Event, TagEnd};
 
 /// A slide.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -61,14 +61,9 @@ pub fn slides(
     let mut deck = Deck::default();
     let mut blocks = blocks.into_iter().peekable();
     while let Some(block) = blocks.next() {
-        if let Block::Heading { level, title } = &block {
-            deck.begin(*level, title);
-            continue;
-        }
-        if !deck.is_told {
-            continue;
-        }
         match block {
+            Block::Heading { level, title } => deck.begin(level, &title),
+            _ if !deck.is_told => {}
             Block::Text(text) if matches!(blocks.peek(), Some(Block::Folded { summary, .. }) if summary == "Answer") => {
                 if let Some(Block::Folded { inside, .. }) = blocks.next() {
                     deck.question(&html_of(text), inside);
@@ -90,18 +85,14 @@ pub fn slides(
             Block::Code { .. } => {}
             Block::Picture(file) => {
                 if let Some(run) = figures::picture(&read(&file)?, page) {
-                    deck.alone(&run, String::new());
+                    deck.alone("", &run, String::new());
                 }
             }
             Block::List(first, items) => deck.list(first, items),
             Block::Table(table) => {
-                let rows = table
-                    .iter()
-                    .filter(|event| matches!(event, Event::End(pulldown_cmark::TagEnd::TableRow)))
-                    .count();
+                let rows = table.iter().filter(|event| matches!(event, Event::End(TagEnd::TableRow))).count();
                 deck.add(&html_of(table), 2 * (rows + 2), "");
             }
-            Block::Heading { .. } => {}
         }
     }
     deck.end();
@@ -186,23 +177,19 @@ impl Deck {
     }
 
     /// A slide that has only this.
-    fn alone(&mut self, html: &str, notes: String) {
+    fn alone(&mut self, class: &'static str, html: &str, notes: String) {
         self.end();
         let mut slide = self.slide();
         if let Some(below) = self.below.take() {
             (slide.above, slide.title) = (slide.title, below);
         }
-        self.slides.push(Slide { body: html.to_owned(), notes, ..slide });
+        self.slides.push(Slide { class, body: html.to_owned(), notes, ..slide });
     }
 
     fn text(&mut self, text: Vec<Event<'_>>) {
         let notes = format!("<p>{}</p>\n", html_of(text.clone()));
-        if is_aside(&text) {
-            self.open.notes.push_str(&notes);
-            return;
-        }
         let shown = first_sentences(&text);
-        if shown.is_empty() {
+        if is_aside(&text) || shown.is_empty() {
             self.open.notes.push_str(&notes);
             return;
         }
@@ -213,11 +200,10 @@ impl Deck {
     fn list(&mut self, first: Option<u64>, items: Vec<Vec<Event<'_>>>) {
         for (place, item) in (0..).zip(items) {
             let size = 2 * length(&item).div_ceil(LETTERS) + 1;
-            let begin = match first {
-                Some(first) => format!("<ol start=\"{}\">", first + place),
-                None => "<ul>".to_owned(),
+            let (begin, end) = match first {
+                Some(first) => (format!("<ol start=\"{}\">", first + place), "</ol>"),
+                None => ("<ul>".to_owned(), "</ul>"),
             };
-            let end = if first.is_some() { "</ol>" } else { "</ul>" };
             self.add(&format!("{begin}<li>{}</li>{end}", html_of(item)), size, "");
         }
     }
@@ -238,38 +224,25 @@ impl Deck {
         if length(&after) > 0 {
             body.push_str(&format!("<p class=\"step\">{}</p>\n", html_of(after)));
         }
-        self.alone(&body, notes);
+        self.alone("", &body, notes);
     }
 
     /// A question, whose answer is the next step.
     fn question(&mut self, question: &str, answer: Vec<Event<'_>>) {
         let answer = html_of(answer);
         let question = question.trim_start_matches("<p>").trim_end_matches("</p>");
-        self.alone(
-            &format!("<p>{question}</p>\n<div class=\"step\">{answer}</div>\n"),
-            format!("{answer}\n"),
-        );
-        if let Some(slide) = self.slides.last_mut() {
-            slide.class = "question";
-        }
+        let body = format!("<p>{question}</p>\n<div class=\"step\">{answer}</div>\n");
+        self.alone("question", &body, format!("{answer}\n"));
     }
 }
 
 /// The first sentences of a paragraph, but not one that only names files.
 fn first_sentences<'a>(text: &[Event<'a>]) -> Vec<Event<'a>> {
-    let names_files = |sentence: &Vec<Event>| {
-        let words: usize = sentence
-            .iter()
-            .map(|event| {
-                if let Event::Text(words) = event {
-                    words.chars().filter(|letter| letter.is_alphabetic()).count()
-                } else {
-                    0
-                }
-            })
-            .sum();
-        words <= "and".len()
+    let letters = |event: &Event| match event {
+        Event::Text(words) => words.matches(char::is_alphabetic).count(),
+        _ => 0,
     };
+    let names_files = |sentence: &Vec<Event>| sentence.iter().map(letters).sum::<usize>() <= "and".len();
     let most = if length(text) <= SHORT { SHORT } else { SHOWN };
     let mut shown: Vec<Event> = Vec::new();
     for sentence in sentences(text).into_iter().skip_while(names_files) {

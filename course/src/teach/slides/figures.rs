@@ -43,20 +43,17 @@ pub fn picture(svg: &str, page: Option<&str>) -> Option<String> {
     let title =
         svg.split("<title>").nth(1).and_then(|rest| rest.split("</title>").next()).unwrap_or_default();
     let encoded: String = svg.bytes().map(percent).collect();
+    let image = format!("src=\"data:image/svg+xml,{encoded}\" alt=\"{}\"", short(title, 200));
     if cuts.len() == 1 {
-        return Some(format!(
-            "<img class=\"whole\" src=\"data:image/svg+xml,{encoded}\" alt=\"{}\">\n",
-            short(title, 200)
-        ));
+        return Some(format!("<img class=\"whole\" {image}>\n"));
     }
     let cuts: Vec<String> = cuts.iter().map(usize::to_string).collect();
     let explore = page.map_or_else(String::new, |page| {
         format!("<p class=\"explore\"><a href=\"{0}\" target=\"_blank\">what each node knows at each step</a></p>\n", escaped(page))
     });
+    let cuts = cuts.join(" ");
     Some(format!(
-        "<div class=\"run\" data-width=\"{width}\" data-cuts=\"{}\"><img src=\"data:image/svg+xml,{encoded}\" alt=\"{}\"></div>\n{explore}",
-        cuts.join(" "),
-        short(title, 200)
+        "<div class=\"run\" data-width=\"{width}\" data-cuts=\"{cuts}\"><img {image}></div>\n{explore}"
     ))
 }
 

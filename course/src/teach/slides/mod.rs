@@ -7,19 +7,18 @@ mod blocks;
 mod deck;
 mod figures;
 
-use crate::book::chapters::{self, Chapter};
+use crate::book::chapters;
 use crate::book::links::Places;
 use crate::book::render;
 use crate::lab::Lab;
 use crate::markup::escaped;
 use crate::teach::{named_labs, pictures};
-use crate::workspace::Workspace;
+use crate::workspace::{Workspace, files};
 use crate::{picture, show};
 use anyhow::{Context, Result};
 use deck::Slide;
 use simnet::page::Explained;
 use simnet::text;
-use std::io::Write;
 use std::path::PathBuf;
 
 /// The command line of `slides`.
@@ -44,20 +43,19 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let out = args.out.clone().unwrap_or_else(|| workspace.target().join("slides"));
     let labs = named_labs(workspace, &args.labs, |lab| lab.folder.path.join("README.md").is_file())?;
     let chapters = chapters::all(workspace)?;
+    let places = Places { root: &workspace.root, chapters: &chapters };
+    let read = |file: &str| Ok(text::read(workspace.root.join(file))?);
     for lab in &labs {
-        let file = format!("{}/README.md", lab.folder.name);
+        let file = lab.file("README.md");
         let chapter = chapters.iter().find(|chapter| chapter.file == file);
         let chapter = chapter.with_context(|| format!("{file} is not there, and slides are made of it"))?;
-        let page = if args.explore && lab.sheet.picture.is_some() {
-            Some(explored(workspace, lab, &out)?)
-        } else {
-            None
-        };
-        let slides = slides(workspace, &chapters, chapter, page.as_deref())?;
+        let named = lab.sheet.picture.as_ref().filter(|_| args.explore);
+        let page = named.map(|experiment| explored(workspace, lab, experiment, &out)).transpose()?;
+        let (events, _) = render::events(chapter, &places);
+        let slides = deck::slides(blocks::read(events, &chapter.sections), page.as_deref(), &read)?;
         let path = out.join(format!("{}.html", lab.folder.name));
-        text::write(&path, |to| to.write_all(html(chapter.title(), &slides).as_bytes()))
-            .with_context(|| format!("{} cannot be written", path.display()))?;
-        show::out(&format!("{}: {}\n", workspace.shown(&path), show::count(slides.len(), "slide", "slides")));
+        files::write(&path, html(chapter.title(), &slides))?;
+        show::out(&format!("{}: {}\n", workspace.shown(&path), show::count(slides.len(), "slide")));
     }
     show::out(
         "next: open it in a browser; → goes on, n shows the notes, s opens them in a window of their own\n",
@@ -66,30 +64,12 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 }
 
 /// Writes the page of the run that the handout shows, and returns its name.
-fn explored(workspace: &Workspace, lab: &Lab, out: &std::path::Path) -> Result<String> {
+fn explored(workspace: &Workspace, lab: &Lab, experiment: &str, out: &std::path::Path) -> Result<String> {
     let (trace, _) = pictures::recorded(workspace, lab)?;
     let name = format!("{}-run.html", lab.folder.name);
-    let replay = format!(
-        "cargo course run {} --experiment {}/{}",
-        lab.short(),
-        lab.folder.name,
-        lab.sheet.picture.as_deref().unwrap_or_default()
-    );
+    let replay = format!("cargo course run {} --experiment {}", lab.short(), lab.file(experiment));
     picture::write_page(&Explained::of(&trace).replayed_by(&replay), &out.join(&name))?;
     Ok(name)
-}
-
-/// The slides of a handout.
-fn slides(
-    workspace: &Workspace,
-    chapters: &[Chapter],
-    chapter: &Chapter,
-    page: Option<&str>,
-) -> Result<Vec<Slide>> {
-    let places = Places { root: &workspace.root, chapters };
-    let (events, _) = render::events(chapter, &places);
-    let read = |file: &str| text::read(workspace.root.join(file)).map_err(Into::into);
-    deck::slides(blocks::read(events, &chapter.sections), page, &read)
 }
 
 /// The whole file.

@@ -16,7 +16,7 @@ pub fn grades(lab: &Lab, all: &[&Marks]) -> String {
             marks.points.to_string(),
             marks.possible.to_string(),
         ];
-        fields.extend(lab.sheet.parts.iter().map(|part| marks.of_part(&part.id).0.to_string()));
+        fields.extend(lab.sheet.parts.iter().map(|part| marks.of_part(&part.id).to_string()));
         fields.push(marks.remark());
         out.push_str(&line(&fields));
     }

@@ -28,7 +28,7 @@ fn value(lab: &Lab, marks: &Marks, most: usize) -> Value {
         .tests
         .iter()
         .map(|test| {
-            let file = lab.test(&test.test).map(|known| format!("{}/tests/{}.rs", marks.lab, known.file));
+            let file = lab.test(&test.test).map(|known| lab.file_of(known));
             json!({
                 "name": test.test,
                 "status": if test.passed() { "pass" } else { "fail" },

@@ -5,10 +5,9 @@ use serde_json::{Value, json};
 
 /// The object that `run_autograder` leaves in `/autograder/results/results.json`.
 pub fn value(marks: &Marks) -> Value {
-    let parts = marks.parts();
     let mut tests = Vec::new();
-    for (number, part) in (1..).zip(&parts) {
-        for (place, test) in (1..).zip(marks.tests.iter().filter(|test| test.part == *part)) {
+    for (number, part) in (1..).zip(marks.tests.chunk_by(|one, next| one.part == next.part)) {
+        for (place, test) in (1..).zip(part) {
             tests.push(json!({
                 "score": test.points,
                 "max_score": test.possible,
@@ -18,7 +17,7 @@ pub fn value(marks: &Marks) -> Value {
                 "number": format!("{number}.{place}"),
                 "output": if test.passed() { &test.proves } else { &test.text },
                 "output_format": "text",
-                "tags": [format!("part {part}")],
+                "tags": [format!("part {}", test.part)],
                 "visibility": "visible",
             }));
         }

@@ -16,7 +16,7 @@ mod github;
 mod gradescope;
 mod junit;
 mod page;
-mod table;
+pub mod table;
 
 use super::marks::Marks;
 use crate::lab::Lab;
@@ -24,11 +24,6 @@ use anyhow::{Context, Result};
 use serde_json::json;
 use std::fs;
 use std::path::{Path, PathBuf};
-
-/// The table of the class.
-pub fn table(lab: &Lab, all: &[Marks]) -> String {
-    table::text(lab, &all.iter().collect::<Vec<_>>())
-}
 
 /// Writes the results of the whole class.
 pub fn class(out: &Path, lab: &Lab, all: &[&Marks]) -> Result<()> {
@@ -62,11 +57,6 @@ pub fn student(folder: &Path, lab: &Lab, marks: &Marks) -> Result<()> {
 /// Writes the marks themselves.
 pub fn write_marks(path: &Path, marks: &Marks) -> Result<()> {
     put(path, &lines(marks)?)
-}
-
-/// Reads earlier marks; an unreadable file counts as none.
-pub fn read_marks(path: &Path) -> Option<Marks> {
-    serde_json::from_str(&fs::read_to_string(path).ok()?).ok()
 }
 
 fn lines(value: &impl serde::Serialize) -> Result<String> {

@@ -19,18 +19,9 @@ pre { background: #f4f4f1; padding: .8rem; overflow-x: auto; font-size: 13px; li
 /// The whole page. All text of the submission is shown as text.
 pub fn text(lab: &Lab, marks: &Marks) -> String {
     let mut out = HEAD.to_owned();
-    let title = format!("Lab {}: {}", lab.short(), lab.sheet.title);
-    out.push_str(&format!(
-        "<title>{0}, {1}</title>\n<h1>{0}</h1>\n",
-        escaped(&title),
-        escaped(&marks.student)
-    ));
-    out.push_str(&format!(
-        "<p><b>{}</b>: {} of {} points</p>\n",
-        escaped(&marks.student),
-        marks.points,
-        marks.possible
-    ));
+    let (title, student) = (escaped(&lab.title()), escaped(&marks.student));
+    out.push_str(&format!("<title>{title}, {student}</title>\n<h1>{title}</h1>\n"));
+    out.push_str(&format!("<p><b>{student}</b>: {} of {} points</p>\n", marks.points, marks.possible));
     if !marks.notes.is_empty() {
         let notes: String = marks.notes.iter().map(|note| format!("<li>{}\n", escaped(note))).collect();
         out.push_str(&format!("<ul>\n{notes}</ul>\n"));

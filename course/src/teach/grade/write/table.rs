@@ -14,7 +14,7 @@ pub fn text(lab: &Lab, all: &[&Marks]) -> String {
     let mut table = table::headed(&headings.iter().map(String::as_str).collect::<Vec<_>>());
     for marks in all {
         let mut row = vec![plain(&marks.student)];
-        row.extend(lab.sheet.parts.iter().map(|part| marks.of_part(&part.id).0.to_string()));
+        row.extend(lab.sheet.parts.iter().map(|part| marks.of_part(&part.id).to_string()));
         row.extend([marks.points.to_string(), plain(&marks.remark())]);
         table.add_row(row);
     }

@@ -5,6 +5,7 @@ mod exam;
 mod graded;
 mod handout;
 mod hints;
+mod ladder;
 mod packages;
 mod parts;
 mod sheet;
@@ -100,6 +101,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         handout::check(&mut linter, folder)?;
         let Some(lab) = load(&mut linter, folder) else { continue };
         sheet::check(&mut linter, &lab);
+        ladder::check(&mut linter, &lab);
         graded::check(&mut linter, &lab)?;
         solution::check(&mut linter, &lab)?;
         hints::check(&mut linter, &lab)?;

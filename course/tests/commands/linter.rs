@@ -81,6 +81,23 @@ fn the_sheet_agrees_with_the_folder_and_the_tests() {
 }
 
 #[test]
+fn table_of_labs_agrees_with_the_sheets() {
+    let course = Fixture::new();
+    let check = |row: &str| {
+        let head = "| lab | about | parts | graded tests | hours |\n|---|---|---|---|---|";
+        course.write("README.md", &format!("{head}\n{row}\n"));
+        course.course(&["check"])
+    };
+    let row = |numbers: &str| format!("| [01-counter](01-counter/README.md) | it counts | {numbers} |");
+    check(&row("2 | 3 | 1.5")).expect(0, &["nothing found"]);
+    for wrong in ["12 | 3 | 1.5", "2 | 4 | 1.5", "2 | 3 | 2"] {
+        check(&row(wrong)).expect(1, &["README.md:3\n", "expected  a row that ends with `| 2 | 3 | 1.5 |`"]);
+    }
+    check("| [02-tally](02-tally/README.md) | it counts | 2 | 3 | 1.5 |")
+        .expect(1, &["a table of labs without 01-counter"]);
+}
+
+#[test]
 fn regions_are_valid_and_where_they_belong() {
     let counter = "01-counter/src/counter.rs";
     finds(

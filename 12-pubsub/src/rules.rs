@@ -73,7 +73,7 @@ pub mod situation {
 type Last = (u64, u64);
 
 /// The rules, over one run.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Rules {
     offers: BTreeMap<NodeId, (Name, Offer)>,
     requests: BTreeMap<NodeId, (Name, Request)>,
@@ -114,20 +114,8 @@ impl Rules {
         let requests = (0..).zip(roles.subscribers());
         let requests =
             requests.map(|(place, node)| (node, (roles.topic(place), roles.request(place)))).collect();
-        Rules {
-            offers,
-            requests,
-            way: roles.way,
-            ring: (roles.directory == Kind::Chord).then(RingRules::default),
-            watch: None,
-            heard: BTreeMap::new(),
-            epochs: BTreeMap::new(),
-            arrived: BTreeMap::new(),
-            owners: BTreeMap::new(),
-            leaders: BTreeMap::new(),
-            led: BTreeMap::new(),
-            groups: BTreeMap::new(),
-        }
+        let ring = (roles.directory == Kind::Chord).then(RingRules::default);
+        Rules { offers, requests, way: roles.way, ring, ..Rules::default() }
     }
 
     fn told(

@@ -26,7 +26,7 @@ pub mod situation {
 
 /// Watches both rules over one run. A node whose answer is lost counts as dead, and such a ring may fall apart until it is whole again: meanwhile nothing
 /// is judged.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Rules {
     /// How many nodes must be there before the first rule holds.
     founders: usize,
@@ -44,14 +44,7 @@ pub struct Rules {
 impl Rules {
     /// The rules of a ring that begins with so many founders.
     pub fn new(founders: usize) -> Self {
-        Rules {
-            founders,
-            holds: false,
-            seen: BTreeMap::new(),
-            crashed: BTreeSet::new(),
-            stored: BTreeSet::new(),
-            asked: BTreeMap::new(),
-        }
+        Rules { founders, ..Rules::default() }
     }
 
     /// A living node that was taken for dead is not what the rules are about.

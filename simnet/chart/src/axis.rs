@@ -40,6 +40,11 @@ impl Scale {
 }
 
 impl Axis {
+    /// A linear axis whose marks are numbers.
+    fn new(from: f64, to: f64, marks: Vec<f64>, says: String) -> Self {
+        Axis { from, to, marks, words: Vec::new(), scale: Scale::Linear, says }
+    }
+
     /// An axis on which all of these values can be told apart. There is at least one.
     pub fn of_values(mut values: Vec<f64>, says: String) -> Self {
         values.sort_unstable_by(f64::total_cmp);
@@ -71,14 +76,7 @@ impl Axis {
             .find(|step| (to - from) / step <= 10.0);
         let step = step.unwrap_or(to - from);
         let marks = (from / step).ceil() as i64..=(to / step).floor() as i64;
-        Axis {
-            from,
-            to,
-            marks: marks.map(|mark| mark as f64 * step).collect(),
-            words: Vec::new(),
-            scale: Scale::Linear,
-            says,
-        }
+        Axis::new(from, to, marks.map(|mark| mark as f64 * step).collect(), says)
     }
 
     /// A mark for each of these words, at 0, 1, 2, …
@@ -92,16 +90,8 @@ impl Axis {
     pub fn at(values: &[f64], says: String) -> Self {
         let (least, most) = (values.first().copied().unwrap_or(0.0), values.last().copied().unwrap_or(1.0));
         let room = if most > least { (most - least) * 0.04 } else { 1.0 };
-        let word = |value: &f64| value.to_string();
-        let words = values.iter().map(word).collect();
-        Axis {
-            from: least - room,
-            to: most + room,
-            marks: values.to_vec(),
-            words,
-            scale: Scale::Linear,
-            says,
-        }
+        let words = values.iter().map(f64::to_string).collect();
+        Axis { words, ..Axis::new(least - room, most + room, values.to_vec(), says) }
     }
 
     /// Both are above 0.

@@ -108,13 +108,8 @@ impl OpenOptions {
                 }
                 Ok(Some(file))
             }
-            None if here.disk.is_folder(&path) => {
-                if writes {
-                    Err(ErrorKind::IsADirectory.into())
-                } else {
-                    Ok(None)
-                }
-            }
+            None if here.disk.is_folder(&path) && writes => Err(ErrorKind::IsADirectory.into()),
+            None if here.disk.is_folder(&path) => Ok(None),
             None if self.create || self.create_new => {
                 let file = here.disk.new_file();
                 change(here, Change::Link { path, file });

@@ -4,7 +4,6 @@ use super::address::{self, own};
 use super::here::{self, Here};
 use super::stack::{Connection, Key};
 use crate::node::NodeId;
-use std::fmt;
 use std::future::poll_fn;
 use std::io::{Error, ErrorKind, IoSlice, Result};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -154,10 +153,9 @@ impl TcpStream {
             Ok::<_, Error>(TcpStream { life: here.stack.life, key, local: local(here, peer, mine), peer })
         })?;
         poll_fn(|context| {
-            stream.with(|connection| match connection.tcp.error() {
-                Some(error) => Poll::Ready(Err(error)),
-                None if connection.tcp.is_open() => Poll::Ready(Ok(())),
-                None => connection.writer.add(context.waker()),
+            stream.with(|connection| match connection.tcp.unbroken() {
+                Ok(()) if !connection.tcp.is_open() => connection.writer.add(context.waker()),
+                ended => Poll::Ready(ended),
             })
         })
         .await?;
@@ -371,7 +369,7 @@ writes!(TcpStream: self => self, tcp::WriteHalf<'_>: self => self.0, tcp::OwnedW
 
 /// The halves of a [`TcpStream`].
 pub mod tcp {
-    use super::{Arc, Result, SocketAddr, TcpStream, fmt};
+    use super::{Arc, Result, SocketAddr, TcpStream};
 
     /// The reading half of a borrowed stream.
     #[derive(Debug)]
@@ -405,16 +403,9 @@ pub mod tcp {
     }
 
     /// Two halves are not of the same stream.
-    #[derive(Debug)]
+    #[derive(Debug, thiserror::Error)]
+    #[error("tried to reunite halves that are not from the same socket")]
     pub struct ReuniteError(pub OwnedReadHalf, pub OwnedWriteHalf);
-
-    impl fmt::Display for ReuniteError {
-        fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            f.write_str("tried to reunite halves that are not from the same socket")
-        }
-    }
-
-    impl std::error::Error for ReuniteError {}
 
     impl OwnedReadHalf {
         /// Puts the halves together again.

@@ -57,31 +57,13 @@ impl Packet {
     }
 
     pub(super) fn synced(number: u64) -> Self {
-        Packet {
-            kind: Kind::Synced,
-            from: 0,
-            to: 0,
-            window: 0,
-            connection: 0,
-            at: number,
-            ack: 0,
-            bytes: Vec::new(),
-        }
+        Packet { kind: Kind::Synced, at: number, ..Packet::datagram(0, 0, Vec::new()) }
     }
 
     /// The answer to a packet of a connection that this node does not have.
     pub(super) fn refusal(&self) -> Self {
         let Packet { from, to, connection, .. } = *self;
-        Packet {
-            kind: Kind::Rst,
-            from: to,
-            to: from,
-            window: 0,
-            connection,
-            at: 0,
-            ack: 0,
-            bytes: Vec::new(),
-        }
+        Packet { kind: Kind::Rst, connection, ..Packet::datagram(to, from, Vec::new()) }
     }
 }
 
@@ -134,12 +116,8 @@ impl Serialize for Packet {
         if !serializer.is_human_readable() {
             Packet::serialize(self, serializer)
         } else if IS_COMPARED.get() {
-            serializer.collect_str(&format_args!(
-                "port {} to {}: {}",
-                self.from,
-                self.to,
-                self.bytes.escape_ascii()
-            ))
+            let Packet { from, to, bytes, .. } = self;
+            serializer.collect_str(&format_args!("port {from} to {to}: {}", bytes.escape_ascii()))
         } else {
             serializer.collect_str(self)
         }

@@ -139,20 +139,24 @@ impl Stack {
         }
     }
 
-    /// A port that nobody has. The first differs from life to life: the other end may still have a connection of the last one.
-    fn free_port(&self, is_free: impl Fn(&Self, u16) -> bool) -> Result<u16> {
+    /// The port `wanted`, or for 0 any that nobody has. The first of these differs from life to life: the other end may still have a connection of
+    /// the last one.
+    fn free_port(&self, wanted: u16, is_taken: &dyn Fn(&u16) -> bool) -> Result<u16> {
+        if wanted != 0 {
+            return if is_taken(&wanted) { Err(ErrorKind::AddrInUse.into()) } else { Ok(wanted) };
+        }
         let given = u64::from(u16::MAX - GIVEN) + 1;
         let mut ports = (0..given).map(|next| GIVEN + (self.number().wrapping_add(next) % given) as u16);
         ports
-            .find(|port| is_free(self, *port))
+            .find(|port| !is_taken(port))
             .ok_or_else(|| Error::new(ErrorKind::AddrInUse, "all ports are in use"))
     }
 
     /// Asks a node for a connection.
     pub fn connect(&mut self, peer: NodeId, port: u16) -> Result<Key> {
-        let mine = self.free_port(|stack, mine| {
-            !stack.links.contains_key(&(peer, mine, port)) && !stack.listeners.contains_key(&mine)
-        })?;
+        let is_taken =
+            |mine: &u16| self.links.contains_key(&(peer, *mine, port)) || self.listeners.contains_key(mine);
+        let mine = self.free_port(0, &is_taken)?;
         let asked = self.number();
         Ok(self.add(Tcp::asking(), (peer, mine, port), asked, asked, true))
     }
@@ -202,14 +206,7 @@ impl Stack {
 
     /// Opens a port for connections; `0` is any.
     pub fn listen(&mut self, port: u16, is_local: bool) -> Result<u16> {
-        let port = if port == 0 {
-            self.free_port(|stack, port| !stack.listeners.contains_key(&port))?
-        } else {
-            port
-        };
-        if self.listeners.contains_key(&port) {
-            return Err(ErrorKind::AddrInUse.into());
-        }
+        let port = self.free_port(port, &|port| self.listeners.contains_key(port))?;
         self.listeners.insert(port, Listener { is_local, ..Listener::default() });
         Ok(port)
     }
@@ -247,14 +244,7 @@ impl Stack {
 
     /// Opens a port for datagrams; `0` is any.
     pub fn bind(&mut self, port: u16, is_local: bool) -> Result<u16> {
-        let port = if port == 0 {
-            self.free_port(|stack, port| !stack.mailboxes.contains_key(&port))?
-        } else {
-            port
-        };
-        if self.mailboxes.contains_key(&port) {
-            return Err(ErrorKind::AddrInUse.into());
-        }
+        let port = self.free_port(port, &|port| self.mailboxes.contains_key(port))?;
         // The next socket gets another port, as on Linux: late answers to this one do not reach it.
         self.keys += 1;
         self.mailboxes.insert(port, Mailbox { is_local, ..Mailbox::default() });
@@ -360,14 +350,11 @@ impl Stack {
     pub fn alarm(&mut self, now: u64) {
         while let Some(Reverse((at, key))) = self.due.peek().copied().filter(|Reverse((at, _))| *at <= now) {
             self.due.pop();
-            let Some(connection) =
-                self.connections.get_mut(&key).filter(|connection| connection.due == Some(at))
-            else {
-                continue;
-            };
-            connection.due = None;
-            connection.tcp.alarm(now);
-            self.settle(key);
+            if let Some(connection) = self.connections.get_mut(&key).filter(|known| known.due == Some(at)) {
+                connection.due = None;
+                connection.tcp.alarm(now);
+                self.settle(key);
+            }
         }
     }
 
@@ -402,14 +389,12 @@ impl Stack {
         while let Some((_, key)) = self.left.front().copied().filter(|(until, _)| *until <= now) {
             self.left.pop_front();
             // A program may have accepted it since.
-            let Some(connection) = self.connections.get(&key).filter(|connection| connection.is_left())
-            else {
-                continue;
-            };
-            if self.links.get(&connection.link) == Some(&key) {
-                self.links.remove(&connection.link);
+            if let Some(connection) = self.connections.get(&key).filter(|connection| connection.is_left()) {
+                if self.links.get(&connection.link) == Some(&key) {
+                    self.links.remove(&connection.link);
+                }
+                self.connections.remove(&key);
             }
-            self.connections.remove(&key);
         }
     }
 

@@ -4,7 +4,7 @@
 
 use super::packet::{Kind, Packet};
 use std::collections::{BTreeMap, VecDeque};
-use std::io::{Error, ErrorKind, Result};
+use std::io::{ErrorKind, Result};
 
 /// The most bytes of a packet: what Ethernet carries.
 const SEGMENT: usize = 1_460;
@@ -20,9 +20,10 @@ const SHORTEST_US: u64 = 200_000;
 const LONGEST_US: u64 = 120_000_000;
 const MOST_RESENDS: u32 = 15;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum State {
     /// This end has asked for the connection.
+    #[default]
     Asking,
     /// This end has agreed to it, and waits for the other's first packet.
     Agreeing,
@@ -32,7 +33,7 @@ enum State {
 }
 
 /// One end of a connection. Each byte of a stream has a number, from 0; its end has the next one.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Tcp {
     state: State,
     /// The bytes written and not acknowledged yet. The first has the number `acked`.
@@ -77,40 +78,12 @@ pub(super) struct Tcp {
 impl Tcp {
     /// The end that asks for a connection.
     pub fn asking() -> Self {
-        Tcp::new(State::Asking)
+        Tcp { told_room: BUFFER as u64, again: true, ..Tcp::default() }
     }
 
     /// The end that was asked, and agrees.
     pub fn agreeing() -> Self {
-        Tcp::new(State::Agreeing)
-    }
-
-    fn new(state: State) -> Self {
-        Tcp {
-            state,
-            unacked: VecDeque::new(),
-            acked: 0,
-            written: 0,
-            is_closed: false,
-            next: 0,
-            allowed: 0,
-            unread: VecDeque::new(),
-            expected: 0,
-            early: BTreeMap::new(),
-            ends_at: None,
-            told: 0,
-            told_room: BUFFER as u64,
-            owes_ack: false,
-            ack_at: None,
-            again: true,
-            resend_at: None,
-            resends: 0,
-            lost_before: 0,
-            timed: None,
-            round_trip_us: 0,
-            deviation_us: 0,
-            is_abandoned: false,
-        }
+        Tcp { state: State::Agreeing, ..Tcp::asking() }
     }
 
     /// Whether both ends have agreed.
@@ -167,10 +140,9 @@ impl Tcp {
 
     /// Takes bytes to be sent, as many as there is room for. `None` asks to wait.
     pub fn write(&mut self, bytes: &[u8]) -> Result<Option<usize>> {
-        match self.state {
-            State::Broken(kind) => return Err(kind.into()),
-            _ if self.is_closed => return Err(ErrorKind::BrokenPipe.into()),
-            _ => {}
+        self.unbroken()?;
+        if self.is_closed {
+            return Err(ErrorKind::BrokenPipe.into());
         }
         let room = (BUFFER - self.unacked.len()).min(bytes.len());
         if room == 0 && !bytes.is_empty() {
@@ -184,10 +156,7 @@ impl Tcp {
     /// Ends the stream to the other end. The other direction stays open.
     pub fn close(&mut self) -> Result<()> {
         self.is_closed = true;
-        match self.state {
-            State::Broken(kind) => Err(kind.into()),
-            _ => Ok(()),
-        }
+        self.unbroken()
     }
 
     /// The program has dropped this end. What it has written is still delivered, unless it left bytes unread: then the connection breaks.
@@ -215,12 +184,9 @@ impl Tcp {
         (self.again, self.owes_ack, self.resend_at, self.ack_at) = (false, false, None, None);
     }
 
-    /// The error of a connection that did not come about.
-    pub fn error(&self) -> Option<Error> {
-        match self.state {
-            State::Broken(kind) => Some(kind.into()),
-            _ => None,
-        }
+    /// Fails with the error of a connection that is broken, or did not come about.
+    pub fn unbroken(&self) -> Result<()> {
+        if let State::Broken(kind) = self.state { Err(kind.into()) } else { Ok(()) }
     }
 
     /// Tells the other end of this connection, as it seems to have forgotten it.
@@ -230,10 +196,7 @@ impl Tcp {
 
     /// When [`alarm`](Tcp::alarm) wants to be called.
     pub fn due(&self) -> Option<u64> {
-        match (self.ack_at, self.resend_at) {
-            (Some(ack), Some(resend)) => Some(ack.min(resend)),
-            (ack, resend) => ack.or(resend),
-        }
+        self.ack_at.into_iter().chain(self.resend_at).min()
     }
 
     /// Time has passed.

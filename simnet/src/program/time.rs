@@ -194,19 +194,10 @@ impl Drop for Sleep {
 
 /// Errors of this module.
 pub mod error {
-    use std::fmt;
-
     /// A [`timeout`](super::timeout) has ended.
-    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+    #[error("deadline has elapsed")]
     pub struct Elapsed(pub(super) ());
-
-    impl fmt::Display for Elapsed {
-        fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            f.write_str("deadline has elapsed")
-        }
-    }
-
-    impl std::error::Error for Elapsed {}
 }
 
 impl From<error::Elapsed> for io::Error {

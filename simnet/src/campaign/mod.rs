@@ -13,7 +13,7 @@ use crate::patience;
 use crate::process::{Observe, Process};
 pub use crate::random::parse_seed;
 use crate::scenario::{End, Scenario, Script};
-use crate::sim::{Item, Results, Run, Sim};
+use crate::sim::{IN_CAMPAIGN, Item, Run, Sim};
 use crate::tally::Count;
 use crate::text;
 use crate::trace::Trace;
@@ -22,6 +22,7 @@ use shrink::{Budget, Shrunk, shrink};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::io::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -94,6 +95,17 @@ pub(crate) enum Way {
     Scripted(Arc<Script>),
 }
 
+impl Way {
+    fn drive<P: Process>(&self, sim: Sim<P>) -> Sim<P> {
+        match self {
+            Way::Chance => sim,
+            Way::Logged => sim.logging(),
+            Way::Without(items) => sim.without(items),
+            Way::Scripted(script) => sim.scripted(script),
+        }
+    }
+}
+
 impl Trial {
     /// The trial of a seed, recorded or not, with nothing left out.
     pub fn new(seed: u64, record: bool) -> Self {
@@ -102,13 +114,7 @@ impl Trial {
 
     /// The run of this trial.
     pub fn sim<P: Observe>(&self, cluster: &Cluster<P>) -> Sim<P> {
-        let sim = Sim::new(self.seed, cluster);
-        let sim = match &self.way {
-            Way::Chance => sim,
-            Way::Logged => sim.logging(),
-            Way::Without(items) => sim.without(items),
-            Way::Scripted(script) => sim.scripted(script),
-        };
+        let sim = self.way.drive(Sim::new(self.seed, cluster));
         if self.record { sim.recording(true).recording_views() } else { sim }
     }
 }
@@ -144,19 +150,26 @@ pub struct Report {
 }
 
 impl Report {
-    fn add(&mut self, sim: &Results<'_>) {
-        self.marks.add(sim.marks);
-        if let (None, Some(what)) = (sim.violation, sim.unknown) {
-            self.unknown.push((sim.seed, what.to_string()));
+    /// The report of one attempt at a seed.
+    fn of(seed: u64, attempted: &Attempted) -> Self {
+        let (violation, run) = match attempted {
+            Ok(sim) => (sim.results().violation, Some(sim.results())),
+            Err(violation) => (Some(violation), None),
+        };
+        let failures =
+            Vec::from_iter(violation.map(|violation| Failure { seed, violation: violation.clone() }));
+        let Some(run) = run else { return Report { seeds: 1, failures, ..Report::default() } };
+        let unknown = run.unknown.filter(|_| violation.is_none());
+        Report {
+            seeds: 1,
+            failures,
+            unknown: Vec::from_iter(unknown.map(|what| (run.seed, what.to_string()))),
+            marks: run.marks.clone(),
+            faults: run.tally.faults().clone(),
+            messages: run.tally.by_name(),
+            events: run.events,
+            virtual_us: run.now.as_micros(),
         }
-        for (kind, count) in sim.tally.faults() {
-            *self.faults.entry(kind).or_default() += count;
-        }
-        for (name, count) in sim.tally.by_name() {
-            *self.messages.entry(name).or_default() += count;
-        }
-        self.events += sim.events;
-        self.virtual_us += sim.now.as_micros();
     }
 
     fn merge(&mut self, other: Report) {
@@ -199,6 +212,9 @@ impl fmt::Display for Report {
 /// A test of one seed, without the lab's types.
 type Test<'a> = &'a (dyn Fn(&Trial) -> Box<dyn Run> + Sync);
 
+/// The run of a trial, or the panic of the test's own code.
+type Attempted = Result<Box<dyn Run>, Violation>;
+
 /// Many seeds of one test.
 pub struct Campaign<'a> {
     id: TestId,
@@ -208,11 +224,13 @@ pub struct Campaign<'a> {
     must_reach: Vec<(u64, &'static str)>,
     must_fire: Vec<&'static str>,
     settings: Settings,
+    threads: usize,
+    /// How long a failure may be explained.
+    explaining: Duration,
     progress: Option<&'a (dyn Fn(u64, u64) + Sync)>,
 }
 
 /// The settings of a campaign from the environment.
-#[derive(Clone, Debug, Default)]
 struct Settings {
     /// `SIMNET_SEEDS`: how many seeds.
     seeds: Option<u64>,
@@ -226,9 +244,6 @@ struct Settings {
     scenario: Option<PathBuf>,
     /// `SIMNET_KEPT=0`: do not try the kept failures first, keep none, and shorten none.
     forget: bool,
-    threads: Option<usize>,
-    /// How long a failure may be explained.
-    explaining: Duration,
 }
 
 /// How long a failing run is recorded, shortened and drawn, at most. The rule and the seed are known before.
@@ -250,8 +265,6 @@ impl Settings {
             trace: std::env::var_os("SIMNET_TRACE").map(PathBuf::from),
             scenario: std::env::var_os("SIMNET_SCENARIO").map(PathBuf::from),
             forget: std::env::var("SIMNET_KEPT").is_ok_and(|kept| kept == "0"),
-            threads: None,
-            explaining: EXPLAINING,
         }
     }
 }
@@ -259,14 +272,15 @@ impl Settings {
 impl<'a> Campaign<'a> {
     /// A campaign of 200 seeds, unless [`Campaign::seeds`] or `SIMNET_SEEDS` sets another number.
     pub fn new(id: TestId) -> Self {
-        let settings = Settings::from_environment();
         Campaign {
             id,
             seeds: 200,
             shard: Shard::WHOLE,
             must_reach: Vec::new(),
             must_fire: Vec::new(),
-            settings,
+            settings: Settings::from_environment(),
+            threads: std::thread::available_parallelism().map_or(1, usize::from),
+            explaining: EXPLAINING,
             progress: None,
             command: None,
         }
@@ -303,14 +317,14 @@ impl<'a> Campaign<'a> {
 
     /// Uses so many threads instead of all cores. The report is the same.
     pub fn threads(mut self, threads: usize) -> Self {
-        self.settings.threads = Some(threads.max(1));
+        self.threads = threads.max(1);
         self
     }
 
     /// Explains a failure within this time, instead of [`EXPLAINING`].
     #[doc(hidden)]
     pub fn explaining(mut self, most: Duration) -> Self {
-        self.settings.explaining = most;
+        self.explaining = most;
         self
     }
 
@@ -339,7 +353,7 @@ impl<'a> Campaign<'a> {
     }
 
     pub(crate) fn explore_test(&self, trial: Test<'_>) -> Report {
-        self.sweep(self.count(), false, trial)
+        self.sweep(false, trial)
     }
 
     /// Runs the seeds up to the first that breaks a rule. Failures of earlier runs come first.
@@ -359,7 +373,7 @@ impl<'a> Campaign<'a> {
             return self.run_one(seed, trial);
         }
         self.try_kept(trial);
-        let report = self.sweep(self.count(), true, trial);
+        let report = self.sweep(true, trial);
         if let Some(failure) = report.failures.first() {
             self.keep(failure.seed);
             panic!("{}", self.explain(failure, Some(self.place(failure.seed) + 1), trial));
@@ -381,12 +395,6 @@ impl<'a> Campaign<'a> {
         }
     }
 
-    /// Puts the findings of several threads in the order of their seeds.
-    fn sort(&self, report: &mut Report) {
-        report.failures.sort_by_key(|failure| self.place(failure.seed));
-        report.unknown.sort();
-    }
-
     /// How many seeds come before this one.
     fn place(&self, seed: u64) -> u64 {
         seed.wrapping_sub(self.settings.first)
@@ -397,23 +405,25 @@ impl<'a> Campaign<'a> {
     }
 
     fn run_one(&self, seed: u64, trial: Test<'_>) -> Report {
-        let mut report = Report { seeds: 1, ..Report::default() };
-        match attempt(trial, Trial::new(seed, self.settings.trace.is_some())) {
-            Ok(sim) => {
-                if let (Some(path), Some(trace)) = (&self.settings.trace, sim.trace(&self.id.lab)) {
-                    write_trace(&trace, path)
-                        .unwrap_or_else(|error| panic!("could not write {}: {error}", path.display()));
-                }
-                if let Some(violation) = sim.results().violation {
-                    let failure = Failure { seed, violation: violation.clone() };
-                    panic!("{}", self.explain(&failure, None, trial));
-                }
-                report.add(&sim.results());
-                self.check_known(&report);
-            }
-            Err(violation) => panic!("{}", self.explain(&Failure { seed, violation }, None, trial)),
+        let attempted = attempt(trial, Trial::new(seed, self.settings.trace.is_some()));
+        if let Ok(sim) = &attempted {
+            self.traced(&**sim);
         }
+        let report = Report::of(seed, &attempted);
+        if let Some(failure) = report.failures.first() {
+            panic!("{}", self.explain(failure, None, trial));
+        }
+        self.check_known(&report);
         report
+    }
+
+    /// The trace of a recorded run, which is also written where `SIMNET_TRACE` says.
+    fn traced(&self, sim: &dyn Run) -> Option<Trace> {
+        let trace = sim.trace(&self.id.lab)?;
+        if let Some(to) = &self.settings.trace {
+            write_trace(&trace, to).unwrap_or_else(|why| panic!("could not write {}: {why}", to.display()));
+        }
+        Some(trace)
     }
 
     /// Runs a kept schedule, in the place of the seed it is from.
@@ -422,24 +432,19 @@ impl<'a> Campaign<'a> {
         let text = text::read(path).unwrap_or_else(|error| panic!("{error}; expected a scenario"));
         let scenario = Scenario::read(&text).unwrap_or_else(|error| panic!("{shown}: {error}"));
         let way = Way::Scripted(Arc::new(scenario.script.clone()));
-        let sim = match attempt(trial, Trial { seed: scenario.seed, record: true, way }) {
-            Ok(sim) => sim,
-            Err(violation) => panic!("{violation}\n  scenario: {shown}"),
-        };
+        let sim = attempt(trial, Trial { seed: scenario.seed, record: true, way })
+            .unwrap_or_else(|violation| panic!("{violation}\n  scenario: {shown}"));
+        let results = sim.results();
         // A test of several campaigns has clusters of several kinds; the schedule is one of these.
-        if sim.results().names != scenario.nodes {
+        if results.names != scenario.nodes {
             return Report { seeds: 1, ..Report::default() };
         }
-        let trace = sim.trace(&self.id.lab);
-        if let (Some(to), Some(trace)) = (&self.settings.trace, &trace) {
-            write_trace(trace, to)
-                .unwrap_or_else(|error| panic!("could not write {}: {error}", to.display()));
-        }
-        let said = match sim.results().end_of_script() {
-            End::Held if sim.results().unknown.is_some() => {
-                panic!("unknown: {}\n  scenario: {shown}", sim.results().unknown.unwrap_or_default())
-            }
-            End::Held => return Report { seeds: 1, ..Report::default() },
+        let trace = self.traced(&*sim);
+        let said = match results.end_of_script() {
+            End::Held => match results.unknown {
+                Some(what) => panic!("unknown: {what}\n  scenario: {shown}"),
+                None => return Report { seeds: 1, ..Report::default() },
+            },
             End::Broken(violation) => violation.to_string(),
             End::Deviated(deviation) => deviation.to_string(),
         };
@@ -447,16 +452,13 @@ impl<'a> Campaign<'a> {
         panic!("{said}\n  scenario: {shown}\n\n{}", picture.unwrap_or_default())
     }
 
-    fn sweep(&self, seeds: u64, stop_at_first: bool, trial: Test<'_>) -> Report {
+    fn sweep(&self, stop_at_first: bool, trial: Test<'_>) -> Report {
+        let seeds = self.count();
         let next = AtomicU64::new(0);
         let done = AtomicU64::new(0);
         // No seed above the lowest failure is started, and every one below it is finished, so that the report names the lowest.
         let lowest = AtomicU64::new(u64::MAX);
         let total = Mutex::new(Report::default());
-        let threads = self
-            .settings
-            .threads
-            .unwrap_or_else(|| std::thread::available_parallelism().map_or(1, usize::from));
         let work = || {
             let mut mine = Report::default();
             loop {
@@ -466,18 +468,11 @@ impl<'a> Campaign<'a> {
                     break;
                 }
                 let seed = self.settings.first.wrapping_add(place);
-                let failed = match attempt(trial, Trial::new(seed, false)) {
-                    Ok(sim) => {
-                        mine.add(&sim.results());
-                        sim.results().violation.cloned()
-                    }
-                    Err(violation) => Some(violation),
-                };
-                mine.seeds += 1;
-                if let Some(violation) = failed {
+                let report = Report::of(seed, &attempt(trial, Trial::new(seed, false)));
+                if !report.failures.is_empty() {
                     lowest.fetch_min(place, Ordering::Relaxed);
-                    mine.failures.push(Failure { seed, violation });
                 }
+                mine.merge(report);
                 let done = done.fetch_add(1, Ordering::Relaxed) + 1;
                 if let Some(progress) = self.progress {
                     progress(done, self.shard.len(seeds));
@@ -485,13 +480,15 @@ impl<'a> Campaign<'a> {
             }
             total.lock().expect("no thread panics while it adds its report").merge(mine);
         };
-        if threads == 1 {
+        if self.threads == 1 {
             work();
         } else {
-            std::thread::scope(|scope| (0..threads).for_each(|_| drop(scope.spawn(work))));
+            std::thread::scope(|scope| (0..self.threads).for_each(|_| drop(scope.spawn(work))));
         }
         let mut report = total.into_inner().expect("all threads have ended");
-        self.sort(&mut report);
+        // The findings of several threads are in no order.
+        report.failures.sort_by_key(|failure| self.place(failure.seed));
+        report.unknown.sort();
         if stop_at_first {
             report.failures.truncate(1);
         }
@@ -516,22 +513,16 @@ impl<'a> Campaign<'a> {
         if report.seeds < self.seeds {
             return;
         }
-        let missed: Vec<String> = self
-            .must_reach
-            .iter()
-            .map(|(times, mark)| (times, mark, report.marks.count(mark)))
-            .filter(|(times, _, count)| count < times)
-            .map(|(times, mark, count)| match count {
-                0 => (*mark).to_string(),
-                _ => format!("{mark} ({count} times instead of {times})"),
-            })
-            .collect();
-        let idle: Vec<String> = self
-            .must_fire
-            .iter()
-            .filter(|kind| !report.faults.contains_key(*kind))
-            .map(|kind| (*kind).to_string())
-            .collect();
+        let mut missed = Vec::new();
+        for &(times, mark) in &self.must_reach {
+            match report.marks.count(mark) {
+                count if count >= times => {}
+                0 => missed.push(mark.to_string()),
+                count => missed.push(format!("{mark} ({count} times instead of {times})")),
+            }
+        }
+        let idle = self.must_fire.iter().filter(|kind| !report.faults.contains_key(*kind));
+        let idle: Vec<String> = idle.map(ToString::to_string).collect();
         if !missed.is_empty() || !idle.is_empty() {
             let list = |what: &[String]| if what.is_empty() { "none".to_string() } else { what.join(", ") };
             panic!(
@@ -548,13 +539,9 @@ impl<'a> Campaign<'a> {
     /// A failure as text: the rule, the seed and the replay first, then what [`EXPLAINING`] leaves time for.
     fn explain(&self, failure: &Failure, tried: Option<u64>, trial: Test<'_>) -> String {
         let tried = tried.map(|here| self.tried(here)).unwrap_or_default();
-        let mut text = format!(
-            "{}\n  seed: {}{tried}\n  replay: {}\n",
-            failure.violation,
-            failure.seed,
-            self.replay_command(failure.seed)
-        );
-        patience::at_most(self.settings.explaining, || self.draw(failure, trial, &mut text));
+        let (Failure { seed, violation }, replay) = (failure, self.replay_command(failure.seed));
+        let mut text = format!("{violation}\n  seed: {seed}{tried}\n  replay: {replay}\n");
+        patience::at_most(self.explaining, || self.draw(failure, trial, &mut text));
         text
     }
 
@@ -577,7 +564,6 @@ impl<'a> Campaign<'a> {
         let replay = self.replay_command(failure.seed);
         let mut page = Explained::of(&original).in_test(&self.id.test).replayed_by(&replay);
         let mut drawn = &original;
-        let mut removed = Vec::new();
         if let Some(short) = &shortened {
             let path = folder.join(format!("{name}-short.jsonl"));
             text.push_str(&kept("shortened", &path, write_trace(&short.trace, &path)));
@@ -585,8 +571,7 @@ impl<'a> Campaign<'a> {
                 let path = folder.join(format!("{name}.txt"));
                 text.push_str(&kept("scenario", &path, std::fs::write(&path, scenario.to_string())));
             }
-            removed.push(short.said.clone());
-            page = page.shortened_to(&short.trace, &removed);
+            page = page.shortened_to(&short.trace, std::slice::from_ref(&short.said));
             drawn = &short.trace;
         }
         let path = folder.join(format!("{name}.html"));
@@ -610,9 +595,7 @@ impl<'a> Campaign<'a> {
             first.filter(|seed| *seed != failure.seed).take_while(|_| !patience::has_passed(CHOOSING));
         let broken = [failure.seed].into_iter().chain(others).filter_map(|seed| {
             let sim = attempt(trial, Trial::new(seed, false)).ok()?;
-            let same =
-                sim.results().violation.is_some_and(|violation| violation.rule == failure.violation.rule);
-            same.then(|| (sim.results().events, seed))
+            sim.results().breaks(&failure.violation.rule).then(|| (sim.results().events, seed))
         });
         let mut broken: Vec<_> = broken.collect();
         broken.sort_unstable();
@@ -643,19 +626,14 @@ impl<'a> Campaign<'a> {
         let said = format!("The same rule is broken in a shorter run{whose}: {short}");
         let sim = attempt(trial, Trial { seed, record: true, way: short.way.clone() }).ok()?;
         let trace = sim.trace(&self.id.lab)?;
-        let scenario = short.script().map(|script| {
-            let mut scenario = Scenario {
-                remarks: Vec::new(),
-                lab: Some(self.id.lab.clone()),
-                test: Some(self.id.test.clone()),
-                seed,
-                nodes: trace.header.nodes.clone(),
-                script: (**script).clone(),
-            };
-            if let Some(violation) = sim.results().violation {
-                scenario.remark_on(violation);
-            }
-            scenario
+        let broken = sim.results().violation.map(Violation::to_string).unwrap_or_default();
+        let scenario = short.script().map(|script| Scenario {
+            remarks: broken.lines().map(|line| line.trim_end().to_owned()).collect(),
+            lab: Some(self.id.lab.clone()),
+            test: Some(self.id.test.clone()),
+            seed,
+            nodes: trace.header.nodes.clone(),
+            script: (**script).clone(),
         });
         Some(Shortened { said, trace, scenario })
     }
@@ -667,12 +645,8 @@ impl<'a> Campaign<'a> {
         }
         let mut kept = self.kept();
         for seed in kept.clone() {
-            let violation = match attempt(trial, Trial::new(seed, false)) {
-                Ok(sim) => sim.results().violation.cloned(),
-                Err(violation) => Some(violation),
-            };
-            if let Some(violation) = violation {
-                let text = self.explain(&Failure { seed, violation }, None, trial);
+            if let [failure] = &Report::of(seed, &attempt(trial, Trial::new(seed, false))).failures[..] {
+                let text = self.explain(failure, None, trial);
                 panic!("{}", text.replacen("\n  replay:", " (it has failed before)\n  replay:", 1));
             }
             kept.remove(&seed);
@@ -699,11 +673,8 @@ impl<'a> Campaign<'a> {
 
     fn write_kept(&self, kept: &BTreeSet<u64>) {
         let path = self.kept_path();
-        let text: String = kept.iter().map(|seed| format!("{seed}\n")).collect();
         // Where no file can be written the failure is still reported; the next campaign only does not try it first.
-        let written =
-            path.parent().map_or(Ok(()), std::fs::create_dir_all).and_then(|()| std::fs::write(&path, text));
-        if let Err(error) = written {
+        if let Err(error) = text::write(&path, |to| kept.iter().try_for_each(|seed| writeln!(to, "{seed}"))) {
             eprintln!("could not keep the failing seeds in {}: {error}", path.display());
         }
     }
@@ -728,11 +699,9 @@ struct Shortened {
 }
 
 /// Runs one trial. A panic of the test's own code, outside any process, is a failure of that seed.
-fn attempt(run: Test<'_>, trial: Trial) -> Result<Box<dyn Run>, Violation> {
-    let before = crate::sim::IN_CAMPAIGN.replace(true);
-    let ran = catch_unwind(AssertUnwindSafe(|| run(&trial)));
-    crate::sim::IN_CAMPAIGN.set(before);
-    ran.map_err(|panic| {
+fn attempt(run: Test<'_>, trial: Trial) -> Attempted {
+    let _in_campaign = patience::Setting::new(&IN_CAMPAIGN, true);
+    catch_unwind(AssertUnwindSafe(|| run(&trial))).map_err(|panic| {
         Violation::new("what the test asserts", "the assertion holds", panics::message(&*panic))
     })
 }

@@ -13,7 +13,7 @@
 //! by then is shown.
 
 use crate::campaign::{Trial, Way};
-use crate::node::NodeId;
+use crate::node::{Name, NodeId};
 use crate::patience;
 use crate::scenario::{Act, Script, Step, Syncs};
 use crate::sim::{Item, Results, Run, Size};
@@ -55,12 +55,8 @@ impl fmt::Display for Shrunk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (before, after) = (&self.before, &self.after);
         write!(f, "{} of {} messages, ", after.messages, before.messages)?;
-        write!(
-            f,
-            "{} of {} alarms and {} of {} faults",
-            after.alarms, before.alarms, after.faults, before.faults
-        )?;
-        f.write_str(" are enough")?;
+        write!(f, "{} of {} alarms and ", after.alarms, before.alarms)?;
+        write!(f, "{} of {} faults are enough", after.faults, before.faults)?;
         if let Some(script) = self.script().filter(|script| !script.without.is_empty()) {
             let without: Vec<&str> = script.without.iter().map(|name| &**name).collect();
             write!(f, ", without {}", without.join(" "))?;
@@ -108,7 +104,7 @@ pub(crate) fn shrink(
         Search { rule, budget, runs: 1, events: first.events, attempt: &|way| attempt(trial(way)) };
     // A run that is longer than the first explains less.
     let (way, after) = patience::with_short_runs(2 * first.events + 1_000, || {
-        let schedule = (!first.waited_in_vain).then(|| search.schedule(first.logged())).flatten();
+        let schedule = (!first.waited_in_vain).then(|| search.schedule(first.logged)).flatten();
         schedule.unwrap_or_else(|| search.environment(&first))
     });
     Some(Shrunk { way, before, after, spent: (search.runs, search.events) })
@@ -140,17 +136,14 @@ impl Search<'_> {
         self.runs += 1;
         let sim = (self.attempt)(way)?;
         self.events += sim.results().events;
-        let same = sim.results().violation.is_some_and(|violation| violation.rule == self.rule);
-        same.then_some(sim)
+        sim.results().breaks(self.rule).then_some(sim)
     }
 
     /// The effect of a schedule: the steps that were really taken, up to the broken rule, and whether each changed a state.
     fn taken(&mut self, script: &Script) -> Option<Found> {
         let sim = self.broken(Way::Scripted(Arc::new(script.clone())))?;
-        let (taken, idle) = sim.results().taken_steps()?;
-        let idle: BTreeSet<usize> = idle.iter().copied().collect();
-        let idle = taken.iter().map(|place| idle.contains(place)).collect();
-        let steps = taken.iter().map(|place| script.steps[*place].clone()).collect();
+        let taken = sim.results().taken?.iter();
+        let (steps, idle) = taken.map(|&(place, is_idle)| (script.steps[place].clone(), is_idle)).unzip();
         Some(Found { script: Script { steps, ..script.clone() }, idle, size: sim.results().size() })
     }
 
@@ -159,10 +152,7 @@ impl Search<'_> {
         let lenient = Script { steps: steps.to_vec(), lenient: true, ..Script::default() };
         // Where no crash came while a sync was under way, syncs may as well take no time.
         let by_hand = Script { syncs: Syncs::ByHand, ..lenient.clone() };
-        let mut found = match self.taken(&lenient) {
-            Some(found) => found,
-            None => self.taken(&by_hand)?,
-        };
+        let mut found = self.taken(&lenient).or_else(|| self.taken(&by_hand))?;
         self.without_crashes(&mut found);
         self.without_what_is_idle(&mut found);
         self.without_nodes(&mut found);
@@ -180,26 +170,18 @@ impl Search<'_> {
         self.without_time(&mut found);
         let crashes = found.script.steps.iter().filter(|step| matches!(step.act, Act::Crash { .. })).count();
         let size = Size { faults: crashes, ..found.size };
-        let script = Script { lenient: false, ..found.script };
         // A kept schedule is played step by step, so it must break the rule without leniency too.
-        let script = Arc::new(script);
+        let script = Arc::new(Script { lenient: false, ..found.script });
         self.tried(Way::Scripted(script.clone()))?;
         Some((Way::Scripted(script), size))
     }
 
     /// Leaves steps out, when the rule is broken without them.
     fn without(&mut self, found: &mut Found, out: &dyn Fn(usize, &Step) -> bool) -> bool {
-        let steps = &found.script.steps;
-        let kept: Vec<Step> = steps
-            .iter()
-            .enumerate()
-            .filter(|(place, step)| !out(*place, step))
-            .map(|(_, step)| step.clone())
-            .collect();
-        if kept.len() == steps.len() {
-            return false;
-        }
-        self.replace(found, Script { steps: kept, ..found.script.clone() })
+        let kept = found.script.steps.iter().enumerate().filter(|(place, step)| !out(*place, step));
+        let steps: Vec<Step> = kept.map(|(_, step)| step.clone()).collect();
+        steps.len() < found.script.steps.len()
+            && self.replace(found, Script { steps, ..found.script.clone() })
     }
 
     fn replace(&mut self, found: &mut Found, script: Script) -> bool {
@@ -213,21 +195,16 @@ impl Search<'_> {
     }
 
     fn without_crashes(&mut self, found: &mut Found) {
-        if !self.without(found, &|_, step| step.act.is_fault()) {
-            let mut end = found.script.steps.len();
-            while let Some(place) = found.script.steps[..end.min(found.script.steps.len())]
-                .iter()
-                .rposition(|step| matches!(step.act, Act::Crash { .. }))
-            {
-                end = place;
-                // With the crash goes the restart that follows it.
-                let node = found.script.steps[place].act.nodes()[0].clone();
-                let restart = found.script.steps[place..]
-                    .iter()
-                    .position(|step| matches!(&step.act, Act::Restart { node: other } if *other == node))
-                    .map(|after| place + after);
-                self.without(found, &|at, _| at == place || Some(at) == restart);
-            }
+        if self.without(found, &|_, step| step.act.is_fault()) {
+            return;
+        }
+        for place in (0..found.script.steps.len()).rev() {
+            let steps = &found.script.steps;
+            let Some(Step { act: Act::Crash { node, .. }, .. }) = steps.get(place) else { continue };
+            // With the crash goes the restart that follows it.
+            let restart =
+                (place..steps.len()).find(|at| steps[*at].act == Act::Restart { node: node.clone() });
+            self.without(found, &|at, _| at == place || Some(at) == restart);
         }
     }
 
@@ -239,9 +216,7 @@ impl Search<'_> {
 
     /// Leaves out one node at a time, with all steps that involve it.
     fn without_nodes(&mut self, found: &mut Found) {
-        let nodes: BTreeSet<_> =
-            found.script.steps.iter().flat_map(|step| step.act.nodes()).cloned().collect();
-        for node in nodes.iter().rev() {
+        for node in found.nodes().iter().rev() {
             self.without(found, &|_, step| step.act.nodes().contains(&node));
         }
     }
@@ -264,8 +239,7 @@ impl Search<'_> {
     fn without_pairs(&mut self, found: &mut Found) {
         let mut first = 0;
         while first < found.script.steps.len() && found.script.steps.len() <= FEW_STEPS {
-            let others = first + 1..found.script.steps.len();
-            let mut others = others.rev();
+            let mut others = (first + 1..found.script.steps.len()).rev();
             let shorter =
                 others.any(|second| self.without(found, &|place, _| place == first || place == second));
             if !shorter {
@@ -293,8 +267,7 @@ impl Search<'_> {
     /// Nodes that no step involves need not start.
     fn fewer_nodes(&mut self, found: &mut Found) {
         let Some(sim) = self.broken(Way::Scripted(Arc::new(found.script.clone()))) else { return };
-        let busy: BTreeSet<_> =
-            found.script.steps.iter().flat_map(|step| step.act.nodes()).cloned().collect();
+        let busy = found.nodes();
         let idle: Vec<_> = sim.results().names.iter().filter(|name| !busy.contains(*name)).cloned().collect();
         let mut all = found.script.clone();
         all.without.extend(idle.iter().cloned());
@@ -319,7 +292,7 @@ impl Search<'_> {
 
     /// The run itself, with fewer faults and nodes.
     fn environment(&mut self, first: &Results<'_>) -> (Way, Size) {
-        let faults = (0..first.fault_count()).map(Item::Fault);
+        let faults = (0..first.faults.len()).map(Item::Fault);
         // Where a liveness rule is broken, a run without its nodes breaks it as well, and shows nothing.
         let nodes = if first.waited_in_vain { 0 } else { first.names.len() as u32 };
         let nodes = (0..nodes).map(|node| Item::Node(NodeId(node)));
@@ -353,6 +326,13 @@ struct Found {
     /// For each step, whether it was a delivery that changed nothing.
     idle: Vec<bool>,
     size: Size,
+}
+
+impl Found {
+    /// The nodes that its steps involve.
+    fn nodes(&self) -> BTreeSet<Name> {
+        self.script.steps.iter().flat_map(|step| step.act.nodes()).cloned().collect()
+    }
 }
 
 #[cfg(test)]
@@ -397,13 +377,7 @@ mod tests {
     fn count_to(goal: u64, trial: &Trial) -> Sim<Counter> {
         let mut cluster = Cluster::new();
         let nodes = ["a", "b"].map(|name| cluster.node(name, || Counter { last: 0 }));
-        let sim = Sim::new(trial.seed, &cluster);
-        let mut sim = match &trial.way {
-            Way::Chance => sim,
-            Way::Logged => sim.logging(),
-            Way::Without(items) => sim.without(items),
-            Way::Scripted(script) => sim.scripted(script),
-        };
+        let mut sim = trial.way.drive(Sim::new(trial.seed, &cluster));
         let reached = |sim: &Sim<Counter>| {
             nodes.iter().any(|node| sim.process(*node).is_some_and(|counter| counter.last >= goal))
         };

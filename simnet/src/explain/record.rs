@@ -7,18 +7,17 @@ use crate::storage::Write;
 use crate::trace::{Event, Kind, Name};
 use serde::Serialize;
 use serde_json::Value;
-use std::collections::BTreeMap;
-use std::fmt;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// In a cluster of more nodes events carry no vector clock: each would be as long as the list of nodes.
 const MOST_CLOCKS: usize = 64;
 
 /// Collects the events of a run, and the vector clocks that go with them.
-#[derive(Debug)]
+#[derive(Default)]
 pub(crate) struct Recorder {
     names: Vec<Name>,
     /// Names of messages, timers and faults, each kept once.
-    words: BTreeMap<String, Name>,
+    words: BTreeSet<Name>,
     pub events: Vec<Event>,
     /// The bodies of events that are computed when the trace is read, by the event's place.
     later: Vec<Option<Later>>,
@@ -30,7 +29,7 @@ pub(crate) struct Recorder {
     sizes: Vec<usize>,
     bytes: usize,
     /// How many events were forgotten.
-    forgotten: u64,
+    pub forgotten: u64,
     /// The vector clock of each node; none in a large cluster.
     clocks: Vec<Vec<u64>>,
     /// The sender's clock when a message left, by message id.
@@ -75,43 +74,18 @@ impl<'a> Detail<'a> {
 }
 
 /// A body that is computed on demand. Most events of a long run are forgotten before.
-struct Later(Box<dyn Fn() -> Option<Value>>);
-
-impl fmt::Debug for Later {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Later")
-    }
-}
+type Later = Box<dyn Fn() -> Option<Value>>;
 
 impl Recorder {
     pub fn new(names: &[Name]) -> Self {
         let clocked = if names.len() > MOST_CLOCKS { 0 } else { names.len() };
         let clocks = vec![vec![0; clocked]; clocked];
-        Recorder {
-            names: names.to_vec(),
-            words: BTreeMap::new(),
-            events: Vec::new(),
-            later: Vec::new(),
-            most: usize::MAX,
-            most_bytes: usize::MAX,
-            sizes: Vec::new(),
-            bytes: 0,
-            forgotten: 0,
-            clocks,
-            sent: BTreeMap::new(),
-        }
+        Recorder { names: names.to_vec(), clocks, ..Recorder::default() }.keeping(usize::MAX, usize::MAX)
     }
 
-    /// Keeps the last events only: between `most` and twice as many.
-    pub fn keeping(mut self, most: usize) -> Self {
-        self.most = most;
-        self
-    }
-
-    /// Keeps no more events than fit into about so many bytes: the last ones, at least half of that number.
-    pub fn within(mut self, bytes: usize) -> Self {
-        self.most_bytes = bytes;
-        self
+    /// Keeps the last events only: between `most` and twice as many, and no more than fit into about `most_bytes`, or half as many.
+    pub fn keeping(self, most: usize, most_bytes: usize) -> Self {
+        Recorder { most, most_bytes, ..self }
     }
 
     /// Forgets the older half.
@@ -127,17 +101,12 @@ impl Recorder {
         self.forgotten += count as u64;
     }
 
-    /// How many events were forgotten.
-    pub fn forgotten(&self) -> u64 {
-        self.forgotten
-    }
-
     /// The events that were kept, with all bodies, numbered from 0.
     pub fn told(&self) -> Vec<Event> {
         let mut events = self.events.clone();
         for (seq, (event, later)) in events.iter_mut().zip(&self.later).enumerate() {
             event.seq = seq as u64;
-            if let Some(Later(body)) = later {
+            if let Some(body) = later {
                 event.body = body();
             }
         }
@@ -175,7 +144,7 @@ impl Recorder {
     /// Sets how the body of the newest event is computed.
     pub fn body_later(&mut self, body: impl Fn() -> Option<Value> + 'static) {
         if let Some(newest) = self.later.last_mut() {
-            *newest = Some(Later(Box::new(body)));
+            *newest = Some(Box::new(body));
         }
     }
 
@@ -202,7 +171,7 @@ impl Recorder {
             return known.clone();
         }
         let name = Name::from(word);
-        self.words.insert(word.to_string(), name.clone());
+        self.words.insert(name.clone());
         name
     }
 }
@@ -242,7 +211,7 @@ mod tests {
     #[test]
     fn a_long_recording_keeps_its_last_events_within_its_bytes() {
         let names = ["a", "b"].map(Name::from);
-        let mut recorder = Recorder::new(&names).within(50_000);
+        let mut recorder = Recorder::new(&names).keeping(usize::MAX, 50_000);
         let event = |recorder: &mut Recorder, kind, node, id| {
             let body = Some(Value::from("x".repeat(1_000)));
             recorder.event(id, kind, Some(NodeId(node)), Detail { id: Some(id), body, ..Detail::default() });
@@ -255,7 +224,7 @@ mod tests {
         event(&mut recorder, Kind::Deliver, 1, 0);
         let told = recorder.told();
         assert!((15..50).contains(&told.len()), "{} events", told.len());
-        assert_eq!(recorder.forgotten() + told.len() as u64, 1_001);
+        assert_eq!(recorder.forgotten + told.len() as u64, 1_001);
         assert_eq!((told[0].seq, told.last().map(|event| event.kind)), (0, Some(Kind::Deliver)));
         assert!(recorder.sent.len() < 50);
     }

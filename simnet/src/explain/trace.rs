@@ -5,6 +5,7 @@
 
 pub use crate::node::Name;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::io::{self, BufRead, Write};
 
 /// The version of the format that this code writes, and the only one it reads.
@@ -158,6 +159,13 @@ pub enum ReadError {
 }
 
 impl Trace {
+    /// The nodes in the order of the header; any others in the events come after them.
+    pub(crate) fn cast(&self) -> Vec<&Name> {
+        let mut seen = BTreeSet::new();
+        let others = self.events.iter().flat_map(|event| event.node.iter().chain(&event.peer));
+        self.header.nodes.iter().chain(others).filter(|name| seen.insert(Name::clone(name))).collect()
+    }
+
     /// Writes the trace as JSON Lines.
     ///
     /// # Errors

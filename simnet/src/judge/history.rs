@@ -100,6 +100,20 @@ impl<Op, Ret> Operation<Op, Ret> {
             Outcome::NoResponse | Outcome::Failed => None,
         }
     }
+
+    /// Refuses a response that is earlier than the invocation.
+    fn may_respond_at(&self, responded_at_us: u64) -> Result<(), HistoryError> {
+        let (id, client, invoked_at_us) = (self.id, self.client, self.invoked.at_us);
+        if responded_at_us < invoked_at_us {
+            return Err(HistoryError::ResponseBeforeInvocation {
+                id,
+                client,
+                invoked_at_us,
+                responded_at_us,
+            });
+        }
+        Ok(())
+    }
 }
 
 /// Why an event does not fit into a history.
@@ -198,16 +212,8 @@ impl<Op, Ret> History<Op, Ret> {
     /// # Errors
     /// When the operation is unknown, has ended, or was invoked later than `at_us`; the history stays as it was.
     pub fn respond(&mut self, id: OperationId, at_us: u64, ret: Ret) -> Result<(), HistoryError> {
-        let operation = self.open(id, || format!("a response at {at_us} µs"))?;
-        if at_us < operation.invoked.at_us {
-            return Err(HistoryError::ResponseBeforeInvocation {
-                id,
-                client: operation.client,
-                invoked_at_us: operation.invoked.at_us,
-                responded_at_us: at_us,
-            });
-        }
-        let index = self.index(id).expect("found above");
+        let index = self.open(id, &|| format!("a response at {at_us} µs"))?;
+        self.operations[index].may_respond_at(at_us)?;
         let at = self.moment(at_us);
         self.operations[index].outcome = Outcome::Responded { at, ret };
         Ok(())
@@ -218,8 +224,7 @@ impl<Op, Ret> History<Op, Ret> {
     /// # Errors
     /// When the operation is unknown or has ended; the history stays as it was.
     pub fn fail(&mut self, id: OperationId) -> Result<(), HistoryError> {
-        self.open(id, || "a failure".to_string())?;
-        let index = self.index(id).expect("found above");
+        let index = self.open(id, &|| "a failure".to_string())?;
         self.operations[index].outcome = Outcome::Failed;
         Ok(())
     }
@@ -260,13 +265,14 @@ impl<Op, Ret> History<Op, Ret> {
         self.operations.binary_search_by_key(&id, |operation| operation.id).ok()
     }
 
-    /// The operation `id`, which must not have ended; `read` describes the event to be recorded, for the error.
-    fn open(&self, id: OperationId, read: impl Fn() -> String) -> Result<&Operation<Op, Ret>, HistoryError> {
+    /// The index of operation `id`, which must not have ended; `read` describes the event to be recorded, for the error.
+    fn open(&self, id: OperationId, read: &dyn Fn() -> String) -> Result<usize, HistoryError> {
         let known = self.operations.len();
-        let operation =
-            self.get(id).ok_or_else(|| HistoryError::UnknownOperation { read: read(), id, known })?;
+        let index =
+            self.index(id).ok_or_else(|| HistoryError::UnknownOperation { read: read(), id, known })?;
+        let operation = &self.operations[index];
         let ended = match &operation.outcome {
-            Outcome::NoResponse => return Ok(operation),
+            Outcome::NoResponse => return Ok(index),
             Outcome::Failed => "had failed".to_string(),
             Outcome::Responded { at, .. } => format!("had responded at {} µs", at.at_us),
         };
@@ -288,61 +294,35 @@ impl<Op, Ret> TryFrom<Vec<Operation<Op, Ret>>> for History<Op, Ret> {
     type Error = HistoryError;
 
     fn try_from(operations: Vec<Operation<Op, Ret>>) -> Result<Self, HistoryError> {
-        let mut places = BTreeSet::new();
-        let mut previous = None;
-        for operation in &operations {
-            check_id(previous, operation.id)?;
-            previous = Some(operation.id);
-            check_response(operation)?;
+        let malformed = |read, expected| Err(HistoryError::Malformed { read, expected });
+        let (mut places, mut previous) = (BTreeSet::new(), None);
+        for operation @ Operation { id, invoked, .. } in &operations {
+            if let Some(previous) = previous.replace(id).filter(|previous| id <= *previous) {
+                let read = format!("operation {id} after operation {previous}");
+                return malformed(read, "operations by ascending id, each once");
+            }
             let response = operation.response().map(|(at, _)| at);
-            for moment in [Some(operation.invoked), response].into_iter().flatten() {
-                check_place(&mut places, moment)?;
+            if let Some(at) = response {
+                operation.may_respond_at(at.at_us)?;
+                if at.place < invoked.place {
+                    return malformed(
+                        format!(
+                            "the response of operation {id} before its invocation in the order of recording"
+                        ),
+                        "the place of a response after the place of its invocation",
+                    );
+                }
+            }
+            for Moment { place, .. } in [Some(*invoked), response].into_iter().flatten() {
+                if !places.insert(place) {
+                    let expected =
+                        "every invocation and response at a place of its own in the order of recording";
+                    return malformed(format!("place {place} twice"), expected);
+                }
             }
         }
         Ok(Self::of(operations))
     }
-}
-
-fn check_id(previous: Option<OperationId>, id: OperationId) -> Result<(), HistoryError> {
-    match previous {
-        Some(previous) if id <= previous => Err(HistoryError::Malformed {
-            read: format!("operation {id} after operation {previous}"),
-            expected: "operations by ascending id, each once",
-        }),
-        _ => Ok(()),
-    }
-}
-
-fn check_response<Op, Ret>(operation: &Operation<Op, Ret>) -> Result<(), HistoryError> {
-    let Some((at, _)) = operation.response() else { return Ok(()) };
-    if at.at_us < operation.invoked.at_us {
-        return Err(HistoryError::ResponseBeforeInvocation {
-            id: operation.id,
-            client: operation.client,
-            invoked_at_us: operation.invoked.at_us,
-            responded_at_us: at.at_us,
-        });
-    }
-    if at.place < operation.invoked.place {
-        return Err(HistoryError::Malformed {
-            read: format!(
-                "the response of operation {} before its invocation in the order of recording",
-                operation.id
-            ),
-            expected: "the place of a response after the place of its invocation",
-        });
-    }
-    Ok(())
-}
-
-fn check_place(places: &mut BTreeSet<u64>, moment: Moment) -> Result<(), HistoryError> {
-    if places.insert(moment.place) {
-        return Ok(());
-    }
-    Err(HistoryError::Malformed {
-        read: format!("place {} twice", moment.place),
-        expected: "every invocation and response at a place of its own in the order of recording",
-    })
 }
 
 /// One line an operation, in the order of the invocations: client, interval, operation, result.

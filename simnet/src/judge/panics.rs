@@ -33,7 +33,7 @@ pub(crate) fn remember_places() {
                 Some(place) if text.starts_with(UNWRITTEN) => eprintln!("{place}: {text}"),
                 _ => before(info),
             }
-            PLACE.with(|last| *last.borrow_mut() = place);
+            PLACE.set(place);
             #[cfg(feature = "async")]
             TEXT.set(Some(text));
         }));
@@ -69,15 +69,10 @@ pub(crate) fn violation(node: &str, panic: &(dyn Any + Send)) -> Violation {
     blame(Some(node), panic)
 }
 
-/// The rule that a panic has broken in a process that a test runs alone, so that it needs no name.
-pub(crate) fn violation_alone(panic: &(dyn Any + Send)) -> Violation {
-    blame(None, panic)
-}
-
-fn blame(node: Option<&str>, panic: &(dyn Any + Send)) -> Violation {
+/// The same, without a name for a process that a test runs alone.
+pub(crate) fn blame(node: Option<&str>, panic: &(dyn Any + Send)) -> Violation {
     let text = message(panic);
-    let place =
-        PLACE.with(|last| last.borrow_mut().take()).map(|place| format!(" ({place})")).unwrap_or_default();
+    let place = PLACE.take().map(|place| format!(" ({place})")).unwrap_or_default();
     let on = |before: &str| node.map(|node| format!("{before} on {node}")).unwrap_or_default();
     if text.starts_with(UNWRITTEN) {
         return Violation::new(text, "a solution", format!("`todo!`{}{place}", on("")));

@@ -16,27 +16,25 @@ thread_local! {
 /// So many events of a run pass before the clock is looked at again.
 const BETWEEN: u64 = 64;
 
-/// A bound in force until this is dropped, also by a panic: otherwise it would end later runs of the thread.
-struct Bound<T: 'static>(&'static LocalKey<Cell<T>>, Option<T>);
+/// A thread's setting, in force until this is dropped, also by a panic: otherwise it would affect later runs of the thread.
+pub(crate) struct Setting<T: Copy + 'static>(&'static LocalKey<Cell<T>>, T);
 
-impl<T> Bound<T> {
-    fn set(place: &'static LocalKey<Cell<T>>, value: T) -> Self {
-        Bound(place, Some(place.replace(value)))
+impl<T: Copy> Setting<T> {
+    pub fn new(place: &'static LocalKey<Cell<T>>, value: T) -> Self {
+        Setting(place, place.replace(value))
     }
 }
 
-impl<T> Drop for Bound<T> {
+impl<T: Copy> Drop for Setting<T> {
     fn drop(&mut self) {
-        if let Some(before) = self.1.take() {
-            self.0.set(before);
-        }
+        self.0.set(self.1);
     }
 }
 
 /// Does this work, whose runs end when it has taken `most`.
 pub(crate) fn at_most<T>(most: Duration, work: impl FnOnce() -> T) -> T {
     let begins = wall_clock();
-    let _bound = Bound::set(&BOUND, Some((begins, begins + most)));
+    let _bound = Setting::new(&BOUND, Some((begins, begins + most)));
     work()
 }
 
@@ -47,7 +45,7 @@ pub(crate) fn has_passed(percent: u32) -> bool {
 
 /// Does this work, whose runs end after so many events each: without a fault or a node, a run may go on for hours of virtual time.
 pub(crate) fn with_short_runs<T>(events: u64, work: impl FnOnce() -> T) -> T {
-    let _bound = Bound::set(&MOST, events);
+    let _bound = Setting::new(&MOST, events);
     work()
 }
 

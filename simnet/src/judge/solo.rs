@@ -50,11 +50,10 @@ impl<P: Process> Solo<P> {
         me: NodeId,
         make: impl Fn() -> P + 'static,
     ) -> (Self, Vec<Sent<P::Message>>) {
-        let process = make();
         let mut solo = Solo {
             me,
+            process: make(),
             make: Box::new(make),
-            process,
             disk: Disk::default(),
             random: Random::new(seed, Purpose::Node(me.0)),
             now: Time::ZERO,
@@ -112,7 +111,7 @@ impl<P: Process> Solo<P> {
         panics::remember_places();
         if let Err(panic) = catch_unwind(AssertUnwindSafe(|| react(&mut self.process, &mut context))) {
             // An assertion of the process is a broken rule, here as in a simulation.
-            panic!("{}", panics::violation_alone(&*panic));
+            panic!("{}", panics::blame(None, &*panic));
         }
         let mut sent = Vec::new();
         for effect in effects {

@@ -23,7 +23,7 @@ use crate::cluster::Cluster;
 use crate::hub::{Copies, Hub, Letter};
 use crate::node::NodeId;
 use crate::process::Process;
-use crate::random::{Purpose, Random};
+use crate::random::{Purpose, Random, RandomSource};
 use crate::solo::{Sent, Solo};
 use crate::time::Time;
 use std::collections::BTreeMap;
@@ -115,12 +115,11 @@ impl<P: Process, B: Buffer<(NodeId, P::Message)>> Steps<P, B> {
     pub fn new(seed: u64, cluster: &Cluster<P>, buffer: B) -> Self {
         let random = Random::new(seed, Purpose::Workload);
         let mut steps = Steps { nodes: Vec::new(), buffer, random, outputs: Vec::new(), steps: 0, nulls: 0 };
-        let makes: Vec<_> =
-            (0..cluster.names().len() as u32).map(|node| cluster.factory(NodeId(node)).cloned()).collect();
-        assert!(!makes.is_empty(), "a cluster without nodes takes no steps");
-        for (index, make) in makes.into_iter().enumerate() {
+        assert!(cluster.names().len() > 0, "a cluster without nodes takes no steps");
+        for index in 0..cluster.names().len() as u32 {
+            let me = NodeId(index);
+            let make = cluster.factory(me).cloned();
             let make = make.unwrap_or_else(|| panic!("node {index} is an outsider, which takes no steps"));
-            let me = NodeId(index as u32);
             let (node, sent) = Solo::start(me, move || make());
             steps.nodes.push(node);
             steps.settle(me, sent);
@@ -130,8 +129,7 @@ impl<P: Process, B: Buffer<(NodeId, P::Message)>> Steps<P, B> {
 
     /// One step of a process that chance picks.
     pub fn step(&mut self) {
-        let nodes: Vec<NodeId> = (0..self.nodes.len() as u32).map(NodeId).collect();
-        let me = *self.random.pick(&nodes);
+        let me = NodeId(self.random.below(self.nodes.len() as u64) as u32);
         self.steps += 1;
         let node = &mut self.nodes[me.index()];
         let sent = match self.buffer.recv(me) {

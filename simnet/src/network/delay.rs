@@ -93,12 +93,14 @@ pub fn format_us(us: u64) -> String {
         1_000..1_000_000 => ("ms", 1_000),
         _ => ("s", 1_000_000),
     };
-    let (whole, rest) = (us / per, us % per);
-    if rest == 0 {
-        return format!("{whole}{unit}");
-    }
-    let digits = per.ilog10() as usize;
-    format!("{whole}.{}{unit}", format!("{rest:0digits$}").trim_end_matches('0'))
+    in_unit(us, unit, per)
+}
+
+/// A number in a unit that has `per` of it, a power of ten, with as many decimals as it needs.
+pub(super) fn in_unit(number: u64, unit: &str, per: u64) -> String {
+    let (whole, rest, digits) = (number / per, number % per, per.ilog10() as usize);
+    let number = format!("{whole}.{rest:0digits$}");
+    format!("{}{unit}", number.trim_end_matches('0').trim_end_matches('.'))
 }
 
 /// The units of a length of time, in microseconds. Each stands before those that it ends with.

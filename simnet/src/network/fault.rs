@@ -1,7 +1,7 @@
 //! Faults as data: each with its kind, start and length. A plan can be printed, edited, shrunk and kept.
 #![doc = include_str!("faults.md")]
 
-use crate::delay::{Micros, format_us};
+use crate::delay::Micros;
 use crate::node::Name;
 use crate::random::Chance;
 use crate::storage::DiskFate;
@@ -201,28 +201,14 @@ impl Fault {
             Fault::Replay { .. } => "replay",
         }
     }
-}
 
-impl Fault {
     /// Whether the fault is in force on links, and not at one node.
     pub(crate) fn is_of_the_network(&self) -> bool {
-        match self {
-            Fault::Partition { .. }
-            | Fault::OneWay { .. }
-            | Fault::Isolate { .. }
-            | Fault::Deaf { .. }
-            | Fault::Mute { .. }
-            | Fault::Loss { .. }
-            | Fault::Filter { .. }
-            | Fault::Slow { .. }
-            | Fault::Bandwidth { .. } => true,
-            Fault::Crash { .. }
-            | Fault::CrashAmid { .. }
-            | Fault::Pause { .. }
-            | Fault::DiskFull { .. }
-            | Fault::Clock { .. }
-            | Fault::Replay { .. } => false,
-        }
+        use Fault::{Clock, Crash, CrashAmid, DiskFull, Pause, Replay};
+        !matches!(
+            self,
+            Crash { .. } | CrashAmid { .. } | Pause { .. } | DiskFull { .. } | Clock { .. } | Replay { .. }
+        )
     }
 
     /// The nodes that the fault names.
@@ -315,9 +301,9 @@ pub struct Scheduled {
 
 impl fmt::Display for Scheduled {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "at {}", format_us(self.at.0))?;
+        write!(f, "at {}", self.at)?;
         if let Some(lasts) = self.lasts {
-            write!(f, " for {}", format_us(lasts.0))?;
+            write!(f, " for {lasts}")?;
         }
         write!(f, ": {}", self.fault)?;
         match self.late {
@@ -365,12 +351,6 @@ impl fmt::Display for Plan {
         if self.faults.is_empty() {
             return f.write_str("no faults");
         }
-        for (index, fault) in self.faults.iter().enumerate() {
-            if index > 0 {
-                f.write_str("\n")?;
-            }
-            write!(f, "{fault}")?;
-        }
-        Ok(())
+        f.write_str(&self.faults.iter().map(Scheduled::to_string).collect::<Vec<_>>().join("\n"))
     }
 }

@@ -1,8 +1,10 @@
 //! Faults of the network that are in force, and the messages lost to them.
 
 use crate::fault::{Fault, Late};
+use crate::hub::Letter;
 use crate::node::NodeId;
 use crate::random::{Chance, Random};
+use crate::time::Time;
 use std::collections::BTreeMap;
 
 /// A message that the network has seen.
@@ -12,6 +14,13 @@ pub(crate) struct Kept<M> {
     pub to: NodeId,
     pub id: u64,
     pub message: M,
+}
+
+impl<M> Kept<M> {
+    /// The message as a hub would see it `at` this moment.
+    pub fn letter(&self, at: Time) -> Letter<'_, M> {
+        Letter { from: self.from, to: self.to, at, id: self.id, message: &self.message }
+    }
 }
 
 /// Where on its way a message is.
@@ -85,12 +94,7 @@ impl Rule {
             names.iter().for_each(|name| set[find(name).index()] = true);
             set
         };
-        let only = |name: &str| {
-            let mut set = vec![false; nodes];
-            set[find(name).index()] = true;
-            set
-        };
-        let all = || vec![true; nodes];
+        let only = |name| set(std::slice::from_ref(name));
         let mut message = None;
         let (links, action) = match fault {
             Fault::Partition { sides } => {
@@ -109,7 +113,9 @@ impl Rule {
             Fault::Deaf { node, from, chance } => {
                 (Links::FromTo(set(from), only(node)), Action::LoseAtReader(*chance))
             }
-            Fault::Mute { node, chance } => (Links::FromTo(only(node), all()), Action::LoseAtSender(*chance)),
+            Fault::Mute { node, chance } => {
+                (Links::FromTo(only(node), set(&[])), Action::LoseAtSender(*chance))
+            }
             Fault::Loss { from, to, chance } => {
                 (Links::FromTo(set(from), set(to)), Action::LoseAtSender(*chance))
             }

@@ -32,12 +32,7 @@ impl Rate {
 impl fmt::Display for Rate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (unit, per) = UNITS.into_iter().find(|(_, per)| self.0 >= *per).unwrap_or(("kbit", 1_000));
-        let (whole, rest) = (self.0 / per, self.0 % per);
-        if rest == 0 {
-            return write!(f, "{whole}{unit}");
-        }
-        let digits = per.ilog10() as usize;
-        write!(f, "{whole}.{}{unit}", format!("{rest:0digits$}").trim_end_matches('0'))
+        f.write_str(&super::delay::in_unit(self.0, unit, per))
     }
 }
 

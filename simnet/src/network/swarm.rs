@@ -158,78 +158,67 @@ impl Swarm {
         if self.nodes.len() < 2 {
             return;
         }
-        self.some(random, plan, |swarm, random| {
-            let mut nodes = swarm.nodes.clone();
-            random.shuffle(&mut nodes);
-            let cut = 1 + random.below(nodes.len() as u64 - 1) as usize;
-            let other = nodes.split_off(cut);
-            Fault::Partition { sides: vec![nodes, other] }
+        self.some(random, plan, &|random| Fault::Partition { sides: self.two_sides(random).into() });
+        self.some(random, plan, &|random| {
+            let [from, to] = self.two_sides(random);
+            Fault::OneWay { from, to }
         });
-        self.some(random, plan, |swarm, random| {
-            let mut nodes = swarm.nodes.clone();
-            random.shuffle(&mut nodes);
-            let cut = 1 + random.below(nodes.len() as u64 - 1) as usize;
-            let to = nodes.split_off(cut);
-            Fault::OneWay { from: nodes, to }
-        });
-        self.some(random, plan, |swarm, random| Fault::Isolate { node: random.pick(&swarm.nodes).clone() });
-        self.some(random, plan, |swarm, random| Fault::Deaf {
-            node: random.pick(&swarm.nodes).clone(),
+        self.some(random, plan, &|random| Fault::Isolate { node: random.pick(&self.nodes).clone() });
+        self.some(random, plan, &|random| Fault::Deaf {
+            node: random.pick(&self.nodes).clone(),
             from: Vec::new(),
             chance: draw_chance(random),
         });
-        self.some(random, plan, |swarm, random| Fault::Mute {
-            node: random.pick(&swarm.nodes).clone(),
+        self.some(random, plan, &|random| Fault::Mute {
+            node: random.pick(&self.nodes).clone(),
             chance: draw_chance(random),
         });
         if !self.messages.is_empty() {
-            self.some(random, plan, |swarm, random| Fault::Filter {
-                message: random.pick(&swarm.messages).clone(),
-                from: swarm.some_nodes(random),
-                to: swarm.some_nodes(random),
+            self.some(random, plan, &|random| Fault::Filter {
+                message: random.pick(&self.messages).clone(),
+                from: self.some_nodes(random),
+                to: self.some_nodes(random),
                 chance: draw_chance(random),
             });
         }
-        self.some(random, plan, |swarm, random| Fault::Slow {
-            from: swarm.some_nodes(random),
-            to: swarm.some_nodes(random),
+        self.some(random, plan, &|random| Fault::Slow {
+            from: self.some_nodes(random),
+            to: self.some_nodes(random),
             by: Micros(random.between(1_000..100_000)),
         });
-        self.some(random, plan, |swarm, random| Fault::Bandwidth {
-            from: swarm.some_nodes(random),
-            to: swarm.some_nodes(random),
+        self.some(random, plan, &|random| Fault::Bandwidth {
+            from: self.some_nodes(random),
+            to: self.some_nodes(random),
             bytes_per_second: random.between(200..20_000),
         });
-        self.some(random, plan, |_, random| Fault::Replay { messages: 1 + random.below(30) as u32 });
+        self.some(random, plan, &|random| Fault::Replay { messages: 1 + random.below(30) as u32 });
     }
 
     fn draw_node_faults(&self, random: &mut Random, plan: &mut Plan) {
         let survivable =
             [DiskFate::Keep, DiskFate::LoseUnsynced, DiskFate::LoseUnsynced, DiskFate::TearLastWrite];
         if !self.crashing.is_empty() {
-            self.some(random, plan, |swarm, random| Fault::Crash {
-                node: random.pick(&swarm.crashing).clone(),
+            self.some(random, plan, &|random| Fault::Crash {
+                node: random.pick(&self.crashing).clone(),
                 disk: *random.pick(&survivable),
             });
-            self.some(random, plan, |swarm, random| Fault::CrashAmid {
-                node: random.pick(&swarm.crashing).clone(),
+            self.some(random, plan, &|random| Fault::CrashAmid {
+                node: random.pick(&self.crashing).clone(),
                 effects: random.below(8) as u32,
                 disk: *random.pick(&survivable),
             });
-            self.some(random, plan, |swarm, random| Fault::DiskFull {
-                node: random.pick(&swarm.crashing).clone(),
-            });
+            self.some(random, plan, &|random| Fault::DiskFull { node: random.pick(&self.crashing).clone() });
         }
         if !self.forgetful.is_empty() {
-            self.some(random, plan, |swarm, random| Fault::Crash {
-                node: random.pick(&swarm.forgetful).clone(),
+            self.some(random, plan, &|random| Fault::Crash {
+                node: random.pick(&self.forgetful).clone(),
                 disk: DiskFate::Wipe,
             });
         }
         if !self.nodes.is_empty() {
-            self.some(random, plan, |swarm, random| Fault::Pause { node: random.pick(&swarm.nodes).clone() });
-            self.some(random, plan, |swarm, random| Fault::Clock {
-                node: random.pick(&swarm.nodes).clone(),
+            self.some(random, plan, &|random| Fault::Pause { node: random.pick(&self.nodes).clone() });
+            self.some(random, plan, &|random| Fault::Clock {
+                node: random.pick(&self.nodes).clone(),
                 ahead_us: random.below(200_000) as i64 - 100_000,
                 drift_ppm: *random.pick(&[-500_000, -50_000, 0, 50_000, 1_000_000]),
             });
@@ -260,14 +249,13 @@ impl Swarm {
     }
 
     /// Adds up to four faults of one kind; half of the time none.
-    fn some(&self, random: &mut Random, plan: &mut Plan, mut draw: impl FnMut(&Swarm, &mut Random) -> Fault) {
+    fn some(&self, random: &mut Random, plan: &mut Plan, draw: &dyn Fn(&mut Random) -> Fault) {
         if random.below(2) == 0 {
             return;
         }
         for _ in 0..1 + random.below(4) {
-            let fault = draw(self, random);
-            let scheduled = self.time(random, fault);
-            plan.faults.push(scheduled);
+            let fault = draw(random);
+            plan.faults.push(self.time(random, fault));
         }
     }
 
@@ -279,6 +267,14 @@ impl Swarm {
         let lasts = Some(Micros(1 + random.below(longest)));
         let late = *random.pick(&[Late::Never, Late::Never, Late::InOrder, Late::Shuffled]);
         Scheduled { at, lasts, late, fault }
+    }
+
+    /// All nodes, on two sides with at least one each.
+    fn two_sides(&self, random: &mut Random) -> [Vec<Name>; 2] {
+        let mut nodes = self.nodes.clone();
+        random.shuffle(&mut nodes);
+        let other = nodes.split_off(1 + random.below(nodes.len() as u64 - 1) as usize);
+        [nodes, other]
     }
 
     /// All nodes (an empty list), or a few.

@@ -1,7 +1,6 @@
 //! The nodes of a run, and how each is built.
 
-use crate::node::Name;
-use crate::node::NodeId;
+use crate::node::{Name, NodeId};
 use crate::process::Process;
 use crate::time::Time;
 use std::collections::BTreeMap;
@@ -51,10 +50,6 @@ impl Roster {
     pub fn joining(&self) -> Vec<(NodeId, Duration)> {
         self.joining.iter().map(|(node, at)| (*node, *at - Time::ZERO)).collect()
     }
-
-    fn joins_at(&self, node: NodeId) -> Time {
-        self.joining.get(&node).copied().unwrap_or(Time::ZERO)
-    }
 }
 
 impl<P: Process> Cluster<P> {
@@ -88,7 +83,7 @@ impl<P: Process> Cluster<P> {
 
     /// When `node` starts: at the beginning of the run, or later.
     pub fn joins_at(&self, node: NodeId) -> Time {
-        self.roster.joins_at(node)
+        self.roster.joining.get(&node).copied().unwrap_or(Time::ZERO)
     }
 
     /// Adds a node without a process: the test sends as it ([`Sim::inject`](crate::Sim::inject)) and reads what it

@@ -76,6 +76,7 @@ impl Hasher for TraceHash {
     fn write_usize(&mut self, value: usize) {
         self.word(value as u64);
     }
+    // For these the default methods would not extend the sign to 64 bits.
     #[inline]
     fn write_i8(&mut self, value: i8) {
         self.word(value as u64);
@@ -87,14 +88,6 @@ impl Hasher for TraceHash {
     #[inline]
     fn write_i32(&mut self, value: i32) {
         self.word(value as u64);
-    }
-    #[inline]
-    fn write_i64(&mut self, value: i64) {
-        self.word(value as u64);
-    }
-    #[inline]
-    fn write_i128(&mut self, value: i128) {
-        self.write_u128(value as u128);
     }
     #[inline]
     fn write_isize(&mut self, value: isize) {

@@ -19,6 +19,11 @@ pub trait Message: Clone + Debug + Eq + Hash + Serialize + DeserializeOwned + 's
     }
 }
 
+/// The bytes of a message, as the live transports encode it.
+pub(crate) fn encoded_len<M: Message>(message: &M) -> u64 {
+    postcard::experimental::serialized_size(message).map_or(0, |size| size as u64)
+}
+
 /// The rule that a message is no longer than its transport carries.
 pub(crate) const FITS: &str = "a message fits its transport";
 

@@ -107,7 +107,8 @@ impl RandomSource for Random {
 }
 
 /// The finaliser of SplitMix64 (Steele, Lea, Flood 2014).
-fn mix(word: u64) -> u64 {
+#[inline]
+pub(crate) fn mix(word: u64) -> u64 {
     let word = word.wrapping_add(0x9E37_79B9_7F4A_7C15);
     let word = (word ^ (word >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
     let word = (word ^ (word >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
@@ -179,12 +180,9 @@ impl FromStr for Chance {
 pub fn parse_seed(text: &str) -> Result<u64, String> {
     let digits = text.trim();
     let hex = digits.strip_prefix("0x").or_else(|| digits.strip_prefix("0X"));
-    let all_digits = !digits.is_empty() && hex.unwrap_or(digits).bytes().all(|byte| byte.is_ascii_hexdigit());
-    let number = if all_digits {
-        hex.map_or_else(|| digits.parse(), |hex| u64::from_str_radix(hex, 16)).ok()
-    } else {
-        None
-    };
+    let number = hex.map_or_else(|| digits.parse(), |hex| u64::from_str_radix(hex, 16));
+    // The standard library would take a plus sign too.
+    let number = number.ok().filter(|_| !digits.contains('+'));
     number.ok_or_else(|| {
         format!(
             "read the seed `{text}`, expected a number from 0 to {}, decimal or in hexadecimal as 0x2a",

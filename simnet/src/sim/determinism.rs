@@ -1,5 +1,6 @@
 //! Checks that a seed gives the same run every time: twice in one thread, and once in a new one.
 
+use crate::patience::Setting;
 use crate::process::Process;
 use crate::sim::Sim;
 use crate::trace::{Event, Trace};
@@ -9,15 +10,6 @@ use std::fmt;
 thread_local! {
     /// Whether this thread's run will be compared. A message that abridges its text in traces must then give all of it.
     pub(crate) static IS_COMPARED: Cell<bool> = const { Cell::new(false) };
-}
-
-/// Resets [`IS_COMPARED`] to its value, also after a panic.
-struct Restore(bool);
-
-impl Drop for Restore {
-    fn drop(&mut self) {
-        IS_COMPARED.set(self.0);
-    }
 }
 
 /// Two runs of one seed, and the first place where they differ.
@@ -57,7 +49,7 @@ impl fmt::Display for Difference {
 /// The first event in which two of the runs differ.
 pub fn check<P: Process>(lab: &str, run: impl Fn() -> Sim<P> + Sync) -> Result<Trace, Box<Difference>> {
     let record = || {
-        let _restore = Restore(IS_COMPARED.replace(true));
+        let _compared = Setting::new(&IS_COMPARED, true);
         let sim = run();
         let trace =
             sim.trace(lab).expect("a run whose determinism is checked is recorded: call `.recording(true)`");

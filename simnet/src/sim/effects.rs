@@ -1,15 +1,15 @@
 //! Carries out the effects of a process: messages, alarms, writes, syncs.
 
-use super::node::{Alarm, Deferred, Held, Status};
+use super::node::{Alarm, Deferred, Held};
 use super::queue::Slot;
 use super::scenario::Syncs;
-use super::{Event, Item, OLD_MESSAGES, Sim, TimedOutput, event_word};
+use super::{Event, Item, OLD_MESSAGES, Sim, Standing, TimedOutput, event_word};
 use crate::context::Effect;
 use crate::hub::Letter;
 use crate::monitor::{Happening, Violation};
 use crate::network::{Kept, Place, Verdict, judge};
 use crate::node::NodeId;
-use crate::process::{FITS, Message, Process, too_long};
+use crate::process::{FITS, Message, Process, encoded_len, too_long};
 use crate::random::RandomSource;
 use crate::record::{Detail, body_of};
 use crate::storage::{DiskFate, SyncPoint};
@@ -156,7 +156,7 @@ impl<P: Process> Sim<P> {
     /// Whether a message is from or to a node that is left out of the run.
     #[cold]
     fn leaves_out(&self, from: NodeId, to: NodeId) -> bool {
-        [from, to].into_iter().any(|node| self.omits(|| Item::Node(node)))
+        [from, to].into_iter().any(|node| self.omitted.contains(&Item::Node(node)))
     }
 
     /// The hub lost the message, holds it, or duplicated it.
@@ -270,10 +270,8 @@ impl<P: Process> Sim<P> {
         }
         self.mark(Kind::Drop, from, to);
         if self.recorder.is_some() {
-            let peer = Some(if place == from { to } else { from });
-            let why = Some(why.to_string());
-            let detail = Detail { peer, id: Some(id), name: Some(message.name()), why, ..Detail::default() };
-            self.record(Kind::Drop, Some(place), detail);
+            let detail = Detail::message(if place == from { to } else { from }, id, message.name());
+            self.record(Kind::Drop, Some(place), Detail { why: Some(why.to_string()), ..detail });
         }
     }
 
@@ -362,7 +360,7 @@ impl<P: Process> Sim<P> {
     /// A sync has finished: the effects that waited for it leave, up to the next sync.
     pub(super) fn synced(&mut self, id: NodeId) {
         let node = &mut self.nodes.0[id.index()];
-        if node.status == Status::Paused {
+        if node.status == Standing::Paused {
             return node.inbox.push_back(Deferred::Synced);
         }
         if self.log.is_some() {
@@ -424,32 +422,15 @@ impl<P: Process> Sim<P> {
         mut which: impl FnMut(&Letter<'_, P::Message>) -> bool,
     ) {
         let at = self.now + delay;
-        for kept in std::mem::take(&mut self.held) {
-            let Kept { from, to, id, message } = kept;
-            if which(&Letter { from, to, at: self.now, id, message: &message }) {
-                self.queue.push(at.0, Event::Deliver { from, to, id, waited: false, message });
-            } else {
-                self.held.push(Kept { from, to, id, message });
-            }
+        for Kept { from, to, id, message } in self.held.extract_if(.., |kept| which(&kept.letter(self.now))) {
+            self.queue.push(at.0, Event::Deliver { from, to, id, waited: false, message });
         }
     }
 
     /// The messages that the hub holds.
     pub fn held(&self) -> impl Iterator<Item = Letter<'_, P::Message>> {
-        let at = self.now;
-        self.held.iter().map(move |kept| Letter {
-            from: kept.from,
-            to: kept.to,
-            at,
-            id: kept.id,
-            message: &kept.message,
-        })
+        self.held.iter().map(|kept| kept.letter(self.now))
     }
-}
-
-/// The bytes of a message, as the live transports encode it.
-pub(super) fn encoded_len<M: Message>(message: &M) -> u64 {
-    postcard::experimental::serialized_size(message).map_or(0, |size| size as u64)
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 //! Faults: how each begins, acts and ends. Each counts its effects.
 
-use super::node::{Deferred, Status};
+use super::node::Deferred;
 use super::queue::Rank;
-use super::{Event, Item, Run, Sim};
+use super::{Event, Item, Run, Sim, Standing};
 use crate::fault::{Fault, Late, Scheduled};
 use crate::monitor::{Happening, Violation};
 use crate::network::{Kept, Rule};
@@ -16,7 +16,7 @@ use std::collections::VecDeque;
 
 /// A planned fault, and how often it took effect.
 #[derive(Debug)]
-pub(super) struct FaultState {
+pub(crate) struct FaultState {
     pub scheduled: Scheduled,
     pub fired: u64,
     begun: bool,
@@ -82,16 +82,14 @@ impl<P: Process> Sim<P> {
 
     /// Crashes a node now; returns whether it was up.
     pub fn crash(&mut self, node: NodeId, disk: DiskFate) -> bool {
-        self.start_first();
-        let name = self.nodes.0[node.index()].name.clone();
-        let FaultId(fault) = self.begin(Fault::Crash { node: name, disk });
+        let FaultId(fault) = self.begin(Fault::Crash { node: self.name_of(node), disk });
         self.faults[fault].fired > 0
     }
 
     /// Restarts a crashed node now; returns whether it started (not when it was up, or its storage is damaged).
     pub fn restart(&mut self, id: NodeId) -> bool {
         let node = &mut self.nodes.0[id.index()];
-        if node.status != Status::Down || self.playing.is_some() {
+        if node.status != Standing::Down || self.playing.is_some() {
             return false;
         }
         if node.disk.damaged {
@@ -148,8 +146,8 @@ impl<P: Process> Sim<P> {
     }
 
     pub(super) fn fault_begins(&mut self, index: usize) {
-        let scripted = self.playing.is_some();
-        if self.frozen || scripted || self.faults[index].begun || self.omits(|| Item::Fault(index)) {
+        let left_out = self.playing.is_some() || self.omitted.contains(&Item::Fault(index));
+        if self.frozen || left_out || self.faults[index].begun {
             return;
         }
         self.faults[index].begun = true;
@@ -254,7 +252,7 @@ impl<P: Process> Sim<P> {
         if node.process.take().is_none() {
             return false;
         }
-        node.status = Status::Down;
+        node.status = Standing::Down;
         node.down_by = Some(fault);
         node.paused_by = None;
         node.crash_amid = None;
@@ -290,8 +288,8 @@ impl<P: Process> Sim<P> {
 
     fn pause(&mut self, fault: usize, id: NodeId) {
         let node = &mut self.nodes.0[id.index()];
-        if node.status == Status::Up {
-            node.status = Status::Paused;
+        if node.status == Standing::Up {
+            node.status = Standing::Paused;
             node.paused_by = Some(fault);
             self.fired(fault);
             self.record(Kind::Pause, Some(id), Detail::default());
@@ -300,10 +298,10 @@ impl<P: Process> Sim<P> {
 
     pub(super) fn resume(&mut self, id: NodeId) {
         let node = &mut self.nodes.0[id.index()];
-        if node.status != Status::Paused {
+        if node.status != Standing::Paused {
             return;
         }
-        node.status = Status::Up;
+        node.status = Standing::Up;
         node.paused_by = None;
         let inbox = std::mem::take(&mut node.inbox);
         self.mark(Kind::Resume, id, id);

@@ -1,7 +1,7 @@
 //! After the storm: all faults end, and a core of nodes must make progress. A stalled run lists what each node waits for.
 
-use super::node::{Alarm, Status};
-use super::{CROWD, Event, Network, Sim};
+use super::node::Alarm;
+use super::{CROWD, Event, Network, Sim, Standing};
 use crate::delay::format_us;
 use crate::hub::Hub;
 use crate::monitor::{Nodes, Violation};
@@ -47,7 +47,7 @@ impl<P: Process> Sim<P> {
         }
         let mut dead = Vec::new();
         for id in self.nodes() {
-            if self.nodes.0[id.index()].status == Status::Outsider {
+            if self.nodes.0[id.index()].status == Standing::Outsider {
                 continue;
             }
             if !core.contains(&id) {
@@ -91,7 +91,7 @@ impl<P: Observe> Sim<P> {
         for node in &self.nodes.0 {
             let process = node.process.as_ref();
             let is_idle = || process.is_none_or(|process| process.waits_for(&names).is_none());
-            if node.status == Status::Outsider || is_crowd && is_idle() {
+            if node.status == Standing::Outsider || is_crowd && is_idle() {
                 continue;
             }
             if is_crowd && lines.len() == LISTED {
@@ -103,7 +103,7 @@ impl<P: Observe> Sim<P> {
                 alarms.push(format!("{timer:?} in {}", format_us((*at - self.now).as_micros() as u64)));
             }
             let alarms = if alarms.is_empty() { "no alarm set".to_string() } else { alarms.join(", ") };
-            let paused = if node.status == Status::Paused { "is paused, and " } else { "" };
+            let paused = if node.status == Standing::Paused { "is paused, and " } else { "" };
             lines.push(format!("{} {paused}{} ({alarms})", node.name, waits(process, &names)));
         }
         if more > 0 {

@@ -33,10 +33,11 @@ use crate::time::Time;
 use crate::trace::{Kind, Trace};
 use faults::FaultState;
 pub use liveness::waits;
-use node::{Deferred, Node, Status, Table};
+use node::{Deferred, Node, Table};
 use queue::{Queue, Rank};
 pub(crate) use results::{Results, Run};
 pub(crate) use runaway::IN_CAMPAIGN;
+use scenario::Act;
 pub(crate) use script::{Item, Size};
 use script::{Log, Playing};
 use serde_json::Value;
@@ -212,7 +213,7 @@ impl<P: Process> Sim<P> {
             let mut node =
                 Node::new(name.clone(), cluster.factory(id).cloned(), Random::new(seed, Purpose::Node(id.0)));
             if node.make.is_some() {
-                node.status = Status::Down;
+                node.status = Standing::Down;
                 first_starts += u64::from(cluster.joins_at(id) == Time::ZERO);
                 queue.push_ranked(Rank::Network, cluster.joins_at(id).0, Event::Start { node: id });
             }
@@ -331,7 +332,7 @@ impl<P: Process> Sim<P> {
         if on {
             let names = self.nodes.names();
             let most = if names.len() > CROWD { KEPT_OF_A_CROWD } else { usize::MAX };
-            self.recorder = Some(Box::new(Recorder::new(names).keeping(most).within(RECORDED)));
+            self.recorder = Some(Box::new(Recorder::new(names).keeping(most, RECORDED)));
             self.watched = true;
         }
         self
@@ -452,11 +453,6 @@ impl<P: Process> Sim<P> {
         Kept { from, to, id, message: number }
     }
 
-    /// Whether this is left out of the run.
-    fn omits(&self, item: impl FnOnce() -> Item) -> bool {
-        !self.omitted.is_empty() && self.omitted.contains(&item())
-    }
-
     /// The run as a trace; `None` when it was not recorded.
     pub fn trace(&self, lab: &str) -> Option<Trace> {
         Some(self.results().trace(self.recorder.as_ref()?, lab, &self.description))
@@ -514,16 +510,12 @@ impl<P: Process> Sim<P> {
 
     /// Whether a run is done. A panic of a process is a broken rule.
     fn ended(&mut self, run: std::thread::Result<bool>) -> bool {
-        match run {
-            Ok(done) => done,
-            Err(panic) => {
-                let Some(node) = self.handling else { resume_unwind(panic) };
-                let violation = crate::panics::violation(self.name(node), &*panic);
-                self.violate(violation);
-                self.handling = None;
-                false
-            }
-        }
+        run.unwrap_or_else(|panic| {
+            let Some(node) = self.handling else { resume_unwind(panic) };
+            self.violate(crate::panics::violation(self.name(node), &*panic));
+            self.handling = None;
+            false
+        })
     }
 
     fn run_to(&mut self, deadline: Time, done: &mut impl FnMut(&Self) -> bool) -> bool {
@@ -582,19 +574,19 @@ impl<P: Process> Sim<P> {
     }
 
     fn start(&mut self, id: NodeId, kind: Kind) {
-        if self.omits(|| Item::Node(id)) {
+        if self.omitted.contains(&Item::Node(id)) {
             return;
         }
         let node = &mut self.nodes.0[id.index()];
         let Some(make) = &node.make else { return };
         node.process = Some(make());
-        node.status = Status::Up;
+        node.status = Standing::Up;
         node.incarnation += 1;
         node.told_before = self.outputs.len();
         node.down_by = None;
         self.lives += 1;
-        if self.log.is_some() {
-            self.log_start(id, kind);
+        if kind == Kind::Restart {
+            self.log(Act::Restart { node: self.name_of(id) });
         }
         self.mark(kind, id, id);
         self.record(kind, Some(id), Detail::default());
@@ -606,14 +598,14 @@ impl<P: Process> Sim<P> {
 
     fn deliver(&mut self, from: NodeId, to: NodeId, id: u64, waited: bool, message: P::Message) {
         let status = self.nodes.0[to.index()].status;
-        if status == Status::Down {
+        if status == Standing::Down {
             return self.lose(from, to, id, &message, to, "the reader is down");
         }
         // A message arrives at a paused node as at any other, and waits behind the network: what begins later does not reach it.
         if !self.rules.is_empty() && from != to && !waited && self.lost_at_reader(from, to, id, &message) {
             return;
         }
-        if status == Status::Paused {
+        if status == Standing::Paused {
             return self.nodes.0[to.index()].inbox.push_back(Deferred::Message { from, id, message });
         }
         if self.hashes {
@@ -631,7 +623,7 @@ impl<P: Process> Sim<P> {
                 return;
             }
         }
-        if self.nodes.0[to.index()].status == Status::Outsider {
+        if self.nodes.0[to.index()].status == Standing::Outsider {
             return self.nodes.0[to.index()].mailbox.push((from, message));
         }
         self.handle(to, |process, ctx| process.receive(from, message, ctx));
@@ -651,7 +643,7 @@ impl<P: Process> Sim<P> {
             return;
         };
         node.alarms[place].slot = None;
-        if node.status == Status::Paused {
+        if node.status == Standing::Paused {
             return node.inbox.push_back(Deferred::Alarm { token });
         }
         self.goes_off(id, place);

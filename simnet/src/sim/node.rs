@@ -1,7 +1,7 @@
 //! A node of a simulated cluster: its process, its disk, its clock, and its pending effects and events.
 
 use super::queue::Slot;
-use super::snapshot::Clocked;
+use super::snapshot::{Clocked, Standing};
 use crate::cluster::{Factory, Roster};
 use crate::fault::Fault;
 use crate::monitor::Nodes;
@@ -13,18 +13,6 @@ use crate::time::Time;
 use crate::trace::Name;
 use std::collections::VecDeque;
 use std::sync::Arc;
-
-/// Whether a node reacts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Status {
-    Up,
-    /// It reacts later, to everything.
-    Paused,
-    /// It has no process.
-    Down,
-    /// It never had one: the test plays it.
-    Outsider,
-}
 
 /// An effect that waits for a sync.
 pub(super) enum Held<P: Process> {
@@ -53,7 +41,7 @@ pub(super) struct Node<P: Process> {
     pub name: Name,
     pub make: Option<Factory<P>>,
     pub process: Option<P>,
-    pub status: Status,
+    pub status: Standing,
     pub disk: Disk,
     pub clock: Clock,
     pub random: Random,
@@ -81,7 +69,7 @@ impl<P: Process> Node<P> {
             name,
             make,
             process: None,
-            status: Status::Outsider,
+            status: Standing::Outsider,
             disk: Disk::default(),
             clock: Clock::default(),
             random,

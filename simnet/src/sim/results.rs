@@ -1,7 +1,7 @@
 //! A simulated run without the lab's types: campaigns, shortening and reports read it, and so are compiled once.
 
 use super::scenario::{End, Step};
-use super::{FaultState, Log, Playing, Sim, Size};
+use super::{FaultState, Playing, Sim, Size};
 use crate::fault::Scheduled;
 use crate::hash::TraceHash;
 use crate::monitor::{Marks, Violation};
@@ -26,10 +26,13 @@ pub(crate) struct Results<'a> {
     pub events: u64,
     /// The broken rule was a liveness rule.
     pub waited_in_vain: bool,
+    pub faults: &'a [FaultState],
+    /// The steps of the run, as a script, when they were logged.
+    pub logged: &'a [Step],
+    /// The steps of a script that were taken: the place of each, and whether it changed nothing.
+    pub taken: Option<&'a [(usize, bool)]>,
     alarms: u64,
-    faults: &'a [FaultState],
     playing: Option<&'a Playing>,
-    log: Option<&'a Log>,
 }
 
 /// A [`Sim`] of any process.
@@ -54,7 +57,8 @@ impl<P: Process> Run for Sim<P> {
             alarms: self.alarms,
             faults: &self.faults,
             playing: self.playing.as_deref(),
-            log: self.log.as_deref(),
+            logged: self.log.as_ref().map_or(&[], |log| &log.steps),
+            taken: self.playing.as_ref().map(|playing| &playing.taken[..]),
         }
     }
 
@@ -72,23 +76,13 @@ impl<'a> Results<'a> {
         Size { faults, messages: self.tally.delivered, alarms: self.alarms, events: self.events }
     }
 
-    /// How many faults were planned.
-    pub fn fault_count(&self) -> usize {
-        self.faults.len()
+    /// Whether the run has broken this rule.
+    pub fn breaks(&self, rule: &str) -> bool {
+        self.violation.is_some_and(|violation| violation.rule == rule)
     }
 
     pub fn idle_faults(&self) -> Vec<&'a Scheduled> {
         self.faults.iter().filter(|fault| fault.fired == 0).map(|fault| &fault.scheduled).collect()
-    }
-
-    /// The steps of the run, as a script, when they were logged.
-    pub fn logged(&self) -> &'a [Step] {
-        self.log.map_or(&[], |log| &log.steps)
-    }
-
-    /// The steps of a script that were taken, and those of them that changed nothing.
-    pub fn taken_steps(&self) -> Option<(&'a [usize], &'a [usize])> {
-        self.playing.map(|playing| (&playing.taken[..], &playing.idle[..]))
     }
 
     /// How the script has ended.
@@ -102,8 +96,8 @@ impl<'a> Results<'a> {
     /// The trace of the recorded events.
     pub(super) fn trace(&self, recorder: &Recorder, lab: &str, description: &str) -> Trace {
         let mut header = Header::of("sim", lab, self.seed, self.names, description);
-        if recorder.forgotten() > 0 {
-            header.run.push_str(&format!(" (the first {} events are left out)", recorder.forgotten()));
+        if recorder.forgotten > 0 {
+            header.run.push_str(&format!(" (the first {} events are left out)", recorder.forgotten));
         }
         let mut events = recorder.told();
         // An undelivered message is still in the picture: its sender may be bound by having sent it.

@@ -1,9 +1,8 @@
 //! Runs that would take all memory, or never end: they fail with a rule instead.
 
-use super::effects::encoded_len;
 use super::{Event, Sim};
 use crate::monitor::Violation;
-use crate::process::{Message, Process};
+use crate::process::{Message, Process, encoded_len};
 use std::cell::Cell;
 
 /// The rule of a campaign's runs that a protocol breaks when each message causes more than one.

@@ -1,9 +1,8 @@
 //! Runs by a script: messages wait until a step delivers them, alarms until a step lets them go off. Also the reverse: logs a run by chance as such
 //! steps.
 
-use super::node::Status;
 use super::scenario::{Act, Deviation, End, Script, Step, Verb, means};
-use super::{Event, Sim, hash_of};
+use super::{Event, Sim, Standing, hash_of};
 use crate::cluster::Roster;
 use crate::diagram::words_of;
 use crate::network::Kept;
@@ -47,15 +46,20 @@ struct Flying {
     words: String,
 }
 
+impl Flying {
+    /// Whether a step with this link and these words may mean it.
+    fn is_meant(&self, link: (NodeId, NodeId), words: &str) -> bool {
+        (self.kept.from, self.kept.to) == link && means(words, &self.words)
+    }
+}
+
 /// A script that is being played.
 #[derive(Default)]
 pub(super) struct Playing {
     pub script: Arc<Script>,
     next: usize,
-    /// The steps that were taken, by their place.
-    pub taken: Vec<usize>,
-    /// Of these, deliveries that changed nothing.
-    pub idle: Vec<usize>,
+    /// The steps that were taken: the place of each, and whether it was a delivery that changed nothing.
+    pub taken: Vec<(usize, bool)>,
     /// The steps that name messages which the test has sent as an outsider.
     sent: BTreeSet<usize>,
     /// The messages in flight, and those that have arrived and may be repeated.
@@ -73,23 +77,16 @@ impl Playing {
 
     /// How the script has ended, in a run without a broken rule.
     pub(super) fn end(&self, now: Time) -> End {
-        match self.script.steps.get(self.next) {
-            None => End::Held,
-            Some(step) => {
-                let why = self
-                    .blocked
-                    .clone()
-                    .unwrap_or_else(|| format!("the run ended before this step, at {now}"));
-                End::Deviated(Deviation { line: step.line, step: step.act.to_string(), why })
-            }
-        }
+        let Some(step) = self.script.steps.get(self.next) else { return End::Held };
+        let why = self.blocked.clone().unwrap_or_else(|| format!("the run ended before this step, at {now}"));
+        End::Deviated(Deviation { line: step.line, step: step.act.to_string(), why })
     }
 
     /// Takes note of a message of the test, as JSON. Returns whether a step names it.
     fn expects(&mut self, sender: &Name, reader: &Name, message: &str) -> bool {
         let named = self.script.steps.iter().enumerate().position(|(place, step)| {
-            !self.sent.contains(&place)
-                && matches!(&step.act, Act::Send { from, to, json } if (from, to) == (sender, reader) && json == message)
+            matches!(&step.act, Act::Send { from, to, json } if (from, to) == (sender, reader) && json == message)
+                && !self.sent.contains(&place)
         });
         self.sent.extend(named);
         named.is_some()
@@ -100,37 +97,24 @@ impl Playing {
         &self,
         names: &[Name],
         verb: Verb,
-        (sender, reader): (NodeId, NodeId),
+        link: (NodeId, NodeId),
         words: &str,
     ) -> Result<Option<usize>, String> {
         let looked_at = if verb == Verb::Repeat { &self.arrived } else { &self.flying };
-        let on_link = |flying: &&Flying| (flying.kept.from, flying.kept.to) == (sender, reader);
+        let mut meant = looked_at.iter().enumerate().filter(|(_, flying)| flying.is_meant(link, words));
         // A message that matches all words exactly comes first, even where the words are a part of another's.
-        let exact = looked_at.iter().position(|flying| on_link(&flying) && flying.words == words);
-        let place = match exact {
-            Some(place) => Some(place),
-            None => {
-                let mut meant = looked_at
-                    .iter()
-                    .enumerate()
-                    .filter(|(_, flying)| on_link(flying) && means(words, &flying.words));
-                let first = meant.next();
-                if let Some(other) =
-                    first.and_then(|(_, first)| meant.find(|(_, flying)| flying.words != first.words))
-                {
-                    let first = &first.expect("there are two").1.words;
-                    return Err(format!(
-                        "two such messages are in flight: `{first}` and `{}`; say which",
-                        other.1.words
-                    ));
-                }
-                first.map(|(place, _)| place)
-            }
-        };
+        let exact = meant.clone().find(|(_, flying)| flying.words == words);
+        let first = meant.next();
+        if let (None, Some((_, Flying { words: first, .. }))) = (exact, first)
+            && let Some((_, Flying { words: other, .. })) = meant.find(|(_, other)| other.words != *first)
+        {
+            return Err(format!("two such messages are in flight: `{first}` and `{other}`; say which"));
+        }
+        let place = exact.or(first).map(|(place, _)| place);
         match (verb, place) {
             (Verb::Absent, None) | (Verb::Sent, Some(_)) => Ok(None),
             (Verb::Absent, Some(place)) => Err(format!("it is in flight: {}", looked_at[place].words)),
-            (_, None) => Err(self.not_there(names, verb, sender, reader, words)),
+            (_, None) => Err(self.not_there(names, verb, link, words)),
             (Verb::Lose | Verb::Deliver | Verb::Repeat, place) => Ok(place),
         }
     }
@@ -149,7 +133,7 @@ impl Playing {
     }
 
     /// The messages there instead: first on the same link, then from the same sender, then the rest.
-    fn not_there(&self, names: &[Name], verb: Verb, from: NodeId, to: NodeId, words: &str) -> String {
+    fn not_there(&self, names: &[Name], verb: Verb, (from, to): (NodeId, NodeId), words: &str) -> String {
         let again = verb == Verb::Repeat;
         let mut others: Vec<_> = if again { &self.arrived } else { &self.flying }.iter().collect();
         others.sort_by_cached_key(|flying| {
@@ -163,10 +147,7 @@ impl Playing {
         if others.is_empty() {
             return format!("it is not there: nothing {what}");
         }
-        let arrived = self
-            .arrived
-            .iter()
-            .any(|flying| (flying.kept.from, flying.kept.to) == (from, to) && means(words, &flying.words));
+        let arrived = self.arrived.iter().any(|flying| flying.is_meant((from, to), words));
         let gone = if arrived && !again { " any more" } else { "" };
         let more = others.len().saturating_sub(LISTED);
         let mut lines: Vec<String> = others.iter().take(LISTED).map(line).collect();
@@ -221,9 +202,7 @@ impl<P: Process> Sim<P> {
             if done(self) {
                 return true;
             }
-            let playing = self.playing.as_ref().expect("a script is being played");
-            let next = playing.next;
-            let script = playing.script.clone();
+            let (next, script) = (self.playing().next, self.playing().script.clone());
             let step = script.steps.get(next).filter(|step| step.at_us <= deadline.0);
             // Meanwhile other nodes may join.
             let until_us = step.map_or(deadline.0, |step| step.at_us);
@@ -239,12 +218,11 @@ impl<P: Process> Sim<P> {
             crate::patience::check(self.events);
             self.events += 1;
             // The step counts as taken before it runs: a process may panic in it.
-            self.playing().taken.push(next);
+            self.playing().taken.push((next, false));
             let taken = self.take(&step.act);
             let playing = self.playing();
             match taken {
-                Ok(true) => playing.idle.push(next),
-                Ok(false) => {}
+                Ok(is_idle) => *playing.taken.last_mut().expect("it was just added") = (next, is_idle),
                 Err(why) => {
                     playing.taken.pop();
                     // A test sends its messages in its own time, so such a step cannot be skipped.
@@ -279,7 +257,8 @@ impl<P: Process> Sim<P> {
             Act::Restart { node } => {
                 let id = self.named(node)?;
                 let state = &self.nodes.0[id.index()];
-                if state.status != Status::Down || state.disk.damaged || self.omits(|| Item::Node(id)) {
+                let is_left_out = self.omitted.contains(&Item::Node(id));
+                if state.status != Standing::Down || state.disk.damaged || is_left_out {
                     return Err(format!("{node} is not down, or cannot start"));
                 }
                 self.start(id, Kind::Restart);
@@ -306,7 +285,7 @@ impl<P: Process> Sim<P> {
     fn up(&self, name: &Name) -> Result<NodeId, String> {
         let id = self.named(name)?;
         match self.nodes.0[id.index()].status {
-            Status::Up => Ok(id),
+            Standing::Up => Ok(id),
             _ => Err(format!("{name} is down")),
         }
     }
@@ -344,8 +323,7 @@ impl<P: Process> Sim<P> {
     pub(super) fn script_sends(&mut self, from: NodeId, to: NodeId, message: &P::Message) -> bool {
         let Ok(message) = serde_json::to_string(message) else { return false };
         let (sender, reader) = (self.name_of(from), self.name_of(to));
-        let playing = self.playing();
-        playing.expects(&sender, &reader, &message)
+        self.playing().expects(&sender, &reader, &message)
     }
 
     fn take_message(&mut self, verb: Verb, from: &Name, to: &Name, words: &str) -> Result<bool, String> {
@@ -354,7 +332,8 @@ impl<P: Process> Sim<P> {
         let Some(place) = playing.find(self.nodes.names(), verb, (sender, reader), words)? else {
             return Ok(false);
         };
-        if verb != Verb::Lose && matches!(self.nodes.0[reader.index()].status, Status::Down | Status::Paused)
+        if verb != Verb::Lose
+            && matches!(self.nodes.0[reader.index()].status, Standing::Down | Standing::Paused)
         {
             return Err(format!("{to} is down"));
         }
@@ -387,14 +366,13 @@ impl<P: Process> Sim<P> {
 
     /// Logs a step of a run by chance.
     #[cold]
-    fn log(&mut self, act: Act) {
-        let at_us = self.now.0;
+    pub(super) fn log(&mut self, act: Act) {
         if let Some(log) = &mut self.log {
-            log.steps.push(Step { at_us, act, line: 0 });
+            log.steps.push(Step { at_us: self.now.0, act, line: 0 });
         }
     }
 
-    fn name_of(&self, node: NodeId) -> Name {
+    pub(super) fn name_of(&self, node: NodeId) -> Name {
         self.nodes.0[node.index()].name.clone()
     }
 
@@ -418,13 +396,6 @@ impl<P: Process> Sim<P> {
     pub(super) fn log_send(&mut self, from: NodeId, to: NodeId, message: &P::Message) {
         if let Ok(json) = serde_json::to_string(message) {
             self.log(Act::Send { from: self.name_of(from), to: self.name_of(to), json });
-        }
-    }
-
-    #[cold]
-    pub(super) fn log_start(&mut self, node: NodeId, kind: Kind) {
-        if kind == Kind::Restart {
-            self.log(Act::Restart { node: self.name_of(node) });
         }
     }
 

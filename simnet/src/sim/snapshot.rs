@@ -1,8 +1,9 @@
 //! The state of the network and its nodes at one moment: as text, which is one line when all is well, and as JSON.
 
-use super::node::{Deferred, Status};
+use super::node::Deferred;
 use super::{Event, FaultState, Sim};
 use crate::delay::format_us;
+use crate::diagram::label::count;
 use crate::fault::{Fault, Late};
 use crate::network::Rule;
 use crate::node::NodeId;
@@ -126,16 +127,10 @@ impl<P: Process> Sim<P> {
 
     fn node_state(&self, index: usize) -> NodeState {
         let node = &self.nodes.0[index];
-        let standing = match node.status {
-            Status::Up => Standing::Up,
-            Status::Paused => Standing::Paused,
-            Status::Down => Standing::Down,
-            Status::Outsider => Standing::Outsider,
-        };
         let is_message = |deferred: &&Deferred<P::Message>| matches!(deferred, Deferred::Message { .. });
         NodeState {
             name: node.name.clone(),
-            standing,
+            standing: node.status,
             alarms: node.alarms.len(),
             waiting_messages: node.inbox.iter().filter(is_message).count(),
             unsynced_writes: node.disk.unsynced_writes(),
@@ -258,8 +253,4 @@ impl fmt::Display for Network {
         }
         self.ailments().try_for_each(|line| write!(f, "\n    {line}"))
     }
-}
-
-fn count(number: usize, what: &str) -> String {
-    if number == 1 { format!("1 {what}") } else { format!("{number} {what}s") }
 }

@@ -98,13 +98,9 @@ impl Shape {
         name
     }
 
-    fn single(hosts: u32) -> Self {
+    fn tree(depth: u32, fanout: u32) -> Self {
         let mut shape = Shape::default();
-        let switch = shape.switch();
-        for _ in 0..hosts {
-            let host = shape.host();
-            shape.ends.push([host, switch.clone()]);
-        }
+        shape.grow(depth, fanout);
         shape
     }
 
@@ -186,20 +182,17 @@ impl Graph {
         let hosts = || within("topology.hosts", topology.hosts.unwrap_or(for_each_node), MOST_HOSTS);
         let shape = match topology.kind {
             Kind::Single if topology.networks.is_some() => topology.networks.unwrap_or_default().shape()?,
-            Kind::Single => Shape::single(hosts()?),
+            Kind::Single => Shape::tree(1, hosts()?),
             Kind::Linear => Shape::linear(hosts()?),
             Kind::Tree => {
                 let depth = within("topology.depth", topology.depth.unwrap_or(1), 8)?;
                 let fanout = within("topology.fanout", topology.fanout.unwrap_or(2), 100)?;
-                let hosts = fanout.saturating_pow(depth);
-                if hosts > MOST_HOSTS {
+                if fanout.saturating_pow(depth) > MOST_HOSTS {
                     return Err(format!(
                         "topology.fanout to the power of topology.depth must be at most {MOST_HOSTS} hosts, got {fanout}^{depth}"
                     ));
                 }
-                let mut shape = Shape::default();
-                shape.grow(depth, fanout);
-                shape
+                Shape::tree(depth, fanout)
             }
             Kind::Custom => Shape::custom(&topology.links)?,
         };
@@ -215,9 +208,8 @@ impl Graph {
             let key = format!("topology.links[{index}]");
             let link = graph.find(&format!("{key}.link"), &entry.link)?;
             let LinkEntry { delay, jitter, loss, rate, .. } = *entry;
-            let Link { ends, .. } = graph.links[link].clone();
             let quality = topology.quality(&key, Quality { delay, jitter, loss, rate })?;
-            graph.links[link] = Link { ends, ..quality };
+            graph.links[link] = Link { ends: graph.links[link].ends.clone(), ..quality };
         }
         for (index, Cut { link, at, lasts }) in topology.cuts.iter().enumerate() {
             let link = graph.find(&format!("topology.cuts[{index}].link"), link)?;
@@ -245,8 +237,8 @@ impl Graph {
     /// Makes a rooted tree of the links, so that paths can be found.
     fn root(&mut self) -> Result<(), String> {
         let ends: Vec<&Name> = self.hosts.iter().chain(&self.switches).chain(&self.routers).collect();
-        let place: BTreeMap<&Name, usize> =
-            ends.iter().enumerate().map(|(place, name)| (*name, place)).collect();
+        let mut place = BTreeMap::new();
+        place.extend(ends.iter().copied().zip(0_usize..));
         let mut at: Vec<Vec<(usize, usize)>> = vec![Vec::new(); ends.len()];
         let places: Vec<[usize; 2]> =
             self.links.iter().map(|link| [place[&link.ends[0]], place[&link.ends[1]]]).collect();
@@ -345,7 +337,8 @@ impl Topology {
         Ok(())
     }
 
-    fn own(&self) -> Quality {
+    /// The quality of links that have none of their own.
+    pub(super) fn own(&self) -> Quality {
         Quality { delay: self.delay, jitter: self.jitter, loss: self.loss, rate: self.rate }
     }
 

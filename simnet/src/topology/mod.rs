@@ -116,7 +116,7 @@ mod queue;
 mod route;
 mod stream;
 
-use crate::delay::{Micros, format_us};
+use crate::delay::Micros;
 use crate::node::Name;
 use crate::random::Chance;
 use serde::{Deserialize, Serialize};
@@ -309,9 +309,8 @@ impl fmt::Display for Topology {
             }
             (Kind::Custom, _) => write!(f, "a network of {} links", self.links.len())?,
         }
-        let quality = Quality { delay: self.delay, jitter: self.jitter, loss: self.loss, rate: self.rate };
-        if quality != Quality::default() {
-            write!(f, ", each link {quality}")?;
+        if self.own() != Quality::default() {
+            write!(f, ", each link {}", self.own())?;
         }
         for link in self.links.iter().filter(|_| self.kind != Kind::Custom) {
             let LinkEntry { link, delay, jitter, loss, rate } = link.clone();
@@ -341,7 +340,7 @@ impl fmt::Display for Quality {
 
 impl fmt::Display for Cut {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} down at {}", self.link, format_us(self.at.0))?;
+        write!(f, "{} down at {}", self.link, self.at)?;
         self.lasts.map_or(Ok(()), |lasts| write!(f, " for {lasts}"))
     }
 }

@@ -4,8 +4,7 @@ use super::{CUT, Graph, Link, Routed, Streamed, Topology};
 use crate::hub::Hub;
 use crate::monitor::{Judgement, Violation};
 use crate::nearest::hint;
-use crate::node::Name;
-use crate::node::NodeId;
+use crate::node::{Name, NodeId};
 use crate::process::Message;
 use crate::random::{Purpose, Random};
 use crate::swarm::Weather;
@@ -104,18 +103,15 @@ impl Placed {
         if placement.order == Order::Random {
             Random::new(seed, Purpose::Placement).shuffle(&mut rest);
         }
-        let room = placement.per_host.map(|per_host| per_host as usize * graph.hosts.len());
-        if let (Some(per_host), Some(room)) = (placement.per_host, room)
-            && (per_host == 0 || rest.len() > room)
-        {
-            let least = rest.len().div_ceil(graph.hosts.len()).max(1);
-            let (nodes, hosts) = (rest.len(), graph.hosts.len());
+        let (nodes, hosts) = (rest.len(), graph.hosts.len());
+        let least = nodes.div_ceil(hosts).max(1);
+        if let Some(per_host) = placement.per_host.filter(|per_host| (*per_host as usize) < least) {
             return Err(format!(
                 "placement.per_host must be at least {least} for {nodes} nodes on {hosts} hosts, got {per_host}"
             ));
         }
         // Without a number, each node goes to a host that has fewest so far.
-        let mut taken = vec![0_usize; graph.hosts.len()];
+        let mut taken = vec![0_usize; hosts];
         host_of.iter().flatten().for_each(|host| taken[*host] += 1);
         for (others, node) in rest.into_iter().enumerate() {
             let host = match placement.per_host {
@@ -125,12 +121,8 @@ impl Placed {
             taken[host] += 1;
             host_of[node] = Some(host);
         }
-        Ok(Placed {
-            described: topology.to_string(),
-            graph,
-            names,
-            host_of: host_of.into_iter().flatten().collect(),
-        })
+        let host_of = host_of.into_iter().flatten().collect();
+        Ok(Placed { described: topology.to_string(), graph, names, host_of })
     }
 
     /// The network.
@@ -153,13 +145,8 @@ impl Placed {
 
     /// Judges a simulated run that has ended at `now`: a cut whose time has come and that lost nothing is a mistake in the experiment.
     pub fn every_cut_must_have_lost(&self, now: Time, tally: &Tally) -> Judgement {
-        let begun: Vec<String> = self
-            .graph
-            .links
-            .iter()
-            .filter(|link| link.down_us.iter().any(|(from, _)| *from <= now.0))
-            .map(Link::name)
-            .collect();
+        let has_begun = |link: &&Link| link.down_us.iter().any(|(from, _)| *from <= now.0);
+        let begun: Vec<String> = self.graph.links.iter().filter(has_begun).map(Link::name).collect();
         if begun.is_empty() || tally.faults().contains_key(CUT) {
             return Judgement::Held;
         }
@@ -185,14 +172,11 @@ impl Placed {
 impl fmt::Display for Placed {
     /// The nodes on their hosts: `h1 has p1 a3, h2 has a1`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let on = |place: usize| -> Vec<&str> {
-            let nodes = self.names.iter().zip(&self.host_of);
-            nodes.filter(|(_, host)| **host == place).map(|(name, _)| &**name).collect()
-        };
-        let hosts = self.graph.hosts.iter().enumerate().map(|(place, host)| (host, on(place)));
-        let hosts = hosts.filter(|(_, nodes)| !nodes.is_empty());
+        let mut on = vec![Vec::new(); self.graph.hosts.len()];
+        self.names.iter().zip(&self.host_of).for_each(|(name, host)| on[*host].push(&**name));
+        let used = self.graph.hosts.iter().zip(on).filter(|(_, nodes)| !nodes.is_empty());
         let hosts: Vec<String> =
-            hosts.map(|(host, nodes)| format!("{host} has {}", nodes.join(" "))).collect();
+            used.map(|(host, nodes)| format!("{host} has {}", nodes.join(" "))).collect();
         write!(f, "{}; {}", self.described, hosts.join(", "))
     }
 }

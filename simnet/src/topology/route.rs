@@ -4,7 +4,7 @@ use super::queue::Queue;
 use super::{Graph, Rate};
 use crate::hub::{Copies, Hub, Letter};
 use crate::node::NodeId;
-use crate::process::Message;
+use crate::process::{Message, encoded_len};
 use crate::random::{Chance, Random, RandomSource};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -69,7 +69,8 @@ impl Routed {
                 Rate::bits_per_second(bits)
                     .takes_us(*bytes.get_or_insert_with(|| bytes_on_the_wire(letter.message)))
             });
-            let jitter_us = random_if(link.jitter_us, random);
+            // From 0 to twice the jitter, each as likely.
+            let jitter_us = if link.jitter_us == 0 { 0 } else { random.below(2 * link.jitter_us + 1) };
             let delay_us = link.delay_us - link.jitter_us + jitter_us;
             let arrives_us = if takes_us == 0 && link.jitter_us == 0 {
                 at_us.saturating_add(delay_us)
@@ -91,14 +92,9 @@ impl Routed {
     }
 }
 
-/// From 0 to twice the jitter, each as likely.
-fn random_if(jitter_us: u64, random: &mut Random) -> u64 {
-    if jitter_us == 0 { 0 } else { random.below(2 * jitter_us + 1) }
-}
-
 /// The size of a message on the wire: its own bytes, and the headers of its packets.
 fn bytes_on_the_wire<M: Message>(message: &M) -> u64 {
-    let bytes = postcard::experimental::serialized_size(message).map_or(0, |size| size as u64);
+    let bytes = encoded_len(message);
     bytes + HEADERS * bytes.div_ceil(SEGMENT).max(1)
 }
 
@@ -117,7 +113,7 @@ mod tests {
     use super::*;
     use crate::delay::Micros;
     use crate::topology::{Placed, Placement, Quality, Topology};
-    use crate::{Cluster, Context, Process, Sim, Time, Weather};
+    use crate::{Cluster, Context, Process, Sim, Weather};
     use serde::{Deserialize, Serialize};
 
     const MS: u64 = 1_000;
@@ -232,15 +228,11 @@ mod tests {
     fn jitter_stays_within_its_bounds_and_keeps_the_order() {
         let topology = Topology::single(2).with_links(Quality { jitter: Some(Micros(2 * MS)), ..quality(5) });
         let sent: Vec<(u64, usize)> = (0..1_000).map(|number| (number * 10, number as usize)).collect();
-        let mut cluster_order = 0;
         let (times, sim) = arrivals(&topology, &Weather::default(), &sent);
-        for (told, at) in sim.outputs().iter().zip(&times) {
-            assert_eq!(told.output, cluster_order);
-            cluster_order += 1;
-            let took = Time(*at).0 - told.output as u64 * 10;
-            assert!((6 * MS..=14 * MS).contains(&took), "{took}");
+        assert!(sim.outputs().iter().map(|told| told.output).eq(0..1_000));
+        for (at, (sent, _)) in times.iter().zip(&sent) {
+            assert!((6 * MS..=14 * MS).contains(&(at - sent)), "{}", at - sent);
         }
-        assert_eq!(cluster_order, 1_000);
         let different: std::collections::BTreeSet<u64> = times.iter().copied().collect();
         assert!(different.len() > 10, "{different:?}");
     }

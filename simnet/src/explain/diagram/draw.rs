@@ -110,7 +110,8 @@ impl Drawer<'_> {
     fn shaft(&self, line: &mut Line, from: usize, to: usize, arrow: &Arrow, ink: Ink) -> Carries {
         let right = from < to;
         let (low, high) = (from.min(to), from.max(to));
-        let up = |x: usize| self.life_at(x).is_some_and(|life| life != Life::Down);
+        let node_at = |x: usize| self.layout.columns.iter().position(|&column| column == Some(x));
+        let up = |x: usize| node_at(x).is_some_and(|node| self.lives[node] != Life::Down);
         for x in low + 1..high {
             line.put(x, if up(x) { '┼' } else { '─' }, ink);
         }
@@ -129,11 +130,6 @@ impl Drawer<'_> {
         self.layout.carries
     }
 
-    fn life_at(&self, x: usize) -> Option<Life> {
-        let node = self.layout.columns.iter().position(|&column| column == Some(x))?;
-        Some(self.lives[node])
-    }
-
     /// Actions of nodes: as many in a line as there is room for.
     fn act(&mut self, at: u64, act: &Act, weight: Weight) {
         let who = speaker(&self.story.cast, act);
@@ -143,18 +139,13 @@ impl Drawer<'_> {
                 phrase.head.insert_str(0, "sends ");
             }
         }
-        let room = self.room().saturating_sub(label::len(&who) + 1);
-        let mut rest = &done[..];
-        while !rest.is_empty() {
-            let (text, taken) = pack(rest, room);
+        for (mark, words) in pack(&who, &done, self.room()) {
             let mut line = self.line();
             for column in act.nodes.iter().filter_map(|&node| self.column(Some(node))) {
-                line.put(column, rest[taken - 1].0, if act.ink == Ink::Plain { Ink::Bold } else { act.ink });
+                line.put(column, mark, if act.ink == Ink::Plain { Ink::Bold } else { act.ink });
             }
-            let words = format!("{who} {text}");
-            line.text(self.layout.words, &label::cut(words.trim(), self.room()), act.ink);
+            line.text(self.layout.words, &words, act.ink);
             self.push(at, line, weight);
-            rest = &rest[taken..];
         }
         for &node in &act.nodes {
             self.lives[node] = act.life.unwrap_or(self.lives[node]);
@@ -223,16 +214,18 @@ fn head(fate: Fate, right: bool) -> char {
     }
 }
 
-/// As many phrases as fit whole in `room`, at least one, which is cut when it must be.
-pub(super) fn pack(phrases: &[(char, Phrase)], room: usize) -> (String, usize) {
-    let mut text = phrases[0].1.fit(room);
-    let mut taken = 1;
-    for (_, phrase) in &phrases[1..] {
-        if label::len(&text) + 1 + phrase.len() > room {
-            break;
+/// The actions of `who` in lines of at most `width` columns, each with the mark of its last action. A line has as many phrases as fit whole, and at
+/// least one, which is cut when it must be.
+pub(super) fn pack(who: &str, done: &[(char, Phrase)], width: usize) -> Vec<(char, String)> {
+    let room = width.saturating_sub(label::len(who) + 1);
+    let mut lines: Vec<(char, String)> = Vec::new();
+    for (mark, phrase) in done {
+        match lines.last_mut() {
+            Some(line) if label::len(&line.1) + 1 + phrase.len() <= room => {
+                *line = (*mark, format!("{} {}", line.1, phrase.fit(room)));
+            }
+            _ => lines.push((*mark, phrase.fit(room))),
         }
-        text = format!("{text} {}", phrase.fit(room));
-        taken += 1;
     }
-    (text, taken)
+    lines.into_iter().map(|(mark, text)| (mark, label::cut(format!("{who} {text}").trim(), width))).collect()
 }

@@ -13,6 +13,11 @@ pub(crate) fn clean(text: &str) -> String {
     text.chars().map(|c| if steers(c) { ' ' } else { c }).collect()
 }
 
+/// A number with its noun: `1 line`, `2 lines`.
+pub(crate) fn count(number: usize, what: &str) -> String {
+    format!("{number} {what}{}", if number == 1 { "" } else { "s" })
+}
+
 /// The text in at most `room` columns; `…` marks a cut.
 pub(super) fn cut(text: &str, room: usize) -> String {
     if len(text) <= room {
@@ -29,25 +34,18 @@ pub(super) fn cut(text: &str, room: usize) -> String {
 /// Breaks text between words into lines of at most `room` columns; a longer word is broken inside.
 pub(super) fn wrap(text: &str, room: usize) -> Vec<String> {
     let room = room.max(1);
-    let mut lines = vec![String::new()];
+    let (mut lines, mut line) = (Vec::new(), String::new());
     for word in text.split_whitespace() {
-        let mut word: Vec<char> = word.chars().collect();
-        let line = lines.last().expect("there is always a line");
-        if !line.is_empty() && len(line) + 1 + word.len() > room {
-            lines.push(String::new());
+        // A piece that fills a line leaves no room for the next one.
+        for piece in word.chars().collect::<Vec<_>>().chunks(room) {
+            if !line.is_empty() && len(&line) + 1 + piece.len() > room {
+                lines.push(std::mem::take(&mut line));
+            }
+            line.extend((!line.is_empty()).then_some(' '));
+            line.extend(piece);
         }
-        while word.len() > room {
-            let rest = word.split_off(room);
-            lines.last_mut().expect("there is always a line").extend(word);
-            lines.push(String::new());
-            word = rest;
-        }
-        let line = lines.last_mut().expect("there is always a line");
-        if !line.is_empty() {
-            line.push(' ');
-        }
-        line.extend(word);
     }
+    lines.push(line);
     lines
 }
 
@@ -126,10 +124,7 @@ pub(crate) fn fields(name: &str, body: Option<&Value>) -> String {
 /// value `Put(key=x)`, and a number with its tie-breaker is `1.0`.
 pub(crate) fn compact(value: &Value) -> String {
     match value {
-        Value::Object(map) => match variant(map) {
-            Some(text) => text,
-            None => pairs(map),
-        },
+        Value::Object(map) => variant(map).unwrap_or_else(|| pairs(map)),
         other => inner(other),
     }
 }

@@ -29,6 +29,7 @@ pub use story::{Fate, Life};
 use crate::trace::{Event, Header, Kind, Trace};
 use canvas::{Ink, Line};
 use draw::Row;
+use label::count;
 use layout::Layout;
 use story::{Act, Step, Story, Weight, What};
 
@@ -153,13 +154,10 @@ fn legend(story: &Story, layout: &Layout) -> String {
 
 /// A terminal shows the end of the output, so this line names again a rule that was broken long before it.
 fn reminder(story: &Story, layout: &Layout) -> Vec<Line> {
-    let broken = |what: &What| matches!(what, What::Broken(_));
-    if story.steps.last().is_none_or(|step| broken(&step.what)) {
-        return Vec::new();
-    }
+    let is_broken = |step: &&Step| matches!(step.what, What::Broken(_));
     let times: Vec<String> =
-        story.steps.iter().filter(|step| broken(&step.what)).map(|step| layout.clock.show(step.at)).collect();
-    if times.is_empty() {
+        story.steps.iter().filter(is_broken).map(|step| layout.clock.show(step.at)).collect();
+    if times.is_empty() || story.steps.last().filter(is_broken).is_some() {
         return Vec::new();
     }
     let mut line = Line::new(layout.width);
@@ -206,11 +204,10 @@ fn keep(weights: &[Weight], room: usize) -> Vec<bool> {
 
 /// The line in place of rows that are left out.
 fn gap(missing: usize, faults: usize, layout: &Layout) -> Option<Row> {
-    let lines = |count: usize, word: &str| format!("{count} {word}{}", if count == 1 { "" } else { "s" });
     let words = match (missing, faults) {
         (0, _) => return None,
-        (_, 0) => format!("… {} left out …", lines(missing, "line")),
-        _ => format!("… {} left out, {} among them …", lines(missing, "line"), lines(faults, "fault")),
+        (_, 0) => format!("… {} left out …", count(missing, "line")),
+        _ => format!("… {} left out, {} among them …", count(missing, "line"), count(faults, "fault")),
     };
     let mut line = Line::new(layout.width);
     line.text(layout.left, &words, Ink::Note);

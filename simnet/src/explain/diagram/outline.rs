@@ -113,14 +113,7 @@ impl Entry {
     pub fn words(&self, room: usize) -> Vec<String> {
         match &self.telling {
             Telling::Phrases { who, done } => {
-                let mut lines = Vec::new();
-                let mut rest = &done[..];
-                while !rest.is_empty() {
-                    let (text, taken) = pack(rest, room.saturating_sub(label::len(who) + 1));
-                    lines.push(label::cut(format!("{who} {text}").trim(), room));
-                    rest = &rest[taken..];
-                }
-                lines
+                pack(who, done, room).into_iter().map(|(_, line)| line).collect()
             }
             Telling::Broken { title, broken } => {
                 // The terminal draws a frame around them, which takes four columns more.
@@ -164,7 +157,7 @@ fn entry(story: &Story, step: &Step, clock: Clock, places: &[usize], lives: &[Li
 
 /// So many steps left out.
 fn gap(missing: usize, lives: &[Life]) -> Entry {
-    let words = format!("… {missing} step{} left out …", if missing == 1 { "" } else { "s" });
+    let words = format!("… {} left out …", label::count(missing, "step"));
     let telling = Telling::Phrases { who: String::new(), done: vec![('…', Phrase::of(words))] };
     Entry { at: None, shape: Shape::Gap, lives: lives.to_vec(), telling }
 }

@@ -2,6 +2,7 @@
 
 use super::canvas::Ink;
 use super::label::{Phrase, clean, compact, cut, fields, jot, len, wrap_lines};
+use crate::node::NodeId;
 use crate::trace::{Event, Kind, Name, Trace};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -10,28 +11,25 @@ use std::collections::BTreeMap;
 pub(super) type Node = usize;
 
 /// The nodes, in the order of the header; any others in the events come after them.
-#[derive(Debug)]
+#[derive(Default)]
 pub(super) struct Cast {
     /// The names as they are printed.
     pub(super) names: Vec<String>,
-    index: BTreeMap<Name, Node>,
+    index: BTreeMap<Name, NodeId>,
 }
 
 impl Cast {
     fn new(trace: &Trace) -> Self {
-        let mut cast = Cast { names: Vec::new(), index: BTreeMap::new() };
-        let seen = trace.events.iter().flat_map(|event| event.node.iter().chain(&event.peer));
-        for name in trace.header.nodes.iter().chain(seen) {
-            if !cast.index.contains_key(name) {
-                cast.index.insert(name.clone(), cast.names.len());
-                cast.names.push(if name.is_empty() { "?".to_owned() } else { clean(name) });
-            }
+        let mut cast = Cast::default();
+        for (place, node) in (0..).zip(trace.cast()) {
+            cast.index.insert(node.clone(), NodeId(place));
+            cast.names.push(name(Some(node), "?"));
         }
         cast
     }
 
-    fn find(&self, name: Option<&Name>) -> Option<Node> {
-        name.and_then(|name| self.index.get(name)).copied()
+    fn find(&self, name: &Option<Name>) -> Option<Node> {
+        self.index.get(name.as_ref()?).map(|place| place.index())
     }
 
     /// The name of a node, `?` when the node is unknown.
@@ -214,13 +212,8 @@ impl Story {
 
 /// The known facts of a message, by its id.
 #[derive(Default)]
-struct Flight {
-    from: Option<Node>,
-    to: Option<Node>,
-    name: Option<Name>,
-    body: Option<Value>,
-    /// The time and the place in the trace of its send.
-    sent: Option<(u64, u64)>,
+struct Flight<'a> {
+    send: Option<&'a Event>,
     /// The place of the step with its send.
     step: Option<usize>,
     read: bool,
@@ -230,8 +223,8 @@ struct Flight {
 struct Teller<'a> {
     cast: &'a Cast,
     steps: Vec<Step>,
-    flights: BTreeMap<u64, Flight>,
-    /// For a pair of nodes, the send that was read and is the latest of its pair.
+    flights: BTreeMap<u64, Flight<'a>>,
+    /// For a pair of nodes, the time and the place in the trace of the latest send that was read.
     latest: BTreeMap<(Node, Node), (u64, u64)>,
 }
 
@@ -256,7 +249,7 @@ pub(super) fn tell(trace: &Trace) -> Story {
     Story { cast, steps }
 }
 
-impl Teller<'_> {
+impl<'a> Teller<'a> {
     fn push(&mut self, event: &Event, what: What) {
         self.steps.push(Step { at: event.at, what });
     }
@@ -267,7 +260,7 @@ impl Teller<'_> {
             Kind::State => return,
             Kind::Deliver | Kind::Drop | Kind::Duplicate => What::Arrow(self.arrow(event)),
             Kind::Partition | Kind::Heal => What::Band(self.band(event)),
-            Kind::Fault if self.cast.find(event.node.as_ref()).is_none() => What::Band(self.band(event)),
+            Kind::Fault if self.cast.find(&event.node).is_none() => What::Band(self.band(event)),
             Kind::Violation => What::Broken(self.broken(event)),
             _ => What::Act(self.act(event)),
         };
@@ -277,7 +270,7 @@ impl Teller<'_> {
     /// The effects of one handler: its writes, syncs and sends of one instant. Returns how many events that took.
     ///
     /// A network that loses or copies a message at once records that between two sends of a broadcast; the broadcast still comes first, as one step.
-    fn effects(&mut self, events: &[Event]) -> usize {
+    fn effects(&mut self, events: &'a [Event]) -> usize {
         let first = &events[0];
         let mut done = Vec::new();
         let mut group: Vec<&Event> = Vec::new();
@@ -286,7 +279,9 @@ impl Teller<'_> {
         for event in events.iter().take_while(|event| event.at == first.at) {
             match event.kind {
                 Kind::Send if event.node == first.node => {
-                    self.sent(event);
+                    // The step is added once the whole handler is known, as the next one.
+                    let flight = Flight { send: Some(event), step: Some(self.steps.len()), read: false };
+                    self.flights.extend(event.id.map(|id| (id, flight)));
                     let same = |one: &&Event| {
                         one.name == event.name && one.body == event.body && one.why == event.why
                     };
@@ -306,7 +301,7 @@ impl Teller<'_> {
             taken += 1;
         }
         done.extend(self.sends(&group));
-        let nodes = self.cast.find(first.node.as_ref()).into_iter().collect();
+        let nodes = self.cast.find(&first.node).into_iter().collect();
         self.push(first, What::Act(Act { nodes, done, ink: Ink::Plain, life: None }));
         for event in later {
             self.event(event);
@@ -320,7 +315,7 @@ impl Teller<'_> {
             |event: &&Event| event.at == events[0].at && matches!(event.kind, Kind::Start | Kind::State);
         let taken = events.iter().take_while(together).count();
         let started = events[..taken].iter().filter(|event| event.kind == Kind::Start);
-        let mut nodes: Vec<Node> = started.filter_map(|event| self.cast.find(event.node.as_ref())).collect();
+        let mut nodes: Vec<Node> = started.filter_map(|event| self.cast.find(&event.node)).collect();
         nodes.sort_unstable();
         nodes.dedup();
         let word = match nodes.len() {
@@ -333,25 +328,12 @@ impl Teller<'_> {
         taken
     }
 
-    /// Remembers a message, to follow its fate.
-    fn sent(&mut self, event: &Event) {
-        if let Some(id) = event.id {
-            let (from, to) = (self.cast.find(event.node.as_ref()), self.cast.find(event.peer.as_ref()));
-            let (name, body) = (event.name.clone(), event.body.clone());
-            let sent = Some((event.at, event.seq));
-            // The step is added once the whole handler is known, as the next one.
-            let step = Some(self.steps.len());
-            self.flights.insert(id, Flight { from, to, name, body, sent, step, read: false });
-        }
-    }
-
     /// The words for sends of one message to several readers.
     fn sends(&self, group: &[&Event]) -> Option<(char, Phrase)> {
         let first = group.first()?;
         let name = name(first.name.as_ref(), "message");
-        let readers: Vec<Option<Node>> =
-            group.iter().map(|event| self.cast.find(event.peer.as_ref())).collect();
-        let sender = self.cast.find(first.node.as_ref());
+        let readers: Vec<Option<Node>> = group.iter().map(|event| self.cast.find(&event.peer)).collect();
+        let sender = self.cast.find(&first.node);
         // A schedule may leave out a message, which binds its sender all the same.
         let fate = first.why.as_ref().map(|_| format!(" ({})", why(first))).unwrap_or_default();
         let tail = format!("→ {}{fate}", self.readers(sender, &readers));
@@ -372,16 +354,19 @@ impl Teller<'_> {
 
     /// The arrow of a delivery, a loss or a copy. Facts missing in the event come from the send.
     fn arrow(&mut self, event: &Event) -> Arrow {
-        let (node, peer) = (self.cast.find(event.node.as_ref()), self.cast.find(event.peer.as_ref()));
+        let (node, peer) = (self.cast.find(&event.node), self.cast.find(&event.peer));
         let mut unknown = Flight::default();
         let flight = event.id.map_or(&mut unknown, |id| self.flights.entry(id).or_default());
+        let send = flight.send;
+        let sender = send.and_then(|send| self.cast.find(&send.node));
+        let reader = send.and_then(|send| self.cast.find(&send.peer));
         let (from, to) = match event.kind {
-            Kind::Deliver => (peer.or(flight.from), node.or(flight.to)),
+            Kind::Deliver => (peer.or(sender), node.or(reader)),
             // A loss may be recorded at the sender or at the reader, so the send identifies both more reliably.
-            _ => (flight.from.or(node), flight.to.or(peer)),
+            _ => (sender.or(node), reader.or(peer)),
         };
-        let name = name(event.name.as_ref().or(flight.name.as_ref()), "message");
-        let body = fields(&name, event.body.as_ref().or(flight.body.as_ref()));
+        let name = name(event.name.as_ref().or_else(|| send?.name.as_ref()), "message");
+        let body = fields(&name, event.body.as_ref().or_else(|| send?.body.as_ref()));
         let mut overtaken = None;
         let fate = match event.kind {
             Kind::Drop => Fate::Lost,
@@ -389,7 +374,8 @@ impl Teller<'_> {
             _ if std::mem::replace(&mut flight.read, true) => Fate::ReadAgain,
             _ => Fate::Read,
         };
-        if let (Kind::Deliver, Some(from), Some(to), Some(sent)) = (event.kind, from, to, flight.sent) {
+        if let (Kind::Deliver, Some(from), Some(to), Some(send)) = (event.kind, from, to, send) {
+            let sent = (send.at, send.seq);
             let latest = self.latest.entry((from, to)).or_insert(sent);
             overtaken = (sent < *latest).then_some(sent.0);
             *latest = sent.max(*latest);
@@ -420,7 +406,7 @@ impl Teller<'_> {
             // The reason of a note is its text.
             _ => ('*', Ink::Note, None, Phrase { tail: why.clone(), ..words("") }),
         };
-        let nodes = self.cast.find(event.node.as_ref()).into_iter().collect();
+        let nodes = self.cast.find(&event.node).into_iter().collect();
         Act { nodes, done: vec![(mark, phrase)], ink, life }
     }
 
@@ -487,7 +473,7 @@ impl Teller<'_> {
             Some(Value::Object(map)) => map.iter().map(|(key, value)| (clean(key), told(value))).collect(),
             Some(other) => vec![("got".to_owned(), told(other))],
         };
-        Broken { node: self.cast.find(event.node.as_ref()), rule, facts }
+        Broken { node: self.cast.find(&event.node), rule, facts }
     }
 }
 

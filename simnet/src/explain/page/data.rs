@@ -5,7 +5,6 @@ use super::verdict;
 use crate::diagram::label::{clean, compact, fields, inner};
 use crate::trace::{Event, Kind, Name, Trace};
 use serde_json::{Map, Number, Value, json};
-use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// A part of a state that is no longer than this is shown in one piece, and else field by field.
@@ -20,10 +19,7 @@ const AFTERWARDS: usize = 1_000;
 
 /// All data for the scripts.
 pub(super) fn json(run: &Explained<'_>) -> String {
-    let mut runs = Vec::new();
-    if let Some(shortened) = run.shortened {
-        runs.push(of_run("shortened", shortened.trace, shortened.removed));
-    }
+    let mut runs = Vec::from_iter(run.shortened.map(|(trace, removed)| of_run("shortened", trace, removed)));
     runs.push(of_run("original", run.original, &[]));
     json!({ "test": run.test, "replay": run.replay, "runs": runs }).to_string()
 }
@@ -40,7 +36,7 @@ fn of_run(label: &str, trace: &Trace, removed: &[String]) -> Value {
         "seed": header.seed.to_string(),
         "world": header.world,
         "run": header.run,
-        "nodes": cast(trace),
+        "nodes": trace.cast(),
         "broken": broken,
         "before": shown.start,
         "after": trace.events.len() - shown.end,
@@ -54,13 +50,6 @@ fn shown(trace: &Trace) -> Range<usize> {
     let broken = trace.events.iter().position(|event| event.kind == Kind::Violation);
     let end = broken.map_or(MOST_EVENTS, |broken| (broken + AFTERWARDS).max(MOST_EVENTS)).min(all);
     end.saturating_sub(MOST_EVENTS)..end
-}
-
-/// The nodes in the order of the header; any others in the events come after them.
-fn cast(trace: &Trace) -> Vec<&Name> {
-    let mut seen = BTreeSet::new();
-    let others = trace.events.iter().flat_map(|event| event.node.iter().chain(&event.peer));
-    trace.header.nodes.iter().chain(others).filter(|name| seen.insert(*name)).collect()
 }
 
 /// An event as the trace has it, without its `seq`, which is its place in the list. `said` has its body in words, as a diagram has them; a state's
@@ -88,10 +77,8 @@ fn of_event(event: &Event) -> Value {
             put("fields", Some(json!(flattened)));
         }
         body => {
-            put(
-                "said",
-                body.as_ref().map(|body| fields(event.name.as_deref().unwrap_or(""), Some(body)).into()),
-            );
+            let name = event.name.as_deref().unwrap_or("");
+            put("said", body.as_ref().map(|body| fields(name, Some(body)).into()));
             put("body", body.as_ref().map(exactly));
         }
     }

@@ -69,15 +69,10 @@ const TWIN: diagram::Options = diagram::Options { width: 120, color: false, max_
 #[derive(Clone, Copy, Debug)]
 pub struct Explained<'a> {
     original: &'a Trace,
-    shortened: Option<Shortened<'a>>,
+    /// A shorter run, and the parts left out for it.
+    shortened: Option<(&'a Trace, &'a [String])>,
     test: Option<&'a str>,
     replay: Option<&'a str>,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct Shortened<'a> {
-    trace: &'a Trace,
-    removed: &'a [String],
 }
 
 impl<'a> Explained<'a> {
@@ -88,7 +83,7 @@ impl<'a> Explained<'a> {
 
     /// A shorter run that breaks the same rule, which is shown first, and the parts left out for it, a line each.
     pub fn shortened_to(mut self, trace: &'a Trace, removed: &'a [String]) -> Self {
-        self.shortened = Some(Shortened { trace, removed });
+        self.shortened = Some((trace, removed));
         self
     }
 
@@ -106,21 +101,20 @@ impl<'a> Explained<'a> {
 
     /// The run that is shown first.
     fn shown(&self) -> &'a Trace {
-        self.shortened.map_or(self.original, |shortened| shortened.trace)
+        self.shortened.map_or(self.original, |(trace, _)| trace)
     }
 }
 
 /// The page, as one HTML file.
 #[must_use]
 pub fn render(run: &Explained<'_>) -> String {
-    let scripts = SCRIPTS.concat();
     let gaps = [
         ("title", verdict::title(run)),
         ("style", STYLE.to_owned()),
         ("verdict", verdict::html(run)),
         ("twin", escape::html(&diagram::render(run.shown(), &TWIN))),
         ("data", escape::in_script(&data::json(run))),
-        ("script", scripts),
+        ("script", SCRIPTS.concat()),
     ];
     template::fill(PAGE, &gaps)
 }

@@ -107,7 +107,7 @@ pub(super) const LINES: usize = 20;
 
 impl<Op: Debug, Ret: Debug> Display for Counterexample<Op, Ret> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let offending = self.offending_operation();
+        let offending = self.prefix.get(self.offending).expect("the prefix ends with the offending response");
         let (responded, ret) = offending.response().expect("the offending operation responded");
         let Operation { client, op, invoked, .. } = offending;
         writeln!(
@@ -133,10 +133,6 @@ impl<Op: Debug, Ret: Debug> Display for Counterexample<Op, Ret> {
 }
 
 impl<Op: Debug, Ret: Debug> Counterexample<Op, Ret> {
-    fn offending_operation(&self) -> &Operation<Op, Ret> {
-        self.prefix.get(self.offending).expect("the prefix ends with the offending response")
-    }
-
     fn prefix_title(&self) -> &'static str {
         match self.shortest {
             true => "The shortest prefix of the history that no order explains ends with this response:",
@@ -160,21 +156,19 @@ impl<Op: Debug, Ret: Debug> Counterexample<Op, Ret> {
         let operations =
             sorted(self.prefix.operations().iter().collect(), |operation| operation.invoked.into());
         let hidden = operations.len().saturating_sub(LINES);
-        let shown =
-            |index: usize, operation: &Operation<Op, Ret>| index >= hidden || operation.id == self.offending;
-        let operations =
-            operations.into_iter().enumerate().filter(|(index, operation)| shown(*index, operation));
-        let rows: Vec<Row> = operations
-            .map(|(_, operation)| {
-                let mut row = Row::of(operation);
-                if operation.id == self.offending {
-                    row.result.push_str("  <- no order explains this");
-                } else if operation.response().is_none() {
-                    row.result = "no response yet (maybe)".to_string();
-                }
-                row
-            })
-            .collect();
+        let mut rows = Vec::new();
+        for (index, operation) in operations.into_iter().enumerate() {
+            if index < hidden && operation.id != self.offending {
+                continue;
+            }
+            let mut row = Row::of(operation);
+            if operation.id == self.offending {
+                row.result.push_str("  <- no order explains this");
+            } else if operation.response().is_none() {
+                row.result = "no response yet (maybe)".to_string();
+            }
+            rows.push(row);
+        }
         write_tail(f, self.prefix.len(), &rows)
     }
 

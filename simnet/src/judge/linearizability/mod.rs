@@ -159,11 +159,8 @@ impl<Op: Debug, Ret: Debug> Display for Verdict<Op, Ret> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Verdict::Linearizable { order, steps } => {
-                writeln!(
-                    f,
-                    "linearizable: an order of {} operations explains it ({steps} steps)",
-                    order.len()
-                )
+                let count = order.len();
+                writeln!(f, "linearizable: an order of {count} operations explains it ({steps} steps)")
             }
             Verdict::NotLinearizable(counterexample) => Display::fmt(counterexample, f),
             Verdict::Unknown { steps } => {
@@ -220,7 +217,7 @@ pub fn check<S: Specification>(
     let mut undecided = false;
     let mut steps = 0;
     for (index, operations) in objects.iter().enumerate() {
-        let subhistory = Subhistory::new(spec, operations);
+        let subhistory = Subhistory::through(spec, operations, Moment { at_us: u64::MAX, place: u64::MAX });
         let share = (budget - steps) / (objects.len() - index) as u64;
         let (found, used) = search(spec, &subhistory, share);
         steps += used;
@@ -285,15 +282,15 @@ fn groups(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<Vec<u
 /// The items by their keys; those of equal keys stay in their order.
 ///
 /// The sort itself is compiled once: the standard library's would be for each type of item, and is large.
-fn sorted<T>(mut items: Vec<T>, key: impl Fn(&T) -> (u64, u64)) -> Vec<T> {
-    let mut keys = Vec::with_capacity(items.len());
+fn sorted<T: Clone>(items: Vec<T>, key: impl Fn(&T) -> (u64, u64)) -> Vec<T> {
+    let (mut keys, mut sorted) = (Vec::with_capacity(items.len()), Vec::with_capacity(items.len()));
     for item in &items {
         keys.push(key(item));
     }
-    for (one, other) in swaps(places(&keys)) {
-        items.swap(one, other);
+    for place in places(&keys) {
+        sorted.push(items[place].clone());
     }
-    items
+    sorted
 }
 
 /// The places of these keys in their order.
@@ -301,21 +298,6 @@ fn places(keys: &[(u64, u64)]) -> Vec<usize> {
     let mut places: Vec<usize> = (0..keys.len()).collect();
     places.sort_unstable_by_key(|place| (keys[*place], *place));
     places
-}
-
-/// The swaps that bring the items from these places to the places 0, 1, 2 and so on.
-fn swaps(mut from: Vec<usize>) -> Vec<(usize, usize)> {
-    let mut swaps = Vec::new();
-    for to in 0..from.len() {
-        // Earlier swaps have moved the items of earlier places, perhaps several times.
-        let mut place = from[to];
-        while place < to {
-            place = from[place];
-        }
-        from[to] = place;
-        swaps.push((to, place));
-    }
-    swaps
 }
 
 /// One order out of an order for each object, which exists by locality (Herlihy & Wing, Theorem 1).

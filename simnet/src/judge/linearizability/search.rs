@@ -17,6 +17,7 @@ pub(super) struct Subhistory<'h, Op, Ret> {
 }
 
 /// An operation that responded, with its response.
+#[derive(Clone)]
 pub(super) struct Completion<'h, Op, Ret> {
     pub(super) operation: &'h Operation<Op, Ret>,
     pub(super) at: Moment,
@@ -35,24 +36,14 @@ pub(super) struct Next {
 
 impl Next {
     fn choice(&self, position: usize) -> Option<Choice> {
-        match self.completed.get(position) {
-            Some(index) => Some(Choice::Completed(*index)),
-            None => {
-                Some(position - self.completed.len()).filter(|maybe| *maybe < self.maybe).map(Choice::Maybe)
-            }
+        match position.checked_sub(self.completed.len()) {
+            None => Some(Choice::Completed(self.completed[position])),
+            Some(maybe) => (maybe < self.maybe).then_some(Choice::Maybe(maybe)),
         }
     }
 }
 
-impl<'h, Op, Ret> Subhistory<'h, Op, Ret> {
-    /// All of the operations.
-    pub(super) fn new<S: Specification<Op = Op, Ret = Ret>>(
-        spec: &S,
-        operations: &[&'h Operation<Op, Ret>],
-    ) -> Self {
-        Self::through(spec, operations, Moment { at_us: u64::MAX, place: u64::MAX })
-    }
-
+impl<'h, Op: Clone, Ret: Clone> Subhistory<'h, Op, Ret> {
     /// The prefix of the events up to and including `last`: operations that responded later have no response in it.
     pub(super) fn through<S>(spec: &S, operations: &[&'h Operation<Op, Ret>], last: Moment) -> Self
     where
@@ -355,10 +346,9 @@ impl<'h, S: Specification> Search<'_, 'h, S> {
     }
 
     /// The order that leads to a node.
-    fn explained_by(&self, node: usize) -> Furthest<'h, S::Op, S::Ret> {
+    fn explained_by(&self, mut node: usize) -> Furthest<'h, S::Op, S::Ret> {
         let explained = self.nodes[node].configuration.completed.first;
         let mut order = Vec::new();
-        let mut node = node;
         while let Some((before, choice)) = self.nodes[node].from {
             order.push(self.subhistory.operation(choice));
             node = before;

@@ -35,7 +35,7 @@ pub use read::ReadError;
 pub(crate) use step::{Act, Step, Verb, means};
 
 use crate::cluster::Cluster;
-use crate::monitor::{Monitor, Violation};
+use crate::monitor::Monitor;
 use crate::process::Observe;
 use crate::sim::{Run, Sim};
 use crate::trace::Name;
@@ -128,11 +128,5 @@ impl Scenario {
         sim.run_for(std::time::Duration::from_micros(length_us));
         let end = sim.results().end_of_script();
         Played { sim, end }
-    }
-
-    /// The rule that this scenario was written for, in its remarks.
-    pub(crate) fn remark_on(&mut self, violation: &Violation) {
-        let lines = violation.to_string();
-        self.remarks.extend(lines.lines().map(|line| line.trim_end().to_owned()));
     }
 }

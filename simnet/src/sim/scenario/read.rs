@@ -81,19 +81,16 @@ impl Reader {
             "send" => {
                 let (from, to, json) = self.link(word, rest)?;
                 let [to] = &to[..] else {
-                    return Err(
-                        self.error(format!("{} readers", to.len()), "one: an outsider sends to one node")
-                    );
+                    let read = format!("{} readers", to.len());
+                    return Err(self.error(read, "one: an outsider sends to one node"));
                 };
                 self.push(Act::Send { from: from[0].clone(), to: to.clone(), json });
             }
             "alarm" => {
                 let (node, timer) = self.node(rest)?;
                 if timer.is_empty() {
-                    return Err(self.error(
-                        format!("`alarm {rest}`"),
-                        "a timer after the node, as in `alarm p1 Resend`",
-                    ));
+                    let expected = "a timer after the node, as in `alarm p1 Resend`";
+                    return Err(self.error(format!("`alarm {rest}`"), expected));
                 }
                 self.push(Act::Alarm { node, timer });
             }
@@ -164,33 +161,21 @@ impl Reader {
 
     /// `p1→a1,a2 words`: senders, readers, words.
     fn link(&self, word: &str, rest: &str) -> Result<(Vec<Name>, Vec<Name>, String), ReadError> {
-        let arrow =
-            rest.find('→').map(|at| (at, '→'.len_utf8())).or_else(|| rest.find("->").map(|at| (at, 2)));
-        let Some((at, width)) = arrow else {
-            return Err(self.error(
-                format!("`{word} {rest}`"),
-                format!("a link, as in `{word} p1→a1 …` or `{word} p1->a1 …`"),
-            ));
+        let wrong = |expected: &str| Err(self.error(format!("`{word} {rest}`"), expected));
+        let Some((from, after)) = rest.split_once('→').or_else(|| rest.split_once("->")) else {
+            return wrong(&format!("a link, as in `{word} p1→a1 …` or `{word} p1->a1 …`"));
         };
-        let (from, after) = (&rest[..at], rest[at + width..].trim_start());
+        let after = after.trim_start();
         // Readers are separated by commas; the first blank that no comma stands before ends them.
-        let mut end = after.len();
-        for (place, _) in after.match_indices(char::is_whitespace) {
-            if !after[..place].trim_end().ends_with(',') {
-                end = place;
-                break;
-            }
-        }
+        let mut blanks = after.match_indices(char::is_whitespace).map(|(place, _)| place);
+        let end = blanks.find(|place| !after[..*place].trim_end().ends_with(',')).unwrap_or(after.len());
         let (from, to) = (self.some_nodes(from)?, self.some_nodes(&after[..end])?);
         if from.is_empty() || to.is_empty() {
-            return Err(self.error(format!("`{word} {rest}`"), "a node on each side of the arrow"));
+            return wrong("a node on each side of the arrow");
         }
         let words = after[end..].split_whitespace().collect::<Vec<_>>().join(" ");
         if words.is_empty() {
-            return Err(self.error(
-                format!("`{word} {rest}`"),
-                "the message's name after the link, and as many of its words as tell it apart",
-            ));
+            return wrong("the message's name after the link, and as many of its words as tell it apart");
         }
         Ok((from, to, words))
     }
@@ -222,8 +207,7 @@ impl Reader {
             after = Some(count);
             how = said.trim().to_owned();
         }
-        let fate = FATES.iter().find(|(words, _)| *words == how);
-        let disk = match fate {
+        let disk = match FATES.iter().find(|(words, _)| *words == how) {
             Some((_, disk)) => *disk,
             None if how.is_empty() => DiskFate::LoseUnsynced,
             None => {

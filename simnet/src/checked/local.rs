@@ -4,8 +4,8 @@
 
 use super::Search;
 use super::protocol::{Output, Protocol, Value};
-use super::script::Script;
-use super::symmetry::{Renamer, Renamings};
+use super::script::{Script, each_choice};
+use super::symmetry::{Renamer, Renaming, renamings};
 use super::table::{Known, Table, UNBROKEN, hash_of};
 use crate::context::Effect;
 use crate::hash::TraceHash;
@@ -20,7 +20,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock, RwLock};
 
 /// A node: its process, its disk, and the alarms that are set.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct NodeState {
     pub process: Option<Value>,
     pub disk: Disk,
@@ -78,14 +78,14 @@ struct Crash {
     kept_writes: usize,
 }
 
-/// An event of a reaction. `E` is the representation of messages.
-pub(super) enum Event<E> {
+/// An event of a reaction.
+pub(super) enum Event {
     Begins(Kind),
-    Delivered(E),
+    Delivered(Envelope),
     Fired(String),
     /// A handler has run; this is the process from now on.
     Handled(Value),
-    Sent(E),
+    Sent(Envelope),
     Output(Output),
     Wrote(String),
     Synced,
@@ -104,16 +104,19 @@ pub(super) struct Reaction {
     pub begin: Arc<Known<NodeState>>,
     pub end: Arc<Known<NodeState>>,
     pub delivered: Option<Sealed>,
-    /// The messages sent, each once.
+    /// The messages sent, in their order.
+    pub sends: Vec<Sealed>,
+    /// The same, each once.
     pub sent: Vec<Sealed>,
     pub crashes: bool,
     /// The process leaves the question's bounds.
     pub leaves: bool,
-    pub events: Vec<Event<Sealed>>,
+    pub events: Vec<Event>,
     pub panic: Option<Violation>,
 }
 
 /// The possible reactions of a node to one event: every outcome of its random choices, and a crash at every place.
+#[derive(Default)]
 pub(super) struct Reactions {
     pub calm: Vec<Arc<Reaction>>,
     pub crashed: Vec<Arc<Reaction>>,
@@ -122,12 +125,19 @@ pub(super) struct Reactions {
 }
 
 /// One run of a handler, and of a restart after it.
+#[derive(Default)]
 struct Run {
     end: NodeState,
-    events: Vec<Event<Envelope>>,
+    events: Vec<Event>,
     asked: Vec<Asked>,
     panic: Option<Violation>,
     crashes: bool,
+}
+
+impl Run {
+    fn sent(&self) -> impl Iterator<Item = &Envelope> {
+        self.events.iter().filter_map(|event| if let Event::Sent(sent) = event { Some(sent) } else { None })
+    }
 }
 
 /// An effect of a handler, as far as a crash around it makes a difference.
@@ -165,11 +175,7 @@ fn crashes_within(asked: &[Asked], mut unsynced: usize) -> Vec<Crash> {
             Asked::Nothing => continue,
         }
         let next = asked[index + 1..].iter().find(|later| **later != Asked::Nothing);
-        let differs = match next {
-            None => false,
-            Some(next) => (asked_for, next) != (&Asked::Send, &Asked::Send),
-        };
-        if differs {
+        if next.is_some_and(|next| (asked_for, next) != (&Asked::Send, &Asked::Send)) {
             crashes.extend((0..=unsynced).map(|kept_writes| Crash { after_effects: index + 1, kept_writes }));
         }
     }
@@ -185,14 +191,14 @@ type Memo = std::collections::HashMap<(u32, u32, Cause), Arc<Reactions>, BuildHa
 
 /// The nodes of a cluster, each by itself.
 pub(super) struct Machine {
-    names: Vec<Name>,
+    pub names: Vec<Name>,
     has_process: Vec<bool>,
     may_crash: Vec<bool>,
     pub protocol: Arc<dyn Protocol>,
     pub nodes: Table<NodeState>,
     pub envelopes: Table<Envelope>,
-    pub renamings: Renamings,
-    pub renamer: Option<Renamer>,
+    pub renamings: Vec<Renaming>,
+    renamer: Option<Renamer>,
     memo: RwLock<Memo>,
     reactions: AtomicU32,
     /// Why the cluster is not as symmetric as declared.
@@ -212,7 +218,7 @@ impl Machine {
             protocol,
             nodes: Table::new(),
             envelopes: Table::new(),
-            renamings: Renamings::new(count, if renamer.is_some() { &search.groups } else { &[] }),
+            renamings: renamings(count, if renamer.is_some() { &search.groups } else { &[] }),
             renamer,
             memo: RwLock::new(Memo::default()),
             reactions: AtomicU32::new(0),
@@ -220,8 +226,8 @@ impl Machine {
         }
     }
 
-    pub fn names(&self) -> &[Name] {
-        &self.names
+    pub fn ids(&self) -> impl Iterator<Item = NodeId> + use<> {
+        (0..self.names.len() as u32).map(NodeId)
     }
 
     /// Whether `node` has a process, now or before its start.
@@ -231,23 +237,22 @@ impl Machine {
 
     /// A node before its start.
     pub fn unborn(&self) -> Arc<Known<NodeState>> {
-        self.enter_node(NodeState { process: None, disk: Disk::default(), alarms: Vec::new() })
+        self.enter_node(NodeState::default())
+    }
+
+    /// The hashes of a value under all renamings but the first, which changes nothing.
+    pub fn renamed(&self, hash: &dyn Fn(&Renamer, &Renaming) -> u64) -> Vec<u64> {
+        let Some(renamer) = &self.renamer else { return Vec::new() };
+        self.renamings[1..].iter().map(|renaming| hash(renamer, renaming)).collect()
     }
 
     fn enter_node(&self, node: NodeState) -> Arc<Known<NodeState>> {
-        let renamed = |node: &NodeState, index| {
-            let renamer = self.renamer.as_ref().expect("without a renamer there is one renaming");
-            hash_of(&renamer.node(node, self.renamings.get(index)))
-        };
-        self.nodes.enter(node, renamed, &self.renamings)
+        self.nodes.enter(node, |node| self.renamed(&|renamer, to| hash_of(&renamer.node(node, to))))
     }
 
-    pub fn enter_envelope(&self, envelope: Envelope) -> Sealed {
-        let renamed = |envelope: &Envelope, index| {
-            let renamer = self.renamer.as_ref().expect("without a renamer there is one renaming");
-            hash_of(&renamer.envelope(envelope, self.renamings.get(index)))
-        };
-        self.envelopes.enter(envelope, renamed, &self.renamings)
+    pub fn enter_envelope(&self, envelope: &Envelope) -> Sealed {
+        let renamed = |envelope: &_| self.renamed(&|renamer, to| hash_of(&renamer.envelope(envelope, to)));
+        self.envelopes.enter(envelope.clone(), renamed)
     }
 
     /// How `node`, in the state of this number, may react.
@@ -262,11 +267,10 @@ impl Machine {
             _ => None,
         };
         let stimulus = self.stimulus(&begin.value, cause);
-        let mut reactions = Reactions { calm: Vec::new(), crashed: Vec::new(), is_compared: OnceLock::new() };
+        let mut reactions = Reactions::default();
         for run in self.runs(node, &begin.value, &stimulus) {
-            let crashes = run.crashes;
-            let reaction = Arc::new(self.reaction(node, begin.clone(), delivered.clone(), run));
-            if crashes { &mut reactions.crashed } else { &mut reactions.calm }.push(reaction);
+            let list = if run.crashes { &mut reactions.crashed } else { &mut reactions.calm };
+            list.push(self.reaction(node, begin.clone(), delivered.clone(), run));
         }
         // Another thread may have been faster: then its reactions count, with their numbers.
         self.memo.write().expect(UNBROKEN).entry(key).or_insert(Arc::new(reactions)).clone()
@@ -296,16 +300,11 @@ impl Machine {
     }
 
     /// A message from outside leaves, as if `envelope.from` had sent it.
-    pub fn request(&self, envelope: Envelope, state: u32) -> Arc<Reaction> {
+    pub fn request(&self, envelope: &Envelope, state: u32) -> Arc<Reaction> {
         let begin = self.nodes.get(state);
-        let run = Run {
-            end: begin.value.clone(),
-            events: vec![Event::Sent(envelope.clone())],
-            asked: Vec::new(),
-            panic: None,
-            crashes: false,
-        };
-        Arc::new(self.reaction(envelope.from, begin, None, run))
+        let events = vec![Event::Sent(envelope.clone())];
+        let run = Run { end: begin.value.clone(), events, ..Run::default() };
+        self.reaction(envelope.from, begin, None, run)
     }
 
     fn reaction(
@@ -314,75 +313,55 @@ impl Machine {
         begin: Arc<Known<NodeState>>,
         delivered: Option<Sealed>,
         run: Run,
-    ) -> Reaction {
+    ) -> Arc<Reaction> {
         // Also when a crash follows at once: otherwise the bound would not hold for the contents of the disk.
-        let leaves = run
-            .events
-            .iter()
-            .any(|event| matches!(event, Event::Handled(process) if !self.protocol.is_within(process)));
-        let events: Vec<Event<Sealed>> = run
-            .events
-            .into_iter()
-            .map(|event| event.held_as(|envelope| self.enter_envelope(envelope)))
-            .collect();
+        let is_outside =
+            |event: &_| matches!(event, Event::Handled(after) if !self.protocol.is_within(after));
+        let leaves = run.events.iter().any(is_outside);
+        let sends: Vec<Sealed> = run.sent().map(|envelope| self.enter_envelope(envelope)).collect();
         let mut sent: Vec<Sealed> = Vec::new();
-        for event in &events {
-            if let Event::Sent(sealed) = event
-                && sent.iter().all(|other| other.number != sealed.number)
-            {
+        for sealed in &sends {
+            if sent.iter().all(|other| other.number != sealed.number) {
                 sent.push(sealed.clone());
             }
         }
-        Reaction {
-            number: self.reactions.fetch_add(1, Ordering::Relaxed),
+        let Run { end, events, panic, crashes, .. } = run;
+        let (number, end) = (self.reactions.fetch_add(1, Ordering::Relaxed), self.enter_node(end));
+        Arc::new(Reaction {
+            number,
             node,
             begin,
-            end: self.enter_node(run.end),
+            end,
             delivered,
+            sends,
             sent,
-            crashes: run.crashes,
+            crashes,
             leaves,
             events,
-            panic: run.panic,
-        }
+            panic,
+        })
     }
 
     /// All runs: every outcome of the random choices, and, where the node may crash, a crash at every place.
     fn runs(&self, node: NodeId, begin: &NodeState, stimulus: &Stimulus) -> Vec<Run> {
         let mut runs = Vec::new();
         let may_crash = self.may_crash[node.index()];
+        let each =
+            |crash, first| each_choice(first, &|script| self.run(node, begin, stimulus, crash, script));
+        let crashed = |crash, first| each(Some(crash), first).into_iter().map(|(_, run)| run);
         if matches!(stimulus, Stimulus::Crash) {
             if may_crash && begin.process.is_some() {
                 for kept_writes in 0..=begin.disk.unsynced_writes() {
-                    let crash = Crash { after_effects: 0, kept_writes };
-                    self.each_choice(
-                        Vec::new(),
-                        |script| self.run(node, begin, stimulus, Some(crash), script),
-                        |_, run| {
-                            runs.push(run);
-                        },
-                    );
+                    runs.extend(crashed(Crash { after_effects: 0, kept_writes }, Vec::new()));
                 }
             }
             return runs;
         }
-        let mut calm = Vec::new();
-        self.each_choice(
-            Vec::new(),
-            |script| self.run(node, begin, stimulus, None, script),
-            |choices, run| {
-                calm.push((choices, run));
-            },
-        );
-        for (choices, run) in calm {
+        for (choices, run) in each(None, Vec::new()) {
             if may_crash && !matches!(stimulus, Stimulus::Start) {
                 for crash in crashes_within(&run.asked, begin.disk.unsynced_writes()) {
                     // The same choices, up to the crash; those of the restart are all tried.
-                    self.each_choice(
-                        choices.clone(),
-                        |script| self.run(node, begin, stimulus, Some(crash), script),
-                        |_, run| runs.push(run),
-                    );
+                    runs.extend(crashed(crash, choices.clone()));
                 }
             }
             let is_for_nothing = run.panic.is_none() && run.asked.is_empty() && run.end == *begin;
@@ -393,21 +372,6 @@ impl Machine {
         runs
     }
 
-    /// Runs once for each outcome of the choices that follow the `first` ones.
-    fn each_choice(
-        &self,
-        first: Vec<u64>,
-        run: impl Fn(&mut Script) -> Run,
-        mut take: impl FnMut(Vec<u64>, Run),
-    ) {
-        let mut open = vec![first];
-        while let Some(choices) = open.pop() {
-            let mut script = Script::new(choices);
-            let run = run(&mut script);
-            take(script.whole(&mut open), run);
-        }
-    }
-
     fn run(
         &self,
         node: NodeId,
@@ -416,13 +380,7 @@ impl Machine {
         crash: Option<Crash>,
         script: &mut Script,
     ) -> Run {
-        let mut run = Run {
-            end: begin.clone(),
-            events: Vec::new(),
-            asked: Vec::new(),
-            panic: None,
-            crashes: crash.is_some(),
-        };
+        let mut run = Run { end: begin.clone(), crashes: crash.is_some(), ..Run::default() };
         let performed = crash.map(|crash| crash.after_effects);
         match stimulus {
             Stimulus::Start => self.start(node, Kind::Start, script, &mut run),
@@ -493,8 +451,7 @@ impl Machine {
                     node.disk.write(*write);
                 }
                 Effect::Sync => {
-                    let point = node.disk.sync_point();
-                    node.disk.synced(point);
+                    node.disk.synced(node.disk.sync_point());
                     run.events.push(Event::Synced);
                 }
                 Effect::Output(output) => run.events.push(Event::Output(output)),
@@ -541,36 +498,23 @@ impl Machine {
             renamed_then_run.sort_unstable();
             run_then_renamed.sort_unstable();
             if renamed_then_run != run_then_renamed {
+                let name = |node: NodeId| &self.names[node.index()];
                 let what = match stimulus {
                     Stimulus::Start => "its start".to_string(),
-                    Stimulus::Deliver(envelope) => {
-                        format!(
-                            "{} from {}",
-                            self.protocol.words(&envelope.message),
-                            self.name(envelope.from)
-                        )
+                    Stimulus::Deliver(Envelope { from, message, .. }) => {
+                        format!("{} from {}", self.protocol.words(message), name(*from))
                     }
                     Stimulus::Alarm(timer) => format!("the alarm {}", self.protocol.timer(timer)),
                     Stimulus::Crash => "a crash".to_string(),
                 };
-                let names: Vec<String> = self
-                    .renamings
-                    .get(index)
-                    .changed()
-                    .map(|(from, to)| format!("{} for {}", self.name(to), self.name(from)))
-                    .collect();
-                let _ = self.asymmetry.set(format!(
-                    "{} reacts differently to {what} with {}",
-                    self.name(node),
-                    names.join(", ")
-                ));
+                let exchanged =
+                    renaming.changed().map(|(from, to)| format!("{} for {}", name(to), name(from)));
+                let names = exchanged.collect::<Vec<_>>().join(", ");
+                let _ =
+                    self.asymmetry.set(format!("{} reacts differently to {what} with {names}", name(node)));
                 return;
             }
         }
-    }
-
-    fn name(&self, node: NodeId) -> &str {
-        &self.names[node.index()]
     }
 }
 
@@ -586,55 +530,22 @@ struct Outcome {
 
 impl Outcome {
     fn of_run(run: &Run) -> Self {
-        let sent = run.events.iter().filter_map(|event| match event {
-            Event::Sent(envelope) => Some(hash_of(envelope)),
-            _ => None,
-        });
+        let sent = run.sent().map(hash_of).collect();
         Outcome::new(hash_of(&run.end), sent, &run.events, run.crashes, run.panic.is_some())
     }
 
     fn of_renamed(reaction: &Reaction, renaming: usize) -> Self {
-        let sent = reaction.sent.iter().map(|sealed| sealed.hashes[renaming]);
-        Outcome::new(
-            reaction.end.hashes[renaming],
-            sent,
-            &reaction.events,
-            reaction.crashes,
-            reaction.panic.is_some(),
-        )
+        let Reaction { end, sent, events, crashes, panic, .. } = reaction;
+        let sent = sent.iter().map(|sealed| sealed.hashes[renaming]).collect();
+        Outcome::new(end.hashes[renaming], sent, events, *crashes, panic.is_some())
     }
 
-    fn new<E>(
-        end: u64,
-        sent: impl Iterator<Item = u64>,
-        events: &[Event<E>],
-        crashes: bool,
-        panics: bool,
-    ) -> Self {
-        let mut sent: Vec<u64> = sent.collect();
+    fn new(end: u64, mut sent: Vec<u64>, events: &[Event], crashes: bool, panics: bool) -> Self {
         sent.sort_unstable();
         sent.dedup();
         let outputs = events.iter().filter(|event| matches!(event, Event::Output(_))).count();
         // After a panic only the panic counts.
         Outcome { end: if panics { 0 } else { end }, sent, outputs, crashes, panics }
-    }
-}
-
-impl<E> Event<E> {
-    fn held_as<F>(self, hold: impl FnOnce(E) -> F) -> Event<F> {
-        match self {
-            Event::Delivered(envelope) => Event::Delivered(hold(envelope)),
-            Event::Sent(envelope) => Event::Sent(hold(envelope)),
-            Event::Begins(kind) => Event::Begins(kind),
-            Event::Fired(timer) => Event::Fired(timer),
-            Event::Handled(process) => Event::Handled(process),
-            Event::Output(output) => Event::Output(output),
-            Event::Wrote(what) => Event::Wrote(what),
-            Event::Synced => Event::Synced,
-            Event::Noted(note) => Event::Noted(note),
-            Event::Crashed(why) => Event::Crashed(why),
-            Event::Restarted => Event::Restarted,
-        }
     }
 }
 

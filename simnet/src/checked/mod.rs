@@ -51,7 +51,6 @@ use stateright::{Checker, HasDiscoveries, Model};
 use std::fmt;
 use std::hash::Hash;
 use std::marker::PhantomData;
-use std::num::NonZeroUsize;
 use std::str::FromStr;
 use std::sync::Arc;
 pub use symmetry::{Rename, Renaming};
@@ -129,6 +128,7 @@ pub struct Question<P: Process, M> {
 }
 
 /// The bounds of a question, and how its schedules are explored.
+#[derive(Clone)]
 pub(crate) struct Search {
     names: Vec<Name>,
     monitor: Value,
@@ -297,11 +297,11 @@ impl AnyQuestion {
         lab: &str,
         description: &str,
     ) -> Result<Answer, String> {
-        let most_states = self.search.most_states.and_then(NonZeroUsize::new);
+        let most_states = self.search.most_states.filter(|most| *most > 0);
         let model = Checked::new(&self.search, Machine::new(&self.search, self.protocol.clone(), symmetric));
         let mut builder = model.checker().threads(threads).finish_when(HasDiscoveries::Any);
         if let Some(most) = most_states {
-            builder = builder.target_state_count(most.get());
+            builder = builder.target_state_count(most);
         }
         let checker = builder.spawn_bfs().join();
         if let Some(why) = checker.model().machine.asymmetry.get() {
@@ -317,7 +317,7 @@ impl AnyQuestion {
             states: checker.state_count(),
             unique_states: checker.unique_state_count(),
             depth: checker.max_depth().saturating_sub(1),
-            complete: broken.is_none() && most_states.is_none_or(|most| checker.state_count() < most.get()),
+            complete: broken.is_none() && most_states.is_none_or(|most| checker.state_count() < most),
             broken,
             asymmetry: None,
         })

@@ -1,17 +1,18 @@
 //! The transitions: the steps that a state allows, and the states they lead to.
 
-use super::local::{Cause, Envelope, Event, Machine, Reaction, Sealed};
+use super::local::{Cause, Envelope, Machine, Reaction, Sealed};
 use super::protocol::Value;
 use super::spent::{self, Spent};
 use super::state::{Memory, Parts, State, View};
-use super::story::Story;
+use super::story;
 use super::symmetry::Renaming;
-use super::table::{UNBROKEN, hash_of, mix};
+use super::table::{UNBROKEN, hash_of};
 use super::{Duplicates, Order, Search};
 use crate::hash::TraceHash;
 use crate::monitor::Violation;
 use crate::node::NodeId;
-use crate::trace::Trace;
+use crate::random::mix;
+use crate::trace::{Header, Trace};
 use stateright::{Model, Path, Property};
 use std::cell::Cell;
 use std::hash::BuildHasherDefault;
@@ -50,21 +51,15 @@ const MOST_VERDICTS: usize = 1 << 18;
 /// A state before the first step, with the reactions that led to it.
 type Opening = (State, Vec<Arc<Reaction>>);
 
-/// The state after a reaction, and whether the reaction made no difference.
-type Leads<'a> = dyn Fn(&Arc<Reaction>) -> (State, bool) + 'a;
-
 /// A question as a `stateright` model.
 pub(super) struct Checked {
     pub machine: Machine,
     verdicts: RwLock<Verdicts>,
     spent: Option<Spent>,
     openings: Vec<Opening>,
-    crashes: u32,
-    duplicates: Duplicates,
-    order: Order,
-    /// The number of states whose steps have been listed, and the callback that gets it.
+    search: Search,
+    /// The number of states whose steps have been listed.
     visited: AtomicUsize,
-    progress: Option<Arc<super::OnProgress>>,
 }
 
 /// So many states are visited between two reports.
@@ -72,37 +67,30 @@ const REPORT_EVERY: usize = 1 << 20;
 
 impl Checked {
     pub fn new(search: &Search, machine: Machine) -> Self {
-        let mut checked = Checked {
-            machine,
-            verdicts: RwLock::new(Verdicts::default()),
-            spent: None,
-            openings: Vec::new(),
-            crashes: search.crashes,
-            duplicates: search.duplicates,
-            order: search.order,
-            visited: AtomicUsize::new(0),
-            progress: search.progress.clone(),
-        };
         // Where links keep messages in order, a message that changes nothing still blocks those behind it.
-        if search.forgets_spent && search.order == Order::Any {
-            let number = |request: &Envelope| checked.machine.enter_envelope(request.clone()).number;
-            let requests = search.requests.iter().map(|request| (request.to, number(request)));
-            checked.spent = spent::explore(&checked.machine, &requests.collect::<Vec<_>>());
-        }
-        checked.openings = checked.open(search);
+        let forgets = search.forgets_spent && search.order == Order::Any;
+        let mut checked = Checked {
+            spent: if forgets { spent::explore(&machine, &search.requests) } else { None },
+            machine,
+            verdicts: RwLock::default(),
+            openings: Vec::new(),
+            search: search.clone(),
+            visited: AtomicUsize::new(0),
+        };
+        checked.openings = checked.open();
         checked
     }
 
     fn nodes(&self) -> usize {
-        self.machine.names().len()
+        self.machine.names.len()
     }
 
     /// The states after all nodes have started and the requests have been delivered, with every outcome of random choices.
-    fn open(&self, search: &Search) -> Vec<Opening> {
+    fn open(&self) -> Vec<Opening> {
         let unborn = self.machine.unborn().number;
         let mut state = State {
-            parts: Parts::new((0..self.nodes()).map(|_| unborn)),
-            memory: self.remember(search.monitor.clone()),
+            parts: Parts::new(self.machine.ids().map(|_| unborn), &[]),
+            memory: self.remember(self.search.monitor.clone()),
             crashes: 0,
             duplicates: 0,
             violation: None,
@@ -110,23 +98,17 @@ impl Checked {
         };
         state.fingerprint = self.fingerprint(&state);
         let mut openings = vec![(state, Vec::new())];
-        let ids = (0..self.nodes()).map(|index| NodeId(index as u32));
-        for node in ids.filter(|node| self.machine.has_process(*node)) {
-            openings = self.all_after(openings, |state| {
-                self.machine.reactions_in_search(node, state.parts.node(node), Cause::Start).calm.clone()
-            });
+        let calm = |state: &State, node, cause| {
+            self.machine.reactions_in_search(node, state.parts.node(node), cause).calm.clone()
+        };
+        for node in self.machine.ids().filter(|node| self.machine.has_process(*node)) {
+            openings = self.all_after(openings, &|state| calm(state, node, Cause::Start));
         }
-        for envelope @ Envelope { from, to, .. } in &search.requests {
-            let number = self.machine.enter_envelope(envelope.clone()).number;
-            openings = self.all_after(openings, |state| {
-                vec![self.machine.request(envelope.clone(), state.parts.node(*from))]
-            });
-            openings = self.all_after(openings, |state| {
-                self.machine
-                    .reactions_in_search(*to, state.parts.node(*to), Cause::Deliver(number))
-                    .calm
-                    .clone()
-            });
+        for envelope @ Envelope { from, to, .. } in &self.search.requests {
+            let number = self.machine.enter_envelope(envelope).number;
+            let sent = |state: &State| vec![self.machine.request(envelope, state.parts.node(*from))];
+            openings = self.all_after(openings, &sent);
+            openings = self.all_after(openings, &|state| calm(state, *to, Cause::Deliver(number)));
         }
         openings
     }
@@ -134,7 +116,7 @@ impl Checked {
     fn all_after(
         &self,
         openings: Vec<Opening>,
-        reactions: impl Fn(&State) -> Vec<Arc<Reaction>>,
+        reactions: &dyn Fn(&State) -> Vec<Arc<Reaction>>,
     ) -> Vec<Opening> {
         let mut after = Vec::new();
         for (state, story) in openings {
@@ -145,7 +127,7 @@ impl Checked {
             }
             let sums = self.sums(&state.parts);
             for reaction in reactions.into_iter().filter(|reaction| !reaction.leaves) {
-                let next = match self.order {
+                let next = match self.search.order {
                     Order::Any => self.after(&state, &sums, &reaction).0,
                     _ => self.after_in_order(&state, self.place_of(&state.parts, &reaction), &reaction),
                 };
@@ -158,7 +140,7 @@ impl Checked {
     /// The state after a reaction, and whether the reaction made no difference.
     fn after(&self, state: &State, sums: &[u64], reaction: &Arc<Reaction>) -> (State, bool) {
         let nodes = self.nodes();
-        let delivered = reaction.delivered.as_ref().filter(|_| self.duplicates != Duplicates::Any);
+        let delivered = reaction.delivered.as_ref().filter(|_| self.search.duplicates != Duplicates::Any);
         let is_first = delivered.is_some_and(|sealed| {
             let mut letters = state.parts.letters(nodes);
             letters.any(|letter| letter.number == sealed.number && letter.pending)
@@ -180,24 +162,15 @@ impl Checked {
         let numbers: Vec<u32> = new.iter().map(|sealed| sealed.number).collect();
         let changed = end != reaction.begin.number && reaction.panic.is_none();
         let forgotten = if changed { self.spent_by(&state.parts, reaction) } else { Vec::new() };
-        let mut next = State {
-            parts: state.parts.after(
-                nodes,
-                (reaction.node, end),
-                delivered.map(|sealed| sealed.number),
-                &numbers,
-                |number| forgotten.iter().any(|(sealed, _)| sealed.number == number),
-            ),
-            memory: state.memory.clone(),
-            crashes: state.crashes + u32::from(reaction.crashes),
-            duplicates: state.duplicates + u32::from(delivered.is_some() && !is_first),
-            violation: None,
-            fingerprint: 0,
-        };
-        match self.verdict(state, reaction) {
-            Ok(memory) => next.memory = memory,
-            Err(violation) => next.violation = Some(violation),
-        }
+        let parts = state.parts.after(
+            nodes,
+            (reaction.node, end),
+            delivered.map(|sealed| sealed.number),
+            &numbers,
+            |number| forgotten.iter().any(|(sealed, _)| sealed.number == number),
+        );
+        let mut next = self.successor(state, reaction, parts);
+        next.duplicates += u32::from(delivered.is_some() && !is_first);
         let is_idle = next.violation.is_none()
             && new.is_empty()
             && reaction.begin.number == reaction.end.number
@@ -244,13 +217,9 @@ impl Checked {
             let oldest = letters.partition_point(|number| link(*number) < own);
             letters.drain(oldest..=place);
         }
-        let most = if let Order::Lossy { most } = self.order { most } else { usize::MAX };
-        // `reaction.sent` has each message once; here a message sent twice arrives twice.
-        let sent = reaction.events.iter().filter_map(|event| match event {
-            Event::Sent(sealed) if self.machine.has_process(sealed.value.to) => Some(sealed),
-            _ => None,
-        });
-        for sealed in sent {
+        let most = if let Order::Lossy { most } = self.search.order { most } else { usize::MAX };
+        // Here a message sent twice arrives twice.
+        for sealed in reaction.sends.iter().filter(|sealed| self.machine.has_process(sealed.value.to)) {
             let own = sealed.value.link();
             let oldest = letters.partition_point(|number| link(*number) < own);
             let end = letters.partition_point(|number| link(*number) <= own);
@@ -259,44 +228,26 @@ impl Checked {
             }
         }
         drop(envelopes);
-        let nodes = (0..self.nodes())
-            .map(|index| NodeId(index as u32))
-            .map(|node| if node == reaction.node { reaction.end.number } else { state.parts.node(node) });
-        let mut next = State {
-            parts: Parts::in_order(nodes, &letters),
-            memory: state.memory.clone(),
-            crashes: state.crashes + u32::from(reaction.crashes),
-            duplicates: 0,
-            violation: None,
-            fingerprint: 0,
-        };
-        match self.verdict(state, reaction) {
-            Ok(memory) => next.memory = memory,
-            Err(violation) => next.violation = Some(violation),
-        }
+        let number = |node| if node == reaction.node { reaction.end.number } else { state.parts.node(node) };
+        let mut next = self.successor(state, reaction, Parts::new(self.machine.ids().map(number), &letters));
         next.fingerprint = self.fingerprint(&next);
         next
+    }
+
+    /// The state with these parts that a reaction leads to, as the monitor judges it. Its fingerprint is still to be set.
+    fn successor(&self, state: &State, reaction: &Reaction, parts: Parts) -> State {
+        let (memory, violation) = match self.verdict(state, reaction) {
+            Ok(memory) => (memory, None),
+            Err(violation) => (state.memory.clone(), Some(violation)),
+        };
+        let crashes = state.crashes + u32::from(reaction.crashes);
+        State { parts, memory, crashes, duplicates: state.duplicates, violation, fingerprint: 0 }
     }
 
     /// The place of the message that a reaction delivers: of several equal ones, the oldest.
     fn place_of(&self, parts: &Parts, reaction: &Reaction) -> Option<usize> {
         let delivered = reaction.delivered.as_ref()?;
         parts.letters(self.nodes()).position(|letter| letter.number == delivered.number)
-    }
-
-    /// The places of the messages that may arrive next, in a network that keeps messages of a link in order.
-    fn next_in_order(&self, parts: &Parts) -> Vec<(usize, NodeId, u32)> {
-        let envelopes = self.machine.envelopes.read();
-        let mut before = None;
-        let mut next = Vec::new();
-        for (place, letter) in parts.letters(self.nodes()).enumerate() {
-            let link = envelopes.get(letter.number).value.link();
-            let is_oldest = before.replace(link) != Some(link);
-            if is_oldest || self.order != Order::Reliable {
-                next.push((place, link.1, letter.number));
-            }
-        }
-        next
     }
 
     fn is_spent(&self, node: NodeId, state: u32, message: u32) -> bool {
@@ -324,12 +275,11 @@ impl Checked {
 
     /// The hash of nodes and network, under each renaming. It is a sum, so that a step need only add its changes.
     fn sums(&self, parts: &Parts) -> Vec<u64> {
-        let nodes = self.nodes();
-        let mut sums = vec![0_u64; self.machine.renamings.count()];
+        let mut sums = vec![0_u64; self.machine.renamings.len()];
         let known = self.machine.nodes.read();
-        for node in (0..nodes).map(|index| NodeId(index as u32)) {
+        for node in self.machine.ids() {
             let hashes = &known.get(parts.node(node)).hashes;
-            for ((sum, hash), renaming) in sums.iter_mut().zip(hashes).zip(self.machine.renamings.iter()) {
+            for ((sum, hash), renaming) in sums.iter_mut().zip(hashes).zip(&self.machine.renamings) {
                 *sum = sum.wrapping_add(node_hash(renaming.of(node), *hash));
             }
         }
@@ -337,9 +287,9 @@ impl Checked {
         let known = self.machine.envelopes.read();
         // How many older letters are before a letter on its link, where that makes a difference.
         let (mut link, mut older) = (None, 0_u64);
-        for letter in parts.letters(nodes) {
+        for letter in parts.letters(self.nodes()) {
             let sealed = known.get(letter.number);
-            if self.order != Order::Any {
+            if self.search.order != Order::Any {
                 let own = Some(sealed.value.link());
                 older = if std::mem::replace(&mut link, own) == own { older + 1 } else { 0 };
             }
@@ -359,12 +309,9 @@ impl Checked {
     }
 
     fn remember(&self, monitor: Value) -> Arc<Memory> {
-        let mut hashes = vec![monitor.hash];
-        if let Some(renamer) = &self.machine.renamer {
-            let others = self.machine.renamings.iter().skip(1);
-            hashes.extend(others.map(|renaming| (renamer.monitor)(&monitor, renaming).hash));
-        }
-        Arc::new(Memory { monitor, hashes: hashes.into() })
+        let renamed = self.machine.renamed(&|renamer, renaming| (renamer.monitor)(&monitor, renaming).hash);
+        let hashes = std::iter::once(monitor.hash).chain(renamed).collect();
+        Arc::new(Memory { monitor, hashes })
     }
 
     /// The monitor's verdict on a reaction. Computing it is most of a step's cost, and the same verdicts recur.
@@ -388,11 +335,11 @@ impl Checked {
 
     fn judge(&self, state: &State, reaction: &Reaction, looked_around: &Cell<bool>) -> Verdict {
         let known = self.machine.nodes.read();
-        let ids = (0..self.nodes()).map(|index| NodeId(index as u32));
-        let nodes: Vec<_> = ids.map(|node| known.get(state.parts.node(node)).clone()).collect();
+        let nodes: Vec<_> =
+            self.machine.ids().map(|node| known.get(state.parts.node(node)).clone()).collect();
         drop(known);
         let current = (reaction.node, reaction.begin.value.process.as_ref());
-        let view = View { nodes: &nodes, current, names: self.machine.names(), looked_around };
+        let view = View { nodes: &nodes, current, names: &self.machine.names, looked_around };
         let changed = self.machine.protocol.judge(&state.memory.monitor, reaction, view)?;
         match &reaction.panic {
             Some(violation) => Err(Arc::new(violation.clone())),
@@ -400,74 +347,65 @@ impl Checked {
         }
     }
 
-    /// All steps that `state` allows, except those that make no difference.
-    fn steps(&self, state: &State, mut take: impl FnMut(Arc<Reaction>, State)) {
-        let nodes = self.nodes();
-        let again = match self.duplicates {
+    /// The events that may come next, each with its node; a delivery also with the place of its letter.
+    fn causes(&self, state: &State, may_crash: bool) -> Vec<(NodeId, Cause, Option<usize>)> {
+        let again = match self.search.duplicates {
             Duplicates::Any => true,
             Duplicates::AtMost(most) => state.duplicates < most,
         };
-        let in_order = self.order != Order::Any;
-        let mut causes = Vec::new();
-        if !in_order {
-            let envelopes = self.machine.envelopes.read();
-            let letters = state.parts.letters(nodes).filter(|letter| letter.pending || again);
-            causes.extend(
-                letters.map(|letter| (envelopes.get(letter.number).value.to, Cause::Deliver(letter.number))),
-            );
+        let (mut causes, mut before) = (Vec::new(), None);
+        let envelopes = self.machine.envelopes.read();
+        for (place, letter) in state.parts.letters(self.nodes()).enumerate() {
+            let link @ (_, reader) = envelopes.get(letter.number).value.link();
+            let may_arrive = match self.search.order {
+                Order::Any => letter.pending || again,
+                // Only the oldest of its link.
+                Order::Reliable => before.replace(link) != Some(link),
+                Order::Lossy { .. } => true,
+            };
+            causes.extend(may_arrive.then_some((reader, Cause::Deliver(letter.number), Some(place))));
         }
-        let may_crash = state.crashes < self.crashes;
-        {
-            let known = self.machine.nodes.read();
-            for node in (0..nodes).map(|index| NodeId(index as u32)) {
-                let alarms = known.get(state.parts.node(node)).value.alarms.len();
-                causes.extend((0..alarms as u32).map(|place| (node, Cause::Alarm(place))));
-                if may_crash {
-                    causes.push((node, Cause::Crash));
-                }
-            }
+        drop(envelopes);
+        let known = self.machine.nodes.read();
+        for node in self.machine.ids() {
+            let alarms = known.get(state.parts.node(node)).value.alarms.len();
+            causes.extend((0..alarms as u32).map(|place| (node, Cause::Alarm(place), None)));
+            causes.extend(may_crash.then_some((node, Cause::Crash, None)));
         }
-        let mut each = |node: NodeId, cause: Cause, after: &Leads<'_>| {
+        causes
+    }
+
+    /// Adds all steps that `state` allows, except those that make no difference.
+    fn steps(&self, state: &State, taken: &mut Vec<Taken>) {
+        let may_crash = state.crashes < self.search.crashes;
+        let sums = (self.search.order == Order::Any).then(|| self.sums(&state.parts));
+        for (node, cause, place) in self.causes(state, may_crash) {
             let reactions = self.machine.reactions_in_search(node, state.parts.node(node), cause);
             let crashed = if may_crash { &reactions.crashed[..] } else { &[] };
             for reaction in reactions.calm.iter().chain(crashed).filter(|reaction| !reaction.leaves) {
-                let (next, is_idle) = after(reaction);
+                let (next, is_idle) = match &sums {
+                    Some(sums) => self.after(state, sums, reaction),
+                    None => (self.after_in_order(state, place, reaction), false),
+                };
                 if !is_idle {
-                    take(reaction.clone(), next);
+                    taken.push(Taken { reaction: reaction.clone(), next });
                 }
             }
-        };
-        if in_order {
-            for (place, node, number) in self.next_in_order(&state.parts) {
-                let after = |reaction: &Arc<_>| (self.after_in_order(state, Some(place), reaction), false);
-                each(node, Cause::Deliver(number), &after);
-            }
-            for (node, cause) in causes {
-                each(node, cause, &|reaction| (self.after_in_order(state, None, reaction), false));
-            }
-            return;
-        }
-        let sums = self.sums(&state.parts);
-        for (node, cause) in causes {
-            each(node, cause, &|reaction| self.after(state, &sums, reaction));
         }
     }
 
     /// Builds the trace of the schedule that leads from an opening through these steps to a broken rule.
     pub fn explain(&self, path: Path<State, Taken>, lab: &str, description: &str) -> (Violation, Trace) {
         let path = path.into_vec();
-        let names = self.machine.names();
-        let mut story = Story::new(&*self.machine.protocol, names);
         let (first, last) = (&path[0].0, &path[path.len() - 1].0);
         let violation = last.violation.as_ref().expect("the schedule breaks a rule");
         let (_, opening) =
             self.openings.iter().find(|(state, _)| state == first).expect("a schedule begins with one");
-        opening.iter().for_each(|reaction| story.tell(reaction));
-        for taken in path.iter().filter_map(|(_, taken)| taken.as_ref()) {
-            story.next_step();
-            story.tell(&taken.reaction);
-        }
-        (Violation::clone(violation), story.end(violation, names, lab, description))
+        let mut schedule: Vec<_> = opening.iter().map(|reaction| (0, &**reaction)).collect();
+        schedule.extend((1..).zip(path.iter().filter_map(|(_, taken)| Some(&*taken.as_ref()?.reaction))));
+        let header = Header::of("checked", lab, 0, &self.machine.names, description);
+        let events = story::tell(&self.machine, &schedule, violation);
+        (Violation::clone(violation), Trace { header, events })
     }
 }
 
@@ -492,10 +430,10 @@ impl Model for Checked {
             return;
         }
         let visited = self.visited.fetch_add(1, Ordering::Relaxed) + 1;
-        if let Some(progress) = self.progress.as_ref().filter(|_| visited.is_multiple_of(REPORT_EVERY)) {
+        if let (true, Some(progress)) = (visited.is_multiple_of(REPORT_EVERY), &self.search.progress) {
             progress(visited);
         }
-        self.steps(state, |reaction, next| taken.push(Taken { reaction, next }));
+        self.steps(state, taken);
     }
 
     fn next_state(&self, _state: &Self::State, taken: Self::Action) -> Option<Self::State> {

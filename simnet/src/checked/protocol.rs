@@ -153,12 +153,10 @@ where
         let mut monitor = before.clone();
         for event in &reaction.events {
             let happening = match event {
-                Event::Delivered(sealed) => {
-                    let Envelope { from, to, message } = &sealed.value;
+                Event::Delivered(Envelope { from, to, message }) => {
                     Happening::Delivered { from: *from, to: *to, message: message.get() }
                 }
-                Event::Sent(sealed) => {
-                    let Envelope { from, to, message } = &sealed.value;
+                Event::Sent(Envelope { from, to, message }) => {
                     Happening::Sent { from: *from, to: *to, message: message.get() }
                 }
                 Event::Handled(after) => {

@@ -5,34 +5,30 @@ use std::ops::Range;
 use std::time::Duration;
 
 /// Answers random choices from a list, and records the choices beyond its end.
-#[derive(Debug, Default)]
 pub(super) struct Script {
     choices: Vec<u64>,
     /// The number of outcomes of each choice made.
     bounds: Vec<u64>,
 }
 
-impl Script {
-    pub fn new(choices: Vec<u64>) -> Self {
-        Script { choices, bounds: Vec::new() }
-    }
-}
-
-impl Script {
-    /// All choices made. For those beyond the list, the outcomes other than the first are left in `open`.
-    pub fn whole(self, open: &mut Vec<Vec<u64>>) -> Vec<u64> {
-        let Script { mut choices, bounds } = self;
+/// Runs once for each outcome of the choices that follow the `first` ones. Returns each result with all choices made for it.
+pub(super) fn each_choice<T>(first: Vec<u64>, run: &dyn Fn(&mut Script) -> T) -> Vec<(Vec<u64>, T)> {
+    let (mut open, mut results) = (vec![first], Vec::new());
+    while let Some(choices) = open.pop() {
+        let mut script = Script { choices, bounds: Vec::new() };
+        let result = run(&mut script);
+        let Script { mut choices, bounds } = script;
         let known = choices.len();
         choices.resize(bounds.len(), 0);
+        // Each choice beyond the list had its first outcome; the others are still open.
         for place in known..bounds.len() {
             for other in 1..bounds[place] {
-                let mut branch = choices[..place].to_vec();
-                branch.push(other);
-                open.push(branch);
+                open.push([&choices[..place], &[other]].concat());
             }
         }
-        choices
+        results.push((choices, result));
     }
+    results
 }
 
 impl RandomSource for Script {
@@ -54,16 +50,11 @@ mod tests {
     #[test]
     fn every_outcome_is_a_branch_once() {
         // Two dice, and after a double a coin.
-        let mut seen = Vec::new();
-        let mut open = vec![Vec::new()];
-        let mut branches = Vec::new();
-        while let Some(choices) = open.pop() {
-            let mut script = Script::new(choices);
+        let throws = each_choice(Vec::new(), &|script| {
             let (first, second) = (script.below(3), script.below(3));
-            let coin = if first == second { Some(script.below(2)) } else { None };
-            seen.push((first, second, coin));
-            branches.push(script.whole(&mut open));
-        }
+            (first, second, (first == second).then(|| script.below(2)))
+        });
+        let (mut branches, mut seen): (Vec<_>, Vec<_>) = throws.into_iter().unzip();
         assert_eq!(branches.len(), 6 + 3 * 2);
         seen.sort_unstable();
         seen.dedup();

@@ -5,7 +5,7 @@
 //! effect in all states reachable so from there. So its presence makes no difference to any schedule. This needs nothing from the lab, and holds for
 //! the process as it really behaves.
 
-use super::local::{Cause, Machine, Reaction};
+use super::local::{Cause, Envelope, Machine, Reaction};
 use crate::node::NodeId;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -37,12 +37,18 @@ impl Spent {
 #[derive(Default)]
 struct Alone {
     inbox: BTreeSet<u32>,
-    /// For each state: those from which a reaction leads to it.
-    before: BTreeMap<u32, BTreeSet<u32>>,
-    /// For each state: how many changes it is away from the beginning, at least.
-    changes: BTreeMap<u32, u32>,
+    states: BTreeMap<u32, Reached>,
     /// The deliveries that change something: state and message.
-    useful: BTreeSet<(u32, u32)>,
+    useful: Vec<(u32, u32)>,
+}
+
+/// How a state of one node is reached.
+#[derive(Default)]
+struct Reached {
+    /// The states from which a reaction leads to it.
+    before: BTreeSet<u32>,
+    /// How many changes it is away from the beginning, at least.
+    changes: u32,
 }
 
 /// The exploration of all nodes at once, since one node's messages are another's input.
@@ -54,27 +60,25 @@ struct Exploration<'a> {
 }
 
 /// Explores each node by itself. `None` when one has too many reactions, or grows without end.
-pub(super) fn explore(machine: &Machine, requests: &[(NodeId, u32)]) -> Option<Spent> {
-    let ids = || (0..machine.names().len() as u32).map(NodeId);
-    let mut exploration =
-        Exploration { machine, nodes: ids().map(|_| Alone::default()).collect(), open: VecDeque::new() };
+pub(super) fn explore(machine: &Machine, requests: &[Envelope]) -> Option<Spent> {
+    let nodes = machine.ids().map(|_| Alone::default()).collect();
+    let mut exploration = Exploration { machine, nodes, open: VecDeque::new() };
     let unborn = machine.unborn().number;
-    for node in ids().filter(|node| machine.has_process(*node)) {
-        exploration.nodes[node.index()].before.insert(unborn, BTreeSet::new());
-        exploration.nodes[node.index()].changes.insert(unborn, 0);
+    for node in machine.ids().filter(|node| machine.has_process(*node)) {
+        exploration.nodes[node.index()].states.insert(unborn, Reached::default());
         exploration.open.push_back((node, unborn, Cause::Start));
     }
-    requests.iter().for_each(|(node, message)| exploration.message(*node, *message));
+    requests.iter().for_each(|sent| exploration.message(sent.to, machine.enter_envelope(sent).number));
     let mut reactions = 0;
     while let Some((node, state, cause)) = exploration.open.pop_front() {
         reactions += 1;
-        if reactions > MOST_REACTIONS || exploration.nodes[node.index()].changes[&state] > MOST_CHANGES {
+        if reactions > MOST_REACTIONS || exploration.nodes[node.index()].states[&state].changes > MOST_CHANGES
+        {
             return None;
         }
         exploration.react(node, state, cause);
     }
-    let nodes = exploration.nodes.iter();
-    Some(Spent { useful: nodes.map(Alone::useful_later).collect() })
+    Some(Spent { useful: exploration.nodes.iter().map(Alone::useful_later).collect() })
 }
 
 impl Exploration<'_> {
@@ -84,7 +88,7 @@ impl Exploration<'_> {
         if let Cause::Deliver(message) = cause
             && reactions.calm.iter().any(|reaction| within(&reaction))
         {
-            self.nodes[node.index()].useful.insert((state, message));
+            self.nodes[node.index()].useful.push((state, message));
         }
         for reaction in reactions.calm.iter().chain(&reactions.crashed).filter(within) {
             for sealed in reaction.sent.iter().filter(|sealed| self.machine.has_process(sealed.value.to)) {
@@ -98,17 +102,16 @@ impl Exploration<'_> {
 
     fn message(&mut self, node: NodeId, message: u32) {
         if self.nodes[node.index()].inbox.insert(message) {
-            let states = self.nodes[node.index()].before.keys();
+            let states = self.nodes[node.index()].states.keys();
             self.open.extend(states.map(|state| (node, *state, Cause::Deliver(message))));
         }
     }
 
     fn state(&mut self, node: NodeId, from: u32, to: u32, alarms: usize) {
         let alone = &mut self.nodes[node.index()];
-        let is_new = !alone.before.contains_key(&to);
-        alone.before.entry(to).or_default().insert(from);
+        let (is_new, changes) = (!alone.states.contains_key(&to), alone.states[&from].changes + 1);
+        alone.states.entry(to).or_insert(Reached { before: BTreeSet::new(), changes }).before.insert(from);
         if is_new {
-            alone.changes.insert(to, alone.changes[&from] + 1);
             self.open.extend(alone.inbox.iter().map(|message| (node, to, Cause::Deliver(*message))));
             self.open.extend((0..alarms as u32).map(|place| (node, to, Cause::Alarm(place))));
             self.open.push_back((node, to, Cause::Crash));
@@ -120,17 +123,17 @@ impl Alone {
     /// For each state, the messages that change something there or in a state that may follow.
     fn useful_later(&self) -> Vec<Box<[u64]>> {
         let words = self.inbox.last().map_or(1, |message| *message as usize / 64 + 1);
-        let states = self.before.keys().last().map_or(0, |state| *state as usize + 1);
+        let states = self.states.keys().last().map_or(0, |state| *state as usize + 1);
         let mut useful = vec![Box::<[u64]>::default(); states];
-        for state in self.before.keys() {
+        for state in self.states.keys() {
             useful[*state as usize] = vec![0; words].into_boxed_slice();
         }
         for (state, message) in &self.useful {
             useful[*state as usize][*message as usize / 64] |= 1 << (message % 64);
         }
-        let mut open: Vec<u32> = self.before.keys().copied().collect();
+        let mut open: Vec<u32> = self.states.keys().copied().collect();
         while let Some(state) = open.pop() {
-            for before in &self.before[&state] {
+            for before in &self.states[&state].before {
                 let (later, mut grown) = (useful[state as usize].clone(), false);
                 for (word, later) in useful[*before as usize].iter_mut().zip(&later) {
                     grown |= *later & !*word != 0;

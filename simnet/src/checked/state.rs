@@ -23,16 +23,12 @@ pub(super) struct Letter {
 pub(super) struct Parts(Box<[u32]>);
 
 impl Parts {
-    pub fn new(nodes: impl Iterator<Item = u32>) -> Self {
-        Parts(nodes.collect())
-    }
-
     pub fn node(&self, node: NodeId) -> u32 {
         self.0[node.index()]
     }
 
     /// Nodes in these states, and letters in the order of a network that keeps it.
-    pub fn in_order(nodes: impl Iterator<Item = u32>, letters: &[u32]) -> Self {
+    pub fn new(nodes: impl Iterator<Item = u32>, letters: &[u32]) -> Self {
         Parts(nodes.chain(letters.iter().map(|number| number << 1 | 1)).collect())
     }
 

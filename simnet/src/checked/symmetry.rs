@@ -190,56 +190,33 @@ macro_rules! renamed {
     };
 }
 
-/// All permutations of the nodes within their groups. The first changes nothing.
-#[derive(Clone, Debug)]
-pub(super) struct Renamings(Vec<Renaming>);
-
 /// More permutations than these would cost more than they save.
 const MOST: usize = 720;
 
-impl Renamings {
-    /// The permutations of `count` nodes that keep each node within its group; a node in no group stays.
-    ///
-    /// # Panics
-    /// When a node is in two groups or in none of the cluster, or when there are more than 720 permutations.
-    pub fn new(count: usize, groups: &[Vec<NodeId>]) -> Self {
-        let mut all = vec![(0..count as u32).map(NodeId).collect::<Vec<_>>()];
-        let mut seen = BTreeSet::new();
-        for group in groups {
-            for node in group {
-                assert!(node.index() < count, "the group {group:?} has a node that the cluster has not");
-                assert!(seen.insert(*node), "{node:?} is in two groups: give each node one at most");
-            }
-            all = all
-                .iter()
-                .flat_map(|names| {
-                    permutations(group).into_iter().map(|places| {
-                        let mut names = names.clone();
-                        group.iter().zip(places).for_each(|(node, place)| names[node.index()] = place);
-                        names
-                    })
-                })
-                .collect();
-            assert!(
-                all.len() <= MOST,
-                "{} permutations, expected {MOST} at most: declare smaller groups",
-                all.len()
-            );
+/// The permutations of `count` nodes that keep each node within its group; a node in no group stays. The first changes nothing.
+///
+/// # Panics
+/// When a node is in two groups or in none of the cluster, or when there are more than 720 permutations.
+pub(super) fn renamings(count: usize, groups: &[Vec<NodeId>]) -> Vec<Renaming> {
+    let mut all = vec![Renaming((0..count as u32).map(NodeId).collect())];
+    let mut seen = vec![false; count];
+    for group in groups {
+        for node in group {
+            assert!(node.index() < count, "the group {group:?} has a node that the cluster has not");
+            assert!(!seen[node.index()], "{node:?} is in two groups: give each node one at most");
+            seen[node.index()] = true;
         }
-        Renamings(all.into_iter().map(Renaming).collect())
+        for so_far in std::mem::take(&mut all) {
+            for places in permutations(group) {
+                let mut renaming = so_far.clone();
+                group.iter().zip(places).for_each(|(node, place)| renaming.0[node.index()] = place);
+                all.push(renaming);
+            }
+        }
+        let count = all.len();
+        assert!(count <= MOST, "{count} permutations, expected {MOST} at most: declare smaller groups");
     }
-
-    pub fn count(&self) -> usize {
-        self.0.len()
-    }
-
-    pub fn iter(&self) -> impl Iterator<Item = &Renaming> {
-        self.0.iter()
-    }
-
-    pub fn get(&self, index: usize) -> &Renaming {
-        &self.0[index]
-    }
+    all
 }
 
 /// All orders of `items`, their own first.
@@ -295,13 +272,10 @@ mod tests {
 
     #[test]
     fn groups_are_permuted_each_within_itself() {
-        let renamings =
-            Renamings::new(6, &[vec![NodeId(1), NodeId(2), NodeId(4)], vec![NodeId(0), NodeId(5)]]);
-        assert_eq!(renamings.count(), 12);
-        let mut all: Vec<Vec<u32>> = renamings
-            .iter()
-            .map(|renaming| (0..6).map(|node| renaming.of(NodeId(node)).0).collect())
-            .collect();
+        let of_two = renamings(6, &[vec![NodeId(1), NodeId(2), NodeId(4)], vec![NodeId(0), NodeId(5)]]);
+        assert_eq!(of_two.len(), 12);
+        let mut all: Vec<Vec<u32>> =
+            of_two.iter().map(|renaming| (0..6).map(|node| renaming.of(NodeId(node)).0).collect()).collect();
         assert_eq!(all[0], [0, 1, 2, 3, 4, 5]);
         all.sort();
         all.dedup();
@@ -310,19 +284,18 @@ mod tests {
             assert_eq!(names[3], 3);
             assert!([0, 5].contains(&names[0]) && [1, 2, 4].contains(&names[2]), "{names:?}");
         }
-        assert_eq!(Renamings::new(3, &[]).count(), 1);
+        assert_eq!(renamings(3, &[]).len(), 1);
     }
 
     #[test]
     #[should_panic(expected = "is in two groups")]
     fn a_node_in_two_groups_is_refused() {
-        Renamings::new(3, &[vec![NodeId(1)], vec![NodeId(1), NodeId(2)]]);
+        renamings(3, &[vec![NodeId(1)], vec![NodeId(1), NodeId(2)]]);
     }
 
     #[test]
     fn sets_and_maps_are_in_order_again() {
-        let renamings = Renamings::new(3, &[vec![NodeId(0), NodeId(2)]]);
-        let swap = renamings.get(1);
+        let swap = &renamings(3, &[vec![NodeId(0), NodeId(2)]])[1];
         let mut votes =
             (BTreeSet::from([NodeId(0), NodeId(1)]), BTreeMap::from([(NodeId(2), vec![NodeId(0)])]));
         votes.rename(swap);

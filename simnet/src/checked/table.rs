@@ -2,14 +2,13 @@
 //!
 //! A cluster has millions of states, and few states of one node: a state of the cluster is a list of numbers.
 
-use super::symmetry::Renamings;
 use crate::hash::TraceHash;
+use crate::random::mix;
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 use std::sync::{Arc, RwLock, RwLockReadGuard};
 
 /// A value, its number, and its hash under each renaming of the nodes. The first is the hash of the value as it is.
-#[derive(Debug)]
 pub(super) struct Known<T> {
     pub number: u32,
     pub value: T,
@@ -17,41 +16,34 @@ pub(super) struct Known<T> {
 }
 
 /// All values of one kind that have been met.
-#[derive(Debug)]
-pub(super) struct Table<T>(RwLock<Inside<T>>);
+pub(super) struct Table<T>(RwLock<Entries<T>>);
 
-#[derive(Debug)]
-struct Inside<T> {
+/// The contents of a table.
+pub(super) struct Entries<T> {
     known: Vec<Arc<Known<T>>>,
     numbers: BTreeMap<u64, u32>,
 }
 
 impl<T: Hash + Eq> Table<T> {
     pub fn new() -> Self {
-        Table(RwLock::new(Inside { known: Vec::new(), numbers: BTreeMap::new() }))
+        Table(RwLock::new(Entries { known: Vec::new(), numbers: BTreeMap::new() }))
     }
 
-    /// The value with its number; a new one when the table lacks the value.
+    /// The value with its number; a new one when the table lacks the value. `renamed` gives its hashes under the other renamings.
     ///
     /// # Panics
     /// When two different values have one hash of 64 bits: the search would confuse them.
-    pub fn enter(
-        &self,
-        value: T,
-        renamed: impl Fn(&T, usize) -> u64,
-        renamings: &Renamings,
-    ) -> Arc<Known<T>> {
+    pub fn enter(&self, value: T, renamed: impl FnOnce(&T) -> Vec<u64>) -> Arc<Known<T>> {
         let own = hash_of(&value);
-        let same = |inside: &Inside<T>| {
+        let same = |inside: &Entries<T>| {
             let known = &inside.known[*inside.numbers.get(&own)? as usize];
             assert!(known.value == value, "two values of one hash");
             Some(known.clone())
         };
-        if let Some(known) = same(&self.0.read().expect(UNBROKEN)) {
+        if let Some(known) = same(&self.read()) {
             return known;
         }
-        let others = (1..renamings.count()).map(|index| renamed(&value, index));
-        let hashes = std::iter::once(own).chain(others).collect();
+        let hashes = std::iter::once(own).chain(renamed(&value)).collect();
         let mut inside = self.0.write().expect(UNBROKEN);
         // Another thread may have been faster.
         if let Some(known) = same(&inside) {
@@ -64,8 +56,9 @@ impl<T: Hash + Eq> Table<T> {
         known
     }
 
-    pub fn read(&self) -> Entries<'_, T> {
-        Entries(self.0.read().expect(UNBROKEN))
+    /// Nothing can be entered while the result is held.
+    pub fn read(&self) -> RwLockReadGuard<'_, Entries<T>> {
+        self.0.read().expect(UNBROKEN)
     }
 
     pub fn get(&self, number: u32) -> Arc<Known<T>> {
@@ -73,12 +66,9 @@ impl<T: Hash + Eq> Table<T> {
     }
 }
 
-/// The contents of a table. Nothing can be entered while it is held.
-pub(super) struct Entries<'a, T>(RwLockReadGuard<'a, Inside<T>>);
-
-impl<T> Entries<'_, T> {
+impl<T> Entries<T> {
     pub fn get(&self, number: u32) -> &Arc<Known<T>> {
-        &self.0.known[number as usize]
+        &self.known[number as usize]
     }
 }
 
@@ -92,12 +82,4 @@ pub(super) fn hash_of(value: &impl Hash) -> u64 {
     hasher.word(1);
     value.hash(&mut hasher);
     mix(hasher.finish())
-}
-
-/// The finaliser of SplitMix64 (Steele, Lea, Flood 2014).
-pub(super) fn mix(word: u64) -> u64 {
-    let word = word.wrapping_add(0x9E37_79B9_7F4A_7C15);
-    let word = (word ^ (word >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-    let word = (word ^ (word >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-    word ^ (word >> 31)
 }

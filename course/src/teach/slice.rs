@@ -18,6 +18,9 @@ const AT_THE_ROOT: [&str; 8] = [
     "rust-toolchain.toml",
 ];
 
+/// The end of those lines of the workspace's manifest that no copy has: a copy is built as students' code is.
+const ONLY_HERE: &str = "# Only here.";
+
 /// The files of `simnet`, of these labs and their imports, of the `tool` if wanted, and of the root, with a manifest that names no others.
 pub fn read(workspace: &Workspace, labs: &[Folder], tool: bool) -> Result<Tree> {
     let mut folders = vec!["simnet".to_owned()];
@@ -34,6 +37,8 @@ pub fn read(workspace: &Workspace, labs: &[Folder], tool: bool) -> Result<Tree> 
         }
     }
     let text = files::read(&workspace.root.join("Cargo.toml"))?;
+    let kept = text.lines().filter(|line| !line.ends_with(ONLY_HERE));
+    let text: String = kept.flat_map(|line| [line, "\n"]).collect();
     tree.insert("Cargo.toml".to_owned(), manifest::with_members(&text, &folders)?.into());
     Ok(tree)
 }

@@ -36,6 +36,7 @@ fn a_starter_is_the_course_without_what_is_to_be_written() {
         ".git/",
         "a step counts twice",
         "grading",
+        "debug-assertions",
     ] {
         assert!(!text.contains(secret), "the starter holds {secret:?}");
     }

@@ -198,11 +198,10 @@ impl Checked {
             sum
         };
         next.fingerprint = self.least(&next, self.machine.renamings.iter().enumerate().map(sum));
-        debug_assert_eq!(
-            next.fingerprint,
-            self.fingerprint(&next),
-            "what a step changes adds up to the whole"
-        );
+        // A wrong sum would silently merge states. Summing all anew is slow, so every 64th is.
+        if next.fingerprint.is_multiple_of(64) {
+            assert_eq!(next.fingerprint, self.fingerprint(&next), "what a step changes adds up to the whole");
+        }
         (next, false)
     }
 

@@ -549,7 +549,7 @@ impl<P: Process> Sim<P> {
 
     fn step(&mut self) {
         let Some((at_us, event)) = self.queue.pop() else { return };
-        debug_assert!(at_us >= self.now.0, "time does not run backwards");
+        assert!(at_us >= self.now.0, "time does not run backwards");
         crate::patience::check(self.events);
         self.now = Time(at_us);
         self.events += 1;

@@ -194,7 +194,7 @@ pub fn restore(workspace: &Workspace, lab: &Lab) -> Result<()> {
             kept.display()
         );
     }
-    for file in given_files(&kept, lab) {
+    for file in given_files(&kept, lab)? {
         let given = files::read(&kept.join(&file))?;
         let text = match lab.read(&file) {
             Some(text) if file.starts_with("src/") => merge(&given, &text).text,
@@ -216,14 +216,14 @@ pub fn lost(workspace: &Workspace, lab: &Lab) -> Vec<String> {
         let line = merged.lost.or((merged.added > 0 && !file.starts_with("src/")).then_some(1))?;
         Some(format!("{}:{line}", lab.file(file)))
     };
-    given_files(&kept, lab).iter().filter_map(lost).collect()
+    given_files(&kept, lab).unwrap_or_default().iter().filter_map(lost).collect()
 }
 
 /// The given files of a lab that its tests depend on, by their paths in the lab's folder.
-fn given_files(kept: &Path, lab: &Lab) -> BTreeSet<String> {
+fn given_files(kept: &Path, lab: &Lab) -> Result<BTreeSet<String>> {
     let counts = |file: &String| file.ends_with(".rs") || ["Cargo.toml", "lab.toml"].contains(&&**file);
-    let all = files::below(kept).unwrap_or_default().into_iter();
-    all.filter(|file| counts(file) && !lab.sheet.student_files.contains(file)).collect()
+    let all = files::below(kept)?.into_iter();
+    Ok(all.filter(|file| counts(file) && !lab.sheet.student_files.contains(file)).collect())
 }
 
 #[cfg(test)]

@@ -1,7 +1,6 @@
 //! Hints in three steps: the idea, where to look, and nearly the answer.
 //!
-//! A lab keeps them in `hints.toml`, each under the tasks, tests and rules that it helps with. Known mistakes that break the same rule are added.
-//! Without either, the handout's own questions serve.
+//! A lab keeps them in `hints.toml`, each under the tasks, tests and rules that it helps with.
 
 use crate::lab::{self, Lab, Part};
 use crate::workspace::files;
@@ -128,7 +127,7 @@ impl Section {
         let paragraphs =
             self.lines.chunk_by(|_, next| next.starts_with("  ")).filter(|lines| lines[0].starts_with("- "));
         let point = |lines: &[String]| lines.iter().map(|line| line.trim()).collect::<Vec<_>>().join(" ");
-        paragraphs.map(|lines| point(lines)[1..].trim_start().to_owned()).collect()
+        paragraphs.map(|lines| point(lines).trim_start_matches('-').trim_start().to_owned()).collect()
     }
 }
 

@@ -264,8 +264,9 @@ pub fn parse<T: DeserializeOwned>(text: &str) -> Result<T> {
 /// The folders of the workspace that are named as labs are, in the order of the ladder.
 pub fn folders(workspace: &Workspace) -> Result<Vec<Folder>> {
     let entries = fs::read_dir(&workspace.root)
+        .and_then(Iterator::collect::<Result<Vec<_>, _>>)
         .with_context(|| format!("{} cannot be read", workspace.root.display()))?;
-    let paths = entries.flatten().map(|entry| entry.path()).filter(|path| path.is_dir());
+    let paths = entries.iter().map(|entry| entry.path()).filter(|path| path.is_dir());
     let mut found: Vec<Folder> = paths.filter_map(|path| Folder::read(&path)).collect();
     found.sort();
     Ok(found)

@@ -166,7 +166,7 @@ impl<'a> View<'a> {
         out
     }
 
-    /// The steps of the hint.
+    /// The steps of the hint, or of the handout's own questions. Known mistakes that break the same rule are added.
     pub fn steps(&self) -> [String; STEPS] {
         // A rule's hint speaks of the run that breaks it. A test of one task has no such run, so there the task's own hint says more.
         let is_of_rule =

@@ -206,9 +206,12 @@ fn written(
         _ => beside,
     };
     let run = Explained::of(trace).replayed_by(command);
-    picture::write_page(&if let Some(test) = test { run.in_test(test) } else { run }, &page)?;
-    let svg = args.svg.as_ref().map(|file| picture::write_svg(trace, None, file, workspace)).transpose()?;
-    Ok(format!("page: {}\n{}", workspace.shown(&page), svg.unwrap_or_default()))
+    let run = if let Some(test) = test { run.in_test(test) } else { run };
+    picture::write_page(&run, &page)?;
+    let page = workspace.shown(&page);
+    let svg = args.svg.as_ref().map(|file| picture::write_svg(trace, None, file, workspace)).transpose();
+    let svg = svg.with_context(|| format!("only the page {page} was written"))?;
+    Ok(format!("page: {page}\n{}", svg.unwrap_or_default()))
 }
 
 fn again(args: &Args, workspace: &Workspace, name: &str) -> Result<u8> {

@@ -160,7 +160,7 @@ impl Study<'_> {
             }
         }
         let modified = |path| fs::metadata(path).and_then(|data| data.modified()).ok();
-        if !rows.is_empty() && modified(&self.program) > modified(path) {
+        if !rows.is_empty() && modified(path).is_some_and(|file| modified(&self.program) > Some(file)) {
             warn(format_args!("the lab's program is newer than {file}: delete the file to run all again"));
         }
         Ok(rows)

@@ -42,7 +42,8 @@ pub fn run(lab: &Lab, copies: &[Copy<'_>], bugs: &[Bug], json: bool) -> Result<u
         Ok(Search { title: "the solution".to_owned(), ..search }.told())
     })?;
     searches.extend(side_by_side(copies, bugs, |copy, bug| {
-        let search = wrong_solution(copy, bug).with_context(|| format!("bug {}", bug.id))?;
+        let search = wrong_solution(copy, bug)
+            .unwrap_or_else(|error| Search { problem: Some(format!("{error:#}")), ..Search::default() });
         Ok(Search { bug: Some(bug.id.clone()), title: bug.title.clone(), ..search }.told())
     })?);
 

@@ -50,7 +50,7 @@ pub fn listed(folder: &Path, extension: &str) -> Result<Vec<PathBuf>> {
     }
     let entries = fs::read_dir(folder).with_context(|| format!("{} cannot be read", folder.display()))?;
     let mut found: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
-    found.retain(|path| path.extension().is_some_and(|own| own == extension));
+    found.retain(|path| path.is_file() && path.extension().is_some_and(|own| own == extension));
     found.sort();
     Ok(found)
 }

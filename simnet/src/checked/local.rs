@@ -312,13 +312,21 @@ impl Machine {
         node: NodeId,
         begin: Arc<Known<NodeState>>,
         delivered: Option<Sealed>,
-        run: Run,
+        mut run: Run,
     ) -> Arc<Reaction> {
         // Also when a crash follows at once: otherwise the bound would not hold for the contents of the disk.
         let is_outside =
             |event: &_| matches!(event, Event::Handled(after) if !self.protocol.is_within(after));
         let leaves = run.events.iter().any(is_outside);
-        let sends: Vec<Sealed> = run.sent().map(|envelope| self.enter_envelope(envelope)).collect();
+        let mut sends: Vec<Sealed> = Vec::new();
+        for event in &mut run.events {
+            if let Event::Sent(envelope) = event {
+                let sealed = self.enter_envelope(envelope);
+                // Reactions are kept for the whole search: they share the table's copy of a message.
+                *envelope = sealed.value.clone();
+                sends.push(sealed);
+            }
+        }
         let mut sent: Vec<Sealed> = Vec::new();
         for sealed in &sends {
             if sent.iter().all(|other| other.number != sealed.number) {

@@ -83,7 +83,7 @@ impl Recorder {
         Recorder { names: names.to_vec(), clocks, ..Recorder::default() }.keeping(usize::MAX, usize::MAX)
     }
 
-    /// Keeps the last events only: between `most` and twice as many, and no more than fit into about `most_bytes`, or half as many.
+    /// Keeps the last events only: between `most` and twice as many, and no more than fit into about `most_bytes`, but at least half of those.
     pub fn keeping(self, most: usize, most_bytes: usize) -> Self {
         Recorder { most, most_bytes, ..self }
     }

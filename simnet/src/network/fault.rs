@@ -204,11 +204,12 @@ impl Fault {
 
     /// Whether the fault is in force on links, and not at one node.
     pub(crate) fn is_of_the_network(&self) -> bool {
-        use Fault::{Clock, Crash, CrashAmid, DiskFull, Pause, Replay};
-        !matches!(
-            self,
-            Crash { .. } | CrashAmid { .. } | Pause { .. } | DiskFull { .. } | Clock { .. } | Replay { .. }
-        )
+        use Fault::*;
+        match self {
+            Partition { .. } | OneWay { .. } | Isolate { .. } | Deaf { .. } | Mute { .. } => true,
+            Loss { .. } | Filter { .. } | Slow { .. } | Bandwidth { .. } => true,
+            Crash { .. } | CrashAmid { .. } | Pause { .. } | DiskFull { .. } | Clock { .. } | Replay { .. } => false,
+        }
     }
 
     /// The nodes that the fault names.

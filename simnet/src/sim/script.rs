@@ -101,16 +101,18 @@ impl Playing {
         words: &str,
     ) -> Result<Option<usize>, String> {
         let looked_at = if verb == Verb::Repeat { &self.arrived } else { &self.flying };
+        // A message that matches all words exactly comes first, even where the words are a part of another's. Shortening asks for no others.
+        let is_exact = |flying: &Flying| (flying.kept.from, flying.kept.to) == link && flying.words == words;
+        let mut place = looked_at.iter().position(is_exact);
         let mut meant = looked_at.iter().enumerate().filter(|(_, flying)| flying.is_meant(link, words));
-        // A message that matches all words exactly comes first, even where the words are a part of another's.
-        let exact = meant.clone().find(|(_, flying)| flying.words == words);
-        let first = meant.next();
-        if let (None, Some((_, Flying { words: first, .. }))) = (exact, first)
-            && let Some((_, Flying { words: other, .. })) = meant.find(|(_, other)| other.words != *first)
+        if place.is_none()
+            && let Some((at, Flying { words: first, .. })) = meant.next()
         {
-            return Err(format!("two such messages are in flight: `{first}` and `{other}`; say which"));
+            if let Some((_, Flying { words: other, .. })) = meant.find(|(_, other)| other.words != *first) {
+                return Err(format!("two such messages are in flight: `{first}` and `{other}`; say which"));
+            }
+            place = Some(at);
         }
-        let place = exact.or(first).map(|(place, _)| place);
         match (verb, place) {
             (Verb::Absent, None) | (Verb::Sent, Some(_)) => Ok(None),
             (Verb::Absent, Some(place)) => Err(format!("it is in flight: {}", looked_at[place].words)),

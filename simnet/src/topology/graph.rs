@@ -237,6 +237,7 @@ impl Graph {
     /// Makes a rooted tree of the links, so that paths can be found.
     fn root(&mut self) -> Result<(), String> {
         let ends: Vec<&Name> = self.hosts.iter().chain(&self.switches).chain(&self.routers).collect();
+        // Not `collect`, which compiles a sort of its own.
         let mut place = BTreeMap::new();
         place.extend(ends.iter().copied().zip(0_usize..));
         let mut at: Vec<Vec<(usize, usize)>> = vec![Vec::new(); ends.len()];

@@ -40,6 +40,7 @@ pub enum State {
     Completed,
 }
 
+/// The variant in capitals: `ISREADY`.
 impl fmt::Display for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&format!("{self:?}").to_uppercase())

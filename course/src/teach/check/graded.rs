@@ -71,7 +71,7 @@ pub fn names_in(package: &Path) -> Result<Vec<String>> {
 fn functions_in(package: &Path) -> Result<BTreeMap<String, Vec<Function>>> {
     let stem = |path: &Path| path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
     let paths = tree::listed(&package.join("tests"), "rs")?;
-    paths.iter().map(|path| Ok((stem(path), functions(&files::read(path)?)))).collect()
+    Ok(paths.iter().map(|path| (stem(path), functions(&files::read(path).unwrap_or_default()))).collect())
 }
 
 /// The test functions of a file.

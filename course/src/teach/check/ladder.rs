@@ -17,7 +17,9 @@ pub fn check(linter: &mut Linter, lab: &Lab) {
         .filter_map(|(number, line)| Some((number, lab_of(line)?, line)))
         .collect();
     let Some(&(first, ..)) = rows.first() else { return };
-    let end = format!("| {} | {} | {} |", lab.sheet.parts.len(), lab.graded().count(), lab.hours());
+    let hours = format!("{:.2}", lab.hours());
+    let hours = hours.trim_end_matches('0').trim_end_matches('.');
+    let end = format!("| {} | {} | {hours} |", lab.sheet.parts.len(), lab.graded().count());
     let (number, read) = match rows.iter().find(|(_, folder, _)| folder.name == lab.folder.name) {
         Some((_, _, line)) if line.trim_end().ends_with(&end) => return,
         Some((number, _, line)) => (*number, format!("`{line}`")),

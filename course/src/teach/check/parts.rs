@@ -127,7 +127,7 @@ fn report(sheet: &mut Checked, part: &Part, test: &Graded) {
         Verdict::Failed(failure) => failure.headline().to_owned(),
         _ => format!("it had not ended after {}", limits::shown(LIMIT)),
     };
-    sheet.at(&test.name, &format!("`{}` fails with the tasks up to {} written: {said}", test.name, part.name()),
-        "a test that needs nothing of a later part",
-        "change the test, or the part of the task that it needs; [until] has what a handout gives in the place of later tasks");
+    let read = format!("`{}` fails with the tasks up to {} written: {said}", test.name, part.name());
+    let next = "change the test, or the part of the task that it needs; [until] has what a handout gives in the place of later tasks";
+    sheet.at(&test.name, &read, "a test that needs nothing of a later part", next);
 }

@@ -57,11 +57,10 @@ fn builds(file: &mut Checked, package: &str, root: &Path, target: &Path) -> Resu
         file.at_line(1, &read, "a starter that builds", next);
     } else if !built.warnings.is_empty() {
         let warnings = show::count(built.warnings.len(), "warning");
-        file.at_line(1, &format!("the starter builds with {warnings}:\n{}", built.warnings.join("\n")),
-            "no warnings",
-            "look at the regions of the files they name, or at the `allow` of course/src/teach/regions.rs; what only instructors use belongs \
-             into course/src/teach",
-        );
+        let read = format!("the starter builds with {warnings}:\n{}", built.warnings.join("\n"));
+        let next = "look at the regions of the files they name, or at the `allow` of course/src/teach/regions.rs; what only instructors use belongs \
+                    into course/src/teach";
+        file.at_line(1, &read, "no warnings", next);
     }
     Ok(built.ok)
 }

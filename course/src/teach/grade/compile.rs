@@ -96,8 +96,17 @@ struct Span {
 }
 
 impl Compiler<'_> {
-    /// Compiles everything that the tests need; returns the errors, when it does not compile. `only_check` writes no programs, which is quicker.
-    pub fn build(&self, only_check: bool) -> Result<Vec<Complaint>> {
+    /// Compiles everything that the tests need; returns the errors, when it does not compile.
+    pub fn build(&self) -> Result<Vec<Complaint>> {
+        self.all(false)
+    }
+
+    /// The same without writing programs, which is quicker.
+    pub fn check(&self) -> Result<Vec<Complaint>> {
+        self.all(true)
+    }
+
+    fn all(&self, only_check: bool) -> Result<Vec<Complaint>> {
         for call in [&self.plan.library].into_iter().chain(&self.plan.program).chain([&self.plan.tests]) {
             let complaints = self.call(call, only_check)?;
             if !complaints.is_empty() {

@@ -32,7 +32,7 @@ pub struct Grader<'a> {
     pub isolation: Isolation,
     /// The resources that a test may use, unless it is listed below.
     pub limits: Limits,
-    /// The same with the time that each test may take.
+    /// The limits of each test, by its name.
     pub times: BTreeMap<String, Limits>,
     /// How long a test may take after another of the submission was stopped: tests that hang take the time of the others.
     pub hurried: BTreeMap<String, Limits>,
@@ -67,7 +67,7 @@ impl Grader<'_> {
         tree::remove(&slot.kept_notes())?;
         slot.prepare(self.starter, self.lab)?;
         // An error in the starter is told when it is graded.
-        Compiler { plan: self.plan, lab: self.lab, slot }.build(false)?;
+        Compiler { plan: self.plan, lab: self.lab, slot }.build()?;
         slot.keep_notes()
     }
 
@@ -128,7 +128,7 @@ impl Grader<'_> {
         }
         loop {
             slot.prepare(&self.sources(&files), self.lab)?;
-            let complaints = compiler.build(false)?;
+            let complaints = compiler.build()?;
             let Some(first) = complaints.first() else { break };
             if files.is_empty() {
                 bail!(
@@ -193,7 +193,7 @@ impl Grader<'_> {
             let mut others = files.clone();
             others.remove(file);
             compiler.slot.prepare(&self.sources(&others), self.lab)?;
-            if compiler.build(true)?.is_empty() {
+            if compiler.check()?.is_empty() {
                 return Ok(BTreeSet::from([file.clone()]));
             }
         }

@@ -15,6 +15,7 @@ pub(super) type Node = usize;
 pub(super) struct Cast {
     /// The names as they are printed.
     pub(super) names: Vec<String>,
+    /// The column of each. A `NodeId`, since a map of this type is compiled already.
     index: BTreeMap<Name, NodeId>,
 }
 

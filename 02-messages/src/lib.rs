@@ -11,7 +11,7 @@
 //! | E | [`commit`] | two-phase commit, and how it blocks |
 //! | E | [`ben_or`] | randomised consensus, where no deterministic one is possible |
 //!
-//! Each protocol has a `scene`: its roles, rules and storms, as [`simnet::lab::Setup`] asks for them.
+//! Each protocol has a `setup`: its roles, rules and storms, as [`simnet::lab::Setup`] asks for them.
 
 pub mod ben_or;
 pub mod buffer;

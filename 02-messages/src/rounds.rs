@@ -3,9 +3,9 @@
 use super::LAB;
 use anyhow::bail;
 use messages::ben_or::{Bit, MOST_PROCESSES, Roles};
+use simnet::Trial;
 use simnet::lab::{Episode, Setup};
 use simnet::report::say;
-use simnet::{NodeId, Observe, Trial};
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 
@@ -51,11 +51,7 @@ pub fn rounds(arguments: &Arguments) -> anyhow::Result<ExitCode> {
 fn last_decision(episode: &Episode<Roles>, seed: u64) -> anyhow::Result<u32> {
     let roles = &episode.setup;
     let mut sim = episode.begin(&Trial::new(seed, false));
-    let has_decided = |process: &messages::ben_or::BenOr| process.view().decision.is_some();
-    let all = |sim: &simnet::Sim<_>| {
-        (0..roles.values.len() as u32).all(|node| sim.process(NodeId(node)).is_some_and(has_decided))
-    };
-    let done = sim.run_until(roles.patience(), all);
+    let done = sim.run_until(roles.patience(), episode.when_done());
     if let Some(violation) = sim.violation() {
         bail!("seed {seed}: {violation}");
     }

@@ -10,10 +10,10 @@ use simnet::local::engine::{Action, Engine};
 use simnet::local::fault_injector::{BadWire, FaultInjector, InjectedFaults};
 use simnet::local::frame::Letter;
 use simnet::local::transport::Place;
-use simnet::report::{BROKEN, UNDECIDED, wall_clock};
+use simnet::report::{BROKEN, UNDECIDED, complain, wall_clock};
 use simnet::storage::Contents;
 use simnet::{Chance, NodeId, Observe, Violation};
-use std::io::{self, ErrorKind, Read, Write};
+use std::io::{self, Read, Write};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -83,18 +83,6 @@ pub struct Network {
     patience: u64,
 }
 
-impl Network {
-    fn injector(&self) -> FaultInjector {
-        let percent = Chance::percent;
-        let wire = BadWire {
-            drop: percent(self.drop),
-            duplicate: percent(self.duplicate),
-            reorder: percent(self.reorder),
-        };
-        FaultInjector::new(self.seed, wire)
-    }
-}
-
 /// An address for the sender: if the receiver listens on all addresses of this machine, the one of loopback.
 fn reachable(mut address: SocketAddr) -> SocketAddr {
     match address.ip() {
@@ -113,8 +101,7 @@ pub fn run(end: &End) -> anyhow::Result<ExitCode> {
             let socket =
                 UdpSocket::bind(listen).with_context(|| format!("{listen} cannot be listened on"))?;
             simnet::text::warn(format_args!("listening on {}", reachable(socket.local_addr()?)));
-            let mut wire =
-                Wire::new(socket, None, RECEIVER, Node::Receiver(Receiver::new(SETTINGS)), network);
+            let mut wire = Wire::new(socket, None, Node::Receiver(Receiver::new(SETTINGS)), network);
             (wire.receive(Duration::from_millis(*linger)), wire)
         }
         End::Send { address, network } => {
@@ -129,7 +116,7 @@ pub fn run(end: &End) -> anyhow::Result<ExitCode> {
             let any = if address.is_ipv4() { [0; 4].into() } else { IpAddr::from([0; 16]) };
             let socket = UdpSocket::bind((any, 0))?;
             let process = Node::Sender(Sender::new(SETTINGS, RECEIVER, messages));
-            let mut wire = Wire::new(socket, Some(*address), SENDER, process, network);
+            let mut wire = Wire::new(socket, Some(*address), process, network);
             (wire.send(), wire)
         }
     };
@@ -137,7 +124,7 @@ pub fn run(end: &End) -> anyhow::Result<ExitCode> {
     match ended {
         Ok(()) => Ok(ExitCode::SUCCESS),
         Err(Stopped::Silent) => {
-            simnet::text::warn(format_args!("error: {}", wire.silence()));
+            complain(wire.silence());
             Ok(ExitCode::from(UNDECIDED))
         }
         Err(Stopped::Broken(violation)) => {
@@ -160,6 +147,13 @@ fn messages_of(input: impl Read) -> anyhow::Result<Vec<Vec<u8>>> {
     Ok(messages)
 }
 
+/// Whether an error only means that a packet has not come, or is lost, which the link tolerates: the system has no room for it, or reports that no
+/// program listens. The receiver may still come.
+fn is_harmless(error: &io::Error) -> bool {
+    use io::ErrorKind::{ConnectionRefused, Interrupted, TimedOut, WouldBlock};
+    matches!(error.kind(), WouldBlock | TimedOut | Interrupted | ConnectionRefused)
+}
+
 /// Why an end has stopped before everything was done.
 enum Stopped {
     /// Nothing has moved for too long.
@@ -173,12 +167,6 @@ enum Stopped {
 impl From<io::Error> for Stopped {
     fn from(error: io::Error) -> Self {
         Stopped::Io(error)
-    }
-}
-
-impl From<Violation> for Stopped {
-    fn from(violation: Violation) -> Self {
-        Stopped::Broken(violation)
     }
 }
 
@@ -204,13 +192,11 @@ struct Wire {
 }
 
 impl Wire {
-    fn new(
-        socket: UdpSocket,
-        peer: Option<SocketAddr>,
-        me: NodeId,
-        process: Node,
-        network: &Network,
-    ) -> Self {
+    fn new(socket: UdpSocket, peer: Option<SocketAddr>, process: Node, network: &Network) -> Self {
+        let (me, peer_id) =
+            if let Node::Sender(_) = process { (SENDER, RECEIVER) } else { (RECEIVER, SENDER) };
+        let [drop, duplicate, reorder] =
+            [network.drop, network.duplicate, network.reorder].map(Chance::percent);
         let place = Place { run: 0, me, nodes: 2, life: 1 };
         let names = vec!["s".into(), "r".into()];
         Wire {
@@ -218,8 +204,8 @@ impl Wire {
             engine: Engine::new(process, place, names, network.seed, Contents::default()),
             socket,
             peer,
-            peer_id: if me == SENDER { RECEIVER } else { SENDER },
-            injector: network.injector(),
+            peer_id,
+            injector: FaultInjector::new(network.seed, BadWire { drop, duplicate, reorder }),
             patience: Duration::from_secs(network.patience),
             began: wall_clock(),
             heard: wall_clock(),
@@ -232,7 +218,7 @@ impl Wire {
 
     /// Sends until everything has been acknowledged.
     fn send(&mut self) -> Result<(), Stopped> {
-        self.engine.start(0, self.now_us())?;
+        self.engine.start(0, self.now_us()).map_err(Stopped::Broken)?;
         self.act()?;
         while !matches!(self.engine.process(), Node::Sender(sender) if sender.is_idle()) {
             if self.stands() {
@@ -245,7 +231,7 @@ impl Wire {
 
     /// Writes received data to standard output, until the end has come and the sender has had time to hear of it.
     fn receive(&mut self, linger: Duration) -> Result<(), Stopped> {
-        self.engine.start(0, self.now_us())?;
+        self.engine.start(0, self.now_us()).map_err(Stopped::Broken)?;
         let mut out = io::stdout().lock();
         let mut ended = false;
         loop {
@@ -273,20 +259,12 @@ impl Wire {
         self.socket.set_read_timeout(Some(wait.max(Duration::from_micros(1))))?;
         let mut packet = [0; MOST_PACKET];
         match self.socket.recv_from(&mut packet) {
-            Ok((length, from)) => self.packet(&packet[..length], from)?,
-            // On loopback the system reports that no program listens. The receiver may still come.
-            Err(error)
-                if matches!(
-                    error.kind(),
-                    ErrorKind::WouldBlock
-                        | ErrorKind::TimedOut
-                        | ErrorKind::Interrupted
-                        | ErrorKind::ConnectionRefused
-                ) => {}
+            Ok((length, from)) => self.packet(&packet[..length], from).map_err(Stopped::Broken)?,
+            Err(error) if is_harmless(&error) => {}
             Err(error) => return Err(error.into()),
         }
         while self.engine.wakes_at().is_some_and(|at| at <= self.now_us()) {
-            self.engine.wake(self.now_us())?;
+            self.engine.wake(self.now_us()).map_err(Stopped::Broken)?;
         }
         let view = self.engine.process().view();
         if view != self.view {
@@ -298,17 +276,15 @@ impl Wire {
 
     /// Handles a packet, which may have any bytes, and come from any sender.
     fn packet(&mut self, bytes: &[u8], from: SocketAddr) -> Result<(), Violation> {
-        if self.peer.is_some_and(|peer| peer != from) {
+        let is_of_peer = match self.peer {
+            Some(peer) => peer == from,
+            None => matches!(postcard::take_from_bytes(bytes), Ok((Message::Segment { .. }, []))),
+        };
+        if !is_of_peer {
             self.refused += 1;
             return Ok(());
         }
-        if self.peer.is_none() {
-            let Ok((Message::Segment { .. }, [])) = postcard::take_from_bytes(bytes) else {
-                self.refused += 1;
-                return Ok(());
-            };
-            self.peer = Some(from);
-        }
+        self.peer = Some(from);
         let letter =
             Letter { from: self.peer_id, id: self.packets_come, clock: vec![0; 2], message: bytes.to_vec() };
         match self.engine.receive(&letter, self.now_us())? {
@@ -333,15 +309,7 @@ impl Wire {
                     for packet in self.injector.pass(letter.message) {
                         self.packets_sent += 1;
                         match self.socket.send_to(&packet, peer) {
-                            // Packets without room in the system, or without a receiver, are lost. The link tolerates that.
-                            Err(error)
-                                if !matches!(
-                                    error.kind(),
-                                    ErrorKind::WouldBlock | ErrorKind::ConnectionRefused
-                                ) =>
-                            {
-                                return Err(error);
-                            }
+                            Err(error) if !is_harmless(&error) => return Err(error),
                             _ => {}
                         }
                     }
@@ -365,10 +333,7 @@ impl Wire {
     /// Why nothing has moved, and what to do.
     fn silence(&self) -> String {
         let seconds = self.patience.as_secs();
-        let whom = match self.peer {
-            Some(peer) => peer.to_string(),
-            None => "any sender".to_string(),
-        };
+        let whom = self.peer.map_or("any sender".to_string(), |peer| peer.to_string());
         if self.heard + self.patience > wall_clock() {
             return format!(
                 "packets come from {whom}, but for {seconds} s none has changed anything: cargo course test 02 --part b"

@@ -15,10 +15,7 @@ pub enum Bit {
 
 impl From<Bit> for u8 {
     fn from(bit: Bit) -> u8 {
-        match bit {
-            Bit::Zero => 0,
-            Bit::One => 1,
-        }
+        bit as u8
     }
 }
 

@@ -43,35 +43,48 @@ pub mod situation {
     pub const SPLIT: &str = "both values are reported in a round after the first";
 }
 
-/// The messages that a process has received in one phase of one round, by sender.
-type Heard<T> = BTreeMap<(NodeId, u32), BTreeMap<NodeId, T>>;
+/// The messages of one phase. A report always has a value.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+struct Phase {
+    /// The value that each process has sent, by round.
+    sent: BTreeMap<(u32, NodeId), Option<Bit>>,
+    /// The values that each process has received, its own included: by round, reader and sender.
+    received: BTreeMap<(u32, NodeId, NodeId), Option<Bit>>,
+}
+
+impl Phase {
+    fn send(&mut self, round: u32, from: NodeId, value: Option<Bit>) {
+        self.sent.insert((round, from), value);
+        self.received.insert((round, from, from), value);
+    }
+
+    /// The values that `reader` has received in a round.
+    fn heard(&self, round: u32, reader: NodeId) -> Vec<Option<Bit>> {
+        let heard = self.received.range((round, reader, NodeId(0))..=(round, reader, NodeId(u32::MAX)));
+        heard.map(|(_, value)| *value).collect()
+    }
+
+    /// The first process that has sent the opposite of `bit` in one of these rounds: round, process and value.
+    fn opposed(&self, first: u32, last: u32, bit: Bit) -> Option<(u32, NodeId, Bit)> {
+        let mut sent = self.sent.range((first, NodeId(0))..=(last, NodeId(u32::MAX)));
+        sent.find_map(|(&(round, from), value)| Some((round, from, value.filter(|value| *value != bit)?)))
+    }
+}
 
 /// Watches BO1 to BO6 over one run.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Invariants {
     initial: BTreeMap<NodeId, Bit>,
     faulty: usize,
-    /// The values that each process has reported and proposed, by round.
-    reported: BTreeMap<(u32, NodeId), Bit>,
-    proposed: BTreeMap<(u32, NodeId), Option<Bit>>,
-    /// The messages that each process has received, its own included.
-    reports: Heard<Bit>,
-    proposals: Heard<Option<Bit>>,
+    reports: Phase,
+    proposals: Phase,
     decided: BTreeMap<NodeId, Output>,
 }
 
 impl Invariants {
     /// The invariants of processes that begin with these values, of which `faulty` may crash.
     pub fn new(initial: BTreeMap<NodeId, Bit>, faulty: usize) -> Self {
-        Invariants {
-            initial,
-            faulty,
-            reported: BTreeMap::new(),
-            proposed: BTreeMap::new(),
-            reports: Heard::new(),
-            proposals: Heard::new(),
-            decided: BTreeMap::new(),
-        }
+        Invariants { initial, faulty, ..Invariants::default() }
     }
 
     fn count(&self) -> usize {
@@ -83,15 +96,6 @@ impl Invariants {
         self.count() - self.faulty
     }
 
-    /// The value decided in a round before `round`, if any.
-    fn locked_before(&self, round: u32) -> Option<Output> {
-        self.decided
-            .values()
-            .copied()
-            .filter(|decided| decided.round < round)
-            .min_by_key(|decided| decided.round)
-    }
-
     /// BO3, BO5 and BO6, as a process reports.
     fn report(
         &mut self,
@@ -101,41 +105,36 @@ impl Invariants {
         name: &str,
         marks: &mut Marks,
     ) -> Result<(), Violation> {
-        match self.reported.get(&(round, from)) {
-            Some(before) if *before == value => return Ok(()),
+        match self.reports.sent.get(&(round, from)).copied().flatten() {
+            Some(before) if before == value => return Ok(()),
             Some(before) => {
                 let expected = format!("{name} reports {before} to all in round {round}");
                 return Err(Violation::new(INTEGRITY, expected, format!("{name} reports {value}")));
             }
             None => {}
         }
-        if round <= 1 {
-            let initial = self.initial.get(&from).copied();
-            if initial != Some(value) || round == 0 {
-                let expected = format!("{name} reports what it began with, in round 1");
-                let got = format!("{name} reports {value} in round {round}");
-                return Err(Violation::new(COUNTED, expected, got));
-            }
-        } else {
+        if round > 1 {
             self.follows_from_proposals(from, round, value, name, marks)?;
+        } else if self.initial.get(&from) != Some(&value) || round == 0 {
+            let expected = format!("{name} reports what it began with, in round 1");
+            return Err(Violation::new(
+                COUNTED,
+                expected,
+                format!("{name} reports {value} in round {round}"),
+            ));
         }
-        if let Some(decided) = self.locked_before(round).filter(|decided| decided.value != value) {
+        let first = self.decided.values().min_by_key(|decided| decided.round);
+        if let Some(decided) = first.filter(|decided| decided.round < round && decided.value != value) {
             let expected = format!("{}, which was decided in round {}", decided.value, decided.round);
             return Err(Violation::new(LOCKED, expected, format!("{name} reports {value} in round {round}")));
         }
         if round == 3 {
             marks.reach(situation::THIRD_ROUND);
         }
-        if round > 1
-            && self
-                .reported
-                .range((round, NodeId(0))..(round + 1, NodeId(0)))
-                .any(|(_, other)| *other != value)
-        {
+        if round > 1 && self.reports.opposed(round, round, value).is_some() {
             marks.reach(situation::SPLIT);
         }
-        self.reported.insert((round, from), value);
-        self.reports.entry((from, round)).or_default().insert(from, value);
+        self.reports.send(round, from, Some(value));
         Ok(())
     }
 
@@ -150,17 +149,13 @@ impl Invariants {
         name: &str,
         marks: &mut Marks,
     ) -> Result<(), Violation> {
-        let none = BTreeMap::new();
-        let heard = self.proposals.get(&(from, round - 1)).unwrap_or(&none);
+        let heard = self.proposals.heard(round - 1, from);
         if heard.len() < self.enough() {
             let expected = format!("{name} waits for {} proposals of round {}", self.enough(), round - 1);
-            return Err(Violation::new(
-                COUNTED,
-                expected,
-                format!("{name} begins round {round} after {}", heard.len()),
-            ));
+            let got = format!("{name} begins round {round} after {}", heard.len());
+            return Err(Violation::new(COUNTED, expected, got));
         }
-        let proposing = heard.values().flatten().count();
+        let proposing = heard.iter().flatten().count();
         if proposing == 0 {
             marks.reach(situation::FLIPPED);
             return Ok(());
@@ -169,20 +164,17 @@ impl Invariants {
             marks.reach(situation::ADOPTED);
         }
         let could_miss_all = heard.len() - proposing >= self.enough();
-        if !could_miss_all && heard.values().flatten().all(|proposed| *proposed != value) {
+        if !could_miss_all && !heard.contains(&Some(value)) {
             let expected = format!("{name} adopts what {proposing} of {} have proposed to it", heard.len());
-            return Err(Violation::new(
-                COUNTED,
-                expected,
-                format!("{name} reports {value} in round {round}"),
-            ));
+            let got = format!("{name} reports {value} in round {round}");
+            return Err(Violation::new(COUNTED, expected, got));
         }
         Ok(())
     }
 
     /// BO3, BO4 and BO6, as a process proposes.
     fn propose(&mut self, from: NodeId, round: u32, value: Option<Bit>, name: &str) -> Result<(), Violation> {
-        match self.proposed.get(&(round, from)) {
+        match self.proposals.sent.get(&(round, from)) {
             Some(before) if *before == value => return Ok(()),
             Some(before) => {
                 let expected = format!("{name} proposes {} to all in round {round}", show(*before));
@@ -190,19 +182,15 @@ impl Invariants {
             }
             None => {}
         }
-        let none = BTreeMap::new();
-        let heard = self.reports.get(&(from, round)).unwrap_or(&none);
+        let heard = self.reports.heard(round, from);
         if heard.len() < self.enough() {
             let expected = format!("{name} waits for {} reports of round {round}", self.enough());
             return Err(Violation::new(COUNTED, expected, format!("{name} proposes after {}", heard.len())));
         }
         let spare = heard.len() - self.enough();
-        let reporting = |bit: Bit| heard.values().filter(|reported| **reported == bit).count();
+        let reporting = |bit: Bit| heard.iter().filter(|reported| **reported == Some(bit)).count();
         if let Some(bit) = value {
-            let of_round = self.proposed.range((round, NodeId(0))..(round + 1, NodeId(0)));
-            if let Some(((_, who), _)) =
-                of_round.into_iter().find(|(_, other)| other.is_some_and(|other| other != bit))
-            {
+            if let Some((_, who, _)) = self.proposals.opposed(round, round, bit) {
                 let expected = format!("the value that {who} has proposed in round {round}, or none");
                 return Err(Violation::new(ONE_PROPOSAL, expected, format!("{name} proposes {bit}")));
             }
@@ -217,14 +205,10 @@ impl Invariants {
         {
             let expected =
                 format!("{name} proposes {bit}, which {} of {} report to it", reporting(bit), self.count());
-            return Err(Violation::new(
-                COUNTED,
-                expected,
-                format!("{name} proposes nothing in round {round}"),
-            ));
+            let got = format!("{name} proposes nothing in round {round}");
+            return Err(Violation::new(COUNTED, expected, got));
         }
-        self.proposed.insert((round, from), value);
-        self.proposals.entry((from, round)).or_default().insert(from, value);
+        self.proposals.send(round, from, value);
         Ok(())
     }
 
@@ -237,13 +221,10 @@ impl Invariants {
         marks: &mut Marks,
     ) -> Result<(), Violation> {
         let Output { value, round } = output;
+        let got = format!("{name} decides {value} in round {round}");
         if let Some(before) = self.decided.get(&node) {
             let expected = format!("{name} has decided {} in round {}", before.value, before.round);
-            return Err(Violation::new(
-                INTEGRITY,
-                expected,
-                format!("{name} decides {value} in round {round}"),
-            ));
+            return Err(Violation::new(INTEGRITY, expected, got));
         }
         if !self.initial.values().any(|initial| *initial == value) {
             let expected = "a value that some process began with";
@@ -251,63 +232,25 @@ impl Invariants {
         }
         if let Some((other, decided)) = self.decided.iter().find(|(_, decided)| decided.value != value) {
             let expected = format!("{}, as {other} has decided in round {}", decided.value, decided.round);
-            return Err(Violation::new(
-                AGREEMENT,
-                expected,
-                format!("{name} decides {value} in round {round}"),
-            ));
+            return Err(Violation::new(AGREEMENT, expected, got));
         }
-        let heard = self.proposals.get(&(node, round));
-        let proposing =
-            heard.map_or(0, |heard| heard.values().flatten().filter(|proposed| **proposed == value).count());
+        let heard = self.proposals.heard(round, node);
+        let proposing = heard.iter().filter(|proposed| **proposed == Some(value)).count();
         if proposing <= self.faulty {
             let expected =
                 format!("{name} decides {value} when {} propose it in round {round}", self.faulty + 1);
             return Err(Violation::new(COUNTED, expected, format!("{proposing} have")));
         }
-        if let Some(((later, other), reported)) =
-            self.reported.range((round + 1, NodeId(0))..).find(|(_, reported)| **reported != value)
-        {
+        if let Some((later, other, reported)) = self.reports.opposed(round + 1, u32::MAX, value) {
             let expected = format!("{value} in every report after round {round}, in which {name} decides it");
-            return Err(Violation::new(
-                LOCKED,
-                expected,
-                format!("{other} has reported {reported} in round {later}"),
-            ));
+            let got = format!("{other} has reported {reported} in round {later}");
+            return Err(Violation::new(LOCKED, expected, got));
         }
         if self.decided.values().any(|decided| decided.round != round) {
             marks.reach(situation::NOT_TOGETHER);
         }
         self.decided.insert(node, output);
         Ok(())
-    }
-
-    /// Keeps a message that a process receives.
-    fn hear(
-        &mut self,
-        from: NodeId,
-        to: NodeId,
-        message: &Message,
-        nodes: &dyn Nodes<BenOr>,
-        marks: &mut Marks,
-    ) {
-        let (Message::Report { round, .. } | Message::Proposal { round, .. }) = message;
-        if let Some(process) = nodes.process(to) {
-            if *round > process.round {
-                marks.reach(situation::AHEAD);
-            }
-            if *round < process.round {
-                marks.reach(situation::BEHIND);
-            }
-        }
-        match message {
-            Message::Report { round, value } => {
-                self.reports.entry((to, *round)).or_default().insert(from, *value);
-            }
-            Message::Proposal { round, value } => {
-                self.proposals.entry((to, *round)).or_default().insert(from, *value);
-            }
-        }
     }
 }
 
@@ -331,7 +274,16 @@ impl Monitor<BenOr> for Invariants {
                 self.propose(from, *round, *value, nodes.name(from))
             }
             Happening::Delivered { from, to, message } => {
-                self.hear(from, to, message, nodes, marks);
+                let (phase, round, value) = match *message {
+                    Message::Report { round, value } => (&mut self.reports, round, Some(value)),
+                    Message::Proposal { round, value } => (&mut self.proposals, round, value),
+                };
+                phase.received.insert((round, to, from), value);
+                match nodes.process(to) {
+                    Some(process) if round > process.round => marks.reach(situation::AHEAD),
+                    Some(process) if round < process.round => marks.reach(situation::BEHIND),
+                    _ => {}
+                }
                 Ok(())
             }
             Happening::Output { node, output } => self.decide(node, *output, nodes.name(node), marks),

@@ -61,16 +61,12 @@ impl Roles {
 impl std::fmt::Display for Roles {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let values: Vec<String> = self.values.iter().map(ToString::to_string).collect();
+        let (values, faulty) = (values.join(" "), self.faulty());
         let coin = match self.coin {
             Coin::Fair => "a fair coin",
             Coin::Stuck => "a coin that is stuck",
         };
-        write!(
-            f,
-            "processes that begin with {}, of which {} may crash, {coin}",
-            values.join(" "),
-            self.faulty()
-        )
+        write!(f, "processes that begin with {values}, of which {faulty} may crash, {coin}")
     }
 }
 
@@ -81,20 +77,18 @@ fn as_the_paper_has_it(storm: &mut Storm, faulty: usize) {
     let mut crashed: BTreeSet<Name> = BTreeSet::new();
     let mut kept = Vec::new();
     for scheduled in std::mem::take(&mut storm.plan.faults) {
-        let Scheduled { at, fault, .. } = scheduled.clone();
-        match fault {
+        match scheduled.fault {
             Fault::Crash { node, .. } | Fault::CrashAmid { node, .. }
                 if crashed.len() >= faulty && !crashed.contains(&node) => {}
             Fault::Crash { node, .. } => {
-                kept.push(for_good(at, node.clone()));
+                kept.push(for_good(scheduled.at, node.clone()));
                 crashed.insert(node);
             }
             Fault::CrashAmid { node, effects, .. } => {
-                let disk = DiskFate::Keep;
-                let amid = Fault::CrashAmid { node: node.clone(), effects, disk };
-                kept.push(Scheduled { lasts: None, late: Late::Never, fault: amid, ..scheduled });
+                let fault = Fault::CrashAmid { node: node.clone(), effects, disk: DiskFate::Keep };
+                kept.push(Scheduled { at: scheduled.at, lasts: None, late: Late::Never, fault });
                 // It has crashed amid a handler by then, or does so between two.
-                kept.push(for_good(Micros(at.0 + 30_000), node.clone()));
+                kept.push(for_good(Micros(scheduled.at.0 + 30_000), node.clone()));
                 crashed.insert(node);
             }
             Fault::DiskFull { .. } => {}
@@ -122,15 +116,12 @@ impl Setup for Roles {
     const GOAL: &'static str = TERMINATION;
 
     fn check(&self) -> Result<(), String> {
-        let count = self.values.len();
+        let (count, faulty) = (self.values.len(), self.faulty());
         if !(2..=MOST_PROCESSES).contains(&count) {
             return Err(format!("values must be 2–{MOST_PROCESSES}, one for each process, got {count}"));
         }
-        if 2 * self.faulty() >= count {
-            return Err(format!(
-                "faulty must be fewer than half of the {count} processes, got {}",
-                self.faulty()
-            ));
+        if 2 * faulty >= count {
+            return Err(format!("faulty must be fewer than half of the {count} processes, got {faulty}"));
         }
         Ok(())
     }
@@ -181,12 +172,8 @@ impl Setup for Roles {
     /// All processes have decided, except for those that have crashed, and those are not too many. (Before the start no process is up.)
     fn is_done(&self, progress: &Progress<'_, Self::Node>) -> bool {
         let decided: BTreeSet<NodeId> = progress.told().iter().map(|told| told.node).collect();
-        let enough = decided.len() + self.faulty() >= self.values.len();
-        enough
-            && self
-                .processes()
-                .into_iter()
-                .all(|process| decided.contains(&process) || !progress.is_up(process))
+        let is_over = |process: &NodeId| decided.contains(process) || !progress.is_up(*process);
+        decided.len() + self.faulty() >= self.values.len() && self.processes().iter().all(is_over)
     }
 
     fn outcome<'a>(
@@ -194,21 +181,15 @@ impl Setup for Roles {
         told: &Outputs<Self>,
         process: &dyn Fn(NodeId) -> Option<&'a BenOr>,
     ) -> Map<String, Value> {
-        let rounds: Map<String, Value> = self
-            .cluster()
-            .names()
-            .zip(self.processes())
-            .map(|(name, id)| {
-                let state = match process(id).map(Observe::view) {
-                    None => json!("down"),
-                    Some(view) => match view.decision {
-                        Some(decision) => json!(format!("{} in round {}", decision.value, decision.round)),
-                        None => json!(format!("undecided in round {}", view.round)),
-                    },
-                };
-                (name.to_string(), state)
-            })
-            .collect();
+        let mut rounds = Map::new();
+        for (name, id) in self.cluster().names().zip(self.processes()) {
+            let state = match process(id).map(|process| (process.decision, process.round)) {
+                None => "down".to_string(),
+                Some((Some(decision), _)) => format!("{} in round {}", decision.value, decision.round),
+                Some((None, round)) => format!("undecided in round {round}"),
+            };
+            rounds.insert(name.to_string(), state.into());
+        }
         facts([
             ("decision", json!(told.first().map(|told| told.output.value))),
             ("decided_in_round", json!(told.iter().map(|told| told.output.round).max())),

@@ -3,7 +3,6 @@
 use simnet::buffer::Buffer;
 use simnet::random::Purpose;
 use simnet::{NodeId, Random, RandomSource, Violation};
-use std::collections::BTreeMap;
 
 /// (1) Nothing is made up or misdirected.
 pub const SENT: &str = "(A1) recv(p) returns only what was sent to p";
@@ -32,140 +31,115 @@ pub struct Seen {
     pub overtaken: u64,
 }
 
-/// The messages to one reader that have not been returned, oldest first: number, and how often it was overtaken.
-type Waiting = Vec<(u64, u64)>;
-
 /// Sends `messages` numbered messages to three readers and lets them ask, in an order that `seed` draws; then asks until all have come.
 ///
 /// # Errors
 /// The law that was broken.
 pub fn check(
-    buffer: &mut impl Buffer<u64>,
+    buffer: &mut dyn Buffer<u64>,
     promise: Promise,
     messages: u64,
     seed: u64,
 ) -> Result<Seen, Violation> {
     let mut random = Random::new(seed, Purpose::Workload);
-    let mut book = Book { promise, seen: Seen::default(), ..Book::default() };
-    run(buffer, &mut book, &mut random, messages).map_err(|violation| book.lost(buffer, violation))?;
-    Ok(book.seen)
-}
-
-fn run(
-    buffer: &mut impl Buffer<u64>,
-    book: &mut Book,
-    random: &mut Random,
-    messages: u64,
-) -> Result<(), Violation> {
+    let mut book =
+        Book { buffer, promise, seen: Seen::default(), waiting: Default::default(), nulls: [0; 3] };
     let mut sent = 0;
     while sent < messages {
         let reader = *random.pick(&READERS);
         // At first more messages are sent than read: only then does the buffer have a choice.
         if random.below(3) > 0 {
-            buffer.send(reader, sent);
-            book.waiting.entry(reader).or_default().push((sent, 0));
+            book.buffer.send(reader, sent);
+            book.waiting[reader.index()].push((sent, 0));
             sent += 1;
         } else {
-            book.returned(reader, buffer.recv(reader))?;
+            book.ask(reader)?;
         }
     }
     for reader in READERS {
-        while book.waits(reader) {
-            book.returned(reader, buffer.recv(reader))?;
+        while !book.waiting[reader.index()].is_empty() {
+            book.ask(reader)?;
         }
     }
     // No message is left, so none may come.
     for reader in READERS {
-        for _ in 0..book.promise.most_nulls + 2 {
-            book.returned(reader, buffer.recv(reader))?;
+        for _ in 0..promise.most_nulls + 2 {
+            book.ask(reader)?;
         }
     }
-    Ok(())
+    Ok(book.seen)
 }
 
 const READERS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 
-/// The messages that must still come, and the results so far.
-#[derive(Default)]
-struct Book {
+/// A buffer, the messages that must still come from it, and the results so far.
+struct Book<'a> {
+    buffer: &'a mut dyn Buffer<u64>,
     promise: Promise,
     seen: Seen,
-    waiting: BTreeMap<NodeId, Waiting>,
-    /// Nulls in a row.
-    nulls: BTreeMap<NodeId, u64>,
-    /// The message that was overtaken too often, and its reader.
-    overtaken: Option<(NodeId, u64)>,
+    /// For each reader, the messages that have not been returned, oldest first: number, and how often it was overtaken.
+    waiting: [Vec<(u64, u64)>; 3],
+    /// For each reader, the nulls in a row.
+    nulls: [u64; 3],
 }
 
-impl Book {
-    fn waits(&self, reader: NodeId) -> bool {
-        self.waiting.get(&reader).is_some_and(|waiting| !waiting.is_empty())
-    }
-
-    fn returned(&mut self, reader: NodeId, returned: Option<u64>) -> Result<(), Violation> {
-        match returned {
-            None if !self.waits(reader) => Ok(()),
+impl Book<'_> {
+    fn ask(&mut self, reader: NodeId) -> Result<(), Violation> {
+        match self.buffer.recv(reader) {
+            None if self.waiting[reader.index()].is_empty() => Ok(()),
             None => self.null(reader),
             Some(message) => self.message(reader, message),
         }
     }
 
     fn null(&mut self, reader: NodeId) -> Result<(), Violation> {
-        let nulls = self.nulls.entry(reader).or_default();
+        let nulls = &mut self.nulls[reader.index()];
         *nulls += 1;
         self.seen.nulls = self.seen.nulls.max(*nulls);
         if *nulls <= self.promise.most_nulls {
             return Ok(());
         }
-        let waiting: Vec<u64> = self.waiting[&reader].iter().map(|(message, _)| *message).collect();
+        let waiting: Vec<u64> = self.waiting[reader.index()].iter().map(|(message, _)| *message).collect();
         let expected = format!("at most {} nulls in a row for {reader}", self.promise.most_nulls);
         Err(Violation::new(FINITE, expected, format!("{nulls} in a row, while {waiting:?} waits")))
     }
 
     fn message(&mut self, reader: NodeId, message: u64) -> Result<(), Violation> {
-        self.nulls.insert(reader, 0);
-        let waiting = self.waiting.entry(reader).or_default();
-        let Some(place) = waiting.iter().position(|(other, _)| *other == message) else {
-            return Err(self.unexpected(reader, message));
-        };
-        let most = self.promise.most_overtaken;
+        self.nulls[reader.index()] = 0;
+        let Some(place) = self.place(reader, message) else { return Err(self.unexpected(reader, message)) };
+        let (waiting, most) = (&mut self.waiting[reader.index()], self.promise.most_overtaken);
+        let recvs = (self.promise.most_nulls + 1) * (waiting.len() as u64 + 1);
         for (older, overtaken) in &mut waiting[..place] {
             *overtaken += 1;
             self.seen.overtaken = self.seen.overtaken.max(*overtaken);
-            if *overtaken > most {
-                let expected = format!("message {older} to {reader} is overtaken at most {most} times");
-                let got =
-                    format!("message {message} is returned before it, number {overtaken} of those that are");
-                self.overtaken = Some((reader, *older));
-                return Err(Violation::new(OVERTAKEN, expected, got));
+            if *overtaken <= most {
+                continue;
             }
+            // An overtaken message comes within enough further calls; a lost one does not.
+            if !(0..recvs).any(|_| self.buffer.recv(reader) == Some(*older)) {
+                let got = format!("{reader} was given later ones, and never message {older}");
+                return Err(Violation::new(ONCE, format!("message {older} is returned to {reader}"), got));
+            }
+            let expected = format!("message {older} to {reader} is overtaken at most {most} times");
+            let got =
+                format!("message {message} is returned before it, number {overtaken} of those that are");
+            return Err(Violation::new(OVERTAKEN, expected, got));
         }
         waiting.remove(place);
         Ok(())
     }
 
-    /// Tells an overtaken message from a lost one. It is lost if its reader does not get it within enough further calls.
-    fn lost(&self, buffer: &mut impl Buffer<u64>, violation: Violation) -> Violation {
-        let Some((reader, older)) = self.overtaken else { return violation };
-        let recvs = (self.promise.most_nulls + 1) * (self.waiting[&reader].len() as u64 + 1);
-        if (0..recvs).any(|_| buffer.recv(reader) == Some(older)) {
-            return violation;
-        }
-        let got = format!("{reader} was given later ones, and never message {older}");
-        Violation::new(ONCE, format!("message {older} is returned to {reader}"), got)
+    /// The place of a message among those that wait for `reader`.
+    fn place(&self, reader: NodeId, message: u64) -> Option<usize> {
+        self.waiting[reader.index()].iter().position(|(other, _)| *other == message)
     }
 
     fn unexpected(&self, reader: NodeId, message: u64) -> Violation {
-        let other = self.waiting.iter().find(|(_, waiting)| waiting.iter().any(|(sent, _)| *sent == message));
-        match other {
-            Some((other, _)) => {
-                let expected = format!("message {message} is returned to {other}, to which it was sent");
-                Violation::new(SENT, expected, format!("it is returned to {reader}"))
-            }
-            None => {
-                let expected = "a message that waits, or null".to_string();
-                Violation::new(ONCE, expected, format!("message {message} is returned to {reader} once more"))
-            }
+        if let Some(other) = READERS.into_iter().find(|other| self.place(*other, message).is_some()) {
+            let expected = format!("message {message} is returned to {other}, to which it was sent");
+            return Violation::new(SENT, expected, format!("it is returned to {reader}"));
         }
+        let got = format!("message {message} is returned to {reader} once more");
+        Violation::new(ONCE, "a message that waits, or null", got)
     }
 }

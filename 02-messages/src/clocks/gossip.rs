@@ -31,7 +31,7 @@ impl simnet::Message for Message {
 }
 
 /// The alarm for a process's next action.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Next;
 
 /// An event at a process.
@@ -127,7 +127,7 @@ impl Process for Gossip {
 }
 
 /// The part of such a process's state that monitors and pictures see.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct View {
     /// Lamport's clock.
     pub time: u64,

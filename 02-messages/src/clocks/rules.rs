@@ -5,7 +5,7 @@
 use super::gossip::{Event, Gossip, Stamps};
 use simnet::{Happening, Marks, Monitor, NodeId, Nodes, Time, Violation};
 use std::cmp::Ordering;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// (C1) Lamport's condition.
 pub const CLOCK_CONDITION: &str = "(C1) the clock condition: if a happened before b, then C(a) < C(b)";
@@ -36,6 +36,8 @@ pub mod situation {
 struct Happened {
     process: NodeId,
     at: Stamps,
+    /// The number of the message that it has sent, if any.
+    sent: Option<u32>,
     /// All events before it, by their places in the list.
     before: BTreeSet<usize>,
 }
@@ -44,50 +46,39 @@ struct Happened {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ClockConditions {
     events: Vec<Happened>,
-    /// The last event of each process.
-    last: BTreeMap<NodeId, usize>,
-    /// The sending of each message: by sender and number.
-    sendings: BTreeMap<(NodeId, u32), usize>,
 }
 
 impl ClockConditions {
-    /// Adds an event that follows the last one of its process, and `cause`.
-    fn happened(&mut self, process: NodeId, at: &Stamps, cause: Option<usize>) -> usize {
-        let mut before = BTreeSet::new();
-        for earlier in self.last.get(&process).copied().into_iter().chain(cause) {
-            before.insert(earlier);
-            before.extend(&self.events[earlier].before);
-        }
-        self.events.push(Happened { process, at: at.clone(), before });
-        self.last.insert(process, self.events.len() - 1);
-        self.events.len() - 1
+    /// The place of the last event of a process.
+    fn last(&self, process: NodeId) -> Option<usize> {
+        self.events.iter().rposition(|event| event.process == process)
     }
 
-    /// Compares the newest event with all others.
-    fn compare(&self, new: usize, nodes: &dyn Nodes<Gossip>, marks: &mut Marks) -> Result<(), Violation> {
-        let event = &self.events[new];
-        for (place, other) in self.events[..new].iter().enumerate() {
-            let story = Story { a: other, b: event, nodes };
-            if event.before.contains(&place) {
-                story.ordered()?;
-            } else {
+    /// Compares a new event with all others.
+    fn compare(&self, b: &Happened, nodes: &dyn Nodes<Gossip>, marks: &mut Marks) -> Result<(), Violation> {
+        for (place, a) in self.events.iter().enumerate() {
+            let is_before = b.before.contains(&place);
+            if !is_before {
                 marks.reach(situation::CONCURRENT);
-                if other.at.lamport.time != event.at.lamport.time {
-                    marks.reach(situation::ORDERED_THOUGH_CONCURRENT);
-                }
-                story.concurrent()?;
             }
-            if other.at.lamport.time == event.at.lamport.time {
+            if a.at.lamport.time == b.at.lamport.time {
                 marks.reach(situation::TIE);
+            } else if !is_before {
+                marks.reach(situation::ORDERED_THOUGH_CONCURRENT);
             }
-            story.comparable()?;
+            if let Some((rule, expected)) = broken_rule(&a.at, &b.at, is_before) {
+                let tell = |Happened { process, at, .. }: &Happened| {
+                    format!("{}: C = {}, V = {}", nodes.name(*process), at.lamport, at.vector)
+                };
+                return Err(Violation::new(rule, expected, format!("a at {}; b at {}", tell(a), tell(b))));
+            }
         }
         Ok(())
     }
 
     fn mark_receipt(&self, cause: usize, process: NodeId, marks: &mut Marks) {
         let sent = &self.events[cause];
-        let here = self.last.get(&process).map_or(0, |last| self.events[*last].at.lamport.time);
+        let here = self.last(process).map_or(0, |last| self.events[last].at.lamport.time);
         let there = sent.at.lamport.time;
         marks.reach(if there > here { situation::AHEAD } else { situation::BEHIND });
         if sent.before.iter().any(|place| ![process, sent.process].contains(&self.events[*place].process)) {
@@ -96,50 +87,20 @@ impl ClockConditions {
     }
 }
 
-/// Two events, of which `b` is the later to be told.
-struct Story<'a> {
-    a: &'a Happened,
-    b: &'a Happened,
-    nodes: &'a dyn Nodes<Gossip>,
-}
-
-impl Story<'_> {
-    fn breaks(&self, rule: &str, expected: &str) -> Violation {
-        let tell = |name: &str, event: &Happened| {
-            let process = self.nodes.name(event.process);
-            format!("{name} at {process}: C = {}, V = {}", event.at.lamport, event.at.vector)
-        };
-        Violation::new(rule, expected, format!("{}; {}", tell("a", self.a), tell("b", self.b)))
-    }
-
-    /// `a` happened before `b`.
-    fn ordered(&self) -> Result<(), Violation> {
-        let (a, b) = (&self.a.at, &self.b.at);
-        if a.lamport.time >= b.lamport.time {
-            return Err(self.breaks(CLOCK_CONDITION, "C(a) < C(b), since a happened before b"));
-        }
-        if a.lamport >= b.lamport {
-            return Err(self.breaks(TOTAL_ORDER, "a ⇒ b, since a happened before b"));
-        }
-        if a.vector.partial_cmp(&b.vector) != Some(Ordering::Less) {
-            return Err(self.breaks(VECTORS, "V(a) < V(b), since a happened before b"));
-        }
-        Ok(())
-    }
-
-    fn concurrent(&self) -> Result<(), Violation> {
-        if self.a.at.vector.is_concurrent_with(&self.b.at.vector) {
-            return Ok(());
-        }
-        Err(self.breaks(VECTORS, "neither V(a) < V(b) nor V(b) < V(a), since a and b are concurrent"))
-    }
-
-    fn comparable(&self) -> Result<(), Violation> {
-        let (a, b) = (self.a.at.lamport, self.b.at.lamport);
-        if a == b || (a < b) == (b < a) {
-            return Err(self.breaks(TOTAL_ORDER, "either a ⇒ b or b ⇒ a"));
-        }
-        Ok(())
+/// The rule that the stamps of two events break, and what it expects. Either `a` happened before `b`, or the two are concurrent.
+fn broken_rule(a: &Stamps, b: &Stamps, is_before: bool) -> Option<(&'static str, &'static str)> {
+    if is_before && a.lamport.time >= b.lamport.time {
+        Some((CLOCK_CONDITION, "C(a) < C(b), since a happened before b"))
+    } else if is_before && a.lamport >= b.lamport {
+        Some((TOTAL_ORDER, "a ⇒ b, since a happened before b"))
+    } else if is_before && a.vector.partial_cmp(&b.vector) != Some(Ordering::Less) {
+        Some((VECTORS, "V(a) < V(b), since a happened before b"))
+    } else if !is_before && !a.vector.is_concurrent_with(&b.vector) {
+        Some((VECTORS, "neither V(a) < V(b) nor V(b) < V(a), since a and b are concurrent"))
+    } else if a.lamport == b.lamport || (a.lamport < b.lamport) == (b.lamport < a.lamport) {
+        Some((TOTAL_ORDER, "either a ⇒ b or b ⇒ a"))
+    } else {
+        None
     }
 }
 
@@ -152,26 +113,29 @@ impl Monitor<Gossip> for ClockConditions {
         marks: &mut Marks,
     ) -> Result<(), Violation> {
         let Happening::Output { node, output } = *happening else { return Ok(()) };
-        let new = match output {
-            Event::Internal(at) => self.happened(node, at, None),
-            Event::Sent { number, at } => {
-                let sending = self.happened(node, at, None);
-                self.sendings.insert((node, *number), sending);
-                sending
-            }
+        let (at, sent, cause) = match output {
+            Event::Internal(at) => (at, None, None),
+            Event::Sent { number, at } => (at, Some(*number), None),
             Event::Received { from, number, at } => {
-                let Some(cause) = self.sendings.get(&(*from, *number)).copied() else {
+                let is_sending = |event: &Happened| event.process == *from && event.sent == Some(*number);
+                let Some(cause) = self.events.iter().rposition(is_sending) else {
                     let expected = format!("{} has sent it", nodes.name(*from));
-                    return Err(Violation::new(
-                        "what is received was sent",
-                        expected,
-                        format!("message {number}"),
-                    ));
+                    let got = format!("message {number}");
+                    return Err(Violation::new("what is received was sent", expected, got));
                 };
                 self.mark_receipt(cause, node, marks);
-                self.happened(node, at, Some(cause))
+                (at, None, Some(cause))
             }
         };
-        self.compare(new, nodes, marks)
+        // The event follows the last one of its process, and its cause.
+        let mut before = BTreeSet::new();
+        for earlier in self.last(node).into_iter().chain(cause) {
+            before.insert(earlier);
+            before.extend(&self.events[earlier].before);
+        }
+        let event = Happened { process: node, at: at.clone(), sent, before };
+        self.compare(&event, nodes, marks)?;
+        self.events.push(event);
+        Ok(())
     }
 }

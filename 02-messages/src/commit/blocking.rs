@@ -2,10 +2,9 @@
 //! Given whole.
 //! A protocol is *nonblocking* if the nodes that are up always decide, even if the others had decided before they crashed. Two-phase commit is not.
 //! This monitor states the rule that it breaks, so that a search of all schedules can find how.
-//! monitor states the rule that it breaks, so that a search of all schedules can find how.
 
 use super::message::{Decision, Message, Output};
-use super::node::{Node, View};
+use super::node::Node;
 use simnet::{Happening, Marks, Monitor, NodeId, Nodes, Observe, Time, Violation};
 use std::collections::BTreeSet;
 
@@ -51,12 +50,9 @@ impl Blocking {
     }
 
     fn is_blocked(&self, nodes: &dyn Nodes<Node>) -> bool {
-        let in_doubt = |node: &NodeId| {
-            let view = nodes.process(*node).map(Observe::view);
-            matches!(view, Some(View::Participant { in_doubt: true, .. }))
-        };
+        let in_doubt = |node: &NodeId| nodes.process(*node).is_some_and(|node| node.view().is_in_doubt());
         let pairs = self.participants.len() * (self.participants.len() - 1);
-        self.down && self.asked.len() == pairs && self.participants.iter().all(in_doubt)
+        self.asked.len() == pairs && self.participants.iter().all(in_doubt)
     }
 }
 
@@ -88,11 +84,8 @@ impl Monitor<Node> for Blocking {
                 if self.is_blocked(nodes) {
                     let decided = self.decided.map_or("nothing".to_string(), |decision| decision.to_string());
                     let got = format!("all of them are in doubt; the coordinator had decided {decided}");
-                    return Err(Violation::new(
-                        NONBLOCKING,
-                        "some participant knows more than the others",
-                        got,
-                    ));
+                    let expected = "some participant knows more than the others";
+                    return Err(Violation::new(NONBLOCKING, expected, got));
                 }
             }
             _ => {}

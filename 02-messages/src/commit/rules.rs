@@ -6,7 +6,6 @@
 use super::message::{Decision, Message, Output};
 use super::node::{Node, View};
 use simnet::{Happening, Marks, Monitor, NodeId, Nodes, Observe, Time, Violation};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// AC1.
 pub const AGREEMENT: &str = "(AC1) all nodes that decide reach the same decision";
@@ -46,43 +45,46 @@ pub mod situation {
     pub const YES_IN_VAIN: &str = "all have voted Yes, and the coordinator aborts";
 }
 
+/// The monitor's record of one node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+struct Record {
+    /// Whether its Yes has left, and whether its No has.
+    yes: bool,
+    no: bool,
+    /// Its Yes reached the coordinator before that first crashed: no other counts.
+    counted: bool,
+    /// Its decision, as far as it has left the node.
+    decided: Option<Decision>,
+    /// The decision that it has made known since it last started.
+    this_life: Option<Decision>,
+    /// Whether it was told each decision. If it crashes before it has saved one, it may be told again, so the entry stays.
+    told: [bool; 2],
+}
+
 /// Watches AC1 to AC3 and E6 to E8 over one run.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Invariants {
     coordinator: NodeId,
-    participants: BTreeSet<NodeId>,
-    /// The participants whose Yes has left, and those whose No has.
-    yes: BTreeSet<NodeId>,
-    no: BTreeSet<NodeId>,
-    /// The decision of each node, as far as it has left the node.
-    decided: BTreeMap<NodeId, Decision>,
-    /// The decision that each node has made known since it last started.
-    this_life: BTreeMap<NodeId, Decision>,
-    /// The decisions that each participant was told. If it crashes before it has saved one, it may be told again, so the entry stays.
-    told: BTreeMap<NodeId, BTreeSet<Decision>>,
+    participants: Vec<NodeId>,
+    /// A record for each node, by id.
+    records: Vec<Record>,
     /// The coordinator has asked for votes …
     begun: bool,
     /// … and has crashed since: it must not ask any more.
     over: bool,
-    /// The participants whose Yes reached the coordinator before it first crashed: no other counts.
-    counted: BTreeSet<NodeId>,
 }
 
 impl Invariants {
-    /// The invariants of one transaction of these nodes.
+    /// The invariants of one transaction of these nodes, which have the ids from 0 on.
     pub fn new(coordinator: NodeId, participants: &[NodeId]) -> Self {
-        Invariants {
-            coordinator,
-            participants: participants.iter().copied().collect(),
-            yes: BTreeSet::new(),
-            no: BTreeSet::new(),
-            decided: BTreeMap::new(),
-            this_life: BTreeMap::new(),
-            told: BTreeMap::new(),
-            begun: false,
-            over: false,
-            counted: BTreeSet::new(),
-        }
+        let records = vec![Record::default(); participants.len() + 1];
+        Invariants { coordinator, participants: participants.to_vec(), records, begun: false, over: false }
+    }
+
+    /// The participants whose record lacks something, in words.
+    fn lacking(&self, has: fn(&Record) -> bool) -> Vec<String> {
+        let lacking = self.participants.iter().filter(|node| !has(&self.records[node.index()]));
+        lacking.map(ToString::to_string).collect()
     }
 
     /// AC1, AC2, AC3, E6 and E8, as a node makes its decision known.
@@ -93,77 +95,63 @@ impl Invariants {
         name: &str,
         marks: &mut Marks,
     ) -> Result<(), Violation> {
-        if let Some(before) = self.decided.get(&node) {
-            if *before == decision {
-                self.this_life.insert(node, decision);
+        let Record { yes, decided, told, .. } = self.records[node.index()];
+        self.records[node.index()].this_life = Some(decision);
+        if let Some(before) = decided {
+            if before == decision {
                 return Ok(());
             }
             let expected = format!("{name} keeps to its decision, {before}");
             return Err(Violation::new(FINAL, expected, format!("{name} decides {decision}")));
         }
-        if decision == Decision::Commit && self.yes != self.participants {
-            let missing: Vec<String> =
-                self.participants.difference(&self.yes).map(ToString::to_string).collect();
+        let missing = self.lacking(|record| record.yes);
+        if decision == Decision::Commit && !missing.is_empty() {
             let expected = format!("Yes of all {} participants", self.participants.len());
             let got = format!("{name} commits without a Yes of {}", missing.join(" "));
             return Err(Violation::new(UNANIMOUS, expected, got));
         }
-        if self.yes.contains(&node) && !self.was_told(node, decision) {
+        if yes && !told[decision as usize] {
             let expected = format!("{name} has voted Yes and waits until it is told the decision");
-            let got = match self.told.get(&node) {
-                None => format!("{name} decides {decision} by itself"),
-                Some(_) => format!("{name} decides {decision}, and was told the opposite"),
-            };
-            return Err(Violation::new(IN_DOUBT, expected, got));
+            let how = if told.contains(&true) { ", and was told the opposite" } else { " by itself" };
+            return Err(Violation::new(IN_DOUBT, expected, format!("{name} decides {decision}{how}")));
         }
-        if node == self.coordinator && self.over && decision == Decision::Commit {
-            let missing = self.participants.difference(&self.counted).next();
-            if let Some(missing) = missing {
-                let expected = format!("abort: {name} crashed before the Yes of {missing} had come to it");
-                return Err(Violation::new(ONCE, expected, format!("{name} decides commit")));
+        let commits_after_crash = node == self.coordinator && self.over && decision == Decision::Commit;
+        if commits_after_crash && let Some(late) = self.lacking(|record| record.counted).first() {
+            let expected = format!("abort: {name} crashed before the Yes of {late} had come to it");
+            return Err(Violation::new(ONCE, expected, format!("{name} decides commit")));
+        }
+        for (other, record) in (0..).map(NodeId).zip(&self.records) {
+            if let Some(first) = record.decided.filter(|first| *first != decision) {
+                let expected = format!("{first}, as {other} has decided");
+                return Err(Violation::new(AGREEMENT, expected, format!("{name} decides {decision}")));
             }
         }
-        if let Some((other, first)) = self.decided.iter().find(|(_, first)| **first != decision) {
-            let expected = format!("{first}, as {other} has decided");
-            return Err(Violation::new(AGREEMENT, expected, format!("{name} decides {decision}")));
-        }
-        self.decided.insert(node, decision);
-        self.this_life.insert(node, decision);
-        if decision == Decision::Abort && self.participants.contains(&node) && !self.yes.contains(&node) {
-            marks.reach(situation::ABORTED_ALONE);
-        }
-        if node == self.coordinator {
-            if decision == Decision::Commit {
-                marks.reach(situation::COMMITTED);
-            } else if self.yes == self.participants {
-                marks.reach(situation::YES_IN_VAIN);
-            }
+        self.records[node.index()].decided = Some(decision);
+        match (node == self.coordinator, decision) {
+            (true, Decision::Commit) => marks.reach(situation::COMMITTED),
+            (true, Decision::Abort) if missing.is_empty() => marks.reach(situation::YES_IN_VAIN),
+            (false, Decision::Abort) if !yes => marks.reach(situation::ABORTED_ALONE),
+            _ => {}
         }
         Ok(())
-    }
-
-    fn was_told(&self, node: NodeId, decision: Decision) -> bool {
-        self.told.get(&node).is_some_and(|told| told.contains(&decision))
     }
 
     /// E7, as a vote leaves. If a participant had said Yes and was told to abort, only an abort of this life counts: a crash may put it in doubt
     /// again.
     fn votes(&mut self, node: NodeId, yes: bool, name: &str) -> Result<(), Violation> {
-        let has_aborted = self.decided.get(&node) == Some(&Decision::Abort);
-        let aborted_now = self.this_life.get(&node) == Some(&Decision::Abort);
-        if yes && (self.no.contains(&node) || aborted_now || (has_aborted && !self.yes.contains(&node))) {
+        let record = &mut self.records[node.index()];
+        let has_aborted = record.decided == Some(Decision::Abort);
+        let aborted_now = record.this_life == Some(Decision::Abort);
+        if yes && (record.no || aborted_now || (has_aborted && !record.yes)) {
             let expected = format!("No of {name}, which has aborted");
             return Err(Violation::new(MEMORY, expected, format!("{name} votes Yes")));
         }
-        if !yes && self.yes.contains(&node) && !has_aborted {
+        if !yes && record.yes && !has_aborted {
             let expected = format!("Yes of {name}, as before");
             return Err(Violation::new(MEMORY, expected, format!("{name} votes No")));
         }
-        if yes {
-            self.yes.insert(node)
-        } else {
-            self.no.insert(node)
-        };
+        record.yes |= yes;
+        record.no |= !yes;
         Ok(())
     }
 
@@ -194,14 +182,14 @@ impl Invariants {
 
     /// AC2, E7 and E8, on a node's memory as it starts again. It may not have sent anything yet, so the monitor looks at its `View`.
     fn restarted(&self, node: NodeId, view: View, name: &str, marks: &mut Marks) -> Result<(), Violation> {
-        let decision = view.decision();
+        let (decision, record) = (view.decision(), self.records[node.index()]);
         let got = || format!("{name} has started again, and knows of no decision");
-        if decision.is_none() && self.decided.get(&node) == Some(&Decision::Commit) {
+        if decision.is_none() && record.decided == Some(Decision::Commit) {
             return Err(Violation::new(FINAL, format!("{name} knows that it has committed"), got()));
         }
         match view {
             View::Participant { in_doubt, .. } => {
-                if self.yes.contains(&node) && !in_doubt && decision.is_none() {
+                if record.yes && !in_doubt && decision.is_none() {
                     let expected = format!("{name} knows that it has voted Yes");
                     let got = format!("{name} has started again, and knows of no vote");
                     return Err(Violation::new(MEMORY, expected, got));
@@ -227,17 +215,14 @@ impl Invariants {
     fn hears(&mut self, from: NodeId, to: NodeId, message: &Message, view: Option<View>, marks: &mut Marks) {
         match message {
             Message::Decided(decision) => {
-                self.told.entry(to).or_default().insert(*decision);
-                let in_doubt = matches!(view, Some(View::Participant { in_doubt: true, .. }));
-                if in_doubt && from != self.coordinator {
+                self.records[to.index()].told[*decision as usize] = true;
+                if view.is_some_and(|view| view.is_in_doubt()) && from != self.coordinator {
                     marks.reach(situation::TOLD_BY_PEER);
                 }
             }
             Message::Yes if to == self.coordinator => {
-                if !self.over {
-                    self.counted.insert(from);
-                }
-                if self.this_life.get(&to) == Some(&Decision::Abort) {
+                self.records[from.index()].counted |= !self.over;
+                if self.records[to.index()].this_life == Some(Decision::Abort) {
                     marks.reach(situation::LATE_YES);
                 }
             }
@@ -266,7 +251,7 @@ impl Monitor<Node> for Invariants {
             }
             Happening::Crashed { node } => {
                 self.over |= self.begun && node == self.coordinator;
-                self.this_life.remove(&node);
+                self.records[node.index()].this_life = None;
                 Ok(())
             }
             Happening::Restarted { node } => match nodes.process(node).map(Observe::view) {

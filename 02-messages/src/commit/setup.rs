@@ -156,22 +156,15 @@ impl Setup for Roles {
         told: &Outputs<Self>,
         process: &dyn Fn(NodeId) -> Option<&'a Node>,
     ) -> Map<String, Value> {
-        let cluster = self.cluster();
-        let nodes: Map<String, Value> = cluster
-            .names()
-            .zip(0..)
-            .map(|(name, id)| {
-                let state = match process(NodeId(id)).map(Observe::view) {
-                    None => json!("down"),
-                    Some(view) => match view.decision() {
-                        Some(decision) => json!(decision),
-                        None if view.is_in_doubt() => json!("in doubt"),
-                        None => json!("undecided"),
-                    },
-                };
-                (name.to_string(), state)
-            })
-            .collect();
+        let mut nodes = Map::new();
+        for (name, id) in self.cluster().names().zip(0..) {
+            let state = match process(NodeId(id)).map(Observe::view) {
+                None => json!("down"),
+                Some(view) if view.is_in_doubt() => json!("in doubt"),
+                Some(view) => view.decision().map_or(json!("undecided"), |decision| json!(decision)),
+            };
+            nodes.insert(name.to_string(), state);
+        }
         facts([("decision", json!(told.first().map(|told| told.output))), ("nodes", nodes.into())])
     }
 

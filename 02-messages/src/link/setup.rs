@@ -91,18 +91,11 @@ pub fn work(number: u64, longest: usize) -> Vec<u8> {
 
 impl std::fmt::Display for Roles {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(
-            f,
-            "{} messages of up to {} bytes, {} in a segment, a window of {}, numbers from {} on below {}, resend after {} to {}",
-            self.messages,
-            self.longest_message,
-            self.fragment,
-            self.settings().window,
-            self.first,
-            self.numbers,
-            self.resend,
-            self.longest
-        )
+        let Roles { messages, longest_message, fragment, numbers, first, resend, longest, .. } = self;
+        let window = self.settings().window;
+        write!(f, "{messages} messages of up to {longest_message} bytes, {fragment} in a segment, ")?;
+        write!(f, "a window of {window}, numbers from {first} on below {numbers}, ")?;
+        write!(f, "resend after {resend} to {longest}")
     }
 }
 

@@ -3,7 +3,7 @@
 use super::process::{Message, Mutex, Output};
 use crate::clocks::Stamp;
 use simnet::{Happening, Marks, Monitor, NodeId, Nodes, Time, Violation};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// (C4) Condition I.
 pub const EXCLUSION: &str =
@@ -38,7 +38,7 @@ pub struct Exclusion {
     /// The requests that are not yet granted, oldest first.
     waiting: Vec<Key>,
     /// The requests of which each process has heard.
-    heard: BTreeMap<NodeId, BTreeSet<Key>>,
+    heard: BTreeSet<(NodeId, Key)>,
 }
 
 /// A stamp in a form that the monitor compares by itself, since the lab's order of stamps may be wrong.
@@ -60,16 +60,11 @@ impl Exclusion {
         nodes: &dyn Nodes<Mutex>,
         marks: &mut Marks,
     ) -> Result<(), Violation> {
-        let none = BTreeSet::new();
-        let heard = self.heard.get(&node).unwrap_or(&none);
-        for other in self.waiting.iter().filter(|other| heard.contains(other)) {
+        for other in self.waiting.iter().filter(|other| self.heard.contains(&(node, **other))) {
             marks.reach(situation::KNOWING);
             if request < *other {
-                let expected = format!(
-                    "{} stamps its request later than {}, of which it has heard",
-                    nodes.name(node),
-                    show(*other)
-                );
+                let (name, other) = (nodes.name(node), show(*other));
+                let expected = format!("{name} stamps its request later than {other}, of which it has heard");
                 return Err(Violation::new(FAIRNESS, expected, format!("the request {}", show(request))));
             }
         }
@@ -93,11 +88,8 @@ impl Exclusion {
         let name = nodes.name(node);
         if let Some(holder) = self.holder {
             let expected = format!("{name} waits until {} has released the resource", nodes.name(holder));
-            return Err(Violation::new(
-                EXCLUSION,
-                expected,
-                format!("{name} is granted {} as well", show(request)),
-            ));
+            let got = format!("{name} is granted {} as well", show(request));
+            return Err(Violation::new(EXCLUSION, expected, got));
         }
         if let Some(last) = self.last.filter(|last| request < *last) {
             let expected = format!("{} is granted before {}", show(request), show(last));
@@ -130,7 +122,7 @@ impl Monitor<Mutex> for Exclusion {
     ) -> Result<(), Violation> {
         match *happening {
             Happening::Delivered { to, message: Message::Request(request), .. } => {
-                self.heard.entry(to).or_default().insert(key(*request));
+                self.heard.insert((to, key(*request)));
                 Ok(())
             }
             Happening::Output { node, output: Output::Requested(request) } => {

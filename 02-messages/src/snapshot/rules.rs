@@ -52,7 +52,7 @@ struct Cut<S> {
 pub struct Cuts<C: Computation> {
     /// All messages of the computation, by sender and reader, in the order of sending.
     sent: BTreeMap<(NodeId, NodeId), Vec<C::Message>>,
-    cuts: BTreeMap<SnapshotId, BTreeMap<NodeId, Cut<C::State>>>,
+    cuts: BTreeMap<(SnapshotId, NodeId), Cut<C::State>>,
     /// How many basic events of all processes there were before each basic event of a process: the order in which they really happened.
     basic: BTreeMap<NodeId, Vec<u64>>,
     events: u64,
@@ -69,26 +69,30 @@ fn name(node: NodeId) -> String {
 }
 
 impl<C: Computation> Cuts<C> {
+    /// The processes that have recorded their state for a snapshot, and their reports.
+    fn of(&self, snapshot: SnapshotId) -> impl Iterator<Item = (NodeId, &Cut<C::State>)> {
+        let cuts = self.cuts.range((snapshot, NodeId(0))..=(snapshot, NodeId(u32::MAX)));
+        cuts.map(|((_, node), cut)| (*node, cut))
+    }
+
     fn recorded(&mut self, snapshot: SnapshotId, node: NodeId, cut: Cut<C::State>) -> Result<(), Violation> {
-        let cuts = self.cuts.entry(snapshot).or_default();
-        if cuts.contains_key(&node) {
+        if self.cuts.contains_key(&(snapshot, node)) {
             let expected = format!("{} has recorded its state for snapshot {snapshot}", name(node));
             return Err(Violation::new(ONCE, expected, "it does so again"));
         }
-        for (other, theirs) in &*cuts {
-            for (knows, node, known, of) in [(&cut, node, theirs, *other), (theirs, *other, &cut, node)] {
+        for (other, theirs) in self.of(snapshot) {
+            for (knows, node, known, of) in [(&cut, node, theirs, other), (theirs, other, &cut, node)] {
                 let (told, happened) = (knows.clock.of(of), known.clock.of(of));
                 if told > happened {
+                    let (node, of) = (name(node), name(of));
                     let expected = format!(
-                        "in snapshot {snapshot}, {} knows of {happened} events of {}, as it recorded",
-                        name(node),
-                        name(of)
+                        "in snapshot {snapshot}, {node} knows of {happened} events of {of}, as it recorded"
                     );
                     return Err(Violation::new(CONSISTENT, expected, format!("it knows of {told}")));
                 }
             }
         }
-        cuts.insert(node, cut);
+        self.cuts.insert((snapshot, node), cut);
         Ok(())
     }
 
@@ -103,15 +107,15 @@ impl<C: Computation> Cuts<C> {
     }
 
     /// Whether there was a moment at which every process had had just the basic events that it had when it recorded.
-    fn ever_was(&self, cuts: &BTreeMap<NodeId, Cut<C::State>>) -> bool {
-        let bounds = |node: &NodeId, cut: &Cut<C::State>| {
-            let basic = self.basic.get(node).map_or(&[][..], Vec::as_slice);
-            let recorded = cut.clock.of(*node) as usize;
-            let after = recorded.checked_sub(1).and_then(|last| basic.get(last)).map_or(0, |last| last + 1);
-            (after, basic.get(recorded).copied().unwrap_or(u64::MAX))
-        };
-        let after = cuts.iter().map(|(node, cut)| bounds(node, cut).0).max();
-        let before = cuts.iter().map(|(node, cut)| bounds(node, cut).1).min();
+    fn ever_was(&self, snapshot: SnapshotId) -> bool {
+        let (mut after, mut before) = (0, u64::MAX);
+        for (node, cut) in self.of(snapshot) {
+            let basic = self.basic.get(&node).map_or(&[][..], Vec::as_slice);
+            let recorded = cut.clock.of(node) as usize;
+            let last = recorded.checked_sub(1).and_then(|last| basic.get(last));
+            after = after.max(last.map_or(0, |last| last + 1));
+            before = before.min(basic.get(recorded).copied().unwrap_or(u64::MAX));
+        }
         after <= before
     }
 
@@ -122,35 +126,28 @@ impl<C: Computation> Cuts<C> {
         processes: usize,
         marks: &mut Marks,
     ) -> Result<(), Violation> {
-        let none = BTreeMap::new();
-        let cuts = self.cuts.get(&snapshot).unwrap_or(&none);
-        if global.parts.len() != processes || cuts.len() != processes {
+        let (parts, recorded) = (global.parts.len(), self.of(snapshot).count());
+        if parts != processes || recorded != processes {
             let expected = format!("snapshot {snapshot} has the parts of {processes} processes");
-            return Err(Violation::new(
-                ONCE,
-                expected,
-                format!("it has {}, recorded by {}", global.parts.len(), cuts.len()),
-            ));
+            return Err(Violation::new(ONCE, expected, format!("it has {parts}, recorded by {recorded}")));
         }
         for (reader, part) in &global.parts {
-            let Some(cut) = cuts.get(reader).filter(|cut| cut.state == part.state) else {
+            let Some(cut) = self.cuts.get(&(snapshot, *reader)).filter(|cut| cut.state == part.state) else {
                 let expected =
                     format!("in snapshot {snapshot}, the state that {} has recorded", name(*reader));
                 return Err(Violation::new(ONCE, expected, format!("{:?}", part.state)));
             };
-            for (sender, theirs) in cuts.iter().filter(|(sender, _)| *sender != reader) {
+            for (sender, theirs) in self.of(snapshot).filter(|(sender, _)| sender != reader) {
                 let sent = theirs.sent.get(reader).copied().unwrap_or(0) as usize;
-                let received = cut.received.get(sender).copied().unwrap_or(0) as usize;
-                let all = self.sent.get(&(*sender, *reader)).map_or(&[][..], Vec::as_slice);
+                let received = cut.received.get(&sender).copied().unwrap_or(0) as usize;
+                let all = self.sent.get(&(sender, *reader)).map_or(&[][..], Vec::as_slice);
                 let expected = &all[received.min(sent)..sent];
-                let channel = part.channels.iter().find(|channel| channel.from == *sender);
+                let channel = part.channels.iter().find(|channel| channel.from == sender);
                 let got = channel.map_or(&[][..], |channel| &channel.messages);
                 if got != expected {
-                    let expected = format!(
-                        "in snapshot {snapshot}, the channel from {} to {} holds {expected:?}",
-                        name(*sender),
-                        name(*reader)
-                    );
+                    let (from, to) = (name(sender), name(*reader));
+                    let expected =
+                        format!("in snapshot {snapshot}, the channel from {from} to {to} holds {expected:?}");
                     return Err(Violation::new(CHANNELS, expected, format!("{got:?}")));
                 }
                 if !got.is_empty() {
@@ -158,7 +155,7 @@ impl<C: Computation> Cuts<C> {
                 }
             }
         }
-        if !self.ever_was(cuts) {
+        if !self.ever_was(snapshot) {
             marks.reach(situation::NEVER_WAS);
         }
         Ok(())
@@ -277,14 +274,14 @@ impl Monitor<Node<Diffusing>> for Termination {
 
 /// Why the computation has not terminated, by a look at all processes at once, which no process of a real system has.
 fn unfinished(nodes: &dyn Nodes<Node<Diffusing>>) -> Option<String> {
-    let views: Vec<_> = (0..nodes.count() as u32)
-        .filter_map(|node| Some((NodeId(node), nodes.process(NodeId(node))?.view())))
-        .collect();
-    if let Some((node, view)) = views.iter().find(|(_, view)| view.state > 0) {
-        return Some(format!("{} has {} units of work", name(*node), view.state));
+    let (mut sent, mut received) = (0, 0);
+    for node in (0..nodes.count() as u32).map(NodeId) {
+        let Some(view) = nodes.process(node).map(Observe::view) else { continue };
+        if view.state > 0 {
+            return Some(format!("{} has {} units of work", name(node), view.state));
+        }
+        (sent, received) = (sent + view.sent, received + view.received);
     }
-    let sent: u64 = views.iter().map(|(_, view)| view.sent).sum();
-    let received: u64 = views.iter().map(|(_, view)| view.received).sum();
     // More have been received than sent where the network doubles them, or a process counts wrongly.
     (sent != received).then(|| format!("{sent} messages with work were sent, {received} received"))
 }

@@ -7,7 +7,7 @@
 )]
 
 use crate::percentile::nearest_rank;
-use crate::query::{Groups, Sample, downsample};
+use crate::query::{Figures, Groups, Sample, downsample};
 use simnet_chart::{Axis, Chart, Line, MOST, Point, shorter};
 use thiserror::Error;
 
@@ -106,12 +106,10 @@ pub fn cdf(groups: &Groups, measure: &Measure) -> Result<String, ChartError> {
         Line { name, strokes, ..Line::default() }
     });
     let lines = lines.collect();
-    let title = match measure.unit {
-        Some(_) => format!("{}: share of messages that took no longer", measure.title()),
-        None => format!("{}: share of points that have no more", measure.title()),
-    };
-    let up = if measure.unit.is_some() { "% of messages" } else { "% of points" };
-    draw(&title, axis, Axis::linear(0.0, 100.0, up.to_string()), lines, groups)
+    let (what, verb) =
+        if measure.unit.is_some() { ("messages", "took no longer") } else { ("points", "have no more") };
+    let title = format!("{}: share of {what} that {verb}", measure.title());
+    draw(&title, axis, Axis::linear(0.0, 100.0, format!("% of {what}")), lines, groups)
 }
 
 /// A line that rises only at the values.
@@ -138,20 +136,13 @@ pub fn time_series(groups: &Groups, measure: &Measure) -> Result<String, ChartEr
     let every_ns = round_up((last.saturating_sub(first) / windows as i64).max(SHORTEST_NS));
     let begin = first.saturating_sub(first.rem_euclid(every_ns));
     let lines = drawn(groups).map(|(name, samples)| {
-        let mut strokes: Vec<Vec<Point>> = Vec::new();
-        let mut before = None;
-        for (window, of) in downsample(samples, every_ns) {
-            let point = (window.saturating_sub(begin) as f64 / 1e9, of.values.p99 * measure.scale);
-            match strokes.last_mut() {
-                Some(stroke)
-                    if before.is_some_and(|before: i64| before.saturating_add(every_ns) >= window) =>
-                {
-                    stroke.push(point);
-                }
-                _ => strokes.push(vec![point]),
-            }
-            before = Some(window);
-        }
+        let windows: Vec<(i64, Figures)> = downsample(samples, every_ns).into_iter().collect();
+        let point = |(window, of): &(i64, Figures)| {
+            (window.saturating_sub(begin) as f64 / 1e9, of.values.p99 * measure.scale)
+        };
+        // A window without a sample interrupts the line.
+        let strokes = windows.chunk_by(|(one, _), (next, _)| one.saturating_add(every_ns) >= *next);
+        let strokes = strokes.map(|stroke| stroke.iter().map(point).collect()).collect();
         Line { name, strokes, ..Line::default() }
     });
     let lines: Vec<Line> = lines.collect();

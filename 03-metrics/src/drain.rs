@@ -101,19 +101,17 @@ pub struct Drain {
     inner: Arc<Inner>,
     thread: Option<JoinHandle<()>>,
     done: Receiver<Summary>,
-    so_far: Arc<Mutex<Summary>>,
-    until: Arc<Mutex<Option<Instant>>>,
 }
 
 impl Drain {
-    pub(crate) fn start(inner: Arc<Inner>, worker: Worker) -> Self {
+    pub(crate) fn start(inner: Arc<Inner>, take: Take<Event>, sink: Box<dyn Sink>, options: Options) -> Self {
         let (tell, done) = channel();
-        let (so_far, until) = (worker.so_far.clone(), worker.until.clone());
+        let worker = Worker { inner: inner.clone(), take, sink, options, latencies: Vec::new() };
         let thread = std::thread::spawn(move || {
             // The program may have stopped waiting.
             let _ = tell.send(worker.run());
         });
-        Drain { inner, thread: Some(thread), done, so_far, until }
+        Drain { inner, thread: Some(thread), done }
     }
 
     /// Ends the recording, writes the recorded points within about `bound`, and reports the fate of each. Points offered from now on are dropped and
@@ -127,9 +125,7 @@ impl Drain {
 
     fn end(&mut self, bound: Duration) -> Summary {
         let Some(thread) = self.thread.take() else { return Summary::default() };
-        let until = Instant::now() + bound;
-        *lock(&self.until) = Some(until);
-        self.inner.close(until);
+        self.inner.close(Instant::now() + bound);
         match self.done.recv_timeout(bound.saturating_add(GRACE)) {
             Ok(summary) => {
                 let _ = thread.join();
@@ -137,12 +133,12 @@ impl Drain {
             }
             Err(RecvTimeoutError::Disconnected) => match thread.join() {
                 Err(panic) if !std::thread::panicking() => std::panic::resume_unwind(panic),
-                _ => lock(&self.so_far).clone(),
+                _ => lock(&self.inner.so_far).clone(),
             },
             // The sink hangs. Its thread ends with the program.
             Err(RecvTimeoutError::Timeout) => {
                 let counts = self.inner.offer.counts();
-                let mut summary = lock(&self.so_far).clone();
+                let mut summary = lock(&self.inner.so_far).clone();
                 summary.dropped = counts.dropped;
                 summary.points = summary.points.max(counts.accepted.saturating_sub(summary.samples));
                 summary.waiting = summary.points - summary.refused - summary.lost;
@@ -160,32 +156,25 @@ impl Drop for Drain {
 }
 
 /// The state of the background thread.
-pub(crate) struct Worker {
+struct Worker {
     inner: Arc<Inner>,
     take: Take<Event>,
     sink: Box<dyn Sink>,
     options: Options,
     /// For each meter that is a latency: since the last interval, and since the beginning.
     latencies: Vec<Option<(Latencies, Latencies)>>,
-    so_far: Arc<Mutex<Summary>>,
-    until: Arc<Mutex<Option<Instant>>>,
 }
 
 impl Worker {
-    pub(crate) fn new(inner: Arc<Inner>, take: Take<Event>, sink: Box<dyn Sink>, options: Options) -> Self {
-        let (latencies, so_far, until) = (Vec::new(), Arc::default(), Arc::default());
-        Worker { inner, take, sink, options, latencies, so_far, until }
-    }
-
     fn run(mut self) -> Summary {
         let mut next = Instant::now() + self.options.interval;
-        loop {
+        let until = loop {
             // Read before the queue: if the queue is then empty, it stays so.
-            let closing = self.inner.closing.load(Ordering::Acquire);
-            let wait = if closing { Duration::ZERO } else { IDLE.min(self.options.interval) };
+            let until = self.inner.until.get().copied();
+            let wait = if until.is_some() { Duration::ZERO } else { IDLE.min(self.options.interval) };
             let events = self.take.take(self.options.batch.max(1), wait);
-            if closing && events.is_empty() {
-                break;
+            if let Some(until) = until.filter(|_| events.is_empty()) {
+                break until;
             }
             let idle = events.is_empty();
             self.handle(events);
@@ -195,18 +184,18 @@ impl Worker {
             } else if idle {
                 self.flush();
             }
-        }
+        };
         self.write_meters();
-        self.close()
+        self.close(until)
     }
 
     fn handle(&mut self, events: Vec<Event>) {
-        let mut points = Vec::with_capacity(events.len());
+        let (mut points, mut samples) = (Vec::with_capacity(events.len()), 0);
         for event in events {
             match event {
                 Event::Point(point) => points.push(point),
                 Event::Latency { meter, ns } => {
-                    lock(&self.so_far).samples += 1;
+                    samples += 1;
                     if self.latencies.len() <= meter {
                         self.latencies.resize_with(meter + 1, || None);
                     }
@@ -215,6 +204,7 @@ impl Worker {
                 Event::Wake => {}
             }
         }
+        lock(&self.inner.so_far).samples += samples;
         self.write(&points);
     }
 
@@ -223,7 +213,7 @@ impl Worker {
             return;
         }
         let taken = self.sink.write(points);
-        let mut so_far = lock(&self.so_far);
+        let mut so_far = lock(&self.inner.so_far);
         so_far.points += points.len() as u64;
         match taken {
             Ok(taken) => {
@@ -239,14 +229,14 @@ impl Worker {
 
     fn flush(&mut self) {
         if let Err(error) = self.sink.flush() {
-            lock(&self.so_far).reason = Some(error.to_string());
+            lock(&self.inner.so_far).reason = Some(error.to_string());
         }
     }
 
     /// Counters, gauges and latencies as points.
     fn write_meters(&mut self) {
         let meters: Vec<Meter> = lock(&self.inner.meters).clone();
-        let now_ns = self.inner.now_ns();
+        let now_ns = (self.options.clock)();
         let mut points = Vec::new();
         for (at, meter) in meters.into_iter().enumerate() {
             let point = meter.point.at(now_ns);
@@ -287,14 +277,11 @@ impl Worker {
         Some(fields.into_iter().fold(point, |point, (key, value)| point.field(key, value as i64)))
     }
 
-    fn close(mut self) -> Summary {
-        let until = *lock(&self.until);
-        let left = until.map_or(DROPPED, |until| until.saturating_duration_since(Instant::now()));
-        let closed = self.sink.close(left);
-        let in_time = until.is_none_or(|until| Instant::now() <= until + GRACE);
-        let mut summary = lock(&self.so_far).clone();
+    fn close(mut self, until: Instant) -> Summary {
+        let closed = self.sink.close(until.saturating_duration_since(Instant::now()));
+        let mut summary = lock(&self.inner.so_far).clone();
         summary.dropped = self.inner.offer.counts().dropped;
-        summary.in_time = in_time;
+        summary.in_time = Instant::now() <= until + GRACE;
         match closed {
             Ok(delivered) => {
                 (summary.written, summary.spooled, summary.rejected) =
@@ -306,18 +293,15 @@ impl Worker {
                 summary.reason = Some(error.to_string());
             }
         }
-        let meters = lock(&self.inner.meters);
-        let whole = |at: usize| self.latencies.get(at)?.as_ref()?.1.percentiles();
-        summary.latencies = meters
-            .iter()
-            .enumerate()
-            .filter_map(|(at, meter)| Some((meter.point.clone(), whole(at)?)))
-            .collect();
-        drop(meters);
+        for (meter, latencies) in lock(&self.inner.meters).iter().zip(&self.latencies) {
+            let whole = latencies.as_ref().and_then(|(_, whole)| whole.percentiles());
+            summary.latencies.extend(whole.map(|whole| (meter.point.clone(), whole)));
+        }
         summary
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+/// Locks a mutex, also one whose last holder has panicked.
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

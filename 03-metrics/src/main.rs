@@ -4,7 +4,7 @@ mod commands;
 
 use clap::{Parser, Subcommand};
 use commands::{publish, report, run, send, serve_check, subscribe};
-use simnet::report::WRONG_USE;
+use simnet::report::{WRONG_USE, complain};
 use simnet::text;
 use std::process::ExitCode;
 
@@ -43,7 +43,7 @@ pub(crate) fn main() -> ExitCode {
     };
     let done = text::all_said().map_err(anyhow::Error::from).and(done);
     done.unwrap_or_else(|error| {
-        text::warn(format_args!("error: {error:#}"));
+        complain(format_args!("{error:#}"));
         ExitCode::from(WRONG_USE)
     })
 }

@@ -3,13 +3,13 @@
 #![allow(clippy::disallowed_types, reason = "a shell: it bounds real waits")]
 
 use crate::clock::wall;
-use crate::drain::{Drain, Event, Worker};
+use crate::drain::{Drain, Event, Summary, lock};
 use crate::point::Point;
 use crate::queue::{Counts, Offer, bounded};
 use crate::sink::Sink;
 use crate::stamp::Stamps;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, OnceLock, RwLock};
 use std::time::{Duration, Instant};
 use thiserror::Error;
 
@@ -74,8 +74,10 @@ pub(crate) struct Inner {
     ending: AtomicBool,
     /// Each offer holds it for reading, without waiting; the end takes it for writing, and then no offer is under way.
     offering: RwLock<()>,
-    /// Set after that: the queue gets no more entries.
-    pub(crate) closing: AtomicBool,
+    /// Set after that: the queue gets no more entries, and the sink has time until then.
+    pub(crate) until: OnceLock<Instant>,
+    /// The fate of the points that the background has taken.
+    pub(crate) so_far: Mutex<Summary>,
     pub(crate) meters: Mutex<Vec<Meter>>,
     stamps: Stamps,
     clock: fn() -> i64,
@@ -88,7 +90,7 @@ impl Inner {
         while self.offering.try_write().is_err() && Instant::now() < until {
             std::thread::yield_now();
         }
-        self.closing.store(true, Ordering::Release);
+        self.until.get_or_init(|| until);
         self.offer.wake(Event::Wake);
     }
 
@@ -100,11 +102,6 @@ impl Inner {
         }
         self.offer.count_dropped();
         false
-    }
-
-    /// The recorder's clock.
-    pub(crate) fn now_ns(&self) -> i64 {
-        (self.clock)()
     }
 }
 
@@ -136,20 +133,20 @@ impl Recorder {
             offer,
             ending: AtomicBool::new(false),
             offering: RwLock::new(()),
-            closing: AtomicBool::new(false),
+            until: OnceLock::new(),
+            so_far: Mutex::default(),
             meters: Mutex::default(),
             stamps: Stamps::default(),
             clock: options.clock,
         });
-        let worker = Worker::new(inner.clone(), take, Box::new(sink), options);
-        (Recorder(inner.clone()), Drain::start(inner, worker))
+        (Recorder(inner.clone()), Drain::start(inner, take, Box::new(sink), options))
     }
 
     /// Records a point. Without a time it gets the clock's, and no two such points have the same. Returns whether there was room.
     pub fn point(&self, point: Point) -> bool {
         let point = match point.time_ns() {
             Some(_) => point,
-            None => point.at(self.0.stamps.next(self.0.now_ns())),
+            None => point.at(self.0.stamps.next((self.0.clock)())),
         };
         self.0.offer(Event::Point(point))
     }
@@ -199,7 +196,7 @@ impl Recorder {
     fn meter(&self, name: &str, tags: &[(&str, &str)], kind: Kind) -> Result<(usize, Kind), MeterError> {
         let point = tags.iter().fold(Point::new(name), |point, (key, value)| point.tag(*key, *value));
         crate::line::write(&point.clone().field("count", 0_u64))?;
-        let mut meters = self.0.meters.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut meters = lock(&self.0.meters);
         if let Some(at) = meters.iter().position(|meter| meter.point == point) {
             return Ok((at, meters[at].kind.clone()));
         }

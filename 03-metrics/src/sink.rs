@@ -1,5 +1,6 @@
 //! The destinations of points.
 
+use crate::drain::lock;
 use crate::point::Point;
 use std::time::Duration;
 use thiserror::Error;
@@ -91,17 +92,13 @@ pub struct MemorySink {
 impl MemorySink {
     /// The points that have been written so far.
     pub fn points(&self) -> Vec<Point> {
-        self.lock().clone()
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, Vec<Point>> {
-        self.points.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+        lock(&self.points).clone()
     }
 }
 
 impl Sink for MemorySink {
     fn write(&mut self, points: &[Point]) -> Result<Taken, SinkError> {
-        self.lock().extend_from_slice(points);
+        lock(&self.points).extend_from_slice(points);
         Ok(Taken { taken: points.len() as u64, ..Taken::default() })
     }
 
@@ -110,6 +107,6 @@ impl Sink for MemorySink {
     }
 
     fn close(&mut self, _bound: Duration) -> Result<Delivered, SinkError> {
-        Ok(Delivered { written: self.lock().len() as u64, ..Delivered::default() })
+        Ok(Delivered { written: lock(&self.points).len() as u64, ..Delivered::default() })
     }
 }

@@ -52,19 +52,6 @@ pub enum ClockError {
     Start(std::io::Error),
 }
 
-// No `#[from]`: the message already contains the source, and a report that prints sources would repeat it.
-impl From<ZmqError> for ClockError {
-    fn from(why: ZmqError) -> Self {
-        ClockError::Broken(why)
-    }
-}
-
-impl From<std::io::Error> for ClockError {
-    fn from(why: std::io::Error) -> Self {
-        ClockError::Start(why)
-    }
-}
-
 /// A clock that answers other programs until it is dropped.
 pub struct Clock {
     /// The address at which it answers.
@@ -88,7 +75,7 @@ impl Clock {
         let (is_done, done) = channel();
         let (open, mut closed) = oneshot::channel();
         let at = at.to_string();
-        let runtime = Builder::new_current_thread().enable_all().build()?;
+        let runtime = Builder::new_current_thread().enable_all().build().map_err(ClockError::Start)?;
         let thread = std::thread::spawn(move || {
             runtime.block_on(async {
                 let mut socket = RepSocket::new();
@@ -171,9 +158,9 @@ impl Asker {
     }
 
     async fn say(&mut self, request: &Request) -> Result<Vec<u8>, ClockError> {
-        self.socket.send(ZmqMessage::from(request.to_bytes())).await?;
+        self.socket.send(ZmqMessage::from(request.to_bytes())).await.map_err(ClockError::Broken)?;
         match timeout(self.patience, self.socket.recv()).await {
-            Ok(message) => Ok(attach::frames(message?).concat()),
+            Ok(message) => Ok(attach::frames(message.map_err(ClockError::Broken)?).concat()),
             Err(_) => Err(ClockError::Silent(self.endpoint.clone(), self.patience)),
         }
     }

@@ -20,7 +20,7 @@ const MOST_CAPACITY: i64 = 1 << 22;
 const BUCKET: &str = "metrics";
 
 /// A database.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub struct Database {
     /// The database: http://HOST:PORT. TLS is not spoken. A command that needs one takes INFLUX_HOST where this is absent.
     #[arg(long, value_name = "URL")]
@@ -33,28 +33,10 @@ pub struct Database {
     bucket: Option<String>,
     /// The token. Others on this machine can see it in the list of processes: better --token-file, or INFLUX_TOKEN, which counts where neither is given.
     #[arg(long)]
-    token: Option<Given>,
+    token: Option<String>,
     /// A file with the token.
     #[arg(long, value_name = "FILE", conflicts_with = "token")]
     token_file: Option<PathBuf>,
-}
-
-/// A token as it was given. It is checked later, so that an error can name its argument.
-#[derive(Clone)]
-struct Given(String);
-
-impl std::str::FromStr for Given {
-    type Err = std::convert::Infallible;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        Ok(Given(text.to_string()))
-    }
-}
-
-impl std::fmt::Debug for Given {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Given(…)")
-    }
 }
 
 impl Database {
@@ -66,7 +48,7 @@ impl Database {
     fn at(&self, url: &str) -> Result<Target> {
         let address: Address = url.parse()?;
         let token = match (&self.token, &self.token_file) {
-            (Some(token), _) => token.0.clone(),
+            (Some(token), _) => token.clone(),
             (None, Some(path)) => text::read(path).context("the token file")?.trim().to_string(),
             (None, None) => variable("INFLUX_TOKEN").unwrap_or_default(),
         };
@@ -85,18 +67,11 @@ impl Database {
 
     /// The options that name this database again, in a command to be pasted. They never contain the token: it is in the environment, or in a file.
     fn again(&self) -> String {
-        let mut options = String::new();
-        let url = self.url.as_deref().unwrap_or_default();
-        for (name, value, usual) in
-            [("url", url, ""), ("org", &self.org, ""), ("bucket", &self.bucket(), BUCKET)]
-        {
-            if value != usual {
-                options.push_str(&format!(" --{name} {}", quoted(value)));
-            }
-        }
+        let (url, bucket) = (self.url.as_deref().unwrap_or_default(), self.bucket());
+        let mut options = unusual(&[("url", url, ""), ("org", &self.org, ""), ("bucket", &bucket, BUCKET)]);
         match (&self.token, &self.token_file) {
             (_, Some(file)) => options.push_str(&format!(" --token-file {}", quoted(file))),
-            (Some(token), _) if std::env::var("INFLUX_TOKEN").as_ref() != Ok(&token.0) => {
+            (Some(token), _) if std::env::var("INFLUX_TOKEN").as_ref() != Ok(token) => {
                 options.push_str(" --token-file TOKEN_FILE");
             }
             _ => {}
@@ -106,9 +81,8 @@ impl Database {
 
     /// The database, which --url or INFLUX_HOST must name.
     pub fn needed(&self) -> Result<Target> {
-        let url = self.url();
-        self.at(&url
-            .context("no database is named; say where it is with --url http://HOST:PORT, or INFLUX_HOST")?)
+        let missing = "no database is named; say where it is with --url http://HOST:PORT, or INFLUX_HOST";
+        self.at(&self.url().context(missing)?)
     }
 
     /// The address of a database that a command needs.
@@ -117,13 +91,19 @@ impl Database {
     }
 }
 
+/// Those of these options, `(name, value, usual value)`, that have another value than usual, for a command to be pasted.
+fn unusual(options: &[(&str, &str, &str)]) -> String {
+    let unusual = options.iter().filter(|(_, value, usual)| value != usual);
+    unusual.map(|(name, value, _)| format!(" --{name} {}", quoted(value))).collect()
+}
+
 /// A variable of the environment, unless it is empty.
 fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
 /// How points are sent to a database.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub struct Sending {
     /// Compress the requests.
     #[arg(long)]
@@ -146,18 +126,13 @@ pub struct Sending {
 impl Sending {
     /// The options that differ from the usual ones, in a command to be pasted.
     fn again(&self) -> String {
-        let mut options = if self.gzip { " --gzip".to_string() } else { String::new() };
-        for (name, value, usual) in [
-            ("batch", self.batch.to_string(), "5000"),
-            ("request", self.request.to_string(), "10s"),
-            ("settle", self.settle.to_string(), "20s"),
-            ("pause", self.pause.to_string(), "30s"),
-        ] {
-            if value != usual {
-                options.push_str(&format!(" --{name} {value}"));
-            }
-        }
-        options
+        let options = unusual(&[
+            ("batch", &self.batch.to_string(), "5000"),
+            ("request", &self.request.to_string(), "10s"),
+            ("settle", &self.settle.to_string(), "20s"),
+            ("pause", &self.pause.to_string(), "30s"),
+        ]);
+        if self.gzip { format!(" --gzip{options}") } else { options }
     }
 
     /// The options of a sink with this spool.
@@ -173,7 +148,7 @@ impl Sending {
 }
 
 /// The sinks for points: a file, a database, or both.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub struct Sinks {
     /// Write points to this file. Its old content is deleted, unless --append is given.
     #[arg(long, value_name = "FILE")]
@@ -240,24 +215,21 @@ impl Sinks {
         let mut recorders = Vec::new();
         if let Some(path) = &self.file {
             let sink = if self.append { FileSink::append(path)? } else { FileSink::create(path)? };
-            if sink.cut() > 0 {
-                warn(format_args!(
-                    "{}: a torn last line of {} bytes was cut off",
-                    path.display(),
-                    sink.cut()
-                ));
+            let (name, cut) = (path.display().to_string(), sink.cut());
+            if cut > 0 {
+                warn(format_args!("{name}: a torn last line of {cut} bytes was cut off"));
             }
             let (recorder, drain) = Recorder::start(sink, options);
-            recorders.push(Recording { name: path.display().to_string(), recorder, drain, database: None });
+            recorders.push(Recording { name, recorder, drain, database: None });
         }
         if let Some(target) = self.database.target()? {
             let (name, spool) = (target.address.to_string(), self.spool(program));
             let sink = InfluxSink::start(target, self.sending.options(spool.clone()))?;
-            if sink.earlier() > 0 {
+            let earlier = sink.earlier();
+            if earlier > 0 {
                 warn(format_args!(
-                    "{}: {} lines of an earlier program are sent first",
-                    spool.display(),
-                    sink.earlier()
+                    "{}: {earlier} lines of an earlier program are sent first",
+                    spool.display()
                 ));
             }
             let (database, sending) = (self.database.again(), self.sending.again());

@@ -7,6 +7,8 @@ use clap::Args;
 use comfy_table::{CellAlignment, Table, TableStyle};
 use metrics::chart::Measure;
 use metrics::influx::address::Target;
+#[cfg(feature = "flux")]
+use metrics::influx::ask::points as ask_in_flux;
 use metrics::influx::connection::Connection;
 use metrics::influx::{export, request};
 use metrics::line::Precision;
@@ -16,7 +18,6 @@ use metrics::{Percentiles, Point, chart};
 use serde_json::{Value, json};
 use simnet::delay::Micros;
 use simnet::text::{self, say, short, warn};
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -92,44 +93,18 @@ pub fn report(arguments: &Arguments) -> Result<ExitCode> {
     if arguments.every.is_some_and(|every| every.0 == 0) {
         bail!("read windows of no length, expected some, such as --every 1s");
     }
-    let Collected { groups, bounds, readings, untimed, seen, inexact, .. } = collect(arguments, &query)?;
-    for (name, reading) in &readings {
+    let found = collect(arguments, &query)?;
+    let (groups, untimed) = (&found.groups, found.untimed);
+    for (name, reading) in &found.readings {
         reading.says().iter().for_each(|line| warn(format_args!("{name}, {line}")));
     }
-    if groups.samples.is_empty()
-        && groups.without == 0
-        && let Some((first, last)) = seen
-    {
-        bail!(
-            "found no point of `{}` between --from and --until; there are some from {first} to {last}",
-            arguments.measurement
-        );
-    }
-    if groups.samples.is_empty() && groups.without == 0 && !query.filter.is_empty() {
-        let filter: Vec<String> = query.filter.iter().map(|(key, value)| format!("{key}={value}")).collect();
-        bail!(
-            "found no point of `{}` with {}; look without --where which there are",
-            arguments.measurement,
-            filter.join(", ")
-        );
-    }
-    if groups.samples.is_empty() && untimed > 0 {
-        bail!(
-            "found {} of `{}` without a time, and none with one; a report needs times: add them at the ends of the lines",
-            counted(untimed, "point"),
-            arguments.measurement
-        );
-    }
     if groups.samples.is_empty() {
-        bail!(
-            "found no number in the field `{}` of `{}`{}; other names go with --measurement and --field",
-            query.field,
-            arguments.measurement,
-            if groups.without > 0 { " where it was asked for" } else { "" }
-        );
+        bail!(why_none(&found, &query, &arguments.measurement));
     }
-    if let Some(every) = arguments.every {
-        let windows = windows(&groups, length_ns(every));
+    let every_ns =
+        arguments.every.map(|every| i64::try_from(every.0.saturating_mul(1000)).unwrap_or(i64::MAX));
+    if let Some(every_ns) = every_ns {
+        let windows = windows(groups, every_ns);
         if windows > MOST_WINDOWS {
             bail!(
                 "--every gives {windows} windows, expected at most {MOST_WINDOWS}; take longer ones, or a part of the time with --from and --until"
@@ -142,58 +117,111 @@ pub fn report(arguments: &Arguments) -> Result<ExitCode> {
             warn(format_args!("{} {what} left out", counted(count, "point")));
         }
     }
-    if let Some(would) = precision_of(&groups, arguments.precision).filter(|_| !readings.is_empty()) {
+    if let Some(would) = precision_of(groups, arguments.precision).filter(|_| !found.readings.is_empty()) {
         warn(format_args!(
             "all points are from the first days of 1970; do their times count another unit? Then: --precision {would}"
         ));
     }
     if arguments.json {
-        let mut report = as_json(&groups, &bounds, &query, arguments.every, &readings);
+        let mut report = as_json(&found, &query, every_ns);
         report["without_time"] = json!(untimed);
         report["without_number"] = json!(without_number);
         say(report);
     } else {
-        say(table(&groups, &bounds, &query, arguments.every));
+        say(table(&found, &query, every_ns));
         say(format_args!(
             "percentiles by nearest rank over all values, exactly; rate is (count - 1) over the time from the first to the last{}",
             if query.field.ends_with("_ns") { "; times in ms" } else { "" }
         ));
-        bounds.clocks().into_iter().chain(inexact).for_each(say);
+        found.clocks().into_iter().chain(found.inexact).for_each(say);
     }
     if let Some(folder) = &arguments.svg {
-        draw(arguments, &groups, &bounds, folder)?;
+        draw(arguments, &found, folder)?;
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Why no sample was found, and what to try.
+fn why_none(found: &Collected, query: &Query, measurement: &str) -> String {
+    let (field, is_none_selected) = (&query.field, found.groups.without == 0);
+    if is_none_selected && let Some((first, last)) = found.seen {
+        format!(
+            "found no point of `{measurement}` between --from and --until; there are some from {first} to {last}"
+        )
+    } else if is_none_selected && !query.filter.is_empty() {
+        let filter: Vec<String> = query.filter.iter().map(|(key, value)| format!("{key}={value}")).collect();
+        let filter = filter.join(", ");
+        format!("found no point of `{measurement}` with {filter}; look without --where which there are")
+    } else if found.untimed > 0 {
+        let points = counted(found.untimed, "point");
+        format!(
+            "found {points} of `{measurement}` without a time, and none with one; a report needs times: add them at the ends of the lines"
+        )
+    } else {
+        let place = if is_none_selected { "" } else { " where it was asked for" };
+        format!(
+            "found no number in the field `{field}` of `{measurement}`{place}; other names go with --measurement and --field"
+        )
+    }
 }
 
 /// The points that were found.
 #[derive(Default)]
 struct Collected {
     groups: Groups,
-    bounds: Bounds,
+    /// The bounds on the error of one-way latencies between two clocks: the field `error_ns` of the same points, in the same groups.
+    errors: Groups,
     readings: Vec<(String, Reading)>,
     /// Points that were asked for and have no time.
     untimed: u64,
-    /// The query without --from and --until, if it has them, and the first and the last moment of its points.
-    always: Option<Query>,
+    /// While there is no sample: the first and the last moment of the points that the query has without --from and --until.
     seen: Option<(i64, i64)>,
     /// A warning about data that the database does not keep.
     inexact: Option<&'static str>,
 }
 
 impl Collected {
-    fn add(&mut self, point: &Point, query: &Query, bounded: Option<&Query>) {
+    /// Adds a point. `always` is the query without --from and --until.
+    fn add(&mut self, point: &Point, query: &Query, always: &Query) {
         query.add(point, &mut self.groups);
-        self.untimed += u64::from(point.time_ns().is_none() && query.takes(point));
-        if let Some(bounded) = bounded {
-            bounded.add(point, &mut self.bounds.0);
+        match point.time_ns() {
+            None => self.untimed += u64::from(query.takes(point)),
+            Some(time_ns) if self.groups.samples.is_empty() && always.takes(point) => {
+                let (first, last) = self.seen.unwrap_or((time_ns, time_ns));
+                self.seen = Some((first.min(time_ns), last.max(time_ns)));
+            }
+            Some(_) => {}
         }
-        if let (Some(always), Some(time_ns)) = (&self.always, point.time_ns())
-            && always.takes(point)
-        {
-            let (first, last) = self.seen.unwrap_or((time_ns, time_ns));
-            self.seen = Some((first.min(time_ns), last.max(time_ns)));
-        }
+    }
+
+    /// The figures of a group, and the bound on their error.
+    fn whole(&self, tags: &[String]) -> (Figures, Option<f64>) {
+        let of = figures(&self.groups.samples[tags]).expect("a group has samples");
+        (of, figures(self.errors_of(tags)).and_then(|errors| all_of(&errors, &of)))
+    }
+
+    /// The same for each window of a group, after its beginning.
+    fn windows(&self, tags: &[String], every_ns: i64) -> impl Iterator<Item = (i64, Figures, Option<f64>)> {
+        let errors = downsample(self.errors_of(tags), every_ns);
+        let windows = downsample(&self.groups.samples[tags], every_ns).into_iter();
+        windows.map(move |(begin, of)| (begin, of, errors.get(&begin).and_then(|errors| all_of(errors, &of))))
+    }
+
+    fn errors_of(&self, tags: &[String]) -> &[Sample] {
+        self.errors.samples.get(tags).map_or(&[], Vec::as_slice)
+    }
+
+    fn largest_error(&self) -> Option<f64> {
+        self.errors.samples.values().flatten().map(|sample| sample.value).reduce(f64::max)
+    }
+
+    /// A note on the clocks, for below the figures.
+    fn clocks(&self) -> Option<&'static str> {
+        Some(if self.largest_error()? > 0.0 {
+            "two clocks: no latency is further from the truth than its error, as they were before the run; what they drifted since, `metrics subscribe` has said at its end"
+        } else {
+            "one clock: latencies have no error from offsets"
+        })
     }
 }
 
@@ -201,16 +229,20 @@ impl Collected {
 const MILLISECONDS: &str = "the database keeps times in milliseconds: rates and ranges are no finer; what was sent twice counts twice";
 
 fn collect(arguments: &Arguments, query: &Query) -> Result<Collected> {
-    let is_bounded = query.from_ns.or(query.until_ns).is_some();
-    let always = is_bounded.then(|| Query { from_ns: None, until_ns: None, ..query.clone() });
-    let mut collected = Collected { always, ..Collected::default() };
-    let bounded = Bounds::query(query);
+    let mut collected = Collected::default();
+    let always = Query { from_ns: None, until_ns: None, ..query.clone() };
+    // Only one-way latencies have bounds on their error.
+    let errors =
+        (query.field == "latency_ns").then(|| Query { field: "error_ns".to_string(), ..query.clone() });
     for path in &arguments.files {
         let name = path.display().to_string();
         let failed = || format!("could not read {name}");
         let file = File::open(path).with_context(failed)?;
         let bar = progress(file.metadata().ok().map(|file| file.len()), "bytes read");
-        let each = |point: Point| collected.add(&point, query, bounded.as_ref());
+        let each = |point: Point| {
+            collected.add(&point, query, &always);
+            errors.iter().for_each(|errors| errors.add(&point, &mut collected.errors));
+        };
         let reading = read_from(bar.wrap_read(file), arguments.precision, each).with_context(failed)?;
         bar.finish_and_clear();
         collected.readings.push((name, reading));
@@ -222,51 +254,17 @@ fn collect(arguments: &Arguments, query: &Query) -> Result<Collected> {
         let target = arguments.database.needed()?;
         let patience = arguments.patience.into();
         let bar = progress(None, "points read");
-        let exact = ask(&target, query, patience, |point| {
+        let exact = ask(&target, query, patience, &mut |point| {
             bar.inc(1);
-            collected.add(point, query, None);
+            collected.add(point, query, &always);
         })?;
         collected.inexact = (!exact).then_some(MILLISECONDS);
-        if let Some(bounded) = bounded {
-            ask(&target, &bounded, patience, |point| bounded.add(point, &mut collected.bounds.0))?;
+        if let Some(errors) = errors {
+            ask(&target, &errors, patience, &mut |point| errors.add(point, &mut collected.errors))?;
         }
         bar.finish_and_clear();
     }
     Ok(collected)
-}
-
-/// The bounds on the error of one-way latencies between two clocks: the field `error_ns` of the same points, in the same groups.
-#[derive(Default)]
-struct Bounds(Groups);
-
-impl Bounds {
-    /// The query for the bounds: only one-way latencies have them.
-    fn query(query: &Query) -> Option<Query> {
-        (query.field == "latency_ns").then(|| Query { field: "error_ns".to_string(), ..query.clone() })
-    }
-
-    fn largest(&self) -> Option<f64> {
-        self.0.samples.values().flatten().map(|sample| sample.value).reduce(f64::max)
-    }
-
-    /// The bound of a group.
-    fn of(&self, tags: &[String], group: &Figures) -> Option<f64> {
-        all_of(&figures(self.0.samples.get(tags)?)?, group)
-    }
-
-    /// The bounds in each window of a group.
-    fn windows(&self, tags: &[String], every_ns: i64) -> BTreeMap<i64, Figures> {
-        self.0.samples.get(tags).map(|samples| downsample(samples, every_ns)).unwrap_or_default()
-    }
-
-    /// A note on the clocks, for below the figures.
-    fn clocks(&self) -> Option<&'static str> {
-        Some(if self.largest()? > 0.0 {
-            "two clocks: no latency is further from the truth than its error, as they were before the run; what they drifted since, `metrics subscribe` has said at its end"
-        } else {
-            "one clock: latencies have no error from offsets"
-        })
-    }
 }
 
 /// The largest of these bounds; `None` unless every point has one.
@@ -280,24 +278,19 @@ fn window_of(time_ns: i64, every_ns: i64) -> i64 {
 }
 
 /// Asks a database for the points of a query: VictoriaMetrics for its export, another in Flux. Returns whether the points are as they were written.
-fn ask(target: &Target, query: &Query, patience: Duration, mut each: impl FnMut(&Point)) -> Result<bool> {
+fn ask(target: &Target, query: &Query, patience: Duration, each: &mut dyn FnMut(&Point)) -> Result<bool> {
     let request = request::get(target, &export::path(query));
     let mut is_export = true;
-    let head = Connection::new(target.address.clone()).lines(&request, patience, |line| {
+    let head = Connection::new(target.address.clone()).lines(&request, patience, &mut |line| {
         let points = export::points(line, query);
         is_export &= points.is_some();
-        points.iter().flatten().for_each(&mut each);
+        points.iter().flatten().for_each(&mut *each);
     })?;
     if head.status == 200 && is_export {
         return Ok(false);
     }
     ask_in_flux(target, query, patience)?.iter().for_each(each);
     Ok(true)
-}
-
-#[cfg(feature = "flux")]
-fn ask_in_flux(target: &Target, query: &Query, patience: Duration) -> Result<Vec<Point>> {
-    Ok(metrics::influx::ask::points(target, query, patience)?)
 }
 
 /// Explains how to build a program that asks in Flux.
@@ -326,29 +319,21 @@ fn windows(groups: &Groups, every_ns: i64) -> usize {
     groups.samples.values().map(count).sum()
 }
 
-fn as_json(
-    groups: &Groups,
-    bounds: &Bounds,
-    query: &Query,
-    every: Option<Micros>,
-    readings: &[(String, Reading)],
-) -> Value {
-    let group = |(tags, samples): (&Vec<String>, &Vec<Sample>)| {
+fn as_json(found: &Collected, query: &Query, every_ns: Option<i64>) -> Value {
+    let group = |tags: &Vec<String>| {
         let named: serde_json::Map<String, Value> =
             query.by.iter().cloned().zip(tags.iter().map(|value| json!(value))).collect();
-        let of = figures(samples).expect("a group has samples");
-        let mut group = json!({"tags": named, "figures": of, "error_ns": bounds.of(tags, &of)});
-        if let Some(every_ns) = every.map(length_ns) {
-            let errors = bounds.windows(tags, every_ns);
-            let window = |(begin, of): (i64, Figures)| {
-                let error_ns = errors.get(&begin).and_then(|errors| all_of(errors, &of));
-                json!({"from_ns": begin, "figures": of, "error_ns": error_ns})
-            };
-            group["windows"] = downsample(samples, every_ns).into_iter().map(window).collect();
+        let (of, error_ns) = found.whole(tags);
+        let mut group = json!({"tags": named, "figures": of, "error_ns": error_ns});
+        if let Some(every_ns) = every_ns {
+            let window =
+                |(begin, of, error_ns)| json!({"from_ns": begin, "figures": of, "error_ns": error_ns});
+            group["windows"] = found.windows(tags, every_ns).map(window).collect();
         }
         group
     };
-    let groups: Vec<Value> = groups.samples.iter().map(group).collect();
+    let groups: Vec<Value> = found.groups.samples.keys().map(group).collect();
+    let readings = &found.readings;
     let bad: u64 = readings.iter().map(|(_, reading)| reading.bad).sum();
     let torn = readings.iter().filter(|(_, reading)| reading.torn.is_some()).count();
     let left_out: Vec<Value> = readings.iter().flat_map(|(name, reading)| left_out(name, reading)).collect();
@@ -366,20 +351,15 @@ pub(super) fn left_out(name: &str, reading: &Reading) -> impl Iterator<Item = Va
         .map(move |bad| json!({"file": name, "line": bad.line, "text": bad.text, "why": bad.why}))
 }
 
-/// How long a window is.
-fn length_ns(every: Micros) -> i64 {
-    i64::try_from(every.0.saturating_mul(1000)).unwrap_or(i64::MAX)
-}
-
 #[allow(clippy::float_arithmetic, clippy::cast_precision_loss, reason = "for people to read")]
-fn table(groups: &Groups, bounds: &Bounds, query: &Query, every: Option<Micros>) -> String {
+fn table(found: &Collected, query: &Query, every_ns: Option<i64>) -> String {
     let times = query.field.ends_with("_ns");
     let number = |value: f64| if times { format!("{:.3}", value / 1e6) } else { format!("{value:.3}") };
-    let with_error = bounds.largest().is_some_and(|largest| largest > 0.0);
+    let with_error = found.largest_error().is_some_and(|largest| largest > 0.0);
     let mut table = Table::new();
     table.load_style(TableStyle::new());
     let mut head = query.by.clone();
-    head.extend(every.map(|_| "from s".to_string()));
+    head.extend(every_ns.map(|_| "from s".to_string()));
     head.extend(["count", "per s", "mean", "p50", "p90", "p95", "p99", "max"].map(String::from));
     head.extend(with_error.then(|| "error ≤".to_string()));
     let left = query.by.len();
@@ -393,17 +373,16 @@ fn table(groups: &Groups, bounds: &Bounds, query: &Query, every: Option<Micros>)
         let names = tags.iter().map(|name| short(name, NAME));
         table.add_row(names.chain(window).chain(cells));
     };
-    let first = groups.samples.values().flatten().map(|sample| sample.time_ns).min().unwrap_or_default();
-    for (tags, samples) in &groups.samples {
-        let Some(every_ns) = every.map(length_ns) else {
-            let of = figures(samples).expect("a group has samples");
-            add(tags, None, &of, bounds.of(tags, &of));
+    let first =
+        found.groups.samples.values().flatten().map(|sample| sample.time_ns).min().unwrap_or_default();
+    for tags in found.groups.samples.keys() {
+        let Some(every_ns) = every_ns else {
+            let (of, error) = found.whole(tags);
+            add(tags, None, &of, error);
             continue;
         };
-        let errors = bounds.windows(tags, every_ns);
-        for (begin, of) in downsample(samples, every_ns) {
+        for (begin, of, error) in found.windows(tags, every_ns) {
             let since = begin.saturating_sub(window_of(first, every_ns));
-            let error = errors.get(&begin).and_then(|errors| all_of(errors, &of));
             add(tags, Some(format!("{:.3}", since as f64 / 1e9)), &of, error);
         }
     }
@@ -413,9 +392,9 @@ fn table(groups: &Groups, bounds: &Bounds, query: &Query, every: Option<Micros>)
     table.trim_fmt()
 }
 
-fn draw(arguments: &Arguments, groups: &Groups, bounds: &Bounds, folder: &Path) -> Result<()> {
-    let measure =
-        Measure { error: bounds.largest(), ..Measure::of(&arguments.measurement, &arguments.field) };
+fn draw(arguments: &Arguments, found: &Collected, folder: &Path) -> Result<()> {
+    let (groups, error) = (&found.groups, found.largest_error());
+    let measure = Measure { error, ..Measure::of(&arguments.measurement, &arguments.field) };
     for (name, drawn) in
         [("cdf.svg", chart::cdf(groups, &measure)?), ("time.svg", chart::time_series(groups, &measure)?)]
     {

@@ -1,5 +1,6 @@
 //! `metrics run`: a publisher and a subscriber in one process, reported as one JSON object (the contract with the course's tool).
 
+use super::terminal::status_of;
 use anyhow::{Result, bail};
 use clap::Args;
 use metrics::clock::wall;
@@ -12,7 +13,7 @@ use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 use simnet::campaign::parse_seed;
 use simnet::lab::{block_on, experiment};
-use simnet::report::{BROKEN, real_us_since, wall_clock};
+use simnet::report::{real_us_since, wall_clock};
 use simnet::text::say;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -99,9 +100,8 @@ pub fn run(arguments: &Arguments) -> Result<ExitCode> {
     let points = block_on(measure(&scene))?;
     let real_us = real_us_since(begun);
     let report = as_json(arguments, &scene, &points, real_us);
-    let broken = report["violations"].as_array().is_some_and(|violations| !violations.is_empty());
     say(if arguments.json { report.to_string() } else { format!("{report:#}") });
-    Ok(if broken { ExitCode::from(BROKEN) } else { ExitCode::SUCCESS })
+    Ok(status_of(report["violations"] == json!([])))
 }
 
 /// Publishes and subscribes in one process, and returns the recorded points.

@@ -11,7 +11,6 @@ use metrics::influx::sink::InfluxSink;
 use metrics::influx::spool::Spool;
 use metrics::influx::upload::Upload;
 use metrics::line::Precision;
-use metrics::reader::Reading;
 use serde_json::json;
 use simnet::delay::Micros;
 use simnet::lab::block_on;
@@ -53,54 +52,40 @@ pub fn send(arguments: &Arguments) -> Result<ExitCode> {
     block_on(send_all(arguments, target))
 }
 
-/// The source of the lines.
-enum Source {
-    /// The spool of an earlier program.
-    Spool,
-    /// A file of points.
-    File(Box<Upload>),
-}
-
-impl Source {
-    /// Reads a file of points, and reports the lines that are not sent.
-    fn of(arguments: &Arguments) -> Result<Self> {
-        let (file, precision) = (&arguments.file, arguments.precision);
-        if Spool::is_used(file) {
-            if precision.is_some_and(|precision| precision != Precision::Nanoseconds) {
-                bail!("{} is a spool, whose times are in nanoseconds; leave --precision out", file.display());
-            }
-            return Ok(Source::Spool);
+/// Reads a file of points, and reports the lines that are not sent. `None` for the spool of an earlier program.
+fn upload(arguments: &Arguments) -> Result<Option<Upload>> {
+    let (file, precision) = (&arguments.file, arguments.precision);
+    if Spool::is_used(file) {
+        if precision.is_some_and(|precision| precision != Precision::Nanoseconds) {
+            bail!("{} is a spool, whose times are in nanoseconds; leave --precision out", file.display());
         }
-        let upload = Upload::read(file, precision.unwrap_or_default())?;
-        let name = file.display();
-        upload.reading.says().iter().for_each(|line| warn(format_args!("{name}, {line}")));
-        let times = upload.times_ns.filter(|_| precision.is_none());
-        if let Some(meant) = times.and_then(|(first, last)| Precision::Nanoseconds.meant(first, last)) {
-            bail!(
-                "nothing is sent: as nanoseconds the times of {name} are of January 1970; do they count another unit? Then: --precision {meant}; else: --precision ns"
-            );
-        }
-        if upload.untimed > 0 {
-            warn(format_args!(
-                "{name}: {} without a time, sent with the time of now",
-                counted(upload.untimed, "point")
-            ));
-        }
-        Ok(Source::File(Box::new(upload)))
+        return Ok(None);
     }
+    let upload = Upload::read(file, precision.unwrap_or_default())?;
+    let name = file.display();
+    upload.reading.says().iter().for_each(|line| warn(format_args!("{name}, {line}")));
+    let times = upload.times_ns.filter(|_| precision.is_none());
+    if let Some(meant) = times.and_then(|(first, last)| Precision::Nanoseconds.meant(first, last)) {
+        bail!(
+            "nothing is sent: as nanoseconds the times of {name} are of January 1970; do they count another unit? Then: --precision {meant}; else: --precision ns"
+        );
+    }
+    if upload.untimed > 0 {
+        let points = counted(upload.untimed, "point");
+        warn(format_args!("{name}: {points} without a time, sent with the time of now"));
+    }
+    Ok(Some(upload))
 }
 
 async fn send_all(arguments: &Arguments, target: Target) -> Result<ExitCode> {
     let name = target.address.to_string();
     let options = arguments.sending.options(arguments.file.clone());
-    let source = Source::of(arguments)?;
+    let upload = upload(arguments)?;
+    let reading = upload.as_ref().map(|upload| upload.reading.clone()).unwrap_or_default();
     let mut stop = Stop::listen()?;
-    let (mut sink, reading) = match source {
-        Source::Spool => (InfluxSink::start(target, options)?, Reading::default()),
-        Source::File(upload) => {
-            let reading = upload.reading.clone();
-            (InfluxSink::upload(target, options, *upload)?, reading)
-        }
+    let mut sink = match upload {
+        None => InfluxSink::start(target, options)?,
+        Some(upload) => InfluxSink::upload(target, options, upload)?,
     };
     let (earlier, watch, patience) = (sink.earlier(), sink.watch(), arguments.patience.into());
     let (sink, delivered) = ends(&name, Some(&watch), &mut stop, move || {

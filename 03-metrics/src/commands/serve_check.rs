@@ -1,11 +1,11 @@
 //! `metrics serve-check`: finds errors in a database's address, token, bucket and clock.
 
 use super::options::Database;
+use super::terminal::status_of;
 use anyhow::Result;
 use clap::Args;
 use metrics::influx::check::check;
 use simnet::delay::Micros;
-use simnet::report::BROKEN;
 use simnet::text::say;
 use std::process::ExitCode;
 
@@ -27,6 +27,5 @@ pub fn serve_check(arguments: &Arguments) -> Result<ExitCode> {
         let word = if finding.wrong { "WRONG" } else { "ok" };
         say(format_args!("{:<8} {word:<6} {}", finding.what, finding.says));
     }
-    let wrong = findings.iter().any(|finding| finding.wrong);
-    Ok(if wrong { ExitCode::from(BROKEN) } else { ExitCode::SUCCESS })
+    Ok(status_of(findings.iter().all(|finding| !finding.wrong)))
 }

@@ -132,14 +132,8 @@ async fn receive(
     loop {
         let frames = subscriber.recv().await?;
         let received_ns = wall::now_ns();
-        let (topic, sample) = match &frames[..] {
-            [topic, sample] => (String::from_utf8_lossy(topic).into_owned(), Sample::read(sample)),
-            _ => {
-                heard.passed_over += 1;
-                continue;
-            }
-        };
-        let Ok(sample) = sample else {
+        let sample = if let [_, sample] = &frames[..] { Sample::read(sample).ok() } else { None };
+        let Some(sample) = sample else {
             heard.passed_over += 1;
             continue;
         };
@@ -152,6 +146,7 @@ async fn receive(
             heard.unstamped += 1;
             continue;
         }
+        let topic = String::from_utf8_lossy(&frames[0]).into_owned();
         recorders.point(&delivery(&topic, &sample, received_ns, used));
         *heard.topics.entry(topic).or_default() += 1;
     }

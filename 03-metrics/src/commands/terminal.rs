@@ -17,7 +17,7 @@ const LOOK: Duration = Duration::from_millis(100);
 /// After so many updates a wait is explained, even if no bar is visible.
 const LONG: u32 = 10;
 
-/// The exit status of a program that has delivered all its points, or not.
+/// The exit status of a program that has succeeded, such as by delivering all its points, or not.
 pub fn status_of(complete: bool) -> ExitCode {
     if complete { ExitCode::SUCCESS } else { ExitCode::from(BROKEN) }
 }
@@ -67,11 +67,8 @@ pub fn progress(length: Option<u64>, what: &str) -> ProgressBar {
         }
         None => (ProgressBar::new_spinner(), "{spinner} {human_pos} {msg}, {per_sec}, {elapsed}"),
     };
-    let bar = bar.with_message(what.to_string());
-    match ProgressStyle::with_template(template) {
-        Ok(style) => bar.with_style(style),
-        Err(_) => bar,
-    }
+    let style = ProgressStyle::with_template(template).expect("both templates are well-formed");
+    bar.with_message(what.to_string()).with_style(style)
 }
 
 /// `1 message`, `2 messages`.

@@ -5,12 +5,12 @@
 use super::address::Address;
 use super::response::{Body, Head, NotHttp, head};
 use std::io::{self, BufRead, BufReader, ErrorKind, Read, Write};
-use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
+use std::net::{TcpStream, ToSocketAddrs};
 use std::time::{Duration, Instant};
 use thiserror::Error;
 
 /// The most bytes of a body that are kept; the rest is not read.
-pub const MOST_BODY: usize = 64 * 1024;
+const MOST_BODY: u64 = 64 * 1024;
 /// The most bytes of a line of a long answer.
 const MOST_LINE: u64 = 16 << 20;
 
@@ -72,7 +72,24 @@ impl Connection {
             Some(stream) => stream,
             None => self.connect(until, bound)?,
         };
-        self.exchange(stream, request, until, bound)
+        let mut exchange = Exchange { stream, bytes: Vec::new(), until };
+        let (head, is_sent) = self.request(&mut exchange, request, bound)?;
+        let mut body = Vec::new();
+        match exchange.body(head.body).take(MOST_BODY).read_to_end(&mut body) {
+            // Chunks that are cut short, or malformed, end the body.
+            Err(why) if matches!(why.kind(), ErrorKind::UnexpectedEof | ErrorKind::InvalidData) => {}
+            Err(why) => return Err(self.failed(why, bound)),
+            Ok(_) => {}
+        }
+        let is_whole = head.body == Body::Length(body.len() as u64) && exchange.bytes.is_empty();
+        let body = String::from_utf8_lossy(&body).into_owned();
+        if speaks_tls(head.status, &body) {
+            return Err(NoAnswer::NotHttp(self.name(), NotHttp::Tls));
+        }
+        if head.keep && is_sent && is_whole {
+            self.stream = Some(exchange.stream);
+        }
+        Ok(Answer { head, body })
     }
 
     /// Sends a request with a long answer, and hands over its lines, of any number, within `bound`. An answer with another status than 200 has none.
@@ -83,32 +100,16 @@ impl Connection {
         &self,
         request: &[u8],
         bound: Duration,
-        mut each: impl FnMut(&[u8]),
+        each: &mut dyn FnMut(&[u8]),
     ) -> Result<Head, NoAnswer> {
         let until = Instant::now() + bound;
-        let failed = |why| self.failed(why, bound);
-        let mut stream = self.connect(until, bound)?;
-        stream.set_write_timeout(Some(left(until))).map_err(failed)?;
-        stream.write_all(request).map_err(failed)?;
-        let mut reader = Incoming { stream: &mut stream, bytes: Vec::new(), until };
-        let head = loop {
-            match head(&reader.bytes) {
-                Ok(Some(head)) => break head,
-                Ok(None) if reader.more().map_err(failed)? == 0 => return Err(NoAnswer::Silent(self.name())),
-                Ok(None) => {}
-                Err(not) => return Err(NoAnswer::NotHttp(self.name(), not)),
-            }
-        };
-        reader.bytes.drain(..head.length);
+        let mut exchange = Exchange { stream: self.connect(until, bound)?, bytes: Vec::new(), until };
+        let (head, _) = self.request(&mut exchange, request, bound)?;
         if head.status != 200 {
             return Ok(head);
         }
-        let body: Box<dyn Read> = match head.body {
-            Body::Length(length) => Box::new(reader.take(length)),
-            Body::ToTheEnd => Box::new(reader),
-            Body::Chunked => Box::new(Pieces { from: BufReader::new(reader), left: Some(0) }),
-        };
-        let (mut body, mut line) = (BufReader::new(body), Vec::new());
+        let failed = |why| self.failed(why, bound);
+        let (mut body, mut line) = (BufReader::new(exchange.body(head.body)), Vec::new());
         while body.by_ref().take(MOST_LINE).read_until(b'\n', &mut line).map_err(failed)? > 0 {
             each(&line);
             line.clear();
@@ -136,12 +137,10 @@ impl Connection {
     }
 
     fn connect(&self, until: Instant, bound: Duration) -> Result<TcpStream, NoAnswer> {
-        let at: Vec<SocketAddr> = (self.address.host.as_str(), self.address.port)
-            .to_socket_addrs()
-            .map_err(|why| NoAnswer::NoHost(self.address.host.clone(), why))?
-            .collect();
-        let mut failed = NoAnswer::NoHost(self.address.host.clone(), ErrorKind::NotFound.into());
-        for at in at {
+        let Address { host, port, .. } = &self.address;
+        let no_host = |why| NoAnswer::NoHost(host.clone(), why);
+        let mut failed = no_host(ErrorKind::NotFound.into());
+        for at in (host.as_str(), *port).to_socket_addrs().map_err(no_host)? {
             match TcpStream::connect_timeout(&at, left(until)) {
                 Ok(stream) => {
                     let _ = stream.set_nodelay(true);
@@ -161,38 +160,26 @@ impl Connection {
         }
     }
 
-    fn exchange(
-        &mut self,
-        mut stream: TcpStream,
+    /// Sends a request, and reads the head of its answer. Returns too whether all of the request was sent.
+    fn request(
+        &self,
+        exchange: &mut Exchange,
         request: &[u8],
-        until: Instant,
         bound: Duration,
-    ) -> Result<Answer, NoAnswer> {
+    ) -> Result<(Head, bool), NoAnswer> {
         let failed = |why| self.failed(why, bound);
-        let mut sent = 0;
-        let mut broken = None;
-        while sent < request.len() {
-            stream.set_write_timeout(Some(left(until))).map_err(failed)?;
-            match stream.write(&request[sent..]) {
-                Ok(0) => break,
-                Ok(more) => sent += more,
-                Err(why) if why.kind() == ErrorKind::Interrupted => {}
-                // A server that refuses a body may answer and close before it has read all of it.
-                Err(why) => {
-                    broken = Some(why);
-                    break;
+        // A server that refuses a body may answer and close before it has read all of it.
+        let broken = exchange.send(request).err();
+        loop {
+            match head(&exchange.bytes).map_err(|not| NoAnswer::NotHttp(self.name(), not))? {
+                Some(head) => {
+                    exchange.bytes.drain(..head.length);
+                    if head.status >= 200 {
+                        return Ok((head, broken.is_none()));
+                    }
                 }
-            }
-        }
-        let mut reader = Incoming { stream: &mut stream, bytes: Vec::new(), until };
-        let head = loop {
-            match head(&reader.bytes) {
-                Ok(Some(head)) if head.status < 200 => {
-                    reader.bytes.drain(..head.length);
-                }
-                Ok(Some(head)) => break head,
-                Ok(None) => match reader.more() {
-                    Ok(0) if reader.bytes.is_empty() => {
+                None => match exchange.more() {
+                    Ok(0) if exchange.bytes.is_empty() => {
                         return Err(broken.map_or_else(|| NoAnswer::Silent(self.name()), failed));
                     }
                     // The bytes so far were HTTP.
@@ -200,19 +187,8 @@ impl Connection {
                     Ok(_) => {}
                     Err(why) => return Err(failed(broken.unwrap_or(why))),
                 },
-                Err(not) => return Err(NoAnswer::NotHttp(self.name(), not)),
             }
-        };
-        reader.bytes.drain(..head.length);
-        let (body, whole) = reader.body(head.body).map_err(failed)?;
-        let body = String::from_utf8_lossy(&body).into_owned();
-        if speaks_tls(head.status, &body) {
-            return Err(NoAnswer::NotHttp(self.name(), NotHttp::Tls));
         }
-        if head.keep && whole && sent == request.len() {
-            self.stream = Some(stream);
-        }
-        Ok(Answer { head, body })
     }
 }
 
@@ -233,55 +209,28 @@ fn left(until: Instant) -> Duration {
     until.saturating_duration_since(Instant::now()).max(Duration::from_millis(1))
 }
 
-/// A body that comes in chunks, each after its length; the last one is empty.
-struct Pieces<R> {
-    from: BufReader<R>,
-    /// The bytes left of this chunk. `None` after the last.
-    left: Option<u64>,
-}
-
-impl<R: Read> Read for Pieces<R> {
-    fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
-        if self.left == Some(0) {
-            let mut line = String::new();
-            // A line break ends the chunk before.
-            while line.trim().is_empty() {
-                if self.from.by_ref().take(1024).read_line(&mut line)? == 0 {
-                    return Err(ErrorKind::UnexpectedEof.into());
-                }
-            }
-            let length = u64::from_str_radix(line.trim(), 16).map_err(|_| ErrorKind::InvalidData)?;
-            self.left = Some(length).filter(|length| *length > 0);
-        }
-        let Some(left) = self.left else { return Ok(0) };
-        let read = self.from.by_ref().take(left).read(to)?;
-        if read == 0 && !to.is_empty() {
-            return Err(ErrorKind::UnexpectedEof.into());
-        }
-        self.left = Some(left - read as u64);
-        Ok(read)
-    }
-}
-
-impl Read for Incoming<'_> {
-    fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
-        if self.bytes.is_empty() {
-            self.more()?;
-        }
-        let length = self.bytes.len().min(to.len());
-        to[..length].copy_from_slice(&self.bytes[..length]);
-        self.bytes.drain(..length);
-        Ok(length)
-    }
-}
-
-struct Incoming<'a> {
-    stream: &'a mut TcpStream,
+/// One request and its answer, which must have come by `until`.
+struct Exchange {
+    stream: TcpStream,
+    /// The bytes of the answer that have come, and are not used yet.
     bytes: Vec<u8>,
     until: Instant,
 }
 
-impl Incoming<'_> {
+impl Exchange {
+    fn send(&mut self, mut request: &[u8]) -> io::Result<()> {
+        while !request.is_empty() {
+            self.stream.set_write_timeout(Some(left(self.until)))?;
+            match self.stream.write(request) {
+                Ok(0) => return Err(ErrorKind::WriteZero.into()),
+                Ok(sent) => request = &request[sent..],
+                Err(why) if why.kind() == ErrorKind::Interrupted => {}
+                Err(why) => return Err(why),
+            }
+        }
+        Ok(())
+    }
+
     /// Reads some more; 0 at the end.
     fn more(&mut self) -> io::Result<usize> {
         let mut some = [0; 4096];
@@ -301,53 +250,52 @@ impl Incoming<'_> {
         }
     }
 
-    /// The beginning of the body, and whether it has been read to its end.
-    fn body(&mut self, body: Body) -> io::Result<(Vec<u8>, bool)> {
+    /// The body that follows the head.
+    fn body(&mut self, body: Body) -> Box<dyn Read + '_> {
         match body {
-            Body::Length(length) => {
-                let most = usize::try_from(length).unwrap_or(usize::MAX).min(MOST_BODY);
-                while self.bytes.len() < most && self.more()? > 0 {}
-                let whole = self.bytes.len() as u64 == length;
-                self.bytes.truncate(most);
-                Ok((std::mem::take(&mut self.bytes), whole))
-            }
-            Body::ToTheEnd => {
-                while self.bytes.len() < MOST_BODY && self.more()? > 0 {}
-                Ok((std::mem::take(&mut self.bytes), false))
-            }
-            Body::Chunked => self.chunks(),
+            Body::Length(length) => Box::new(self.take(length)),
+            Body::ToTheEnd => Box::new(self),
+            Body::Chunked => Box::new(Chunks { from: BufReader::new(self), left: Some(0) }),
         }
     }
+}
 
-    fn chunks(&mut self) -> io::Result<(Vec<u8>, bool)> {
-        let mut body = Vec::new();
-        loop {
-            let Some(end) = self.bytes.windows(2).position(|window| window == b"\r\n") else {
-                if self.bytes.len() > 1024 || self.more()? == 0 {
-                    return Ok((body, false));
-                }
-                continue;
-            };
-            let text = String::from_utf8_lossy(&self.bytes[..end]).into_owned();
-            let size = text.split(';').next().and_then(|size| usize::from_str_radix(size.trim(), 16).ok());
-            self.bytes.drain(..end + 2);
-            let Some(size) = size.filter(|size| *size > 0) else {
-                // The last chunk, or a malformed one. The connection is not used again.
-                return Ok((body, false));
-            };
-            let room = MOST_BODY - body.len();
-            while self.bytes.len() < size.min(room).saturating_add(2) {
-                if self.more()? == 0 {
-                    return Ok((body, false));
-                }
-            }
-            if size > room {
-                // A refusal of many lines is one chunk of any length, and its beginning names the first.
-                body.extend_from_slice(&self.bytes[..room]);
-                return Ok((body, false));
-            }
-            body.extend_from_slice(&self.bytes[..size]);
-            self.bytes.drain(..size + 2);
+impl Read for Exchange {
+    fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
+        if self.bytes.is_empty() {
+            self.more()?;
         }
+        let length = self.bytes.as_slice().read(to)?;
+        self.bytes.drain(..length);
+        Ok(length)
+    }
+}
+
+/// A body that comes in chunks, each after its length; the last one is empty.
+struct Chunks<'a> {
+    from: BufReader<&'a mut Exchange>,
+    /// The bytes left of this chunk. `None` after the last.
+    left: Option<usize>,
+}
+
+impl Read for Chunks<'_> {
+    fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
+        if self.left == Some(0) {
+            let (mut from, mut line) = (self.from.by_ref().take(1024), String::new());
+            // A line break ends the chunk before.
+            while line.trim().is_empty() {
+                if from.read_line(&mut line)? == 0 {
+                    return Err(ErrorKind::UnexpectedEof.into());
+                }
+            }
+            let digits = line.split(';').next().unwrap_or_default().trim();
+            let length = usize::from_str_radix(digits, 16).map_err(|_| ErrorKind::InvalidData)?;
+            self.left = Some(length).filter(|length| *length > 0);
+        }
+        let Some(left) = self.left else { return Ok(0) };
+        let length = left.min(to.len());
+        self.from.read_exact(&mut to[..length])?;
+        self.left = Some(left - length);
+        Ok(length)
     }
 }

@@ -7,36 +7,25 @@ use std::net::Ipv4Addr;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 
-/// The proxy.
-pub struct Prefixing {
-    /// Its address.
-    pub url: String,
-    listener: TcpListener,
-    server: Address,
+/// Starts a proxy before this server, and returns its address.
+///
+/// # Errors
+/// When no port is free on the loopback.
+pub async fn open(server: &Address) -> io::Result<String> {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+    let url = format!("http://{}", listener.local_addr()?);
+    tokio::spawn(pass_on(listener, server.clone()));
+    Ok(url)
 }
 
-impl Prefixing {
-    /// A proxy before this server.
-    ///
-    /// # Errors
-    /// When no port is free on the loopback.
-    pub async fn open(server: &Address) -> io::Result<Self> {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
-        Ok(Prefixing { url: format!("http://{}", listener.local_addr()?), listener, server: server.clone() })
-    }
-
-    /// Passes on one request and its answer.
-    ///
-    /// # Errors
-    /// When a connection fails.
-    pub async fn pass_on(self) -> io::Result<()> {
-        let mut client = BufReader::new(self.listener.accept().await?.0);
-        let mut line = String::new();
-        client.read_line(&mut line).await?;
-        let mut server = TcpStream::connect((self.server.host.as_str(), self.server.port)).await?;
-        server.write_all(prefixed(&line, &self.server.prefix).as_bytes()).await?;
-        copy_bidirectional(&mut client, &mut server).await.map(drop)
-    }
+/// Passes on one request and its answer.
+async fn pass_on(listener: TcpListener, to: Address) -> io::Result<()> {
+    let mut client = BufReader::new(listener.accept().await?.0);
+    let mut line = String::new();
+    client.read_line(&mut line).await?;
+    let mut server = TcpStream::connect((to.host.as_str(), to.port)).await?;
+    server.write_all(prefixed(&line, &to.prefix).as_bytes()).await?;
+    copy_bidirectional(&mut client, &mut server).await.map(drop)
 }
 
 /// The first line of a request to a proxy, `POST http://HOST/PATH HTTP/1.1`, as one to the server itself: `POST /PREFIX/PATH HTTP/1.1`.

@@ -14,6 +14,7 @@ use super::spool::{MOST_BYTES, Spool};
 use super::upload::Upload;
 use super::verdict::{Verdict, too_old, verdict};
 use crate::clock::wall;
+use crate::drain::lock;
 use crate::file::lines_of;
 use crate::point::Point;
 use crate::sink::{Delivered, Sink, SinkError, Taken};
@@ -86,6 +87,11 @@ struct State {
 }
 
 impl State {
+    /// This wait, or the time until the end of the sink if that is shorter.
+    fn at_most(&self, wait: Duration) -> Duration {
+        self.until.map_or(wait, |until| wait.min(until.saturating_duration_since(Instant::now())))
+    }
+
     /// Deletes lines that need not be kept any more.
     fn settle(&mut self, now_us: u64) {
         let settled = self.delivery.settle(now_us);
@@ -144,7 +150,7 @@ struct Shared(Arc<(Mutex<State>, Condvar)>);
 
 impl Shared {
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0.0)
     }
 }
 
@@ -199,13 +205,8 @@ impl InfluxSink {
         };
         let shared = Shared(Arc::new((Mutex::new(state), Condvar::new())));
         let (tell, done) = channel::<()>();
-        let sender = Sender {
-            shared: shared.clone(),
-            connection: Connection::new(target.address.clone()),
-            target,
-            options,
-            begun: Instant::now(),
-        };
+        let connection = Connection::new(target.address.clone());
+        let sender = Sender { shared: shared.clone(), connection, target, options, begun: Instant::now() };
         let thread = std::thread::spawn(move || {
             let _tell = tell;
             sender.run();
@@ -318,16 +319,12 @@ impl InfluxSink {
         // An earlier call of `hurry` may have set it already.
         self.shared.lock().until.get_or_insert(until);
         self.shared.0.1.notify_one();
-        match self.done.recv_timeout(bound.saturating_add(GRACE)) {
-            // The thread waits for the answer to an earlier request, and ends with the program.
-            Err(RecvTimeoutError::Timeout) => {}
-            _ => {
-                if let Err(panic) = thread.join()
-                    && !std::thread::panicking()
-                {
-                    std::panic::resume_unwind(panic);
-                }
-            }
+        // A thread that takes longer waits for the answer to an earlier request, and ends with the program.
+        if self.done.recv_timeout(bound.saturating_add(GRACE)) != Err(RecvTimeoutError::Timeout)
+            && let Err(panic) = thread.join()
+            && !std::thread::panicking()
+        {
+            std::panic::resume_unwind(panic);
         }
     }
 }
@@ -394,7 +391,7 @@ impl Sender {
             if late || (closing && over) {
                 return None;
             }
-            let next = match state.delivery.next(now_us) {
+            let mut wait = match state.delivery.next(now_us) {
                 Step::Send { from, most_lines } => match state.spool.read(from, most_lines) {
                     Ok((none, to)) if none.is_empty() => {
                         let why = format!("the line is longer than a batch of {MOST_BYTES} bytes");
@@ -412,24 +409,20 @@ impl Sender {
                         continue;
                     }
                 },
-                Step::Wait { until_us } => Some(until_us),
-                Step::Idle => None,
+                Step::Wait { until_us } => Duration::from_micros(until_us.saturating_sub(now_us)),
+                Step::Idle => Duration::from_secs(3600),
             };
-            let wake_us = [next, state.delivery.settles_at_us()].into_iter().flatten().min();
-            let wait = wake_us
-                .map_or(Duration::from_secs(3600), |at| Duration::from_micros(at.saturating_sub(now_us)));
-            let left = state.until.map(|until| until.saturating_duration_since(Instant::now()));
-            let look = if state.delivery.settles_at_us().is_some() { LOOK } else { wait };
-            let wait = wait.min(look).min(left.unwrap_or(wait)).max(Duration::from_micros(100));
+            if let Some(at_us) = state.delivery.settles_at_us() {
+                wait = wait.min(Duration::from_micros(at_us.saturating_sub(now_us))).min(LOOK);
+            }
+            let wait = state.at_most(wait).max(Duration::from_micros(100));
             state = shared.0.1.wait_timeout(state, wait).unwrap_or_else(PoisonError::into_inner).0;
         }
     }
 
     /// How long the server may take now.
     fn bound(&self) -> Duration {
-        let patience = self.options.patience;
-        let left = self.shared.lock().until.map(|until| until.saturating_duration_since(Instant::now()));
-        patience.min(left.unwrap_or(patience)).max(Duration::from_millis(10))
+        self.shared.lock().at_most(self.options.patience).max(Duration::from_millis(10))
     }
 
     /// Sends lines, and returns the meaning of the answer, with the server's own message, and how many points were [too old](too_old) if nothing else was
@@ -447,9 +440,7 @@ impl Sender {
                 let too_old = too_old(answer.head.status, &answer.body);
                 (verdict, (verdict != Verdict::Taken).then_some(said), too_old)
             }
-            Err(NoAnswer::NotHttp(place, not)) => {
-                (Verdict::Refused, Some(NoAnswer::NotHttp(place, not).to_string()), None)
-            }
+            Err(error @ NoAnswer::NotHttp(..)) => (Verdict::Refused, Some(error.to_string()), None),
             Err(error) => (Verdict::Away, Some(error.to_string()), None),
         }
     }

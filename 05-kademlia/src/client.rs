@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The work of a client.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Work {
     /// When it begins, after the start of the run.
     pub begins: Duration,
@@ -49,7 +49,7 @@ enum Asked {
 }
 
 /// A client.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Client {
     members: Vec<Member>,
     work: Work,
@@ -77,17 +77,7 @@ pub fn value(number: u32) -> Value {
 impl Client {
     /// A client that does this `work` at these nodes.
     pub fn new(members: Vec<Member>, work: Work) -> Self {
-        Client {
-            members,
-            work,
-            waiting: BTreeMap::new(),
-            stored: Vec::new(),
-            puts: 0,
-            gets: 0,
-            requests: 0,
-            has_finished: false,
-            missed: Vec::new(),
-        }
+        Client { members, work, ..Client::default() }
     }
 
     /// How many requests it has sent.

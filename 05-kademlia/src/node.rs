@@ -83,7 +83,7 @@ impl Observe for Node {
             Node::Peer(peer) => View::Peer {
                 contacts: peer.table().contacts().count(),
                 values: peer.values().iter().count(),
-                searches: peer.searches(),
+                searches: peer.searches.len(),
             },
             Node::Client(client) => View::Client { waits: client.waits() },
         }
@@ -92,7 +92,7 @@ impl Observe for Node {
     fn waits_for(&self, _names: &Names) -> Option<String> {
         match self {
             Node::Peer(peer) if !peer.has_joined => Some("an answer of a seed".to_string()),
-            Node::Peer(peer) => (peer.searches() > 0).then(|| "answers to its searches".to_string()),
+            Node::Peer(peer) => (!peer.searches.is_empty()).then(|| "answers to its searches".to_string()),
             Node::Client(client) => (client.waits() > 0).then(|| "answers to its requests".to_string()),
         }
     }

@@ -119,6 +119,7 @@ pub struct Peer {
     /// When it leaves, without a message to others, as nodes do.
     leaves: Option<Time>,
     has_left: bool,
+    /// Lookups and stores under way.
     pub(crate) searches: BTreeMap<u32, Search>,
     waiting: BTreeMap<Id, Waiting>,
     started: Time,
@@ -202,11 +203,6 @@ impl Peer {
         self.id
     }
 
-    /// Whether the node has left the network.
-    pub fn has_left(&self) -> bool {
-        self.has_left
-    }
-
     /// Its routing table.
     pub fn table(&self) -> &Table {
         &self.table
@@ -222,19 +218,9 @@ impl Peer {
         &self.ended
     }
 
-    /// The lookup that has found a value in the last event, and the node that had it.
-    pub fn finding(&self) -> Option<&(Id, Lookup)> {
-        self.found.as_ref()
-    }
-
     /// How many requests it has sent, and bucket ranges looked into.
     pub fn requests(&self) -> u32 {
         self.ids
-    }
-
-    /// Lookups and stores under way.
-    pub fn searches(&self) -> usize {
-        self.searches.len()
     }
 
     /// The node starts.

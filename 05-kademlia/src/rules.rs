@@ -104,7 +104,7 @@ impl Rules {
         };
         // Each time that a value is passed on, its way adds a little.
         let slack = self.lifetime / 20;
-        if let Some((holder, lookup)) = peer.finding().filter(|(_, lookup)| lookup.target == key) {
+        if let Some((holder, lookup)) = peer.found.as_ref().filter(|(_, lookup)| lookup.target == key) {
             let place = |is_it: &dyn Fn(&Candidate) -> bool| lookup.candidates().position(is_it);
             let copied =
                 place(&|other| other.contact.address == Address::Node(to) && other.contact.id != *holder);
@@ -227,19 +227,11 @@ impl Rules {
                 ));
             }
         }
-        let buckets = peer.table().buckets();
-        match self.sender.take() {
-            Some(sender) => {
-                let bits = shared(peer.id(), sender);
-                if let Some(bucket) = buckets.get(bits) {
-                    self.bucket(peer, bits, bucket, Some(sender), marks)?;
-                }
-            }
-            None => {
-                for (bits, bucket) in buckets.iter().enumerate() {
-                    self.bucket(peer, bits, bucket, None, marks)?;
-                }
-            }
+        let (sender, buckets) = (self.sender.take(), peer.table().buckets());
+        let changed = sender.map(|sender| shared(peer.id(), sender));
+        let (first, count) = changed.map_or((0, buckets.len()), |bits| (bits, 1));
+        for (bits, bucket) in buckets.iter().enumerate().skip(first).take(count) {
+            self.bucket(peer, bits, bucket, sender, marks)?;
         }
         peer.ended().iter().try_for_each(|lookup| self.lookup(lookup, marks))
     }

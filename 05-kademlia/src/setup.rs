@@ -106,12 +106,8 @@ impl Roles {
     /// The nodes: those of the beginning, then a newcomer for each that leaves, then the clients that take part for a moment.
     fn members(&self) -> Vec<Member> {
         let at = |after: Duration| Time::ZERO + after;
-        let first = |node: u32| Member {
-            node: NodeId(node),
-            joins: at(Duration::from(self.joins) * node),
-            leaves: None,
-            is_client: false,
-        };
+        let member = |place, joins| Member { node: NodeId(place), joins, leaves: None, is_client: false };
+        let first = |node: u32| member(node, at(Duration::from(self.joins) * node));
         let mut members: Vec<Member> = (0..self.nodes).map(first).collect();
         // In the order of a hash, so that leavers are of all ages.
         let mut leavers: Vec<u32> = (SEEDS.min(self.nodes)..self.nodes).collect();
@@ -120,12 +116,7 @@ impl Roles {
         for (place, leaver) in (0..).zip(&leavers) {
             let then = at(self.begins() + Duration::from(self.within) * place / leavers.len() as u32);
             members[*leaver as usize].leaves = Some(then);
-            members.push(Member {
-                node: NodeId(members.len() as u32),
-                joins: then,
-                leaves: None,
-                is_client: false,
-            });
+            members.push(member(members.len() as u32, then));
         }
         for place in 0..self.commands {
             let joins = at(self.begins() + Duration::from(self.within) * place / self.commands);
@@ -233,15 +224,11 @@ impl Setup for Roles {
                 true => format!("c{}", node.index() + 1 + commands - members.len()),
                 false => format!("n{}", node.0 + 1),
             };
-            let id = Id::of(&name);
+            let id = if is_client { Id::CLIENT } else { Id::of(&name) };
             let seeds: Vec<Address> =
                 (0..SEEDS.min(node.0)).map(|seed| Address::Node(NodeId(seed))).collect();
             let make = move || {
-                let seeds = seeds.clone();
-                let peer = match is_client {
-                    true => Peer::client(seeds, settings),
-                    false => Peer::new(id, seeds, settings),
-                };
+                let peer = Peer::new(id, seeds.clone(), settings);
                 let peer = if new_ids { peer.with_new_ids() } else { peer };
                 Node::Peer(if let Some(at) = leaves { peer.leaving_at(at) } else { peer })
             };
@@ -294,12 +281,8 @@ impl Setup for Roles {
     /// In the middle of the storm somebody else publishes another value under a key of the client: old copies meet new ones.
     fn endure(&self, sim: &mut Sim<Node>, length: Duration) {
         sim.run_for(length / 2);
-        let (rpc, key) = (Id::of("another value"), client::key(0));
-        sim.inject(
-            self.client(),
-            NodeId(0),
-            Message::Put { rpc, key, value: crate::Value::from("another value") },
-        );
+        let (rpc, key, value) = (Id::of("another value"), client::key(0), "another value".into());
+        sim.inject(self.client(), NodeId(0), Message::Put { rpc, key, value });
         sim.run_for(length - length / 2);
     }
 
@@ -329,17 +312,16 @@ impl Setup for Roles {
         told: &Outputs<Self>,
         _process: &dyn Fn(NodeId) -> Option<&'a Node>,
     ) -> Map<String, Value> {
-        let outputs = told.iter().map(|told| &told.output);
         let (mut puts, mut gets, mut found, mut copies) = (Vec::new(), Vec::new(), 0, 0);
-        for output in outputs {
-            match output {
+        for told in told {
+            match &told.output {
                 Output::Stored { key, copies: more, steps, .. } => {
                     copies += u64::from(*more);
                     puts.push((*key, steps));
                 }
                 Output::Looked { value, steps, .. } => {
                     found += usize::from(value.is_some());
-                    gets.push(steps);
+                    gets.push(steps.len() as u64);
                 }
                 _ => {}
             }
@@ -351,31 +333,16 @@ impl Setup for Roles {
         let nearest: Vec<u64> = puts.iter().filter_map(|(_, steps)| hops(steps)).collect();
         // There the nearest node is at the last hop, so the picture shows each step of the lookup.
         let farthest = puts.iter().max_by_key(|(_, steps)| (hops(steps) == last_hop(steps), hops(steps)));
-        let requests = |lookups: &[&Vec<Step>]| lookups.iter().map(|steps| steps.len() as u64).sum::<u64>();
-        let whole: Vec<&Vec<Step>> = puts.iter().map(|(_, steps)| *steps).collect();
+        let (stored, looked) = (puts.len(), gets.len());
+        let (copies, percent) = (mean(copies, stored), mean(100 * found as u64, looked));
+        let requests = puts.iter().map(|(_, steps)| steps.len() as u64).sum();
+        let (usual, most) = (mean(nearest.iter().sum(), nearest.len()), nearest.iter().max().unwrap_or(&0));
         facts([
-            (
-                "values_stored",
-                json!(format!("{} of {}, {} copies each", puts.len(), self.values, mean(copies, puts.len()))),
-            ),
-            (
-                "values_found",
-                json!(format!(
-                    "{found} of {} lookups, {} %",
-                    gets.len(),
-                    mean(100 * found as u64, gets.len())
-                )),
-            ),
-            ("requests_until_found", json!(mean(requests(&gets), gets.len()))),
-            ("requests_of_a_whole_lookup", json!(mean(requests(&whole), whole.len()))),
-            (
-                "hops_to_the_nearest_node",
-                json!(format!(
-                    "{}, at most {}",
-                    mean(nearest.iter().sum(), nearest.len()),
-                    nearest.iter().max().unwrap_or(&0)
-                )),
-            ),
+            ("values_stored", json!(format!("{stored} of {}, {copies} copies each", self.values))),
+            ("values_found", json!(format!("{found} of {looked} lookups, {percent} %"))),
+            ("requests_until_found", json!(mean(gets.iter().sum(), looked))),
+            ("requests_of_a_whole_lookup", json!(mean(requests, stored))),
+            ("hops_to_the_nearest_node", json!(format!("{usual}, at most {most}"))),
             ("one_lookup", json!(farthest.map(|(key, steps)| picture::lookup(*key, steps, name)))),
         ])
     }

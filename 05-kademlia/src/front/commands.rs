@@ -181,11 +181,9 @@ impl Place {
     /// The node of the network: a host name is looked up.
     async fn seed(&self) -> anyhow::Result<SocketAddr> {
         let wrong = || format!("the host {} of -i is not known", self.ipaddr);
-        let mut found =
-            tokio::net::lookup_host((self.ipaddr.as_str(), self.port)).await.with_context(wrong)?;
+        let found = tokio::net::lookup_host((self.ipaddr.as_str(), self.port)).await.with_context(wrong)?;
         // The Python package listens on IPv4, unless it is told otherwise.
-        let all: Vec<SocketAddr> = found.by_ref().collect();
-        all.iter().find(|address| address.is_ipv4()).or(all.first()).copied().with_context(wrong)
+        found.min_by_key(SocketAddr::is_ipv6).with_context(wrong)
     }
 
     /// Where this node listens, to reach this one. A socket of IPv6 reaches IPv4, too.
@@ -280,7 +278,7 @@ async fn run(own: Own) -> anyhow::Result<ExitCode> {
             let listen = place.listen(place.override_port.unwrap_or(0), Some(seed));
             let network = crawl::crawl(listen, seed).await?;
             say(&network)?;
-            Ok(if network.is_empty() { ExitCode::from(UNDECIDED) } else { ExitCode::SUCCESS })
+            Ok(if network.0.is_empty() { ExitCode::from(UNDECIDED) } else { ExitCode::SUCCESS })
         }
     }
 }

@@ -31,7 +31,7 @@ pub struct Found {
     pub answers: bool,
 }
 
-/// A network that was crawled.
+/// A network that was crawled. It is empty when no node has answered.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Network(pub BTreeMap<Id, Found>);
 
@@ -103,20 +103,13 @@ pub async fn crawl(listen: SocketAddr, seed: SocketAddr) -> anyhow::Result<Netwo
     Ok(network)
 }
 
-impl Network {
-    /// Whether no node has answered.
-    pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-}
-
 impl fmt::Display for Network {
     /// A line a node, in the order of the ids, with a mark where the id stands in the space of all ids.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const WIDTH: usize = 32;
         let answer = self.0.values().filter(|found| found.answers).count();
         write!(f, "{} nodes, {answer} of them answer", self.0.len())?;
-        if self.is_empty() {
+        if self.0.is_empty() {
             return Ok(());
         }
         write!(f, "\n\n{:8}  {:<21}  {:>8}  place among all ids", "id", "address", "contacts")?;

@@ -40,9 +40,6 @@ pub const LAB: &str = "05-kademlia";
 /// How long a lookup may take, or the reading of a folder: enough for several dead nodes in a row.
 const LONGEST: Duration = Duration::from_secs(60);
 
-/// The number of the request to save all. Others count from 1, and are hashed.
-const SAVED: Id = Id([0; 20]);
-
 /// A node to be.
 #[derive(Clone, Debug)]
 pub struct Plan {
@@ -86,18 +83,18 @@ impl Plan {
         let seeds: Vec<Address> = self.seeds.iter().map(|seed| Address::from(*seed)).collect();
         let settings = Settings { secret: self.seed, ..self.settings };
         let id = Id::of([b"node".as_slice(), &self.seed.to_be_bytes()].concat());
+        let peer =
+            if self.is_client { Peer::client(seeds, settings) } else { Peer::new(id, seeds, settings) };
+        let peer = peer.with_gateway(NodeId(1)).on_machine(self.machine);
         let mut cluster = Cluster::new();
-        let (is_client, machine) = (self.is_client, self.machine);
-        let make = move || {
-            let seeds = seeds.clone();
-            let peer = if is_client { Peer::client(seeds, settings) } else { Peer::new(id, seeds, settings) };
-            Node::Peer(peer.with_gateway(NodeId(1)).on_machine(machine))
-        };
-        cluster.node("node", make);
+        cluster.node("node", move || Node::Peer(peer.clone()));
         cluster.outsider("others");
         cluster
     }
 }
+
+/// The node's answer to its program: the value that it has found, how many nodes have stored one, and the nodes that it has asked.
+type Done = (Option<Value>, u32, Vec<Step>);
 
 /// A node that runs.
 #[derive(Debug)]
@@ -109,10 +106,10 @@ pub struct Dht {
     traffic: Arc<Traffic>,
     keeps_data: bool,
     count: u64,
+    /// Dropping this ends the node.
     stop: Option<oneshot::Sender<()>>,
-    node: JoinHandle<Result<(), String>>,
-    /// Its end was reported: a task can be waited for once.
-    has_ended: bool,
+    /// `None` once its end was reported: a task can be waited for once.
+    node: Option<JoinHandle<Result<(), String>>>,
 }
 
 impl Dht {
@@ -168,19 +165,8 @@ impl Dht {
             let ended = run_alone(&cluster, alone, gateway, tell, until).await;
             ended.map(drop).map_err(|error| error.to_string())
         });
-        let stop = Some(stop);
-        let mut dht = Dht {
-            address,
-            requests,
-            answers,
-            joined,
-            traffic,
-            keeps_data,
-            count: 0,
-            stop,
-            node,
-            has_ended: false,
-        };
+        let (stop, node) = (Some(stop), Some(node));
+        let mut dht = Dht { address, requests, answers, joined, traffic, keeps_data, count: 0, stop, node };
         // It serves when it has read its folder.
         if keeps_data && !dht.save().await {
             return Err(dht.why().await);
@@ -218,10 +204,8 @@ impl Dht {
     /// When the node has ended, or the value is too long for a datagram of the Python package.
     pub async fn put(&mut self, key: Id, value: Value) -> anyhow::Result<u32> {
         gateway::fits(key, &value).map_err(anyhow::Error::msg)?;
-        match self.ask(|rpc| Message::Put { rpc, key, value }).await? {
-            Message::Done { copies, .. } => Ok(copies),
-            other => bail!("the node has answered {other:?}"),
-        }
+        let (_, copies, _) = self.ask(|rpc| Message::Put { rpc, key, value }).await?;
+        Ok(copies)
     }
 
     /// Finds a value; returns the nodes that were asked, too.
@@ -229,10 +213,8 @@ impl Dht {
     /// # Errors
     /// When the node has ended.
     pub async fn get(&mut self, key: Id) -> anyhow::Result<(Option<Value>, Vec<Step>)> {
-        match self.ask(|rpc| Message::Get { rpc, key }).await? {
-            Message::Done { value, steps, .. } => Ok((value, steps)),
-            other => bail!("the node has answered {other:?}"),
-        }
+        let (value, _, steps) = self.ask(|rpc| Message::Get { rpc, key }).await?;
+        Ok((value, steps))
     }
 
     /// Ends the node. It saves its neighbours before; values are saved when they are stored.
@@ -243,27 +225,13 @@ impl Dht {
         if self.keeps_data {
             self.save().await;
         }
-        if let Some(stop) = self.stop.take() {
-            let _ = stop.send(());
-        }
+        self.stop = None;
         self.ended().await
     }
 
     /// Lets the node save all; returns whether it has.
     async fn save(&mut self) -> bool {
-        if self.requests.send(Message::Save { rpc: SAVED }).await.is_err() {
-            return false;
-        }
-        let saved = async {
-            loop {
-                match self.answers.recv().await {
-                    None => break false,
-                    Some(Message::Done { rpc, .. }) if rpc == SAVED => break true,
-                    Some(_) => {}
-                }
-            }
-        };
-        timeout(LONGEST, saved).await.unwrap_or(false)
+        matches!(timeout(LONGEST, self.answer(|rpc| Message::Save { rpc })).await, Ok(Some(_)))
     }
 
     /// Waits until the node ends by itself.
@@ -271,29 +239,29 @@ impl Dht {
     /// # Errors
     /// Says why it did.
     pub async fn ended(&mut self) -> anyhow::Result<()> {
-        if self.has_ended {
-            return Ok(());
-        }
-        let ended = (&mut self.node).await;
-        self.has_ended = true;
+        let Some(node) = &mut self.node else { return Ok(()) };
+        let ended = node.await;
+        self.node = None;
         ended?.map_err(anyhow::Error::msg)
     }
 
-    async fn ask(&mut self, request: impl FnOnce(Id) -> Message) -> anyhow::Result<Message> {
+    /// Sends the node a request, and waits for its answer. `None` when the node has ended.
+    async fn answer(&mut self, request: impl FnOnce(Id) -> Message) -> Option<Done> {
         self.count += 1;
         let number = Id::of(self.count.to_be_bytes());
-        if self.requests.send(request(number)).await.is_err() {
-            return Err(self.why().await);
-        }
-        let answer = async {
-            loop {
-                match self.answers.recv().await {
-                    Some(Message::Done { rpc, .. }) if rpc != number => {} // An earlier request, given up.
-                    answer => break answer,
+        self.requests.send(request(number)).await.ok()?;
+        loop {
+            match self.answers.recv().await? {
+                Message::Done { rpc, value, copies, steps } if rpc == number => {
+                    return Some((value, copies, steps));
                 }
+                _ => {} // An earlier request, given up.
             }
-        };
-        match timeout(LONGEST, answer).await {
+        }
+    }
+
+    async fn ask(&mut self, request: impl FnOnce(Id) -> Message) -> anyhow::Result<Done> {
+        match timeout(LONGEST, self.answer(request)).await {
             Ok(Some(answer)) => Ok(answer),
             Ok(None) => Err(self.why().await),
             Err(_) => bail!("the lookup has not ended within {} s", LONGEST.as_secs()),

@@ -55,13 +55,8 @@ impl Publisher {
         let inbound = Inbound::open(&format!("tcp://{}", self.endpoint), &mut socket).await?;
         let port = inbound.address.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
         self.endpoint.port = port.context("a publisher listens on a port")?;
-        let provider = Provider {
-            publisher: self.name.clone(),
-            endpoint: self.endpoint.clone(),
-            topics: vec![self.topic],
-        };
         tokio::select! {
-            ended = announce(dht, &provider) => ended?,
+            ended = self.announce(dht) => ended?,
             published = self.publish(&mut socket, &mut say) => published?,
         }
         inbound.finish_publisher(socket, PATIENCE).await.context("the last samples")
@@ -106,16 +101,15 @@ impl Publisher {
         }
         Ok(())
     }
-}
 
-/// Stores a publisher's address under the name of its topic, again and again.
-async fn announce(dht: &mut Dht, provider: &Provider) -> anyhow::Result<()> {
-    let text = String::from_utf8(to_bytes(provider))?;
-    loop {
-        for topic in &provider.topics {
-            dht.put(Id::of(topic.name()), Value::Text(text.clone())).await?;
+    /// Stores the publisher's address under the name of its topic, again and again.
+    async fn announce(&self, dht: &mut Dht) -> anyhow::Result<()> {
+        let (publisher, endpoint) = (self.name.clone(), self.endpoint.clone());
+        let text = String::from_utf8(to_bytes(&Provider { publisher, endpoint, topics: vec![self.topic] }))?;
+        loop {
+            dht.put(Id::of(self.topic.name()), Value::Text(text.clone())).await?;
+            sleep(FRESH).await;
         }
-        sleep(FRESH).await;
     }
 }
 

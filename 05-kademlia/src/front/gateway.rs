@@ -6,6 +6,7 @@ use crate::value::Value;
 use crate::wire::{Datagram, read, stunned, write};
 use simnet::NodeId;
 use simnet::local::gateway::Gateway;
+use simnet::text::warn;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -49,7 +50,7 @@ pub fn open(
     let (gateway, requests) = Gateway::new(outside, move |message: Message| match message {
         Message::Outside { peer, message } => {
             if debug {
-                simnet::text::warn(format_args!("to {peer}: {message:?}"));
+                warn(format_args!("to {peer}: {message:?}"));
             }
             if let Some(datagram) = write(&message) {
                 let _ = send.try_send((peer, datagram));
@@ -67,7 +68,7 @@ pub fn open(
                 Ok(Datagram::Message(message)) => {
                     traffic.understood.fetch_add(1, Ordering::Relaxed);
                     if debug {
-                        simnet::text::warn(format_args!("from {peer}: {message:?}"));
+                        warn(format_args!("from {peer}: {message:?}"));
                     }
                     if to_process.send(Message::Outside { peer, message: Box::new(message) }).await.is_err() {
                         break; // The node has ended.
@@ -80,9 +81,7 @@ pub fn open(
                 Err(error) => {
                     traffic.malformed.fetch_add(1, Ordering::Relaxed);
                     if debug {
-                        simnet::text::warn(format_args!(
-                            "ignored a datagram of {length} bytes from {peer}: {error}"
-                        ));
+                        warn(format_args!("ignored a datagram of {length} bytes from {peer}: {error}"));
                     }
                 }
             }
@@ -110,13 +109,10 @@ pub fn fits(key: Id, value: &Value) -> Result<(), String> {
     const LONGEST: usize = Value::LONGEST;
     const HEAD: usize = 21;
     let (rpc, me, lives) = (key, key, Duration::ZERO);
-    let length = write(&Message::Store { rpc, me, key, value: value.clone(), lives })
-        .map_or(0, |datagram| datagram.len());
-    if length > LONGEST + HEAD {
-        return Err(format!(
-            "a request must have {LONGEST} bytes or fewer, got {}: shorten the value",
-            length - HEAD
-        ));
+    let store = Message::Store { rpc, me, key, value: value.clone(), lives };
+    let length = write(&store).map_or(0, |datagram| datagram.len().saturating_sub(HEAD));
+    if length > LONGEST {
+        return Err(format!("a request must have {LONGEST} bytes or fewer, got {length}: shorten the value"));
     }
     Ok(())
 }

@@ -19,26 +19,16 @@ impl Endpoint {
     /// # Errors
     /// Names the interfaces that there are.
     pub fn address(&self) -> anyhow::Result<Ipv4Addr> {
-        let interfaces: Vec<(String, Ipv4Addr)> = if_addrs::get_if_addrs()?
-            .into_iter()
-            .filter_map(|interface| match interface.ip() {
-                IpAddr::V4(address) => Some((interface.name.clone(), address)),
-                IpAddr::V6(_) => None,
-            })
-            .collect();
-        let found = interfaces.iter().find(|(name, address)| match self.interface.as_str() {
-            "" => !address.is_loopback(),
-            wanted => name == wanted || address.to_string() == wanted,
-        });
-        found.map(|(_, address)| *address).ok_or_else(|| {
-            let known: Vec<String> =
-                interfaces.iter().map(|(name, address)| format!("{name} ({address})")).collect();
-            anyhow::anyhow!(
-                "the interface must be one with an IPv4 address: {}, got `{}`",
-                known.join(", "),
-                self.interface
-            )
-        })
+        let (wanted, mut known) = (&self.interface, Vec::new());
+        for interface in if_addrs::get_if_addrs()? {
+            let IpAddr::V4(address) = interface.ip() else { continue };
+            let is_named = interface.name == *wanted || address.to_string() == *wanted;
+            if is_named || (wanted.is_empty() && !address.is_loopback()) {
+                return Ok(address);
+            }
+            known.push(format!("{} ({address})", interface.name));
+        }
+        anyhow::bail!("the interface must be one with an IPv4 address: {}, got `{wanted}`", known.join(", "))
     }
 }
 

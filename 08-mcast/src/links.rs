@@ -6,7 +6,7 @@ use mcast::wire::encode;
 use mcast::{Node, Packet};
 use simnet::lab::{Episode, Setup, in_range};
 use simnet::report::say;
-use simnet::topology::{Placed, Placement, Topology};
+use simnet::topology::{Placement, Topology};
 use simnet::{Happening, Marks, Monitor, NodeId, Nodes, Time, Trial, Violation};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,14 +37,14 @@ impl Links {
             in_range(&[("receivers", receivers.into(), 1..=200)]).map_err(anyhow::Error::msg)?;
             let roles = Roles { receivers, messages: self.messages, length: self.length, ..Roles::default() };
             roles.check().map_err(anyhow::Error::msg)?;
-            let [own, all] = self.measure(roles)?;
+            let [own, all] = Links::measure(roles)?;
             say(format_args!("{receivers:>9} {:>19} {:>12} {:>13} {:>12}", own.0, own.1, all.0, all.1))?;
         }
         Ok(ExitCode::SUCCESS)
     }
 
     /// The bytes on the source's link, and on all: by multicast, and one by one.
-    fn measure(&self, roles: Roles) -> anyhow::Result<[(u64, u64); 2]> {
+    fn measure(roles: Roles) -> anyhow::Result<[(u64, u64); 2]> {
         // The least tree of two levels with a host for each node.
         let fanout =
             (1..).find(|fanout| fanout * fanout > roles.receivers).expect("some number is large enough");
@@ -62,26 +62,19 @@ impl Links {
             .with_monitor(counted.clone());
         anyhow::ensure!(episode.run(&mut sim), "the receivers have not got all within {:?}", episode.length);
 
+        let bytes = counted.0.borrow();
+        let sent = |to: NodeId, data: bool| bytes.get(&(source, to, data)).copied().unwrap_or_default();
         // A packet to the group passes each link once that leads to a receiver; each receiver was sent the same.
-        let sent = |to: NodeId, data_only: bool| -> u64 {
-            let bytes = counted.0.borrow();
-            let of = |data: bool| bytes.get(&(source, to, data)).copied().unwrap_or_default();
-            of(true) + if data_only { 0 } else { of(false) }
-        };
-        let own = way(&placed, source, receivers[0])[0];
-        let to_group: BTreeSet<usize> =
-            receivers.iter().flat_map(|receiver| way(&placed, source, *receiver)).collect();
-        let multicast = sent(receivers[0], false);
-        let one_by_one = |only: Option<usize>| -> u64 {
-            let links = |receiver: &NodeId| {
-                way(&placed, source, *receiver)
-                    .into_iter()
-                    .filter(|link| only.is_none_or(|only| *link == only))
-                    .count()
-            };
-            receivers.iter().map(|receiver| sent(*receiver, true) * links(receiver) as u64).sum()
-        };
-        Ok([(multicast, one_by_one(Some(own))), (multicast * to_group.len() as u64, one_by_one(None))])
+        let multicast = sent(receivers[0], true) + sent(receivers[0], false);
+        let (mut to_group, mut on_own, mut on_all) = (BTreeSet::new(), 0, 0);
+        for receiver in receivers {
+            // Every way begins with the source's own link.
+            let way = placed.graph().way(placed.host_of(source), placed.host_of(receiver));
+            on_own += sent(receiver, true);
+            on_all += sent(receiver, true) * way.len() as u64;
+            to_group.extend(way.into_iter().map(|(link, _)| link));
+        }
+        Ok([(multicast, on_own), (multicast * to_group.len() as u64, on_all)])
     }
 }
 
@@ -107,10 +100,4 @@ impl Monitor<Node> for Counter {
         }
         Ok(())
     }
-}
-
-/// The links from one node to another.
-fn way(placed: &Placed, from: NodeId, to: NodeId) -> Vec<usize> {
-    let way = placed.graph().way(placed.host_of(from), placed.host_of(to));
-    way.into_iter().map(|(link, _)| link).collect()
 }

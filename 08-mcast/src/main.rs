@@ -3,6 +3,7 @@
 mod links;
 mod program;
 
+use simnet::lab::block_on;
 use std::process::ExitCode;
 
 /// The lab's folder.
@@ -21,8 +22,8 @@ enum Own {
 
 pub(crate) fn main() -> ExitCode {
     mcast::shell().main(|own| match own {
-        Own::Publish(publish) => publish.run(),
-        Own::Subscribe(subscribe) => subscribe.run(),
+        Own::Publish(publish) => block_on(publish.run()),
+        Own::Subscribe(subscribe) => block_on(subscribe.run()),
         Own::Links(links) => links.run(),
     })
 }

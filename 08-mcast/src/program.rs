@@ -10,16 +10,20 @@ use mcast::socket::{self, Role};
 use mcast::source::{Pace, Source};
 use mcast::stream::Parts;
 use mcast::{Node, Output};
-use simnet::Cluster;
-use simnet::lab::{block_on, fresh_seed};
+use simnet::lab::fresh_seed;
 use simnet::local::alone::{Alone, run_alone};
 use simnet::local::child::Signals;
+use simnet::local::gateway::Gateway;
 use simnet::local::node::{News, unix_us};
 use simnet::report::{UNDECIDED, say, wall_clock};
+use simnet::text::warn;
+use simnet::{Cluster, NodeId};
 use std::cell::Cell;
 use std::io::{BufRead, Write};
 use std::path::PathBuf;
+use std::pin::{Pin, pin};
 use std::process::ExitCode;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 
@@ -31,6 +35,8 @@ const MOST_WAITING: u64 = 10_000;
 const ANNOUNCEMENTS: u32 = 16;
 /// So many messages are handed over at once.
 const BATCH: usize = 256;
+/// The node that stands for the group.
+const NETWORK: NodeId = NodeId(1);
 
 /// What both programs need to know.
 #[derive(clap::Args)]
@@ -59,14 +65,23 @@ impl Common {
         u32::try_from((self.bytes() * self.recovery / 1_000 / TPDU).clamp(1, 1 << 20)).expect("it is bounded")
     }
 
-    fn alone(&self, described: String) -> Alone {
-        Alone {
-            lab: super::LAB.to_string(),
-            described,
-            epoch_us: unix_us(),
-            traces: self.trace.clone(),
-            ..Alone::default()
-        }
+    /// Runs the node until `stop` is done.
+    async fn run(
+        &self,
+        node: Node,
+        gateway: Gateway<Packet>,
+        tell: &mut dyn FnMut(News<'_, Output>),
+        stop: Pin<&mut dyn Future<Output = ()>>,
+    ) -> anyhow::Result<()> {
+        let name = if let Node::Source { .. } = node { "source" } else { "receiver" };
+        let mut cluster = Cluster::new();
+        cluster.node(name, move || node.clone());
+        cluster.outsider("network");
+        let (lab, described) = (super::LAB.to_string(), format!("a {name} of {}", self.endpoint));
+        let alone =
+            Alone { lab, described, epoch_us: unix_us(), traces: self.trace.clone(), ..Alone::default() };
+        run_alone(&cluster, alone, gateway, tell, stop).await?;
+        Ok(())
     }
 }
 
@@ -109,37 +124,21 @@ pub struct Subscribe {
 
 impl Publish {
     /// Publishes until all is sent, or until a signal comes.
-    pub fn run(&self) -> anyhow::Result<ExitCode> {
-        block_on(self.publish())
-    }
-
-    async fn publish(&self) -> anyhow::Result<ExitCode> {
-        let interface = self.common.endpoint.address()?;
+    pub async fn run(&self) -> anyhow::Result<ExitCode> {
+        let (endpoint, interface) = (&self.common.endpoint, self.common.endpoint.address()?);
         let pace = Pace {
             rate: self.common.bytes(),
             burst: (self.common.bytes() / 100).max(2 * TPDU),
             window: self.common.window(),
         };
-        let mut cluster = Cluster::new();
         let tsi = session();
-        cluster.node("source", move || Node::Source {
-            source: Box::new(
-                Source::new(tsi, interface, vec![simnet::NodeId(1)], pace).announced(ANNOUNCEMENTS),
-            ),
-            work: Work::default(),
-            sent: 0,
-        });
-        let network = cluster.outsider("network");
+        let source = Box::new(Source::new(tsi, interface, vec![NETWORK], pace).announced(ANNOUNCEMENTS));
         let mut signals = Signals::listen()?;
-        let opened = socket::open(Role::Source, interface, self.common.endpoint.group, network);
-        let (gateway, program, _) =
-            opened.with_context(|| format!("{} cannot be opened", self.common.endpoint))?;
-        simnet::text::warn(format_args!(
-            "publishes to {} from {interface}, session {tsi}",
-            self.common.endpoint
-        ));
+        let opened = socket::open(Role::Source, interface, endpoint.group, NETWORK);
+        let (gateway, program, _) = opened.with_context(|| format!("{endpoint} cannot be opened"))?;
+        warn(format_args!("publishes to {endpoint} from {interface}, session {tsi}"));
         let (left, leaves) = watch::channel(0_u64);
-        let tell = |news: News<'_, Output>| {
+        let mut tell = |news: News<'_, Output>| {
             if let News::Output(Output::Published { messages, .. }) = news {
                 left.send_modify(|left| *left += u64::from(*messages));
             }
@@ -159,8 +158,8 @@ impl Publish {
                 () = signals.arrive() => {}
             }
         };
-        let alone = self.common.alone(format!("a source of {}", self.common.endpoint));
-        run_alone(&cluster, alone, gateway, tell, stop).await?;
+        let node = Node::Source { source, work: Work::default(), sent: 0 };
+        self.common.run(node, gateway, &mut tell, pin!(stop)).await?;
         fed.take().transpose()?;
         Ok(ExitCode::SUCCESS)
     }
@@ -179,18 +178,17 @@ impl Publish {
         std::thread::Builder::new().name("messages".to_string()).spawn(move || {
             let body = move |number: u32| {
                 let mut body = Vec::with_capacity(length.max(10));
-                write!(body, "{number}")?;
+                write!(body, "{number}").expect("a vector takes everything");
                 body.resize(body.len().max(length), b'.');
-                Ok(body)
+                body
             };
-            let numbers = messages.map(|count| (0..count).map(body));
-            let bodies: Box<dyn Iterator<Item = std::io::Result<Vec<u8>>>> = match numbers {
-                Some(numbers) => Box::new(numbers),
-                None => Box::new(std::io::stdin().lock().split(b'\n')),
+            let bodies: Box<dyn Iterator<Item = Vec<u8>>> = match messages {
+                Some(count) => Box::new((0..count).map(body)),
+                None => Box::new(std::io::stdin().lock().split(b'\n').map_while(Result::ok)),
             };
             let size = if messages.is_some() { BATCH } else { 1 };
             let mut batch = Vec::with_capacity(size);
-            for body in bodies.map_while(Result::ok) {
+            for body in bodies {
                 batch.push(message(body));
                 if batch.len() == size && fill.blocking_send(std::mem::take(&mut batch)).is_err() {
                     return;
@@ -211,25 +209,17 @@ impl Publish {
 
 impl Subscribe {
     /// Subscribes until enough came, the time is over, or a signal comes.
-    pub fn run(&self) -> anyhow::Result<ExitCode> {
-        block_on(self.subscribe())
-    }
-
-    async fn subscribe(&self) -> anyhow::Result<ExitCode> {
-        let interface = self.common.endpoint.address()?;
+    pub async fn run(&self) -> anyhow::Result<ExitCode> {
+        let (endpoint, interface) = (&self.common.endpoint, self.common.endpoint.address()?);
         let patience = Patience { size: self.common.window(), ..Patience::default() };
-        let mut cluster = Cluster::new();
-        cluster.node("receiver", move || Node::Receiver(Receiver::new(vec![simnet::NodeId(1)], patience)));
-        let network = cluster.outsider("network");
         let mut signals = Signals::listen()?;
-        let opened = socket::open(Role::Receiver, interface, self.common.endpoint.group, network);
-        let (gateway, _program, refused) =
-            opened.with_context(|| format!("{} cannot be opened", self.common.endpoint))?;
-        simnet::text::warn(format_args!("subscribes to {} on {interface}", self.common.endpoint));
+        let opened = socket::open(Role::Receiver, interface, endpoint.group, NETWORK);
+        let (gateway, _program, refused) = opened.with_context(|| format!("{endpoint} cannot be opened"))?;
+        warn(format_args!("subscribes to {endpoint} on {interface}"));
         let (came, all) = watch::channel((0_u64, None::<String>));
         let first = Cell::new(None);
         let mut out = std::io::BufWriter::new(std::io::stdout());
-        let tell = |news: News<'_, Output>| match news {
+        let mut tell = |news: News<'_, Output>| match news {
             News::Output(Output::Delivered { message, .. }) if self.wants(message) => {
                 first.set(first.get().or_else(|| Some(wall_clock())));
                 let written = if self.count { Ok(()) } else { print(&mut out, message) };
@@ -239,7 +229,7 @@ impl Subscribe {
                 });
             }
             News::Output(Output::Lost { tsi, packets }) => {
-                simnet::text::warn(format_args!(
+                warn(format_args!(
                     "lost: {packets} packets of {tsi} cannot be repaired; their messages are missing here"
                 ));
             }
@@ -251,34 +241,26 @@ impl Subscribe {
             tokio::select! {
                 _ = watched.wait_for(|(count, error)| *count >= wanted || error.is_some()) => {}
                 () = signals.arrive() => {}
-                () = async { match timeout {
-                    Some(timeout) => tokio::time::sleep(timeout).await,
-                    None => std::future::pending().await,
-                }} => {}
+                () = tokio::time::sleep(timeout.unwrap_or_default()), if timeout.is_some() => {}
             }
         };
-        let alone = self.common.alone(format!("a receiver of {}", self.common.endpoint));
-        run_alone(&cluster, alone, gateway, tell, stop).await?;
+        let node = Node::Receiver(Receiver::new(vec![NETWORK], patience));
+        self.common.run(node, gateway, &mut tell, pin!(stop)).await?;
         let (count, error) = all.borrow().clone();
         if self.count {
             let took = first.get().map_or(0, |first| (wall_clock() - first).as_micros() as u64);
             let rate = count.saturating_mul(1_000_000) / took.max(1);
             say(format_args!("{count} messages, {rate} a second"))?;
         }
-        if refused.count() > 0 {
-            simnet::text::warn(format_args!(
-                "ignored: {} datagrams that were no packets of this group",
-                refused.count()
-            ));
+        let refused = refused.load(Ordering::Relaxed);
+        if refused > 0 {
+            warn(format_args!("ignored: {refused} datagrams that were no packets of this group"));
         }
         if let Some(error) = error.filter(|error| !error.contains("Broken pipe")) {
             anyhow::bail!("the output cannot be written: {error}");
         }
-        Ok(if self.messages.is_some_and(|wanted| count < wanted) {
-            ExitCode::from(UNDECIDED)
-        } else {
-            ExitCode::SUCCESS
-        })
+        let is_short = self.messages.is_some_and(|wanted| count < wanted);
+        Ok(if is_short { ExitCode::from(UNDECIDED) } else { ExitCode::SUCCESS })
     }
 
     /// As ZeroMQ's subscriptions: by the beginning of the first part.
@@ -301,9 +283,6 @@ fn print(out: &mut impl Write, message: &Parts) -> std::io::Result<()> {
 
 /// The session of this start: no two sources of a network may have the same.
 fn session() -> Tsi {
-    let random = fresh_seed().to_be_bytes();
-    Tsi {
-        gsi: random[..6].try_into().expect("six bytes"),
-        port: u16::from_be_bytes([random[6], random[7]]).max(1),
-    }
+    let [gsi @ .., high, low] = fresh_seed().to_be_bytes();
+    Tsi { gsi, port: u16::from_be_bytes([high, low]).max(1) }
 }

@@ -56,10 +56,8 @@ pub struct Rules {
     works: Vec<Work>,
     /// For each receiver and source: the number of the next message, where it is known, and whether a loss was told since the last.
     read: BTreeMap<(NodeId, Tsi), (Option<u32>, bool)>,
-    /// When a receiver may ask for a packet again.
-    quiet: BTreeMap<(NodeId, Tsi, u32), Time>,
-    /// How often a receiver has asked for a packet.
-    tries: BTreeMap<(NodeId, Tsi, u32), u32>,
+    /// When a receiver may ask for a packet again, and how often it has asked for it.
+    naks: BTreeMap<(NodeId, Tsi, u32), (Time, u32)>,
     /// The packets that receivers have asked a source for, and when each was last repaired.
     asked: BTreeSet<(Tsi, u32)>,
     repaired: BTreeMap<(Tsi, u32, NodeId), Time>,
@@ -75,8 +73,7 @@ impl Rules {
             pace,
             works,
             read: BTreeMap::new(),
-            quiet: BTreeMap::new(),
-            tries: BTreeMap::new(),
+            naks: BTreeMap::new(),
             asked: BTreeSet::new(),
             repaired: BTreeMap::new(),
             sent: BTreeMap::new(),
@@ -108,11 +105,8 @@ impl Rules {
                 let work = self.works.iter().find(|work| work.topic.as_bytes() == &*topic.0);
                 let sent = work.map(|work| work.message(number));
                 if sent.as_ref() != Some(message) {
-                    return Err(Violation::new(
-                        WHOLE,
-                        format!("{name} gets {sent:?}"),
-                        format!("{message:?}"),
-                    ));
+                    let expected = format!("{name} gets {sent:?}");
+                    return Err(Violation::new(WHOLE, expected, format!("{message:?}")));
                 }
                 let read = self.read.insert((node, *tsi), (Some(number + 1), false));
                 let (Some(next), lost) = read.unwrap_or_default() else { return Ok(()) };
@@ -142,13 +136,12 @@ impl Rules {
         match packet {
             Packet::Nak { tsi, sqns, .. } => {
                 for sqn in sqns {
-                    let asks = self.quiet.entry((from, *tsi, sqn.0)).or_insert(at);
+                    let (asks, tries) = self.naks.entry((from, *tsi, sqn.0)).or_default();
                     if at < *asks {
                         let expected = format!("{name} asks for packet {sqn} at {asks} or later");
                         return Err(Violation::new(PATIENT, expected, format!("a NAK at {at}")));
                     }
                     *asks = at + self.patience.confirmation;
-                    let tries = self.tries.entry((from, *tsi, sqn.0)).or_default();
                     *tries += 1;
                     if *tries > self.patience.tries {
                         let expected = format!("{name} tells that packet {sqn} is lost");
@@ -165,11 +158,8 @@ impl Rules {
             Packet::Rdata { tsi, sqn, .. } => {
                 if !self.asked.contains(&(*tsi, sqn.0)) {
                     let expected = format!("{name} repairs what receivers ask for");
-                    return Err(Violation::new(
-                        REPAIRS,
-                        expected,
-                        format!("packet {sqn}, which none has asked for"),
-                    ));
+                    let got = format!("packet {sqn}, which none has asked for");
+                    return Err(Violation::new(REPAIRS, expected, got));
                 }
                 // One repair is sent to each node of the group.
                 let last = self.repaired.insert((*tsi, sqn.0, to), at);
@@ -191,11 +181,8 @@ impl Rules {
                 // A wait is rounded up to whole microseconds, so no token is missing.
                 if level < cost {
                     let expected = format!("{name} waits until {cost} tokens are there");
-                    return Err(Violation::new(
-                        RATE,
-                        expected,
-                        format!("packet {sqn} at {at}, with {level}"),
-                    ));
+                    let got = format!("packet {sqn} at {at}, with {level}");
+                    return Err(Violation::new(RATE, expected, got));
                 }
                 self.sent.insert(*tsi, (*sqn, at, level - cost));
             }
@@ -206,17 +193,11 @@ impl Rules {
 
     fn delivered(&mut self, at: Time, to: NodeId, node: Option<&Node>, packet: &Packet, marks: &mut Marks) {
         let Some(tsi) = packet.tsi() else { return };
-        let session = match node {
-            Some(Node::Receiver(receiver)) => receiver.sessions().get(&tsi),
-            Some(Node::Source { .. }) => {
-                if let Packet::Nak { sqns, .. } = packet {
-                    self.asked.extend(sqns.iter().map(|sqn| (tsi, sqn.0)));
-                }
-                return;
-            }
-            None => return,
-        };
-        let Some(session) = session else { return };
+        if let (Some(Node::Source { .. }), Packet::Nak { sqns, .. }) = (node, packet) {
+            self.asked.extend(sqns.iter().map(|sqn| (tsi, sqn.0)));
+        }
+        let Some(Node::Receiver(receiver)) = node else { return };
+        let Some(session) = receiver.sessions().get(&tsi) else { return };
         match packet {
             Packet::Ncf { sqns, .. } => {
                 for sqn in sqns {
@@ -224,7 +205,7 @@ impl Rules {
                         marks.reach(situation::SUPPRESSED);
                     }
                     if session.window.lacks(*sqn) {
-                        self.quiet.insert((to, tsi, sqn.0), at + self.patience.repair);
+                        self.naks.entry((to, tsi, sqn.0)).or_default().0 = at + self.patience.repair;
                     }
                 }
             }
@@ -254,8 +235,7 @@ impl Monitor<Node> for Rules {
             }
             // A receiver that starts again has forgotten its NAKs and the messages that it has read.
             Happening::Crashed { node } => {
-                self.quiet.retain(|(receiver, ..), _| receiver != node);
-                self.tries.retain(|(receiver, ..), _| receiver != node);
+                self.naks.retain(|(receiver, ..), _| receiver != node);
                 self.read.retain(|(receiver, _), _| receiver != node);
                 Ok(())
             }

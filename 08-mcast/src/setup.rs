@@ -3,14 +3,14 @@
 use crate::node::{Node, Output, Work};
 use crate::packet::{Packet, Tsi};
 use crate::receive_window::Patience;
-use crate::receiver::Receiver;
+use crate::receiver::{Receiver, Session};
 use crate::rules::{GIVES_UP, Rules};
 use crate::serial::Sqn;
 use crate::source::{Pace, Source};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::delay::Micros;
-use simnet::lab::{Bounds, Latencies, Outputs, Progress, Setup, in_range};
+use simnet::lab::{Bounds, Latencies, Outputs, Progress, Setup, facts, in_range};
 use simnet::local::transport::TransportKind;
 use simnet::random::Purpose;
 use simnet::swarm::Storm;
@@ -99,6 +99,14 @@ impl Roles {
         Patience { back_off: self.back_off.into(), size: self.window, ..Patience::default() }
     }
 
+    /// The receivers that are up.
+    fn receivers_up<'a>(&self, sim: &'a Sim<Node>) -> impl Iterator<Item = &'a Receiver> {
+        self.receivers().filter_map(|node| match sim.process(node)? {
+            Node::Receiver(receiver) => Some(receiver),
+            Node::Source { .. } => None,
+        })
+    }
+
     /// Whether each receiver that is up has read, or was told as lost, all that each source has sent.
     fn has_read_all(&self, sim: &Sim<Node>) -> bool {
         self.sources().all(|source| {
@@ -106,16 +114,11 @@ impl Roles {
                 Output::Published { sqn, .. } if told.node == source => Some(sqn),
                 _ => None,
             });
-            let has_all = |node| match sim.process(node) {
-                Some(Node::Receiver(receiver)) => {
-                    receiver.sessions().get(&Roles::tsi(source)).is_some_and(|session| {
-                        session.window.is_complete()
-                            && newest.is_none_or(|newest| session.window.next().ahead_of(newest) > 0)
-                    })
-                }
-                _ => true,
-            };
-            self.receivers().all(has_all)
+            self.receivers_up(sim).all(|receiver| {
+                receiver.sessions().get(&Roles::tsi(source)).is_some_and(|Session { window, .. }| {
+                    window.is_complete() && newest.is_none_or(|newest| window.next().ahead_of(newest) > 0)
+                })
+            })
         })
     }
 
@@ -244,14 +247,9 @@ impl Setup for Roles {
         // Receivers that lack the same packet take turns: each of them asks as often as it may.
         let Patience { back_off, confirmation, repair, tries, .. } = self.patience();
         let within = 2 * (back_off + confirmation + repair) * tries * self.receivers.max(1);
-        sim.must_reach(GIVES_UP, within, |sim| {
-            self.receivers().all(|node| match sim.process(node) {
-                Some(Node::Receiver(receiver)) => {
-                    receiver.sessions().values().all(|session| session.window.is_complete())
-                }
-                _ => true,
-            })
-        });
+        let lacks_none =
+            |receiver: &Receiver| receiver.sessions().values().all(|session| session.window.is_complete());
+        sim.must_reach(GIVES_UP, within, |sim| self.receivers_up(sim).all(lacks_none));
         sim.end(lost);
     }
 
@@ -307,22 +305,16 @@ impl Setup for Roles {
         told: &Outputs<Self>,
         _process: &dyn Fn(NodeId) -> Option<&'a Node>,
     ) -> Map<String, Value> {
-        let count = |receiver: NodeId, is: &dyn Fn(&Output) -> Option<u32>| -> u64 {
-            told.iter()
-                .filter(|told| told.node == receiver)
-                .filter_map(|told| is(&told.output))
-                .map(u64::from)
-                .sum()
-        };
-        let sent = u64::from(self.messages) * u64::from(self.sources);
-        let mut outcome = Map::new();
-        outcome.insert("messages".to_string(), json!(sent));
+        let mut outcome = facts([("messages", json!(u64::from(self.messages) * u64::from(self.sources)))]);
         for (number, receiver) in (1..).zip(self.receivers()) {
-            let got = count(receiver, &|output| matches!(output, Output::Delivered { .. }).then_some(1));
-            let lost = count(receiver, &|output| match output {
-                Output::Lost { packets, .. } => Some(*packets),
-                _ => None,
-            });
+            let (mut got, mut lost) = (0_u64, 0);
+            for told in told.iter().filter(|told| told.node == receiver) {
+                match told.output {
+                    Output::Delivered { .. } => got += 1,
+                    Output::Lost { packets, .. } => lost += u64::from(packets),
+                    _ => {}
+                }
+            }
             let lost = if lost > 0 { format!(", {lost} packets lost for good") } else { String::new() };
             outcome.insert(format!("r{number}"), json!(format!("got {got}{lost}")));
         }

@@ -30,17 +30,6 @@ pub enum Role {
     Receiver,
 }
 
-/// Counts the datagrams that were no packets for this group.
-#[derive(Clone, Debug, Default)]
-pub struct Refused(Arc<AtomicU64>);
-
-impl Refused {
-    /// How many datagrams.
-    pub fn count(&self) -> u64 {
-        self.0.load(Ordering::Relaxed)
-    }
-}
-
 fn udp(address: SocketAddrV4) -> io::Result<Socket> {
     let socket = Socket::new(Domain::IPV4, Type::DGRAM, Some(Protocol::UDP))?;
     socket.set_reuse_address(true)?;
@@ -54,7 +43,7 @@ fn udp(address: SocketAddrV4) -> io::Result<Socket> {
 
 /// Opens the sockets of a node whose interface has the address `interface`. `network` is the node that stands for the group.
 ///
-/// The returned sender takes the messages of the node's own program.
+/// The returned sender takes the messages of the node's own program. The counter has the datagrams that were no packets for this group.
 ///
 /// # Errors
 /// When the system refuses a socket.
@@ -63,7 +52,7 @@ pub fn open(
     interface: Ipv4Addr,
     group: SocketAddrV4,
     network: NodeId,
-) -> io::Result<(Gateway<Packet>, mpsc::Sender<Packet>, Refused)> {
+) -> io::Result<(Gateway<Packet>, mpsc::Sender<Packet>, Arc<AtomicU64>)> {
     let sender = udp(SocketAddrV4::new(interface, 0))?;
     sender.set_multicast_if_v4(&interface)?;
     sender.set_multicast_loop_v4(true)?;
@@ -98,7 +87,7 @@ pub fn open(
             let _ = sender.send_to(&bytes, (address, port));
         }
     });
-    let (refused, sends) = (Refused::default(), requests.clone());
+    let (refused, sends) = (Arc::new(AtomicU64::new(0)), requests.clone());
     let counts = refused.clone();
     tokio::spawn(async move {
         let mut room = vec![0; LONGEST];
@@ -106,7 +95,7 @@ pub fn open(
             // An error belongs to one datagram, such as one that no socket took; the next may be well.
             let Ok((length, from)) = hears.recv_from(&mut room).await else { continue };
             let Ok(packet) = wire::decode(&room[..length], port) else {
-                counts.0.fetch_add(1, Ordering::Relaxed);
+                counts.fetch_add(1, Ordering::Relaxed);
                 continue;
             };
             if let (Some(tsi), SocketAddr::V4(from), Packet::Odata { .. }) = (packet.tsi(), from, &packet) {

@@ -36,15 +36,6 @@ enum Known {
     Session(SessionId),
 }
 
-/// The state of the connection.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Link {
-    /// The server has not answered the handshake.
-    Opening,
-    /// The server has answered it.
-    Open,
-}
-
 /// A client.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Client<P = Program> {
@@ -64,14 +55,15 @@ pub struct Client<P = Program> {
     asked: Option<(i32, Request)>,
     /// Whether the program waits for a time.
     pausing: bool,
-    link: Link,
+    /// Whether the server has answered the handshake of the connection.
+    is_open: bool,
     /// Which of its node's clients this is.
     number: u8,
     connection: u64,
     sent: u64,
     received: u64,
-    /// How many messages it has sent in its life.
-    messages: u32,
+    /// How many requests it has sent in its life.
+    pub(crate) messages: u32,
     heard_us: u64,
     session: Option<Granted>,
     seen: Zxid,
@@ -93,7 +85,7 @@ impl<P: Script> Client<P> {
             events: Vec::new(),
             asked: None,
             pausing: false,
-            link: Link::Opening,
+            is_open: false,
             number: 0,
             connection: 0,
             sent: 0,
@@ -129,14 +121,9 @@ impl<P: Script> Client<P> {
         // A number that neither an earlier life of this node has used nor another client on it.
         let count = ctx.now().as_micros().max((self.connection & COUNT) + 1);
         self.connection = u64::from(self.number) << COUNT.count_ones() | count;
-        (self.link, self.sent, self.received) = (Link::Opening, 0, 0);
+        (self.is_open, self.sent, self.received) = (false, 0, 0);
         self.heard_us = ctx.now().as_micros();
-        let (session, password) = match &self.session {
-            Some(granted) => (granted.session, granted.password.to_vec()),
-            None => (0, Vec::new()),
-        };
-        let timeout_ms = i32::try_from(self.timeout.as_millis()).unwrap_or(i32::MAX);
-        let handshake = Handshake { seen: self.seen, timeout_ms, session, password };
+        let handshake = Handshake::new(self.seen, self.timeout, self.session.as_ref());
         ctx.send(self.server, Message::Open { connection: self.connection, address: None, handshake });
         ctx.set_timer(Timer::Check, self.timeout / 3);
     }
@@ -157,7 +144,7 @@ impl<P: Script> Client<P> {
             self.lose(ctx);
             return;
         }
-        if self.link == Link::Open {
+        if self.is_open {
             self.send(0, Request::Ping, ctx);
         }
         ctx.set_timer(Timer::Check, self.timeout / 3);
@@ -176,9 +163,7 @@ impl<P: Script> Client<P> {
     #[allow(clippy::collapsible_match, reason = "to ask for the place of a message changes the client")]
     pub fn receive(&mut self, message: Message, ctx: &mut Ctx<'_>) {
         match message {
-            Message::Opened { connection, granted }
-                if connection == self.connection && self.link == Link::Opening =>
-            {
+            Message::Opened { connection, granted } if connection == self.connection && !self.is_open => {
                 self.opened(granted, ctx);
             }
             Message::Answer { connection, place, xid, zxid, result }
@@ -205,7 +190,7 @@ impl<P: Script> Client<P> {
         if place > self.received {
             self.lose(ctx);
         }
-        let next = place == self.received && self.link == Link::Open;
+        let next = place == self.received && self.is_open;
         if next {
             self.received += 1;
             self.heard_us = ctx.now().as_micros();
@@ -223,10 +208,10 @@ impl<P: Script> Client<P> {
             self.begin_again(ctx);
             return self.connect(ctx);
         };
-        self.link = Link::Open;
+        self.is_open = true;
         self.session = Some(granted);
-        let had = Remembered { seen: self.seen, ..self.watches.clone() };
-        if had != (Remembered { seen: self.seen, ..Remembered::default() }) {
+        if self.watches != Remembered::default() {
+            let had = Remembered { seen: self.seen, ..self.watches.clone() };
             self.send(0, Request::SetWatches(had), ctx);
         }
         if let Some((xid, request)) = self.asked.clone() {
@@ -268,10 +253,10 @@ impl<P: Script> Client<P> {
 
     /// Runs the program as far as it comes.
     fn go_on(&mut self, ctx: &mut Ctx<'_>) {
-        if self.link != Link::Open {
+        if !self.is_open {
             return;
         }
-        loop {
+        let end = loop {
             let (program, name, round) = (self.program.clone(), self.name.clone(), self.round);
             let mut playback = Playback { client: self, ctx, place: 0 };
             match program.run(&name, round, &mut playback) {
@@ -280,19 +265,13 @@ impl<P: Script> Client<P> {
                     self.round += 1;
                     self.begin_again(ctx);
                 }
-                Ok(true) => {
-                    return if !self.known.contains(&Known::Told(Output::Done)) {
-                        self.known.push(Known::Told(Output::Done));
-                        ctx.output(Output::Done);
-                    };
-                }
-                Err(Stop::Error(error)) => {
-                    return if !self.known.contains(&Known::Told(Output::Failed(error))) {
-                        self.known.push(Known::Told(Output::Failed(error)));
-                        ctx.output(Output::Failed(error));
-                    };
-                }
+                Ok(true) => break Output::Done,
+                Err(Stop::Error(error)) => break Output::Failed(error),
             }
+        };
+        if !self.known.contains(&Known::Told(end.clone())) {
+            self.known.push(Known::Told(end.clone()));
+            ctx.output(end);
         }
     }
 
@@ -316,14 +295,9 @@ impl<P: Script> Client<P> {
         Some(match &self.asked {
             Some((_, request)) => format!("the answer to {}", request.name()),
             None if self.pausing => "the end of a pause".to_string(),
-            None if self.link == Link::Opening => "a session".to_string(),
+            None if !self.is_open => "a session".to_string(),
             None => "a watch".to_string(),
         })
-    }
-
-    /// How many requests it has sent since it started.
-    pub fn messages(&self) -> u32 {
-        self.messages
     }
 
     /// The client's program.

@@ -6,6 +6,7 @@
 use crate::error::Error;
 use crate::request::{Change, Event, Operation, Request, Response, SessionId, Zxid};
 use serde::{Deserialize, Serialize};
+use std::time::Duration;
 
 /// The first message of a client: it asks for a new session, or goes on with one that it has.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -18,6 +19,15 @@ pub struct Handshake {
     pub session: SessionId,
     /// The password that the server gave the client when the session began.
     pub password: Vec<u8>,
+}
+
+impl Handshake {
+    /// The handshake of a client that has seen this transaction, and goes on with `session` if it has one.
+    pub fn new(seen: Zxid, timeout: Duration, session: Option<&Granted>) -> Self {
+        let timeout_ms = i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX);
+        let (session, password) = session.map(|had| (had.session, had.password.to_vec())).unwrap_or_default();
+        Handshake { seen, timeout_ms, session, password }
+    }
 }
 
 /// A session that the server grants.

@@ -153,20 +153,18 @@ pub struct Remembered {
 impl Remembered {
     /// Records the watch of a request that was answered.
     pub fn note(&mut self, request: &Request, there: bool) {
-        match request {
-            Request::Exists { path, watch: true } if !there => self.missing.push(path.clone()),
-            Request::Exists { path, watch: true } | Request::GetData { path, watch: true } if there => {
-                self.data.push(path.clone());
+        let (list, path) = match request {
+            Request::Exists { path, watch: true } if !there => (&mut self.missing, path),
+            _ if !there => return,
+            Request::Exists { path, watch: true } | Request::GetData { path, watch: true } => {
+                (&mut self.data, path)
             }
-            Request::GetChildren { path, watch: true, .. } if there => self.children.push(path.clone()),
-            Request::AddWatch { path, mode: WatchMode::Persistent } if there => {
-                self.persistent.push(path.clone())
-            }
-            Request::AddWatch { path, mode: WatchMode::Recursive } if there => {
-                self.recursive.push(path.clone())
-            }
-            _ => {}
-        }
+            Request::GetChildren { path, watch: true, .. } => (&mut self.children, path),
+            Request::AddWatch { path, mode: WatchMode::Persistent } => (&mut self.persistent, path),
+            Request::AddWatch { path, mode: WatchMode::Recursive } => (&mut self.recursive, path),
+            _ => return,
+        };
+        list.push(path.clone());
     }
 
     /// A watch on `path` has fired: those that fire once are used up.

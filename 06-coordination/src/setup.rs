@@ -89,6 +89,22 @@ impl Roles {
         }
     }
 
+    /// The roles of clients: the name of each, its number, and its work in words.
+    fn counts(&self) -> [(&'static str, u32, &'static str); 10] {
+        [
+            ("sessions", self.sessions, "with a session of its own"),
+            ("barrier", self.barrier, "at a barrier"),
+            ("together", self.together, "that also leave it together"),
+            ("original", self.original, "at the barrier with the races"),
+            ("writers", self.writers, "for a lock"),
+            ("readers", self.readers, "to share it"),
+            ("queue", self.queue, "at a queue"),
+            ("members", self.members, "in a group"),
+            ("setters", self.setters, "that change a configuration"),
+            ("followers", self.followers, "that follow it"),
+        ]
+    }
+
     /// The clients, with their programs.
     fn clients_of(&self) -> Vec<(String, Program)> {
         let mut clients = Vec::new();
@@ -109,30 +125,16 @@ impl Roles {
         add('f', self.followers, &|_| Program::Follow(self.rounds));
         clients
     }
-
-    /// The clients whose programs end: all but those that take items out of the queue.
-    fn ending(&self) -> Vec<NodeId> {
-        let clients = (2..).map(NodeId).zip(self.clients_of());
-        clients.filter(|(_, (_, program))| !matches!(program, Program::Take)).map(|(id, _)| id).collect()
-    }
 }
 
 impl fmt::Display for Roles {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let counts = [
-            (self.sessions, "with a session of its own"),
-            (self.barrier, "at a barrier"),
-            (self.together, "that also leave it together"),
-            (self.original, "at the barrier with the races"),
-            (self.writers, "for a lock"),
-            (self.readers, "to share it"),
-            (2 * self.queue, "at a queue"),
-            (self.members, "in a group"),
-            (self.setters, "that change a configuration"),
-            (self.followers, "that follow it"),
-        ];
-        let present = counts.iter().filter(|(count, _)| *count > 0);
-        let parts: Vec<String> = present.map(|(count, what)| format!("{count} {what}")).collect();
+        let parts =
+            self.counts().into_iter().filter(|(_, count, _)| *count > 0).map(|(role, count, what)| {
+                // The queue's clients come in pairs.
+                format!("{} {what}", if role == "queue" { 2 * count } else { count })
+            });
+        let parts: Vec<String> = parts.collect();
         write!(f, "a server; clients: {}; sessions of {}", parts.join(", "), self.timeout)
     }
 }
@@ -156,25 +158,13 @@ impl Setup for Roles {
     });
 
     fn check(&self) -> Result<(), String> {
-        let counts = [
-            ("sessions", self.sessions),
-            ("barrier", self.barrier),
-            ("together", self.together),
-            ("original", self.original),
-            ("writers", self.writers),
-            ("readers", self.readers),
-            ("queue", self.queue),
-            ("members", self.members),
-            ("setters", self.setters),
-            ("followers", self.followers),
-        ];
         if self.followers > 0 && self.setters == 0 {
             return Err(format!("setters must be 1–1000 for {} followers, got 0", self.followers));
         }
         if [self.barrier, self.together, self.original].iter().filter(|clients| **clients > 0).count() > 1 {
             return Err("barrier, together and original use the same barrier: set one of them".to_string());
         }
-        in_range(&counts.map(|(name, count)| (name, count.into(), 0..=1_000)))?;
+        in_range(&self.counts().map(|(name, count, _)| (name, count.into(), 0..=1_000)))?;
         in_range(&[
             ("rounds", self.rounds.into(), 1..=100_000),
             ("tick in microseconds", self.tick.0, 1_000..=3_600_000_000),
@@ -191,15 +181,8 @@ impl Setup for Roles {
         cluster.node("store", || Node::Store(Store::default()));
         let timeout = Duration::from(self.timeout);
         for (name, program) in self.clients_of() {
-            cluster.node(name.clone(), move || {
-                Node::Client(Box::new(Client::new(
-                    name.clone(),
-                    SERVER,
-                    Some(STORE),
-                    timeout,
-                    program.clone(),
-                )))
-            });
+            let client = Client::new(name.clone(), SERVER, Some(STORE), timeout, program);
+            cluster.node(name, move || Node::Client(Box::new(client.clone())));
         }
         cluster
     }
@@ -274,7 +257,7 @@ impl Setup for Roles {
             true => progress.of_this_life(*node).any(|output| *output == Output::Done),
             false => has_begun(*node),
         };
-        taken.len() >= (self.queue * self.rounds) as usize && self.ending().iter().all(ended)
+        taken.len() >= (self.queue * self.rounds) as usize && self.clients().iter().all(ended)
     }
 
     fn outcome<'a>(
@@ -309,8 +292,10 @@ impl Setup for Roles {
         facts
     }
 
+    /// The clients whose programs end: all but those that take items out of the queue.
     fn clients(&self) -> Vec<NodeId> {
-        self.ending()
+        let clients = (2..).map(NodeId).zip(self.clients_of());
+        clients.filter(|(_, (_, program))| !matches!(program, Program::Take)).map(|(id, _)| id).collect()
     }
 
     fn is_answer(output: &Output) -> bool {
@@ -329,7 +314,7 @@ impl Setup for Roles {
 
     fn is_within(&self, node: &Node) -> bool {
         match node {
-            Node::Client(client) => client.messages() <= 12,
+            Node::Client(client) => client.messages <= 12,
             Node::Server(_) | Node::Store(_) => true,
         }
     }

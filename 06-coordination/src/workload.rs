@@ -42,12 +42,8 @@ pub enum Program {
 /// How long a client's simulated work takes.
 const WORK: Duration = Duration::from_millis(5);
 
-impl Program {
-    /// One round of the program, by the client of this name. Returns whether it was the last one.
-    ///
-    /// # Errors
-    /// [`Stop::NotYet`], or what a recipe could not handle.
-    pub fn run(&self, name: &str, round: u32, zk: &mut dyn Zk) -> Step<bool> {
+impl Script for Program {
+    fn run(&self, name: &str, round: u32, zk: &mut dyn Zk) -> Step<bool> {
         match self {
             Program::Session(path, data) => session(zk, path, data)?,
             Program::Barrier(size) | Program::Together(size) => {
@@ -68,12 +64,8 @@ impl Program {
                 zk.tell(Output::Passed);
             }
             Program::Driver(size) => original::drive(zk, "/barrier", *size)?,
-            Program::Lock(rounds) => {
-                hold(zk, Access::Exclusive)?;
-                return Ok(round + 1 >= *rounds);
-            }
-            Program::Read(rounds) => {
-                hold(zk, Access::Shared)?;
+            Program::Lock(rounds) | Program::Read(rounds) => {
+                hold(zk, if let Program::Lock(_) = self { Access::Exclusive } else { Access::Shared })?;
                 return Ok(round + 1 >= *rounds);
             }
             Program::Offer(items) => {
@@ -117,12 +109,6 @@ impl Program {
             })?,
         }
         Ok(true)
-    }
-}
-
-impl Script for Program {
-    fn run(&self, name: &str, round: u32, zk: &mut dyn Zk) -> Step<bool> {
-        Program::run(self, name, round, zk)
     }
 }
 

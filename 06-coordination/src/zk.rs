@@ -101,7 +101,7 @@ impl dyn Zk + '_ {
     /// When the server refuses for another reason than that it exists.
     pub fn ensure(&mut self, path: &str) -> Step<()> {
         let ends = path.match_indices('/').map(|(slash, _)| slash).skip(1).chain([path.len()]);
-        for end in ends.collect::<Vec<_>>() {
+        for end in ends {
             loop {
                 match self.create(&path[..end], b"", Kind::Persistent, false) {
                     Ok(_) | Err(Stop::Error(Error::NodeExists)) => break,

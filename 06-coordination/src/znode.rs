@@ -22,10 +22,6 @@ pub enum Life {
 
 /// A node of the tree.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[allow(
-    clippy::box_collection,
-    reason = "there are many nodes, and few with a list: one pointer is shorter than a list"
-)]
 pub struct Znode {
     /// Its data.
     #[serde(with = "serde_bytes")]

@@ -4,7 +4,9 @@ use crate::front::remote::Remote;
 use crate::front::shell;
 use crate::node::Output;
 use crate::workload::Program;
+use crate::zk::Script;
 use clap::Args;
+use simnet::local::peers::Host;
 use std::io::IsTerminal;
 use std::time::Duration;
 
@@ -24,11 +26,8 @@ pub struct Server {
 
 impl Server {
     fn connect(&self, name: &str) -> anyhow::Result<Remote> {
-        let address = self.address.trim_matches(['[', ']']);
-        let place = match address.contains(':') {
-            true => format!("[{address}]:{}", self.port),
-            false => format!("{address}:{}", self.port),
-        };
+        let place =
+            Host { name: self.address.trim_matches(['[', ']']).to_string(), port: self.port }.to_string();
         let name = name.to_string();
         let tell = move |output: &Output| simnet::text::say(format!("{name}: {}", in_words(output)));
         Remote::connect(&place, Duration::from_millis(self.timeout), tell).map_err(|error| {

@@ -8,7 +8,6 @@ use crate::request::{Change, Request};
 use simnet::NodeId;
 use simnet::local::clients::{self, Clients, Conversation, Limits};
 use simnet::local::gateway::Gateway;
-use std::collections::BTreeSet;
 use std::marker::PhantomData;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -20,80 +19,62 @@ use tokio::sync::mpsc;
 const LIST: usize = 32 << 20;
 
 /// The state that both directions of the connections share.
-#[derive(Default)]
-struct Known {
-    /// Connections of old clients, which know nothing of read-only servers: the answer to their handshake is shorter.
-    old: BTreeSet<u64>,
-    traffic: Traffic,
-}
-
-/// It is shared by the conversations and the answers.
 #[derive(Clone, Default)]
-struct Shared(Arc<Mutex<Known>>);
+struct Shared(Arc<Mutex<Traffic>>);
 
 impl Shared {
-    fn lock(&self) -> MutexGuard<'_, Known> {
+    fn lock(&self) -> MutexGuard<'_, Traffic> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Takes connections from `listener`, at most `most` from one address; 0 is any number. `clients` is the node that stands for them. Messages that are
 /// sent by the returned sender come from that node, too.
-pub fn open(
-    listener: TcpListener,
-    clients: NodeId,
-    most: usize,
-) -> (Gateway<Message>, mpsc::Sender<Message>) {
-    open_for(listener, clients, most, Some)
-}
-
-/// The same for a process with other messages, `M`. `read` finds those for clients among them.
-pub fn open_for<M: From<Message> + Send + 'static>(
+///
+/// The process has messages of its own, `M`: `read` finds those for clients among them.
+pub fn open<M: From<Message> + Send + 'static>(
     listener: TcpListener,
     clients: NodeId,
     most: usize,
     read: impl Fn(M) -> Option<Message> + Send + 'static,
 ) -> (Gateway<M>, mpsc::Sender<M>) {
     let shared = Shared::default();
-    let known = shared.clone();
+    let traffic = shared.clone();
     let limits = Limits { from_one_address: most, ..Limits::default() };
     let begin = move |connection, address: std::net::SocketAddr| {
-        shared.lock().traffic.open(connection, address);
+        shared.lock().open(connection, address);
         Talk {
             connection,
             // A socket for both families names an IPv4 client ::ffff:a.b.c.d, and rights name it a.b.c.d.
             address: address.ip().to_canonical(),
             said: Said::Nothing,
-            known: shared.clone(),
+            traffic: shared.clone(),
             messages: PhantomData,
         }
     };
     clients::open(listener, clients, limits, begin, move |clients, message| {
         if let Some(message) = read(message) {
-            answer(clients, message, &known);
+            answer(clients, message, &traffic);
         }
     })
 }
 
-fn answer(clients: &Clients, message: Message, known: &Shared) {
+fn answer(clients: &Clients, message: Message, traffic: &Shared) {
     match message {
         Message::Opened { connection, granted } => {
-            let mut known = known.lock();
-            let knows_read_only = !known.old.remove(&connection);
-            known.traffic.granted(connection, granted.as_ref());
-            drop(known);
+            let knows_read_only = traffic.lock().granted(connection, granted.as_ref());
             clients.answer(connection, |to| wire::write_granted(granted.as_ref(), knows_read_only, to));
         }
         Message::Answer { connection, xid, zxid, result, .. } => {
-            known.lock().traffic.answered(connection, zxid);
+            traffic.lock().answered(connection, zxid);
             clients.answer(connection, |to| wire::write_answer(xid, zxid, &result, to));
         }
         Message::Notify { connection, event, .. } => {
-            known.lock().traffic.told(connection);
+            traffic.lock().told(connection);
             clients.tell(connection, |to| wire::write_event(&event, to));
         }
         Message::Inspected { connection, text } => {
-            let text = known.lock().traffic.complete(connection, text);
+            let text = traffic.lock().complete(connection, text);
             clients.answer(connection, |to| to.extend_from_slice(text.as_bytes()));
             clients.end(connection);
         }
@@ -112,7 +93,7 @@ struct Talk<M> {
     connection: u64,
     address: IpAddr,
     said: Said,
-    known: Shared,
+    traffic: Shared,
     messages: PhantomData<fn() -> M>,
 }
 
@@ -138,7 +119,7 @@ impl<M: From<Message> + Send + 'static> Conversation for Talk<M> {
             && inspect::WORDS.contains(&word)
         {
             self.said = Said::Word;
-            self.known.lock().traffic.inspected(connection, word);
+            self.traffic.lock().inspected(connection, word);
             let question = Message::Inspect { connection, word: word.to_string() };
             return Ok(Some(clients::Request::new(4, question.into()).with_answer(LIST)));
         }
@@ -154,18 +135,13 @@ impl<M: From<Message> + Send + 'static> Conversation for Talk<M> {
                     wire::read_request(body).map_err(|_| "a request has no number".to_string())?;
                 let (answer, asked) = (longest_answer(&request, length), *place);
                 *place += 1;
-                self.known.lock().traffic.asked(connection, request.name(), xid);
+                self.traffic.lock().asked(connection, request.name(), xid);
                 (Message::Ask { connection, place: asked, xid, request }, answer)
             }
             _ => {
                 let (handshake, knows_read_only) = wire::read_handshake(body)
                     .map_err(|_| "its first message is no handshake of ZooKeeper's protocol".to_string())?;
-                let mut known = self.known.lock();
-                known.traffic.asked(connection, "SESS", 0);
-                if !knows_read_only {
-                    known.old.insert(connection);
-                }
-                drop(known);
+                self.traffic.lock().greeted(connection, knows_read_only);
                 self.said = Said::Requests(0);
                 (Message::Open { connection, address: Some(self.address.to_string()), handshake }, 64)
             }
@@ -174,10 +150,7 @@ impl<M: From<Message> + Send + 'static> Conversation for Talk<M> {
     }
 
     fn gone(self) -> Option<M> {
-        let mut known = self.known.lock();
-        known.old.remove(&self.connection);
-        known.traffic.end(self.connection);
-        drop(known);
+        self.traffic.lock().end(self.connection);
         Some(Message::Gone { connection: self.connection }.into())
     }
 }

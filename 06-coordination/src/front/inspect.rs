@@ -1,7 +1,7 @@
 //! Answers to operators' questions of four letters: `ruok`, `srvr`, `mntr`, … Given whole.
 
 use crate::server::Server;
-use std::fmt::Write;
+use std::env::consts::{ARCH, OS};
 
 /// The version of ZooKeeper that this server follows: clients decide by it what they may ask for.
 pub const VERSION: &str = "3.8.4";
@@ -17,77 +17,61 @@ const LONGEST: usize = 4 << 20;
 
 /// The answer to a word. `mode` is the server's role in an ensemble.
 pub fn answer(server: &Server, word: &str, mode: &str) -> String {
-    let mut text = String::new();
-    let nodes = server.tree.nodes();
-    let zxid = server.tree.zxid();
+    let (nodes, sessions, zxid) = (server.tree.nodes(), server.tree.sessions(), server.tree.zxid());
     let (clients, sent, received) = (server.clients.len(), server.sent, server.received);
     let watches: usize = server.watches.by_path().map(|(_, links)| links.len()).sum();
-    let _ = match word {
-        "ruok" => write!(text, "imok"),
-        "isro" => write!(text, "rw"),
-        "envi" => writeln!(
-            text,
-            "Environment:\nzookeeper.version={VERSION}-simnet, built on {BUILT}\nhost.name=localhost\nos.name={}\nos.arch={}",
-            std::env::consts::OS,
-            std::env::consts::ARCH
+    let mut text = match word {
+        "ruok" => "imok".to_string(),
+        "isro" => "rw".to_string(),
+        "envi" => format!(
+            "Environment:\nzookeeper.version={VERSION}-simnet, built on {BUILT}\nhost.name=localhost\nos.name={OS}\nos.arch={ARCH}\n"
         ),
-        "srvr" | "stat" => {
-            let _ = writeln!(text, "Zookeeper version: {VERSION}-simnet, built on {BUILT}");
-            if word == "stat" {
-                let _ = writeln!(text, "Clients:\n");
-            }
-            writeln!(
-                text,
-                "Latency min/avg/max: 0/0.0/0\nReceived: {received}\nSent: {sent}\nConnections: {clients}\n\
-                 Outstanding: 0\nZxid: 0x{zxid:x}\nMode: {mode}\nNode count: {}",
-                nodes.len()
-            )
-        }
-        "mntr" => writeln!(
-            text,
+        "srvr" | "stat" => format!(
+            "Zookeeper version: {VERSION}-simnet, built on {BUILT}\n{}\
+             Latency min/avg/max: 0/0.0/0\nReceived: {received}\nSent: {sent}\nConnections: {clients}\n\
+             Outstanding: 0\nZxid: 0x{zxid:x}\nMode: {mode}\nNode count: {}\n",
+            if word == "stat" { "Clients:\n\n" } else { "" },
+            nodes.len()
+        ),
+        "mntr" => format!(
             "zk_version\t{VERSION}-simnet, built on {BUILT}\nzk_server_state\t{mode}\nzk_packets_received\t{received}\n\
              zk_packets_sent\t{sent}\nzk_num_alive_connections\t{clients}\nzk_outstanding_requests\t0\n\
              zk_znode_count\t{}\nzk_watch_count\t{watches}\nzk_ephemerals_count\t{}\nzk_global_sessions\t{}\n\
-             zk_approximate_data_size\t{}",
+             zk_approximate_data_size\t{}\n",
             nodes.len(),
-            server.tree.sessions().values().map(|session| session.ephemerals.len()).sum::<usize>(),
-            server.tree.sessions().len(),
+            sessions.values().map(|session| session.ephemerals.len()).sum::<usize>(),
+            sessions.len(),
             nodes.size()
         ),
-        "conf" => writeln!(text, "{}", server.settings()),
+        "conf" => format!("{}\n", server.settings()),
         // The process that has the sockets adds the clients.
-        "cons" => writeln!(text),
+        "cons" => "\n".to_string(),
         "dump" => {
-            let sessions = server.tree.sessions();
-            let _ = writeln!(text, "Sessions with Ephemerals ({}):", sessions.len());
+            let mut text = format!("Sessions with Ephemerals ({}):\n", sessions.len());
             for (id, session) in sessions {
-                let _ = writeln!(text, "0x{id:x}:");
-                for path in &session.ephemerals {
-                    let _ = writeln!(text, "\t{path}");
-                }
+                text += &format!("0x{id:x}:\n");
+                text.extend(session.ephemerals.iter().map(|path| format!("\t{path}\n")));
             }
-            Ok(())
+            text
         }
-        "wchs" => writeln!(
-            text,
-            "{clients} connections watching {} paths\nTotal watches:{watches}",
+        "wchs" => format!(
+            "{clients} connections watching {} paths\nTotal watches:{watches}\n",
             server.watches.by_path().len()
         ),
         "wchc" | "wchp" => {
-            let session =
-                |link: &crate::server::Link| server.clients.get(link).map_or(0, |client| client.session);
+            let mut text = String::new();
             for (path, links) in server.watches.by_path() {
                 for link in &links {
-                    let session = session(link);
-                    let _ = match word {
-                        "wchp" => writeln!(text, "{path}\n\t0x{session:x}"),
-                        _ => writeln!(text, "0x{session:x}\n\t{path}"),
+                    let session = server.clients.get(link).map_or(0, |client| client.session);
+                    text += &match word {
+                        "wchp" => format!("{path}\n\t0x{session:x}\n"),
+                        _ => format!("0x{session:x}\n\t{path}\n"),
                     };
                 }
             }
-            Ok(())
+            text
         }
-        _ => write!(text, "{word} is not executed because it is not in the whitelist."),
+        _ => format!("{word} is not executed because it is not in the whitelist."),
     };
     if text.len() > LONGEST {
         let end = (0..=LONGEST).rev().find(|end| text.is_char_boundary(*end)).unwrap_or(0);

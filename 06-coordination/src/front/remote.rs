@@ -6,7 +6,6 @@ use crate::message::{Granted, Handshake};
 use crate::node::Output;
 use crate::request::{Change, Event, Remembered, Request, Response, SessionId, Zxid};
 use crate::zk::{Step, Stop, Zk};
-use std::collections::VecDeque;
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, TcpStream, ToSocketAddrs};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
@@ -25,7 +24,7 @@ pub struct Remote {
     seen: Zxid,
     xid: i32,
     watches: Remembered,
-    events: VecDeque<Event>,
+    events: Vec<Event>,
     connection: Option<Connection>,
     tell: Box<dyn FnMut(&Output) + Send>,
 }
@@ -60,7 +59,7 @@ impl Remote {
             seen: 0,
             xid: 0,
             watches: Remembered::default(),
-            events: VecDeque::new(),
+            events: Vec::new(),
             connection: None,
             tell: Box::new(tell),
         };
@@ -72,29 +71,15 @@ impl Remote {
     fn open(&mut self) -> io::Result<()> {
         self.connection = None;
         let failed = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", self.server));
-        let mut last = io::Error::new(io::ErrorKind::NotFound, format!("{}: no such host", self.server));
-        let mut stream = None;
+        let mut stream = Err(io::Error::new(io::ErrorKind::NotFound, "no such host"));
         for address in self.server.to_socket_addrs().map_err(failed)? {
-            match TcpStream::connect_timeout(&address, PATIENCE) {
-                Ok(connected) => {
-                    stream = Some(connected);
-                    break;
-                }
-                Err(error) => last = failed(error),
-            }
+            stream = stream.or_else(|_| TcpStream::connect_timeout(&address, PATIENCE));
         }
-        let mut stream = stream.ok_or(last)?;
+        let mut stream = stream.map_err(failed)?;
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(PATIENCE))?;
-        let known = self.session.as_ref();
-        let handshake = Handshake {
-            seen: self.seen,
-            timeout_ms: i32::try_from(self.timeout.as_millis()).unwrap_or(i32::MAX),
-            session: known.map_or(0, |granted| granted.session),
-            password: known.map_or_else(Vec::new, |granted| granted.password.to_vec()),
-        };
         let mut bytes = Vec::new();
-        wire::write_handshake(&handshake, &mut bytes);
+        wire::write_handshake(&Handshake::new(self.seen, self.timeout, self.session.as_ref()), &mut bytes);
         stream.write_all(&bytes)?;
         let no_zookeeper = |_| {
             let why = format!("{}: the server there is no ZooKeeper", self.server);
@@ -110,8 +95,8 @@ impl Remote {
         };
         let every = Duration::from_millis(u64::from(granted.timeout_ms)) / 3;
         self.connection = Some(Connection::start(stream, every)?);
-        let had = Remembered { seen: self.seen, ..self.watches.clone() };
-        if had != (Remembered { seen: self.seen, ..Remembered::default() }) {
+        if self.watches != Remembered::default() {
+            let had = Remembered { seen: self.seen, ..self.watches.clone() };
             // No call waits for the answer: no other request has the number 0.
             self.write(0, &Request::SetWatches(had));
         }
@@ -146,7 +131,7 @@ impl Remote {
 
     fn heard(&mut self, event: Event) {
         self.watches.fired(&event.path);
-        self.events.push_back(event);
+        self.events.push(event);
     }
 
     /// Events that have come and that no call has waited for.
@@ -156,20 +141,18 @@ impl Remote {
                 self.heard(event);
             }
         }
-        self.events.drain(..).collect()
+        std::mem::take(&mut self.events)
     }
 }
 
 impl Drop for Remote {
     /// Ends the session, so that its ephemeral nodes do not wait for the time-out.
     fn drop(&mut self) {
-        if self.session.is_some() && self.connection.is_some() {
-            self.write(0, &Request::Write(Change::CloseSession));
+        // Only a session has a connection.
+        self.write(0, &Request::Write(Change::CloseSession));
+        if let Some(connection) = &self.connection {
             // The server closes the connection when it is done.
-            while let Some(Ok(_)) =
-                self.connection.as_ref().map(|connection| connection.bodies.recv_timeout(PATIENCE))
-            {
-            }
+            while connection.bodies.recv_timeout(PATIENCE).is_ok() {}
         }
     }
 }
@@ -248,7 +231,7 @@ impl Zk for Remote {
     fn wait_for(&mut self, path: &str) -> Step<Event> {
         loop {
             if let Some(place) = self.events.iter().position(|event| event.path == path) {
-                return Ok(self.events.remove(place).expect("it was found"));
+                return Ok(self.events.remove(place));
             }
             let body = self.connection.as_ref().and_then(|connection| connection.bodies.recv().ok());
             match body.as_deref().map(wire::read_told) {

@@ -5,15 +5,15 @@ use crate::message::Message;
 use crate::node::Node;
 use crate::server::{Server, Settings};
 use clap::Args;
+use simnet::Cluster;
+use simnet::lab::{block_on, fresh_seed};
+use simnet::local::alone::{Alone, run_alone};
 use simnet::local::child::Signals;
-use simnet::local::node::{News, Options, run_with_gateway};
-use simnet::local::transport::{Bound, TransportKind};
-use simnet::{Cluster, Delay};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::net::TcpListener;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
 
 /// The program's own connection to its server: no client has it.
 const OWN: u64 = u64::MAX;
@@ -30,21 +30,40 @@ pub struct Serve {
     /// The folder for the data. Without one they last as long as the server.
     #[arg(short, long)]
     data: Option<PathBuf>,
-    /// ZooKeeper's unit of time, in milliseconds: sessions last 2 to 20 of it.
-    #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
-    tick: u32,
-    /// At most so many connections from one address; 0 is any number.
-    #[arg(long, default_value_t = 60)]
-    max_connections: usize,
+    #[command(flatten)]
+    service: Service,
     /// Refuse to write when the disk has less room than for another copy of the data and so many MiB.
     #[arg(long, default_value_t = 16, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     reserve: u64,
-    /// The operator who may do everything, as `super:HASH`.
-    #[arg(long)]
-    super_digest: Option<String>,
     /// A folder for a trace of all that happens, to be replayed.
     #[arg(long)]
     traces: Option<PathBuf>,
+}
+
+/// The flags of the service, on one server or on an ensemble.
+#[derive(Args, Clone, Debug)]
+pub struct Service {
+    /// ZooKeeper's unit of time, in milliseconds: sessions last 2 to 20 of it.
+    #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    tick: u32,
+    /// At most so many connections from one address to each server; 0 is any number.
+    #[arg(long, default_value_t = 60)]
+    pub max_connections: usize,
+    /// The operator who may do everything, as `super:HASH`.
+    #[arg(long)]
+    super_digest: Option<String>,
+}
+
+impl Service {
+    /// The settings of a server. The passwords of its sessions follow from `secret`.
+    pub fn settings(&self, secret: u64) -> Settings {
+        Settings {
+            tick_ms: self.tick,
+            super_digest: self.super_digest.clone(),
+            secret,
+            ..Settings::default()
+        }
+    }
 }
 
 impl Serve {
@@ -53,22 +72,14 @@ impl Serve {
     /// # Errors
     /// When the port is taken or the data cannot be used.
     pub fn run(self) -> anyhow::Result<()> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let served = runtime.block_on(self.serve());
-        runtime.shutdown_background();
-        served
+        block_on(self.serve())
     }
 
     async fn serve(self) -> anyhow::Result<()> {
-        let settings = Settings {
-            tick_ms: self.tick,
-            super_digest: self.super_digest,
-            // A recorded run is run again with the secret of the default settings.
-            secret: if self.traces.is_some() { 0 } else { secret() },
-            ..Settings::default()
-        };
+        // A recorded run is run again with the secret of the default settings.
+        let settings = self.service.settings(if self.traces.is_some() { 0 } else { fresh_seed() });
         let mut cluster = Cluster::new();
-        let me = cluster.node("server", move || Node::Server(Box::new(Server::new(settings.clone()))));
+        cluster.node("server", move || Node::Server(Box::new(Server::new(settings.clone()))));
         let clients = cluster.outsider("clients");
         let mut signals = Signals::listen()?;
         let wanted = SocketAddr::new(self.address, self.port);
@@ -76,26 +87,15 @@ impl Serve {
             anyhow::anyhow!("could not listen on {wanted}: {error}; choose another port with -p")
         })?;
         let address = listener.local_addr()?;
-        let options = Options {
+        let alone = Alone {
             lab: "06-coordination".to_string(),
-            run_text: format!("a server on {address}"),
-            run: 0,
-            transport: TransportKind::Tcp,
-            wire: Default::default(),
+            described: format!("a server on {address}"),
             seed: 0,
-            names: cluster.names().cloned().collect(),
-            me,
             // The time of the run is that of the wall clock, since clients see it in each node.
             epoch_us: 0,
             data: self.data.clone(),
             traces: self.traces,
-            delay: Delay::NONE,
-            halt_after: None,
-            tell_of: None,
         };
-        // No other node of this run connects to it, but the runtime needs the socket.
-        let bound = Bound::bind(TransportKind::Tcp, SocketAddr::from((Ipv4Addr::LOCALHOST, 0))).await?;
-        let (_book, addresses) = watch::channel(vec![None; 2]);
         let keeps = match &self.data {
             Some(folder) => format!("its data are in {}", folder.display()),
             None => "its data end with it: --data FOLDER keeps them".to_string(),
@@ -107,7 +107,7 @@ impl Serve {
             }
             message => Some(message),
         };
-        let (gateway, requests) = gateway::open_for(listener, clients, self.max_connections, read);
+        let (gateway, requests) = gateway::open(listener, clients, self.service.max_connections, read);
         if let Some(folder) = self.data.clone() {
             let reserve = self.reserve << 20;
             let full = is_full(&folder, reserve);
@@ -117,12 +117,9 @@ impl Serve {
         }
         // The server answers when it has read its data: then it serves.
         let _ = requests.try_send(Message::Inspect { connection: OWN, word: "ruok".to_string() });
-        let process = cluster.build(me).expect("it has a process");
-        let tell = |_: News<'_, _>| {};
         let told = async move { signals.arrive().await };
         // As a task like those of the connections, it is woken by them without a call to the system.
-        let server = run_with_gateway(process, options, bound, addresses, Some(gateway), tell, told);
-        tokio::spawn(server).await??;
+        tokio::spawn(async move { run_alone(&cluster, alone, gateway, |_| {}, told).await }).await??;
         Ok(())
     }
 }
@@ -149,11 +146,4 @@ async fn watch_disk(folder: PathBuf, reserve: u64, mut was_full: bool, server: m
             was_full = full;
         }
     }
-}
-
-/// The secret behind the passwords of sessions. Each start of a server draws another.
-#[allow(clippy::disallowed_methods, reason = "this is the shell: nobody should guess a session's password")]
-pub fn secret() -> u64 {
-    use std::hash::{BuildHasher, RandomState};
-    RandomState::new().hash_one(std::process::id())
 }

@@ -9,7 +9,6 @@ use crate::zk::{Step, Stop, Zk};
 use clap::Parser;
 use rustyline::error::ReadlineError;
 use simnet::text::say;
-use std::fmt::Write;
 
 /// The commands.
 #[derive(Parser, Clone, Debug)]
@@ -127,8 +126,8 @@ pub fn run(remote: &mut Remote, prompt: &str) -> anyhow::Result<bool> {
             }
         };
         match done {
-            Ok(text) if text.is_empty() => {}
-            Ok(text) => say(text.trim_end()),
+            Ok(lines) if lines.is_empty() => {}
+            Ok(lines) => say(lines.join("\n").trim_end()),
             Err(stop) => {
                 let more = if stop == Stop::Error(Error::ConnectionLoss) { LOST } else { "" };
                 say(format!("{stop}{more}"));
@@ -144,34 +143,28 @@ const ENDED: &str = "the session has ended: the server heard nothing from here f
 /// Said behind the words for a lost connection.
 const LOST: &str = ". A change may have been made, or not; the next command connects again";
 
-fn obey(zk: &mut dyn Zk, line: Line) -> Step<String> {
-    let mut text = String::new();
+/// Carries out a command. Returns the lines of its answer.
+fn obey(zk: &mut dyn Zk, line: Line) -> Step<Vec<String>> {
+    let mut lines = Vec::new();
     match line {
         Line::Ls { stat, recursive: false, path } => {
-            let names = zk.children(&path)?;
-            let _ = writeln!(text, "[{}]", names.join(", "));
+            lines.push(format!("[{}]", zk.children(&path)?.join(", ")));
             if stat {
-                text += &shown(&zk.exists(&path)?.unwrap_or_default());
+                lines.push(shown(zk.exists(&path)?.unwrap_or_default()));
             }
         }
-        Line::Ls { path, .. } => {
-            text += &below(zk, &path)?.join("\n");
-        }
+        Line::Ls { path, .. } => lines = below(zk, &path)?,
         Line::Get { stat, path } => {
             let (data, known) = zk.get(&path)?;
-            let _ = writeln!(text, "{}", simnet::text::clean(&String::from_utf8_lossy(&data)));
-            if stat {
-                text += &shown(&known);
-            }
+            lines.push(simnet::text::clean(&String::from_utf8_lossy(&data)).into_owned());
+            lines.extend(stat.then(|| shown(known)));
         }
         Line::Create { ephemeral, sequential, path, data } => {
             let kind = if ephemeral { Kind::Ephemeral } else { Kind::Persistent };
-            let path = zk.create(&path, data.as_bytes(), kind, sequential)?;
-            let _ = writeln!(text, "created {path}");
+            lines.push(format!("created {}", zk.create(&path, data.as_bytes(), kind, sequential)?));
         }
         Line::Set { path, data, version } => {
-            let stat = zk.set(&path, data.as_bytes(), version)?;
-            let _ = writeln!(text, "version {}", stat.version);
+            lines.push(format!("version {}", zk.set(&path, data.as_bytes(), version)?.version));
         }
         Line::Delete { path, version } => {
             zk.ask(Request::Write(Change::One(Operation::Delete { path, version })))?;
@@ -182,7 +175,7 @@ fn obey(zk: &mut dyn Zk, line: Line) -> Step<String> {
                 zk.delete(path)?;
             }
         }
-        Line::Stat { path } => text += &shown(&zk.exists(&path)?.ok_or(Error::NoNode)?),
+        Line::Stat { path } => lines.push(shown(zk.exists(&path)?.ok_or(Error::NoNode)?)),
         Line::Watch { path, changes } => {
             for _ in 0..changes {
                 if zk.exists_and_watch(&path)?.is_some() {
@@ -195,33 +188,25 @@ fn obey(zk: &mut dyn Zk, line: Line) -> Step<String> {
         Line::Acl { path } => {
             if let Response::Acl { acl, .. } = zk.ask(Request::GetAcl { path })? {
                 for Acl { perms, identity } in acl {
-                    let may: String = "rwcda"
-                        .chars()
-                        .enumerate()
-                        .filter(|(bit, _)| perms >> bit & 1 == 1)
-                        .map(|(_, may)| may)
-                        .collect();
-                    let _ = writeln!(text, "{}:{} {may}", identity.scheme, identity.id);
+                    let rights = "rwcda".char_indices().filter(|(bit, _)| perms >> bit & 1 == 1);
+                    let rights: String = rights.map(|(_, letter)| letter).collect();
+                    lines.push(format!("{}:{} {rights}", identity.scheme, identity.id));
                 }
             }
         }
         Line::Auth { credentials } => {
-            zk.ask(Request::Authenticate {
-                scheme: "digest".to_string(),
-                credentials: credentials.into_bytes(),
-            })?;
+            zk.ask(Request::Authenticate { scheme: "digest".to_string(), credentials: credentials.into() })?;
         }
         Line::Whoami => {
-            let _ = writeln!(text, "session 0x{:x}", zk.session());
+            lines.push(format!("session 0x{:x}", zk.session()));
             if let Response::Identities(identities) = zk.ask(Request::WhoAmI)? {
-                for identity in identities {
-                    let _ = writeln!(text, "{}:{}", identity.scheme, identity.id);
-                }
+                lines
+                    .extend(identities.iter().map(|identity| format!("{}:{}", identity.scheme, identity.id)));
             }
         }
         Line::Quit => {}
     }
-    Ok(text)
+    Ok(lines)
 }
 
 /// A node and all below it, each before its children.
@@ -240,20 +225,11 @@ fn below(zk: &mut dyn Zk, path: &str) -> Step<Vec<String>> {
     Ok(paths)
 }
 
-fn shown(stat: &Stat) -> String {
+fn shown(stat: Stat) -> String {
+    let Stat { czxid, mzxid, pzxid, ctime, mtime, version, cversion, aversion, .. } = stat;
     format!(
-        "cZxid = 0x{:x}\nctime = {}\nmZxid = 0x{:x}\nmtime = {}\npZxid = 0x{:x}\ncversion = {}\ndataVersion = {}\n\
-         aclVersion = {}\nephemeralOwner = 0x{:x}\ndataLength = {}\nnumChildren = {}\n",
-        stat.czxid,
-        stat.ctime,
-        stat.mzxid,
-        stat.mtime,
-        stat.pzxid,
-        stat.cversion,
-        stat.version,
-        stat.aversion,
-        stat.ephemeral_owner,
-        stat.data_length,
-        stat.num_children
+        "cZxid = 0x{czxid:x}\nctime = {ctime}\nmZxid = 0x{mzxid:x}\nmtime = {mtime}\npZxid = 0x{pzxid:x}\ncversion = {cversion}\n\
+         dataVersion = {version}\naclVersion = {aversion}\nephemeralOwner = 0x{:x}\ndataLength = {}\nnumChildren = {}",
+        stat.ephemeral_owner, stat.data_length, stat.num_children
     )
 }

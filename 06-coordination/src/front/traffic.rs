@@ -45,9 +45,11 @@ impl Latency {
 }
 
 /// One connection.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Connection {
-    address: SocketAddr,
+    address: String,
+    /// Whether its client is an old one, which knows nothing of read-only servers: the answer to its handshake is shorter.
+    is_old: bool,
     /// When it began, in milliseconds of the Unix epoch.
     since_ms: u128,
     /// The operator's question that came by it.
@@ -60,7 +62,8 @@ struct Connection {
     operation: &'static str,
     xid: i32,
     zxid: Zxid,
-    answered: Instant,
+    /// When the last answer left, in milliseconds since the process began.
+    answered_ms: u128,
     last_us: u64,
     latency: Latency,
 }
@@ -83,22 +86,9 @@ impl Traffic {
     /// A client has connected.
     pub fn open(&mut self, connection: u64, address: SocketAddr) {
         let since_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis());
-        let new = Connection {
-            // An IPv4 client of a socket for both families is shown by its own address.
-            address: SocketAddr::new(address.ip().to_canonical(), address.port()),
-            since_ms,
-            word: None,
-            waiting: VecDeque::new(),
-            received: 0,
-            sent: 0,
-            session: None,
-            operation: "NA",
-            xid: 0,
-            zxid: 0,
-            answered: self.begun,
-            last_us: 0,
-            latency: Latency::default(),
-        };
+        // An IPv4 client of a socket for both families is shown by its own address.
+        let address = SocketAddr::new(address.ip().to_canonical(), address.port()).to_string();
+        let new = Connection { address, since_ms, operation: "NA", ..Connection::default() };
         self.connections.insert(connection, new);
     }
 
@@ -126,12 +116,18 @@ impl Traffic {
         }
     }
 
-    /// The session of a connection is known.
-    pub fn granted(&mut self, connection: u64, session: Option<&Granted>) {
-        if let Some(connection) = self.connections.get_mut(&connection) {
-            connection.session = session.cloned();
-        }
+    /// A handshake has come.
+    pub fn greeted(&mut self, connection: u64, knows_read_only: bool) {
+        self.asked(connection, "SESS", 0);
+        self.connections.entry(connection).and_modify(|connection| connection.is_old = !knows_read_only);
+    }
+
+    /// The handshake is answered. Returns whether the client knows of read-only servers.
+    pub fn granted(&mut self, connection: u64, session: Option<&Granted>) -> bool {
         self.answered(connection, session.map_or(0, |granted| granted.session));
+        let Some(connection) = self.connections.get_mut(&connection) else { return true };
+        connection.session = session.cloned();
+        !connection.is_old
     }
 
     /// The oldest request of a connection is answered.
@@ -140,8 +136,8 @@ impl Traffic {
         connection.sent += 1;
         connection.zxid = connection.zxid.max(zxid);
         let Some(asked) = connection.waiting.pop_front() else { return };
-        connection.answered = Instant::now();
-        let took_us = u64::try_from((connection.answered - asked).as_micros()).unwrap_or(u64::MAX);
+        connection.answered_ms = self.begun.elapsed().as_millis();
+        let took_us = u64::try_from(asked.elapsed().as_micros()).unwrap_or(u64::MAX);
         connection.last_us = took_us;
         connection.latency.add(took_us);
         self.latency.add(took_us);
@@ -205,7 +201,7 @@ impl Traffic {
                      llat={},minlat={},avglat={},maxlat={}",
                     session.session,
                     session.timeout_ms,
-                    (connection.answered - self.begun).as_millis(),
+                    connection.answered_ms,
                     connection.last_us / 1_000,
                     latency.shortest_us / 1_000,
                     latency.average_us() / 1_000,

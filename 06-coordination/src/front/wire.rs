@@ -316,7 +316,6 @@ fn code_of_operation(operation: &Operation) -> i32 {
 }
 
 fn write_body(request: &Request, to: &mut Vec<u8>) {
-    let texts = |to: &mut Vec<u8>, texts: &[String]| to.list(texts, |to, text| to.text(text));
     match request {
         Request::Write(Change::One(operation)) => write_operation(operation, to),
         Request::Write(Change::Multi(operations)) => {
@@ -351,7 +350,7 @@ fn write_body(request: &Request, to: &mut Vec<u8>) {
         Request::SetWatches(had) => {
             to.long(had.seen as i64);
             for list in [&had.data, &had.missing, &had.children, &had.persistent, &had.recursive] {
-                texts(to, list);
+                to.list(list, |to, path| to.text(path));
             }
         }
         Request::AddWatch { path, mode } => {
@@ -381,17 +380,13 @@ fn write_operation(operation: &Operation, to: &mut Vec<u8>) {
             to.text(path);
             to.buffer(data.as_deref());
             to.list(acl, write_acl);
-            let flags = match kind {
-                Kind::Persistent => 0,
-                Kind::Ephemeral => 1,
-                Kind::Container => 4,
-                Kind::Ttl(_) => 5,
+            let (plain, numbered) = match kind {
+                Kind::Persistent => (0, 2),
+                Kind::Ephemeral => (1, 3),
+                Kind::Container => (4, 6),
+                Kind::Ttl(_) => (5, 6),
             };
-            to.int(match (kind, sequential) {
-                (_, false) => flags,
-                (Kind::Ttl(_), true) => 6,
-                (_, true) => flags + 2,
-            });
+            to.int(if *sequential { numbered } else { plain });
             if let Kind::Ttl(ttl) = kind {
                 to.long(*ttl as i64);
             }

@@ -55,6 +55,16 @@ pub enum Output<S: StateMachine> {
     LostItsDisk,
 }
 
+impl<S: StateMachine> Node<S> {
+    /// The replica, unless this node is a client.
+    pub fn replica(&self) -> Option<&Replica<S>> {
+        match self {
+            Node::Replica(replica) => Some(replica),
+            Node::Client(_) => None,
+        }
+    }
+}
+
 impl<S: StateMachine> Process for Node<S> {
     type Message = Message<S>;
     type Timer = Timer;

@@ -328,10 +328,7 @@ impl<S: StateMachine> Monitor<Node<S>> for Rules {
             }
             Happening::Sent { from, message, .. } => {
                 let replicas =
-                    (0..nodes.count() as u32).filter_map(|node| match nodes.process(NodeId(node)) {
-                        Some(Node::Replica(replica)) => Some(&**replica),
-                        _ => None,
-                    });
+                    (0..nodes.count() as u32).filter_map(|node| nodes.process(NodeId(node))?.replica());
                 self.sent(*from, nodes.name(*from), message, replicas, marks)
             }
             Happening::Delivered { to, message, .. } => {

@@ -23,7 +23,6 @@ use simnet::{
     Cluster, DiskFate, Fault, Judgement, NodeId, Observe, Random, RandomSource, Sim, StateMachine, Swarm,
     Time,
 };
-use std::collections::BTreeSet;
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
@@ -118,9 +117,9 @@ pub struct Roles {
     pub careful: bool,
     /// Once a majority has answered, it waits so long for the others.
     pub first_start: Micros,
-    /// Where this node takes requests of programs outside the cluster.
+    /// Where this node takes requests of programs outside the cluster. The node that stands for them comes last.
     #[serde(skip)]
-    serves: Option<SocketAddr>,
+    pub serves: Option<SocketAddr>,
 }
 
 impl Default for Roles {
@@ -164,25 +163,6 @@ impl fmt::Display for Roles {
 }
 
 impl Roles {
-    /// A group that serves programs outside the cluster, through this node's `address`. The node that stands for them comes last.
-    pub fn served(replicas: u32, settings: Settings, address: SocketAddr) -> Self {
-        Roles {
-            replicas,
-            clients: 0,
-            heartbeat: settings.heartbeat.into(),
-            view_change: settings.view_change.into(),
-            resend: settings.resend.into(),
-            checkpoint: settings.checkpoint,
-            checkpoint_bytes: settings.checkpoint_bytes as u32,
-            longest_message: Some(settings.longest_message as u32),
-            log_on_disk: settings.log_on_disk,
-            careful: true,
-            first_start: settings.first_start.into(),
-            serves: Some(address),
-            ..Roles::default()
-        }
-    }
-
     /// All replicas, spares too.
     pub fn replicas(&self) -> impl Iterator<Item = NodeId> + use<> {
         (0..self.replicas + self.spares).map(NodeId)
@@ -246,10 +226,7 @@ impl Roles {
 
     /// The replicas that are up.
     fn up<'a>(&self, sim: &'a Sim<Node>) -> impl Iterator<Item = &'a Replica<Store>> + use<'a> {
-        self.replicas().filter_map(|node| match sim.process(node) {
-            Some(node::Node::Replica(replica)) => Some(&**replica),
-            _ => None,
-        })
+        self.replicas().filter_map(|node| sim.process(node)?.replica())
     }
 
     /// The primary of the latest view, once that has begun.
@@ -292,11 +269,9 @@ impl Setup for Roles {
     const PROTOCOL: &'static str = "vsr";
     const STORM_TEST: &'static str = "part_f_every_request_is_answered_after_any_storm";
     const GOAL: &'static str = GOAL;
-    const LEADS: Option<Leads<Self::Node>> = Some(|node| match node {
-        Node::Replica(replica) if replica.is_normal() && replica.is_primary() => {
-            Some(format!("view {}", replica.view))
-        }
-        _ => None,
+    const LEADS: Option<Leads<Self::Node>> = Some(|node| {
+        let primary = node.replica().filter(|replica| replica.is_normal() && replica.is_primary())?;
+        Some(format!("view {}", primary.view))
     });
 
     fn check(&self) -> Result<(), String> {
@@ -315,7 +290,7 @@ impl Setup for Roles {
         if let Some(number) = regroup.iter().find(|number| !(1..=all).contains(number)) {
             return Err(format!("regroup must name replicas 1–{all}, got {number}"));
         }
-        if regroup.iter().collect::<BTreeSet<_>>().len() < regroup.len() {
+        if self.last_group().replicas().len() < regroup.len() {
             return Err(format!("regroup must name each replica once, got {regroup:?}"));
         }
         let least = self.value_bytes + BESIDE_A_VALUE;
@@ -423,7 +398,7 @@ impl Setup for Roles {
 
     /// At most *f* replicas may lose their logs in a whole run, each of them any number of times: with its disk, or in any crash if it has no log there.
     fn tame(&self, storm: &mut Storm) {
-        let mut failed = BTreeSet::new();
+        let mut failed = Vec::new();
         storm.plan.faults.retain(|scheduled| {
             let (node, is_loss) = match &scheduled.fault {
                 Fault::Crash { node, disk } | Fault::CrashAmid { node, disk, .. } => {
@@ -433,8 +408,8 @@ impl Setup for Roles {
                 _ => return true,
             };
             let may_fail = failed.contains(node) || failed.len() < self.failures();
-            if (is_loss || !self.log_on_disk) && may_fail {
-                failed.insert(node.clone());
+            if (is_loss || !self.log_on_disk) && may_fail && !failed.contains(node) {
+                failed.push(node.clone());
             }
             may_fail || (self.log_on_disk && !is_loss)
         });
@@ -583,10 +558,7 @@ impl Setup for Roles {
     }
 
     fn is_within(&self, node: &Node) -> bool {
-        match node {
-            node::Node::Replica(replica) => replica.view.number <= 1 && !replica.fetching,
-            node::Node::Client(_) => true,
-        }
+        node.replica().is_none_or(|replica| replica.view.number <= 1 && !replica.fetching)
     }
 }
 

@@ -9,17 +9,11 @@ const MOST_REQUESTS: usize = 1_000;
 const MOST_BYTES: usize = 16 << 20;
 
 /// A queue of requests.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Waiting<S: StateMachine> {
     requests: Vec<Request<S>>,
     /// How many bytes they have.
     bytes: usize,
-}
-
-impl<S: StateMachine> Default for Waiting<S> {
-    fn default() -> Self {
-        Waiting { requests: Vec::new(), bytes: 0 }
-    }
 }
 
 impl<S: StateMachine> Waiting<S> {

@@ -21,7 +21,7 @@ use tokio::sync::mpsc;
 use vsr::front::gateway::LONGEST_LINE;
 use vsr::setup::Roles;
 use vsr::store::{Command, MOST_BYTES, Store};
-use vsr::{Answer, ClientId, Configuration, Message, Operation, Request, Settings};
+use vsr::{Answer, ClientId, Configuration, Message, Operation, Request};
 
 /// The distance between a server's port for clients and its port for replicas.
 const BETWEEN_REPLICAS: u16 = 10_000;
@@ -108,19 +108,22 @@ pub fn serve(words: Words) -> anyhow::Result<ExitCode> {
     hosts.push(Host { name: address.to_string(), port });
     let data = server.data.unwrap_or_else(|| PathBuf::from(format!("vsr-{port}")));
     remember(&data, &server.members, server.id, founders)?;
-    let ms = Duration::from_millis;
-    let settings = Settings {
+    let ms = |ms| Duration::from_millis(ms).into();
+    let roles = Roles {
+        replicas: founders as u32,
+        spares: (members - founders) as u32,
+        clients: 0,
         heartbeat: ms(50),
         view_change: ms(400),
         resend: ms(200),
         checkpoint: 200,
+        longest_message: Some(1 << 20),
         log_on_disk: true,
+        careful: true,
         first_start: ms(2_000),
-        longest_message: 1 << 20,
-        ..Settings::default()
+        serves: Some(SocketAddr::new(address, port)),
+        ..Roles::default()
     };
-    let mut roles = Roles::served(founders as u32, settings, SocketAddr::new(address, port));
-    roles.spares = (members - founders) as u32;
     let by = ByHand {
         timeout: None,
         iterations: 1,
@@ -397,25 +400,23 @@ async fn connection(
         };
         let _ = stream.set_nodelay(true);
         let (reader, mut writer) = stream.into_split();
-        let mut lines = BufReader::new(reader).lines();
-        let mut next = Some(first);
-        loop {
-            if let Some(mut line) = next.take() {
-                line.push('\n');
-                if writer.write_all(line.as_bytes()).await.is_err() {
-                    break;
-                }
+        let read = async {
+            let mut lines = BufReader::new(reader).lines();
+            while let Ok(Some(line)) = lines.next_line().await
+                && heard.send((server, line)).await.is_ok()
+            {}
+        };
+        let write = async {
+            let mut next = Some(first);
+            while let Some(line) = next
+                && writer.write_all((line + "\n").as_bytes()).await.is_ok()
+            {
+                next = requests.recv().await;
             }
-            tokio::select! {
-                line = lines.next_line() => match line {
-                    Ok(Some(line)) => if heard.send((server, line)).await.is_err() { return },
-                    _ => break,
-                },
-                request = requests.recv() => match request {
-                    Some(request) => next = Some(request),
-                    None => return,
-                },
-            }
+        };
+        tokio::select! {
+            () = read => {}
+            () = write => {}
         }
     }
 }

@@ -20,7 +20,7 @@ use coordination::tree::{Transaction, Tree};
 use serde::{Deserialize, Serialize};
 use simnet::storage::{Contents, Write};
 use simnet::trace::Name;
-use simnet::{Context, Effect, NodeId, Observe, Process};
+use simnet::{Context, Effect, EffectOf, NodeId, Observe, Process};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
@@ -134,13 +134,18 @@ impl Replica {
         Replica { member, settings, clients, connections: BTreeMap::new(), known: (0, None), service }
     }
 
-    /// Lets the log react, then starts, stops or continues the service accordingly.
+    /// Lets the log react.
     fn raft(&mut self, ctx: &mut Ctx<'_>, react: impl FnOnce(&mut Member<Tree>, &mut node::Ctx<'_, Tree>)) {
         for output in ctx.part::<Log<Tree>>(Message::Log, Timer::Log, |ctx| react(&mut self.member, ctx)) {
             if let node::Output::Noticed(notice) = output {
                 ctx.output(Output::Noticed(notice));
             }
         }
+        self.follow_the_log(ctx);
+    }
+
+    /// Starts, stops or continues the service, as the log has changed.
+    fn follow_the_log(&mut self, ctx: &mut Ctx<'_>) {
         let leader = self.member.leader.filter(|leader| *leader != ctx.me() || self.member.leads());
         if (self.member.term, leader) != self.known {
             self.known = (self.member.term, leader);
@@ -167,16 +172,25 @@ impl Replica {
         self.answer(ctx);
     }
 
-    /// Puts an entry into the log. Returns its index.
+    /// Puts an entry into the log: all answers from now on wait for it. Returns its index.
     fn append(&mut self, payload: Payload<Tree>, ctx: &mut Ctx<'_>) -> u64 {
         ctx.part::<Log<Tree>>(Message::Log, Timer::Log, |ctx| self.member.propose(payload, None, ctx));
-        self.member.log.last().index
+        let index = self.member.log.last().index;
+        if let Service::Open(leading) = &mut self.service {
+            leading.last = index;
+        }
+        index
     }
 
-    /// Lets the server react, if this member leads: its writes go into the log, and its answers wait for them.
+    /// Lets the server react, if this member leads.
     fn serve(&mut self, ctx: &mut Ctx<'_>, react: impl FnOnce(&mut Server, &mut Context<'_, Solo>)) {
         let Service::Open(leading) = &mut self.service else { return };
         let effects = ctx.host(&mut leading.disk, |ctx| react(&mut leading.server, ctx));
+        self.carry_out(effects, ctx);
+    }
+
+    /// The server's writes go into the log, and its answers wait for them.
+    fn carry_out(&mut self, effects: Vec<EffectOf<Solo>>, ctx: &mut Ctx<'_>) {
         for effect in effects {
             match effect {
                 Effect::Write(write) => {
@@ -186,8 +200,7 @@ impl Replica {
                     let Service::Open(leading) = &mut self.service else { return };
                     leading.serial.number += 1;
                     let serial = leading.serial;
-                    let last = self.append(Payload::Command { serial, command }, ctx);
-                    self.wait_for(last);
+                    self.append(Payload::Command { serial, command }, ctx);
                 }
                 Effect::Send { to, message } => {
                     if let Service::Open(leading) = &mut self.service {
@@ -206,19 +219,11 @@ impl Replica {
         self.answer(ctx);
     }
 
-    /// All answers from now on wait for this entry.
-    fn wait_for(&mut self, entry: u64) {
-        if let Service::Open(leading) = &mut self.service {
-            leading.last = entry;
-        }
-    }
-
     /// Sends the answers whose entries are committed.
     fn answer(&mut self, ctx: &mut Ctx<'_>) {
-        let commit = self.member.commit;
         let Service::Open(leading) = &mut self.service else { return };
-        while leading.held.front().is_some_and(|(entry, ..)| *entry <= commit) {
-            let Some((_, to, message)) = leading.held.pop_front() else { break };
+        let ready = leading.held.iter().take_while(|(entry, ..)| *entry <= self.member.commit).count();
+        for (_, to, message) in leading.held.drain(..ready) {
             ctx.send(to, message.into());
         }
     }
@@ -244,8 +249,7 @@ impl Replica {
             (Service::Open(_), _) => {
                 if let Words::Ask { request: Request::Sync { .. }, .. } = &message {
                     // The answer must prove that no other member leads, so it waits until a majority has a new entry.
-                    let last = self.append(Payload::Noop, ctx);
-                    self.wait_for(last);
+                    self.append(Payload::Noop, ctx);
                 }
                 self.serve(ctx, |server, ctx| server.receive(from, message, ctx));
             }
@@ -333,8 +337,7 @@ impl Process for Node {
             (Node::Member(member), Timer::Service(Alarm::CleanUp)) => {
                 member.serve(ctx, |server, ctx| server.clean_up(ctx));
             }
-            (Node::Client(user), Timer::Service(Alarm::Check)) => client(ctx, |ctx| user.check(ctx)),
-            (Node::Client(user), Timer::Service(Alarm::Resume)) => client(ctx, |ctx| user.resume(ctx)),
+            (Node::Client(user), Timer::Service(timer)) => client(ctx, |ctx| user.alarm(timer, ctx)),
             // No other alarm is set by either.
             _ => {}
         }

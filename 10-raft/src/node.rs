@@ -79,6 +79,16 @@ pub enum Node<S: StateMachine> {
     Client(Client<S>),
 }
 
+impl<S: StateMachine> Node<S> {
+    /// The member, unless this node is a client.
+    pub fn member(&self) -> Option<&Member<S>> {
+        match self {
+            Node::Member(member) => Some(member),
+            Node::Client(_) => None,
+        }
+    }
+}
+
 impl<S: StateMachine> Process for Node<S> {
     type Message = Message<S>;
     type Timer = Timer;
@@ -170,10 +180,7 @@ impl<S: StateMachine> Observe for Node<S> {
                 Some("the others: its disk is empty".to_string())
             }
             Node::Member(member) => match &member.role {
-                Role::Follower => match member.leader {
-                    Some(_) => None,
-                    None => Some("a leader".to_string()),
-                },
+                Role::Follower => member.leader.is_none().then(|| "a leader".to_string()),
                 Role::Candidate { votes, .. } => {
                     Some(format!("a majority of votes for term {}, has {}", member.term, names.list(votes)))
                 }

@@ -8,7 +8,6 @@ use crate::store::Store;
 use simnet::fault::Late;
 use simnet::random::Purpose;
 use simnet::storage::DiskFate;
-use simnet::trace::Name;
 use simnet::{Fault, NodeId, Random, RandomSource, Sim};
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -52,15 +51,19 @@ pub fn depose(roles: &Roles, sim: &mut Sim<Node<Store>>) {
 
 /// The leader is cut off, with some clients that go on to ask it; or it crashes.
 fn loss(roles: &Roles, node: NodeId, sim: &Sim<Node<Store>>, random: &mut Random) -> Fault {
-    let name = |node: NodeId| Name::from(sim.name(node));
     if !roles.volatile && random.below(3) == 0 {
-        return Fault::Crash { node: name(node), disk: DiskFate::LoseUnsynced };
+        return Fault::Crash { node: sim.name(node).into(), disk: DiskFate::LoseUnsynced };
     }
     let all_stay = random.below(2) == 0;
-    let (with, others) = sim.nodes().partition(|other| {
-        *other == node || other.0 >= roles.members + roles.spares && (all_stay || random.below(3) == 0)
-    });
-    let side = |nodes: Vec<NodeId>| nodes.into_iter().map(name).collect();
+    cut_off(sim, &mut |other| {
+        other == node || other.0 >= roles.members + roles.spares && (all_stay || random.below(3) == 0)
+    })
+}
+
+/// A partition between the nodes that are `apart` and all others.
+pub(crate) fn cut_off(sim: &Sim<Node<Store>>, apart: &mut dyn FnMut(NodeId) -> bool) -> Fault {
+    let (with, others) = sim.nodes().partition(|node| apart(*node));
+    let side = |nodes: Vec<NodeId>| nodes.into_iter().map(|node| sim.name(node).into()).collect();
     Fault::Partition { sides: vec![side(with), side(others)] }
 }
 

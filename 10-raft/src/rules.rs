@@ -7,13 +7,11 @@ use crate::member::Member;
 use crate::message::{Ask, Change, Message, Poll, Reply};
 use crate::node::{Node, Output};
 use crate::reads::Reading;
-use crate::sessions::Serial;
 use crate::store::{Command, Expected, Op, Response, Store};
 use simnet::lab::{Call, history_of};
 use simnet::linearizability::{self, Specification};
 use simnet::sim::TimedOutput;
 use simnet::{Happening, Judgement, Marks, Monitor, NodeId, Nodes, StateMachine, Time, TraceHash, Violation};
-use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher};
 
 /// (1) Election safety.
@@ -91,18 +89,36 @@ struct Committed {
     by: u64,
 }
 
+/// Values in the order of their keys. Terms and indexes grow, so a new key belongs near the end: a list is as fast as a tree, and compiles sooner.
+type Sorted<K, V> = Vec<(K, V)>;
+
+/// The value of `key`, which is `new` if the list had none.
+fn value_of<K: Ord, V>(list: &mut Sorted<K, V>, key: K, new: V) -> &mut V {
+    let place = list.partition_point(|(other, _)| *other < key);
+    if list.get(place).is_none_or(|(other, _)| *other != key) {
+        list.insert(place, (key, new));
+    }
+    &mut list[place].1
+}
+
+/// The member on this node, while it runs.
+fn member_on(nodes: &dyn Nodes<Node<Store>>, node: NodeId) -> Option<&Member<Store>> {
+    nodes.process(node)?.member()
+}
+
 /// The rules, over one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Rules {
-    leaders: BTreeMap<u64, NodeId>,
-    candidates: BTreeMap<u64, NodeId>,
-    votes: BTreeMap<(u64, NodeId), NodeId>,
-    known: BTreeMap<Position, Known>,
+    leaders: Sorted<u64, NodeId>,
+    candidates: Sorted<u64, NodeId>,
+    votes: Sorted<(u64, NodeId), NodeId>,
+    known: Sorted<Position, Known>,
     /// The committed entries, from index 1 on.
     committed: Vec<Committed>,
     /// The last entry that each member has applied.
-    applied: BTreeMap<NodeId, u64>,
-    serials: BTreeSet<Serial>,
+    applied: Sorted<NodeId, u64>,
+    /// The first committed entry of each command, by its number and its session.
+    serials: Sorted<(u64, u64), u64>,
     /// The read that has just reached a member with leases: the member, its client and the request's tag.
     read: Option<(NodeId, NodeId, u64)>,
     /// When a lease has last answered one.
@@ -120,7 +136,7 @@ impl Rules {
         marks: &mut Marks,
     ) {
         self.read = None;
-        let Some(Node::Member(member)) = nodes.process(to) else { return };
+        let Some(member) = member_on(nodes, to) else { return };
         match message {
             Message::RequestVote { last, poll: Poll::Real, .. } => {
                 let own = member.log.last();
@@ -134,12 +150,11 @@ impl Rules {
                 };
                 if let Some((index, _)) = (prev.index + 1..).zip(entries).find(differs) {
                     marks.reach(situation::REPLACED);
-                    let has_it = |voter: &&NodeId| match nodes.process(**voter) {
-                        Some(Node::Member(other)) => other.log.term_at(index) == member.log.term_at(index),
-                        _ => false,
-                    };
                     let voters = &member.log.config().voters;
-                    if voters.iter().filter(has_it).count() > voters.len() / 2 {
+                    let running = voters.iter().filter_map(|voter| member_on(nodes, *voter));
+                    let have_it =
+                        running.filter(|other| other.log.term_at(index) == member.log.term_at(index));
+                    if have_it.count() > voters.len() / 2 {
                         marks.reach(situation::FIGURE_8);
                     }
                 }
@@ -171,10 +186,7 @@ impl Rules {
     /// Checks (8), when a member answers a read at once.
     fn leased(&mut self, at: Time, leader: NodeId, nodes: &dyn Nodes<Node<Store>>) -> Result<(), Violation> {
         self.leased = at;
-        let term_of = |node: NodeId| match nodes.process(node) {
-            Some(Node::Member(member)) if member.leads() => Some(member.term),
-            _ => None,
-        };
+        let term_of = |node| member_on(nodes, node).filter(|member| member.leads()).map(|member| member.term);
         let term = term_of(leader);
         let later = (0..nodes.count() as u32).map(NodeId).find(|node| term_of(*node) > term);
         let (Some(term), Some(later)) = (term, later) else { return Ok(()) };
@@ -185,17 +197,26 @@ impl Rules {
     }
 
     /// Checks (1) and (3), at a leader's first message in its term.
-    fn leads(&mut self, leader: NodeId, term: u64, nodes: &dyn Nodes<Node<Store>>) -> Result<(), Violation> {
-        match self.leaders.insert(term, leader) {
-            Some(other) if other == leader => return Ok(()),
-            Some(other) => {
-                let expected = format!("{} alone leads term {term}", nodes.name(other));
-                let got = format!("{} leads it, too", nodes.name(leader));
-                return Err(Violation::new(ONE_LEADER, expected, got));
-            }
-            None => {}
+    fn leads(
+        &mut self,
+        at: Time,
+        leader: NodeId,
+        term: u64,
+        nodes: &dyn Nodes<Node<Store>>,
+        marks: &mut Marks,
+    ) -> Result<(), Violation> {
+        let terms = self.leaders.len();
+        let first = *value_of(&mut self.leaders, term, leader);
+        if first != leader {
+            let expected = format!("{} alone leads term {term}", nodes.name(first));
+            let got = format!("{} leads it, too", nodes.name(leader));
+            return Err(Violation::new(ONE_LEADER, expected, got));
         }
-        let Some(Node::Member(member)) = nodes.process(leader) else { return Ok(()) };
+        let is_new_term = self.leaders.len() > terms;
+        let Some(member) = member_on(nodes, leader).filter(|_| is_new_term) else { return Ok(()) };
+        if self.leased > Time::ZERO && at < self.leased + member.pace.election / 5 {
+            marks.reach(situation::EDGE);
+        }
         if member.term != term || !member.leads() {
             // The message waited for the disk, and the member has changed since.
             return Ok(());
@@ -217,14 +238,6 @@ impl Rules {
         Ok(())
     }
 
-    /// Notes whether a lease has answered reads until just before this leader's first message.
-    fn follows_a_lease(&self, at: Time, leader: NodeId, nodes: &dyn Nodes<Node<Store>>, marks: &mut Marks) {
-        let Some(Node::Member(member)) = nodes.process(leader) else { return };
-        if self.leased > Time::ZERO && at < self.leased + member.pace.election / 5 {
-            marks.reach(situation::EDGE);
-        }
-    }
-
     /// Checks (2), when a leader sends entries.
     fn entries(&mut self, prev: Position, entries: &[Entry<Store>]) -> Result<(), Violation> {
         let mut before = prev.term;
@@ -232,7 +245,7 @@ impl Rules {
             let mut hash = TraceHash::default();
             entry.payload.hash(&mut hash);
             let new = Known { hash: hash.finish(), before };
-            let old = *self.known.entry(Position { term: entry.term, index }).or_insert(new);
+            let old = *value_of(&mut self.known, Position { term: entry.term, index }, new);
             if old != new {
                 let expected = format!("one entry {index} of term {}", entry.term);
                 let got = if old.before == new.before {
@@ -255,7 +268,7 @@ impl Rules {
         candidate: NodeId,
         nodes: &dyn Nodes<Node<Store>>,
     ) -> Result<(), Violation> {
-        let first = *self.votes.entry((term, voter)).or_insert(candidate);
+        let first = *value_of(&mut self.votes, (term, voter), candidate);
         if first != candidate {
             let expected =
                 format!("{} votes for {} alone in term {term}", nodes.name(voter), nodes.name(first));
@@ -269,11 +282,11 @@ impl Rules {
     fn applied(
         &mut self,
         node: NodeId,
-        member: &Member<Store>,
-        name: &str,
+        nodes: &dyn Nodes<Node<Store>>,
         marks: &mut Marks,
     ) -> Result<(), Violation> {
-        let applied = self.applied.entry(node).or_default();
+        let Some(member) = member_on(nodes, node) else { return Ok(()) };
+        let applied = value_of(&mut self.applied, node, 0);
         for index in *applied + 1..=member.commit {
             // Entries that came with a snapshot are not in the log.
             let Some(term) = member.log.term_at(index) else { continue };
@@ -286,13 +299,16 @@ impl Rules {
                 continue;
             }
             if committed.term > 0 {
-                let expected = format!("{name} applies entry {index} of term {}", committed.term);
+                let expected =
+                    format!("{} applies entry {index} of term {}", nodes.name(node), committed.term);
                 return Err(Violation::new(SAME_ORDER, expected, format!("that of term {term}")));
             }
             *committed = Committed { term, by: member.term };
             match member.log.get(index).map(|entry| &entry.payload) {
                 Some(Payload::Config(_)) => marks.reach(situation::MEMBERS),
-                Some(Payload::Command { serial, .. }) if !self.serials.insert(*serial) => {
+                Some(Payload::Command { serial, .. })
+                    if *value_of(&mut self.serials, (serial.number, serial.session), index) != index =>
+                {
                     marks.reach(situation::TWICE);
                 }
                 _ => {}
@@ -303,36 +319,6 @@ impl Rules {
         }
         *applied = member.commit;
         Ok(())
-    }
-
-    fn sent(
-        &mut self,
-        at: Time,
-        from: NodeId,
-        to: NodeId,
-        message: &Message<Store>,
-        nodes: &dyn Nodes<Node<Store>>,
-        marks: &mut Marks,
-    ) -> Result<(), Violation> {
-        match message {
-            Message::AppendEntries { term, prev, entries, .. } => {
-                if !self.leaders.contains_key(term) {
-                    self.follows_a_lease(at, from, nodes, marks);
-                }
-                self.leads(from, *term, nodes)?;
-                self.entries(*prev, entries)
-            }
-            Message::RequestVote { term, poll: Poll::Real | Poll::Transfer, .. } => {
-                if *self.candidates.entry(*term).or_insert(from) != from {
-                    marks.reach(situation::RIVALS);
-                }
-                self.vote(from, *term, from, nodes)
-            }
-            Message::Vote { term, poll: Poll::Real | Poll::Transfer, granted: true } => {
-                self.vote(from, *term, to, nodes)
-            }
-            _ => Ok(()),
-        }
     }
 }
 
@@ -350,31 +336,41 @@ impl Monitor<Node<Store>> for Rules {
             {
                 self.leased(at, *from, nodes)
             }
-            Happening::Sent { from, to, message } => self.sent(at, *from, *to, message, nodes, marks),
+            Happening::Sent { from, to, message } => match message {
+                Message::AppendEntries { term, prev, entries, .. } => {
+                    self.leads(at, *from, *term, nodes, marks)?;
+                    self.entries(*prev, entries)
+                }
+                Message::RequestVote { term, poll: Poll::Real | Poll::Transfer, .. } => {
+                    if value_of(&mut self.candidates, *term, *from) != from {
+                        marks.reach(situation::RIVALS);
+                    }
+                    self.vote(*from, *term, *from, nodes)
+                }
+                Message::Vote { term, poll: Poll::Real | Poll::Transfer, granted: true } => {
+                    self.vote(*from, *term, *to, nodes)
+                }
+                _ => Ok(()),
+            },
             Happening::Delivered { from, to, message } => {
                 self.meets(*from, *to, message, nodes, marks);
                 Ok(())
             }
-            Happening::Handled { node } => match nodes.process(*node) {
-                Some(Node::Member(member)) => self.applied(*node, member, nodes.name(*node), marks),
-                _ => Ok(()),
-            },
-            Happening::Restarted { node } => match nodes.process(*node) {
-                Some(Node::Member(member)) => {
-                    if member.log.last().index > 0 {
-                        marks.reach(situation::RESTARTED);
-                    }
-                    if member.newcomer.is_some() {
-                        // It comes back as a new one. What it has promised before still counts for (1) and (3).
-                        self.votes.retain(|(_, voter), _| voter != node);
-                        marks.reach(situation::EMPTIED);
-                    }
-                    // The member applies all entries after its snapshot again.
-                    self.applied.insert(*node, 0);
-                    self.applied(*node, member, nodes.name(*node), marks)
+            Happening::Handled { node } => self.applied(*node, nodes, marks),
+            Happening::Restarted { node } => {
+                let Some(member) = member_on(nodes, *node) else { return Ok(()) };
+                if member.log.last().index > 0 {
+                    marks.reach(situation::RESTARTED);
                 }
-                _ => Ok(()),
-            },
+                if member.newcomer.is_some() {
+                    // It comes back as a new one. What it has promised before still counts for (1) and (3).
+                    self.votes.retain(|((_, voter), _)| voter != node);
+                    marks.reach(situation::EMPTIED);
+                }
+                // The member applies all entries after its snapshot again.
+                *value_of(&mut self.applied, *node, 0) = 0;
+                self.applied(*node, nodes, marks)
+            }
             Happening::Output { .. } | Happening::Crashed { .. } => Ok(()),
         }
     }
@@ -402,25 +398,18 @@ impl Specification for OneKey {
     }
 
     fn apply(&self, state: &mut Option<String>, op: &Op) -> Seen {
-        match op {
-            Op::Put { value, .. } => {
-                *state = Some(value.clone());
-                Seen::Written
-            }
-            Op::Cas { expected, value, .. } => {
-                let fits = match expected {
-                    Expected::Absent => state.is_none(),
-                    Expected::Value(expected) => state.as_ref() == Some(expected),
-                    Expected::Version(_) | Expected::Token(_) => false,
-                };
-                if !fits {
-                    return Seen::Differs;
-                }
-                *state = Some(value.clone());
-                Seen::Written
-            }
-            _ => Seen::Value(state.clone()),
+        let (value, fits) = match op {
+            Op::Put { value, .. } => (value, true),
+            Op::Cas { expected: Expected::Absent, value, .. } => (value, state.is_none()),
+            Op::Cas { expected: Expected::Value(old), value, .. } => (value, state.as_ref() == Some(old)),
+            Op::Cas { value, .. } => (value, false),
+            _ => return Seen::Value(state.clone()),
+        };
+        if !fits {
+            return Seen::Differs;
         }
+        *state = Some(value.clone());
+        Seen::Written
     }
 
     fn observes(&self, op: &Op, ret: &Seen) -> bool {

@@ -128,12 +128,6 @@ impl Roles {
         (first..first + self.clients).map(NodeId)
     }
 
-    /// The clients, and the operator if there is one.
-    fn all_clients(&self) -> impl Iterator<Item = NodeId> + use<> {
-        let first = self.members + self.spares;
-        (first..first + self.clients + u32::from(self.changes > 0)).map(NodeId)
-    }
-
     /// How many tasks each client has.
     fn tasks(&self) -> u32 {
         self.requests + if self.tour { self.members * (1 + self.keys) } else { 0 }
@@ -241,10 +235,11 @@ pub fn storm_on_emptied_disks(trial: &Trial) -> Sim<Node<Store>> {
     let mut episode = Episode::in_a_storm_of(&swarm, roles, length, random);
     let later = std::mem::take(&mut episode.storm.plan);
     let mut sim = episode.begin(trial);
-    let members: Vec<NodeId> = episode.setup.members().collect();
     let have_data = |sim: &Sim<Node<Store>>| {
-        let has_some = |node: &NodeId| matches!(sim.process(*node), Some(Node::Member(member)) if member.status().last.index > 0);
-        members.iter().all(has_some)
+        episode
+            .setup
+            .members()
+            .all(|node| member(sim, node).is_some_and(|member| member.log.last().index > 0))
     };
     // In some weather no leader lasts.
     if sim.run_until(Duration::from_secs(20), have_data) {
@@ -280,10 +275,7 @@ pub fn storm_on_leases(trial: &Trial) -> Sim<Node<Store>> {
         sim.must_reach(LED, 10 * timeout, |sim| leader(sim).is_some());
         sim.run_for(timeout);
         let Some(leader) = leader(&sim) else { continue };
-        let (with, others) = sim.nodes().partition(|node| [leader, reader].contains(node));
-        let side = |nodes: Vec<NodeId>| nodes.into_iter().map(|node| sim.name(node).into()).collect();
-        let sides = vec![side(with), side(others)];
-        let away = sim.begin(Fault::Partition { sides });
+        let away = sim.begin(rivals::cut_off(&sim, &mut |node| [leader, reader].contains(&node)));
         let until = sim.now() + 3 * timeout / 2;
         while sim.now() < until && sim.violation().is_none() {
             tag += 1;
@@ -299,10 +291,7 @@ pub fn storm_on_leases(trial: &Trial) -> Sim<Node<Store>> {
 
 /// The member on this node, while it runs.
 pub(crate) fn member(sim: &Sim<Node<Store>>, node: NodeId) -> Option<&Member<Store>> {
-    match sim.process(node) {
-        Some(Node::Member(member)) => Some(member),
-        _ => None,
-    }
+    sim.process(node)?.member()
 }
 
 /// The leader: a majority of its voters is in its term.
@@ -335,9 +324,8 @@ impl Setup for Roles {
     const PROTOCOL: &'static str = "raft";
     const STORM_TEST: &'static str = "part_d_every_request_is_answered_after_any_storm";
     const GOAL: &'static str = GOAL;
-    const LEADS: Option<Leads<Self::Node>> = Some(|node| match node {
-        Node::Member(member) if member.leads() => Some(format!("term {}", member.term)),
-        _ => None,
+    const LEADS: Option<Leads<Self::Node>> = Some(|node| {
+        node.member().filter(|member| member.leads()).map(|member| format!("term {}", member.term))
     });
 
     fn longest_message(&self, transport: TransportKind) -> usize {
@@ -499,7 +487,7 @@ impl Setup for Roles {
     }
 
     fn is_done(&self, progress: &Progress<'_, Node<Store>>) -> bool {
-        self.all_clients().all(|client| {
+        Setup::clients(self).into_iter().all(|client| {
             let is_operator = client.0 == self.members + self.spares + self.clients;
             let tasks = if is_operator { self.changes } else { self.tasks() };
             let answers =
@@ -519,25 +507,23 @@ impl Setup for Roles {
         told: &Outputs<Self>,
         process: &dyn Fn(NodeId) -> Option<&'a Node<Store>>,
     ) -> Map<String, Value> {
-        let members = self.members().filter_map(|node| match process(node) {
-            Some(Node::Member(member)) => Some((node, member.status())),
-            _ => None,
-        });
-        let newest = members.max_by_key(|(_, status)| (status.term, status.commit));
+        let members = self.members().filter_map(|node| process(node)?.member());
         let mut outcome = Map::new();
-        if let Some((_, status)) = newest {
-            let leader = status.leader.map_or_else(|| "none".to_string(), |node| format!("m{}", node.0 + 1));
-            outcome.insert("term".to_string(), json!(status.term));
+        if let Some(newest) = members.max_by_key(|member| (member.term, member.commit)) {
+            let leader = newest.leader.map_or_else(|| "none".to_string(), |node| format!("m{}", node.0 + 1));
+            outcome.insert("term".to_string(), json!(newest.term));
             outcome.insert("leader".to_string(), json!(leader));
-            outcome.insert("committed".to_string(), json!(status.commit));
+            outcome.insert("committed".to_string(), json!(newest.commit));
         }
         let answers = told.iter().filter(|told| matches!(told.output, Output::Answered(_))).count();
         outcome.insert("answered".to_string(), json!(answers));
         outcome
     }
 
+    /// The clients, and the operator if there is one.
     fn clients(&self) -> Vec<NodeId> {
-        self.all_clients().collect()
+        let first = self.members + self.spares;
+        (first..first + self.clients + u32::from(self.changes > 0)).map(NodeId).collect()
     }
 
     fn is_answer(output: &Output<Store>) -> bool {
@@ -567,9 +553,6 @@ impl Setup for Roles {
             .with_crashes(bounds.crashes, &bounds.may_crash)
             .with_duplicates(bounds.duplicates)
             .with_order(bounds.order)
-            .within(move |node| match node {
-                Node::Member(member) => member.is_within(terms, entries),
-                Node::Client(_) => true,
-            })
+            .within(move |node| node.member().is_none_or(|member| member.is_within(terms, entries)))
     }
 }

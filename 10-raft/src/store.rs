@@ -187,7 +187,8 @@ pub struct Store {
 
 impl Default for Store {
     fn default() -> Self {
-        let tables = BTreeMap::from([(FIRST_TABLE.to_string(), Table::new())]);
+        let mut tables = BTreeMap::new();
+        tables.insert(FIRST_TABLE.to_string(), Table::new());
         Store { tables, now_ms: 0, version: 0, token: 0 }
     }
 }
@@ -197,34 +198,46 @@ impl StateMachine for Store {
     type Response = Response;
 
     fn apply(&mut self, command: Command) -> Response {
-        if let Some(response) = self.read(&command) {
-            return response;
+        if !Store::is_read(&command) {
+            self.now_ms = self.now_ms.max(command.at_ms);
+            self.version += 1;
         }
-        self.now_ms = self.now_ms.max(command.at_ms);
-        self.version += 1;
         let Command { table: name, op, .. } = command;
-        match op {
-            Op::MakeTable if self.tables.contains_key(&name) => return Response::TableStays,
-            Op::MakeTable => {
-                self.tables.insert(name, Table::new());
-                return Response::Done;
+        match (op, self.tables.get(&name)) {
+            (Op::Tables, _) => {
+                let bytes: usize = self.tables.keys().map(|name| name.len() + HEAD).sum();
+                if bytes > LONGEST_LIST {
+                    return Response::TooLong;
+                }
+                Response::Tables(self.tables.keys().cloned().collect())
             }
-            Op::RemoveTable | Op::RenameTable { .. } if name == FIRST_TABLE => return Response::TableStays,
-            Op::RenameTable { to } if self.tables.contains_key(&to) => return Response::TableStays,
-            Op::RemoveTable | Op::RenameTable { .. } => {
-                let Some(table) = self.tables.remove(&name) else { return Response::NoTable };
-                if let Op::RenameTable { to } = op {
+            (Op::MakeTable, Some(_)) => Response::TableStays,
+            (Op::MakeTable, None) => {
+                self.tables.insert(name, Table::new());
+                Response::Done
+            }
+            (Op::RemoveTable | Op::RenameTable { .. }, _) if name == FIRST_TABLE => Response::TableStays,
+            (Op::RenameTable { to }, _) if self.tables.contains_key(&to) => Response::TableStays,
+            (_, None) => Response::NoTable,
+            (op @ (Op::RemoveTable | Op::RenameTable { .. }), _) => {
+                if let (Some(table), Op::RenameTable { to }) = (self.tables.remove(&name), op) {
                     self.tables.insert(to, table);
                 }
-                return Response::Done;
+                Response::Done
             }
-            _ => {}
-        }
-        let now_ms = self.now_ms;
-        let Some(table) = self.tables.get_mut(&name) else { return Response::NoTable };
-        match op {
-            Op::Put { key, value, lease } => self.write(&name, key, value, lease),
-            Op::Cas { key, expected, value, lease } => {
+            (Op::Get { key }, Some(table)) => Response::Item(table.get(&key).cloned()),
+            (Op::Range { from, to, .. }, _) if !to.is_empty() && from >= to => Response::Items(Vec::new()),
+            (Op::Range { from, to, descending, most }, Some(table)) => {
+                let end = if to.is_empty() { Bound::Unbounded } else { Bound::Excluded(to.as_str()) };
+                let mut range = table.range::<str, _>((Bound::Included(from.as_str()), end));
+                if descending { list(&mut range.rev(), most) } else { list(&mut range, most) }
+            }
+            (Op::Prefix { prefix, most }, Some(table)) => {
+                let range = table.range::<str, _>((Bound::Included(prefix.as_str()), Bound::Unbounded));
+                list(&mut range.take_while(|(key, _)| key.starts_with(&prefix)), most)
+            }
+            (Op::Put { key, value, lease }, _) => self.write(&name, key, value, lease),
+            (Op::Cas { key, expected, value, lease }, Some(table)) => {
                 let item = table.get(&key);
                 let fits = match (&expected, item) {
                     (Expected::Absent, item) => item.is_none(),
@@ -235,14 +248,13 @@ impl StateMachine for Store {
                 };
                 if fits { self.write(&name, key, value, lease) } else { Response::Differs(item.cloned()) }
             }
-            Op::Delete { key, holder } => match leased(table.get(&key), holder.as_deref(), now_ms) {
-                Some(refusal) => refusal,
-                None => {
-                    table.remove(&key);
-                    Response::Done
+            (Op::Delete { key, holder }, Some(table)) => {
+                if let Some(refusal) = leased(table.get(&key), holder.as_deref(), self.now_ms) {
+                    return refusal;
                 }
-            },
-            _ => unreachable!("reads and tables were answered above"),
+                self.tables.entry(name).or_default().remove(&key);
+                Response::Done
+            }
         }
     }
 
@@ -269,44 +281,6 @@ impl StateMachine for Store {
 }
 
 impl Store {
-    /// The answer to a command that changes nothing; `None` for the others.
-    fn read(&self, command: &Command) -> Option<Response> {
-        if command.op == Op::Tables {
-            let bytes: usize = self.tables.keys().map(|name| name.len() + HEAD).sum();
-            let names = || Response::Tables(self.tables.keys().cloned().collect());
-            return Some(if bytes > LONGEST_LIST { Response::TooLong } else { names() });
-        }
-        let table = self.tables.get(&command.table);
-        let items = |items: &mut dyn Iterator<Item = (&String, &Item)>, most: u32| {
-            let (mut list, mut bytes) = (Vec::new(), 0);
-            for (key, item) in items.take(most as usize) {
-                bytes += key.len() + item.value.len() + 2 * HEAD;
-                if bytes > LONGEST_LIST {
-                    return Response::TooLong;
-                }
-                list.push((key.clone(), item.value.clone()));
-            }
-            Response::Items(list)
-        };
-        Some(match (&command.op, table) {
-            (Op::Get { .. } | Op::Range { .. } | Op::Prefix { .. }, None) => Response::NoTable,
-            (Op::Get { key }, Some(table)) => Response::Item(table.get(key).cloned()),
-            (Op::Range { from, to, descending, most }, Some(table)) => {
-                let end = if to.is_empty() { Bound::Unbounded } else { Bound::Excluded(to.as_str()) };
-                if !to.is_empty() && from >= to {
-                    return Some(Response::Items(Vec::new()));
-                }
-                let mut range = table.range::<str, _>((Bound::Included(from.as_str()), end));
-                if *descending { items(&mut range.rev(), *most) } else { items(&mut range, *most) }
-            }
-            (Op::Prefix { prefix, most }, Some(table)) => {
-                let range = table.range::<str, _>((Bound::Included(prefix.as_str()), Bound::Unbounded));
-                items(&mut range.take_while(|(key, _)| key.starts_with(prefix)), *most)
-            }
-            _ => return None,
-        })
-    }
-
     fn write(&mut self, table: &str, key: String, value: String, lease: Option<Lease>) -> Response {
         let Some(table) = self.tables.get_mut(table) else { return Response::NoTable };
         let old = table.get(&key);
@@ -331,6 +305,19 @@ impl Store {
         table.insert(key, Item { value, version: self.version, token, lease });
         Response::Written { version: self.version, token }
     }
+}
+
+/// The first `most` of these keys with their values, unless they have too many bytes.
+fn list(items: &mut dyn Iterator<Item = (&String, &Item)>, most: u32) -> Response {
+    let (mut list, mut bytes) = (Vec::new(), 0);
+    for (key, item) in items.take(most as usize) {
+        bytes += key.len() + item.value.len() + 2 * HEAD;
+        if bytes > LONGEST_LIST {
+            return Response::TooLong;
+        }
+        list.push((key.clone(), item.value.clone()));
+    }
+    Response::Items(list)
 }
 
 /// The refusal, if another holder has leased the key.

@@ -1,7 +1,6 @@
 //! The language of `raft shell`: a line becomes a request, and its answer becomes text. Pure.
 
 use crate::message::{Ask, Change, Reply};
-use crate::sessions::Serial;
 use crate::store::{Command, Expected, LONGEST_LIST, Lease, Op, Response, Store};
 use simnet::NodeId;
 
@@ -67,14 +66,8 @@ pub fn parse(line: &str, table: &str, holder: &str) -> Result<Line, String> {
     let words = split(line)?;
     let Some(first) = words.first() else { return Ok(Line::Empty) };
     let rest: Vec<&str> = words[1..].iter().map(String::as_str).collect();
-    let on = |table: &str, op: Op| Line::Store {
-        command: Command { table: table.to_string(), at_ms: 0, op },
-        keys_only: false,
-    };
-    let keys = |line: Line| match line {
-        Line::Store { command, .. } => Line::Store { command, keys_only: true },
-        other => other,
-    };
+    let command = |table: &str, op| Command { table: table.to_string(), at_ms: 0, op };
+    let on = |table: &str, op| Line::Store { command: command(table, op), keys_only: false };
     let get = |key: &str| Op::Get { key: key.to_string() };
     let put =
         |key: &str, value: &str, lease| Op::Put { key: key.to_string(), value: value.to_string(), lease };
@@ -84,13 +77,15 @@ pub fn parse(line: &str, table: &str, holder: &str) -> Result<Line, String> {
         descending,
         most: MOST,
     };
+    // The short commands begin with a sign, such as the `!` of `!key`.
+    let (sign, name) = first.split_at(first.chars().next().map_or(0, char::len_utf8));
     let wrong = |form: &str| Err(format!("`{}` is written {form}; `help` shows all", line.trim()));
     Ok(match (first.as_str(), rest.as_slice()) {
         ("help" | "?", []) => Line::Help,
         ("quit" | "exit", []) => Line::Quit,
         ("members" | "status", []) => Line::Members,
         ("tables", []) => on(table, Op::Tables),
-        ("ls" | ",,", []) => keys(on(table, range("", "", false))),
+        ("ls" | ",,", []) => Line::Store { command: command(table, range("", "", false)), keys_only: true },
         ("show", []) => on(table, range("", "", false)),
         ("show", [table]) => on(table, range("", "", false)),
         ("use", [table]) => Line::Use((*table).to_string()),
@@ -114,35 +109,27 @@ pub fn parse(line: &str, table: &str, holder: &str) -> Result<Line, String> {
         ("use" | "newtable" | "rmtable", _) => return wrong("with one table after it"),
         ("del", _) => return wrong("del KEY"),
         ("learn" | "promote" | "remove" | "lead", _) => return wrong("with one member after it, such as m4"),
-        (word, rest) => match (
-            word.chars().next().unwrap_or(' '),
-            &word[word.chars().next().map_or(0, char::len_utf8)..],
-            rest,
-        ) {
-            ('.', key, []) if !key.is_empty() => on(table, get(key)),
-            ('!', key, [value]) if !key.is_empty() => on(table, put(key, value, None)),
-            ('!', ..) => return wrong("!KEY VALUE; a value with spaces stands in quotes"),
-            ('&', time, [key, value]) => {
-                let lease = Lease { holder: holder.to_string(), lasts_ms: length_ms(time)? };
+        (word, rest) => match (sign, rest) {
+            (".", []) if !name.is_empty() => on(table, get(name)),
+            ("!", [value]) if !name.is_empty() => on(table, put(name, value, None)),
+            ("!", _) => return wrong("!KEY VALUE; a value with spaces stands in quotes"),
+            ("&", [key, value]) => {
+                let lease = Lease { holder: holder.to_string(), lasts_ms: length_ms(name)? };
                 on(table, put(key, value, Some(lease)))
             }
-            ('&', ..) => return wrong("&TIME KEY VALUE, such as &10s lock mine"),
-            ('@', table, [key, value]) if !table.is_empty() => on(table, put(key, value, None)),
-            ('@', ..) => return wrong("@TABLE KEY VALUE"),
-            (',', table, [key]) if !table.is_empty() => on(table, get(key)),
-            (',', ..) => return wrong(",TABLE KEY"),
-            (sign @ ('+' | '-'), table, []) if !table.is_empty() => on(table, range("", "", sign == '-')),
-            (sign @ ('+' | '-'), table, [from]) if !table.is_empty() => {
-                on(table, range(from, "", sign == '-'))
-            }
-            (sign @ ('+' | '-'), table, [from, to]) if !table.is_empty() => {
-                on(table, range(from, to, sign == '-'))
-            }
-            ('+' | '-', ..) => return wrong("+TABLE [FROM [END]]"),
-            ('^', prefix, []) => on(table, Op::Prefix { prefix: prefix.to_string(), most: MOST }),
-            ('^', prefix, [table]) => on(table, Op::Prefix { prefix: prefix.to_string(), most: MOST }),
-            ('^', ..) => return wrong("^PREFIX [TABLE]"),
-            (_, _, []) => on(table, get(word)),
+            ("&", _) => return wrong("&TIME KEY VALUE, such as &10s lock mine"),
+            ("@", [key, value]) if !name.is_empty() => on(name, put(key, value, None)),
+            ("@", _) => return wrong("@TABLE KEY VALUE"),
+            (",", [key]) if !name.is_empty() => on(name, get(key)),
+            (",", _) => return wrong(",TABLE KEY"),
+            ("+" | "-", []) if !name.is_empty() => on(name, range("", "", sign == "-")),
+            ("+" | "-", [from]) if !name.is_empty() => on(name, range(from, "", sign == "-")),
+            ("+" | "-", [from, to]) if !name.is_empty() => on(name, range(from, to, sign == "-")),
+            ("+" | "-", _) => return wrong("+TABLE [FROM [END]]"),
+            ("^", []) => on(table, Op::Prefix { prefix: name.to_string(), most: MOST }),
+            ("^", [table]) => on(table, Op::Prefix { prefix: name.to_string(), most: MOST }),
+            ("^", _) => return wrong("^PREFIX [TABLE]"),
+            (_, []) => on(table, get(word)),
             _ => return wrong("KEY to read it, and !KEY VALUE to write it"),
         },
     })
@@ -201,49 +188,40 @@ fn member(name: &str) -> Result<NodeId, String> {
     number.map(|number| NodeId(number - 1)).ok_or_else(|| format!("a member must be m1, m2, …, got `{name}`"))
 }
 
-/// The request for a command of the store, outside any session.
-pub fn ask(command: Command) -> Ask<Store> {
-    Ask::Do { serial: Serial { session: 0, number: 0 }, command }
-}
-
-/// The text for a response, and whether the command has succeeded.
-pub fn show(response: &Response, keys_only: bool) -> (String, bool) {
+/// The text for a response; as an error if the command has not succeeded.
+pub fn show(response: &Response, keys_only: bool) -> Result<String, String> {
     match response {
-        Response::Item(Some(item)) => (item.value.clone(), true),
-        Response::Item(None) => ("(no such key)".to_string(), false),
-        Response::Written { token: 0, .. } | Response::Done => ("ok".to_string(), true),
-        Response::Written { token, .. } => (format!("ok, fencing token {token}"), true),
-        Response::Differs(Some(item)) => (format!("not written: the value is {}", item.value), false),
-        Response::Differs(None) => ("not written: there is no such key".to_string(), false),
+        Response::Item(Some(item)) => Ok(item.value.clone()),
+        Response::Item(None) => Err("(no such key)".to_string()),
+        Response::Written { token: 0, .. } | Response::Done => Ok("ok".to_string()),
+        Response::Written { token, .. } => Ok(format!("ok, fencing token {token}")),
+        Response::Differs(Some(item)) => Err(format!("not written: the value is {}", item.value)),
+        Response::Differs(None) => Err("not written: there is no such key".to_string()),
         Response::Leased { holder, for_ms } => {
-            (format!("not written: {holder} has leased the key for {for_ms} ms more"), false)
+            Err(format!("not written: {holder} has leased the key for {for_ms} ms more"))
         }
         Response::Items(items) => {
-            let lines = items.iter().map(
-                |(key, value)| {
-                    if keys_only { key.clone() } else { format!("{key} = {value}") }
-                },
-            );
-            (lines.collect::<Vec<_>>().join("\n"), true)
+            let line = |(key, value): &(String, String)| {
+                if keys_only { key.clone() } else { format!("{key} = {value}") }
+            };
+            Ok(items.iter().map(line).collect::<Vec<_>>().join("\n"))
         }
-        Response::Tables(names) => (names.join("\n"), true),
-        Response::NoTable => ("there is no such table: newtable adds it".to_string(), false),
-        Response::TableStays => (
-            "not done: there is such a table already, or it is the first one, which stays".to_string(),
-            false,
-        ),
-        Response::TooLong => (
-            format!("the list has more than {LONGEST_LIST} bytes: ask for a part of it, +TABLE FROM END"),
-            false,
-        ),
+        Response::Tables(names) => Ok(names.join("\n")),
+        Response::NoTable => Err("there is no such table: newtable adds it".to_string()),
+        Response::TableStays => {
+            Err("not done: there is such a table already, or it is the first one, which stays".to_string())
+        }
+        Response::TooLong => {
+            Err(format!("the list has more than {LONGEST_LIST} bytes: ask for a part of it, +TABLE FROM END"))
+        }
     }
 }
 
-/// The text for the answer to a change, and whether the change was made.
-pub fn show_change(reply: &Reply<Store>) -> (String, bool) {
+/// The text for the answer to a change; as an error if the change was not made.
+pub fn show_change(reply: &Reply<Store>) -> Result<String, String> {
     match reply {
-        Reply::Changed => ("ok".to_string(), true),
-        Reply::Refused(refusal) => (format!("not done: {refusal}"), false),
-        other => (format!("unexpected answer: {other:?}"), false),
+        Reply::Changed => Ok("ok".to_string()),
+        Reply::Refused(refusal) => Err(format!("not done: {refusal}")),
+        other => Err(format!("unexpected answer: {other:?}")),
     }
 }

@@ -29,9 +29,10 @@ pub struct Remote {
     members: Vec<Host>,
     /// How long a request may take, with all attempts.
     patience: Duration,
+    /// The member that it asks.
     turn: usize,
-    stream: Option<TcpStream>,
-    bytes: Vec<u8>,
+    /// The connection to that member, and its bytes that are no whole frame yet.
+    connection: Option<(TcpStream, Vec<u8>)>,
     session: Option<u64>,
     /// The number of the last command.
     number: u64,
@@ -42,13 +43,12 @@ pub struct Remote {
 impl Remote {
     /// A client of the members that listen for clients on these hosts.
     pub fn new(members: Vec<Host>, patience: Duration) -> Self {
-        let (session, stream) = (None, None);
-        Remote { members, patience, turn: 0, stream, bytes: Vec::new(), session, number: 0, frame: 0 }
+        Remote { members, patience, turn: 0, connection: None, session: None, number: 0, frame: 0 }
     }
 
-    /// Asks this member first from now on.
+    /// Asks this member first from now on. After the last member comes the first.
     pub fn turn_to(&mut self, member: usize) {
-        (self.turn, self.stream) = (member, None);
+        (self.turn, self.connection) = (member % self.members.len(), None);
     }
 
     /// Sends a command until it is answered. It is carried out at most once.
@@ -96,13 +96,13 @@ impl Remote {
         while Instant::now() < until {
             match self.attempt(ask) {
                 Ok(Reply::NotLeader { leader: Some(leader) }) if leader.index() != self.turn => {
-                    self.turn_to(leader.index() % self.members.len());
+                    self.turn_to(leader.index());
                 }
-                Ok(Reply::NotLeader { .. }) => self.next(),
+                Ok(Reply::NotLeader { .. }) => self.turn_to(self.turn + 1),
                 Ok(reply) => return Ok(reply),
                 Err(error) => {
                     last = format!("{}: {error}", self.members[self.turn]);
-                    self.next();
+                    self.turn_to(self.turn + 1);
                 }
             }
             attempts += 1;
@@ -118,24 +118,10 @@ impl Remote {
     /// # Errors
     /// When it does not answer.
     pub fn attempt(&mut self, ask: &Ask<Store>) -> io::Result<Reply<Store>> {
-        let answered = self.exchange(ask);
-        if answered.is_err() {
-            self.stream = None;
-        }
-        answered
-    }
-
-    fn next(&mut self) {
-        self.turn_to((self.turn + 1) % self.members.len());
-    }
-
-    fn exchange(&mut self, ask: &Ask<Store>) -> io::Result<Reply<Store>> {
-        let stream = match &mut self.stream {
-            Some(stream) => stream,
-            empty => {
-                self.bytes.clear();
-                empty.insert(connect(&self.members[self.turn])?)
-            }
+        // Only an answer puts the connection back: after an error, the next attempt makes a new one.
+        let (mut stream, mut bytes) = match self.connection.take() {
+            Some(connection) => connection,
+            None => (connect(&self.members[self.turn])?, Vec::new()),
         };
         self.frame = self.frame.wrapping_add(1);
         let mut frame = Vec::new();
@@ -143,15 +129,16 @@ impl Remote {
         stream.write_all(&frame)?;
         let mut room = vec![0; 64 << 10];
         loop {
-            while let Some((number, reply, length)) = wire::read(&self.bytes).map_err(io::Error::other)? {
-                self.bytes.drain(..length);
+            while let Some((number, reply, length)) = wire::read(&bytes).map_err(io::Error::other)? {
+                bytes.drain(..length);
                 if number == self.frame {
+                    self.connection = Some((stream, bytes));
                     return Ok(reply);
                 }
             }
             match stream.read(&mut room)? {
                 0 => return Err(io::ErrorKind::ConnectionReset.into()),
-                length => self.bytes.extend_from_slice(&room[..length]),
+                length => bytes.extend_from_slice(&room[..length]),
             }
         }
     }

@@ -17,6 +17,12 @@ pub struct Members {
 }
 
 impl Members {
+    /// So many members on this machine, from this port on. Each takes two ports.
+    pub fn here(count: u16, port: u16) -> Self {
+        let hosts = (0..count).map(|place| format!("m{}=127.0.0.1:{}", place + 1, port + 2 * place));
+        Members { members: hosts.collect::<Vec<_>>().join(",") }
+    }
+
     /// The members' hosts, by id.
     ///
     /// # Errors
@@ -24,9 +30,6 @@ impl Members {
     pub fn hosts(&self) -> anyhow::Result<Vec<Host>> {
         let list = PeerList::read(&self.members).map_err(anyhow::Error::msg)?;
         let count = list.names().count();
-        if count == 0 {
-            bail!("the list of members is empty: it must be m1=HOST:PORT,m2=HOST:PORT,…");
-        }
         let names = (1..=count).map(|number| format!("m{number}"));
         let hosts = names.map(|name| {
             let host = list.host(&name).cloned();

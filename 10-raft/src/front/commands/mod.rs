@@ -9,9 +9,6 @@ mod zookeeper;
 
 use std::process::ExitCode;
 
-/// The lab's folder.
-const LAB: &str = "10-raft";
-
 /// The commands that only this lab has.
 #[derive(clap::Subcommand)]
 pub enum Own {

@@ -1,6 +1,5 @@
 //! `raft serve`: one member for clients on real sockets.
 
-use super::LAB;
 use super::cluster::Members;
 use anyhow::{Context, bail};
 use raft::front::gateway;
@@ -12,7 +11,10 @@ use simnet::local::gateway::Gateway;
 use simnet::local::node::Options;
 use simnet::local::peers::Host;
 use simnet::local::transport::TransportKind;
-use simnet::{Cluster, Delay, NodeId, Observe, StateMachine};
+use simnet::text::warn;
+use simnet::trace::Name;
+use simnet::{Delay, NodeId, Observe, StateMachine};
+use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -81,7 +83,7 @@ impl How {
         name: &str,
         hosts: &[Host],
         data: Option<PathBuf>,
-        node: impl Fn(Member<S>, NodeId) -> P + Clone + Send + Sync + 'static,
+        node: impl FnOnce(Member<S>, NodeId) -> P,
         open: impl FnOnce(TcpListener, NodeId) -> Gateway<P::Message>,
         notice: impl Fn(&P::Output) -> Option<Notice>,
     ) -> anyhow::Result<ExitCode> {
@@ -103,29 +105,23 @@ impl How {
             part: PART,
             ..Pace::default()
         };
-        let mut cluster: Cluster<P> = Cluster::new();
-        for number in 1..=nodes {
-            let (node, is_alone) = (node.clone(), self.force_new_cluster);
-            cluster.node(format!("m{number}"), move || {
-                let member = Member::new(Config::of((0..founders).map(NodeId)), nodes, pace).asking_first();
-                let member = if is_alone { member.alone_from_now_on() } else { member };
-                node(member, NodeId(nodes))
-            });
-        }
-        let clients = cluster.outsider("clients");
-        let me = cluster.find(name).filter(|me| *me != clients);
+        let mut names: Vec<Name> = (1..=nodes).map(|number| format!("m{number}").into()).collect();
+        let me = names.iter().position(|member| **member == *name).map(|place| NodeId(place as u32));
         let me = me.with_context(|| format!("the member must be one of m1–m{nodes}, got `{name}`"))?;
+        // The node that stands for the clients comes last.
+        let clients = NodeId(nodes);
+        names.push("clients".into());
         let own = &hosts[me.index()];
         let listen = own.address().unwrap_or_else(|| SocketAddr::from((Ipv4Addr::UNSPECIFIED, own.port)));
         let for_clients = SocketAddr::new(listen.ip(), listen.port() + 1);
         let options = Options {
-            lab: LAB.to_string(),
+            lab: "10-raft".to_string(),
             run_text: format!("{name} of {nodes} members"),
             run: u64::from(nodes) << 32 | u64::from(founders),
             transport: TransportKind::Tcp,
             wire: Default::default(),
             seed: u64::from(std::process::id()),
-            names: cluster.names().cloned().collect(),
+            names,
             me,
             epoch_us: 0,
             data,
@@ -136,22 +132,21 @@ impl How {
         };
         let open = async || {
             let listener = TcpListener::bind(for_clients).await.map_err(|error| {
-                std::io::Error::new(
+                io::Error::new(
                     error.kind(),
                     format!("could not listen for clients on {for_clients}: {error}"),
                 )
             })?;
             Ok(Some(open(listener, clients)))
         };
-        let process = cluster.build(me).context("it has a process")?;
+        let member = Member::new(Config::of((0..founders).map(NodeId)), nodes, pace).asking_first();
+        let process = node(if self.force_new_cluster { member.alone_from_now_on() } else { member }, clients);
         // The node that stands for the clients needs no address: the member's own host fills its place in the list.
         let hosts: Vec<_> = hosts.iter().chain([own]).cloned().collect();
         let tell = |output: &P::Output| {
             match notice(output) {
-                Some(Notice::Serves) => {
-                    simnet::text::warn(format_args!("{name} serves clients on {for_clients}"))
-                }
-                Some(notice) => simnet::text::warn(format_args!("{name} {notice}")),
+                Some(Notice::Serves) => warn(format_args!("{name} serves clients on {for_clients}")),
+                Some(notice) => warn(format_args!("{name} {notice}")),
                 None => {}
             }
             false

@@ -6,7 +6,7 @@ use raft::front::remote::Remote;
 use raft::store::FIRST_TABLE;
 use raft::{Ask, Reply};
 use serde_json::{Value, json};
-use std::io::{BufRead, IsTerminal, Write};
+use std::io::{self, IsTerminal, Write};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -52,30 +52,20 @@ impl Shell {
             holder: self.holder.unwrap_or_else(|| format!("shell-{}", std::process::id())),
             json: self.json,
         };
+        let is_terminal = self.command.is_empty() && io::stdin().is_terminal();
+        let mut lines: Box<dyn Iterator<Item = io::Result<String>>> = if self.command.is_empty() {
+            Box::new(io::stdin().lines())
+        } else {
+            Box::new(self.command.into_iter().map(Ok))
+        };
         let mut all_done = true;
-        for command in &self.command {
-            match session.carry_out(command) {
-                Some(done) => all_done &= done,
-                None => break,
+        loop {
+            if is_terminal {
+                let _ = write!(io::stdout(), "{}> ", session.table).and_then(|()| io::stdout().flush());
             }
-        }
-        if self.command.is_empty() {
-            let stdin = std::io::stdin();
-            let is_terminal = stdin.is_terminal();
-            let prompt = |session: &Session| {
-                if is_terminal {
-                    let mut out = std::io::stdout();
-                    let _ = write!(out, "{}> ", session.table).and_then(|()| out.flush());
-                }
-            };
-            prompt(&session);
-            for line in stdin.lock().lines() {
-                match session.carry_out(&line?) {
-                    Some(done) => all_done &= done || is_terminal,
-                    None => break,
-                }
-                prompt(&session);
-            }
+            let Some(line) = lines.next() else { break };
+            let Some(done) = session.carry_out(&line?) else { break };
+            all_done &= done || is_terminal;
         }
         simnet::text::all_said()?;
         Ok(if all_done { ExitCode::SUCCESS } else { ExitCode::FAILURE })
@@ -85,41 +75,37 @@ impl Shell {
 impl Session {
     /// Carries out a line. Returns whether it did what it was asked for; `None` when the shell is to end.
     fn carry_out(&mut self, line: &str) -> Option<bool> {
-        let (text, json, done) = match parse(line, &self.table, &self.holder) {
-            Err(error) => (error.clone(), json!({ "error": error }), false),
+        let failed = |error: String| (Err(error.clone()), json!({ "error": error }));
+        let (shown, json) = match parse(line, &self.table, &self.holder) {
+            Err(error) => failed(error),
             Ok(Line::Empty) => return Some(true),
             Ok(Line::Quit) => return None,
-            Ok(Line::Help) => (HELP.to_string(), json!({ "help": HELP }), true),
+            Ok(Line::Help) => (Ok(HELP.to_string()), json!({ "help": HELP })),
             Ok(Line::Use(table)) => {
                 self.table.clone_from(&table);
-                (format!("commands now mean the table {table}"), json!({ "table": table }), true)
+                (Ok(format!("commands now mean the table {table}")), json!({ "table": table }))
             }
             Ok(Line::Members) => self.members(),
             Ok(Line::Ask(ask)) => match self.remote.ask(&ask) {
-                Ok(reply) => {
-                    let (text, done) = show_change(&reply);
-                    (text, json!({ "reply": reply }), done)
-                }
-                Err(error) => (error.clone(), json!({ "error": error }), false),
+                Ok(reply) => (show_change(&reply), json!({ "reply": reply })),
+                Err(error) => failed(error),
             },
             Ok(Line::Store { command, keys_only }) => match self.remote.command(command) {
-                Ok(response) => {
-                    let (text, done) = show(&response, keys_only);
-                    (text, json!({ "response": response }), done)
-                }
-                Err(error) => (error.clone(), json!({ "error": error }), false),
+                Ok(response) => (show(&response, keys_only), json!({ "response": response })),
+                Err(error) => failed(error),
             },
         };
+        let (Ok(text) | Err(text)) = &shown;
         if self.json {
             simnet::text::say(json);
         } else if !text.is_empty() {
             simnet::text::say(text);
         }
-        Some(done)
+        Some(shown.is_ok())
     }
 
     /// The status of each member, as the member itself reports it.
-    fn members(&mut self) -> (String, Value, bool) {
+    fn members(&mut self) -> (Result<String, String>, Value) {
         let mut lines = Vec::new();
         let mut all = Vec::new();
         for member in 0..self.members {
@@ -152,6 +138,6 @@ impl Session {
                 }
             }
         }
-        (lines.join("\n"), json!({ "members": all }), true)
+        (Ok(lines.join("\n")), json!({ "members": all }))
     }
 }

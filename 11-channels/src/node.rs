@@ -105,17 +105,13 @@ impl Observe for Node {
     type View = View;
 
     fn view(&self) -> View {
-        let channels = self.peer.senders().map(|sender| sender.channel.clone());
+        let receivers =
+            |channel: &str| (channel.to_string(), self.peer.registry().receivers(channel).count());
         View {
             leads: self.peer.member().leads(),
             sending: self.peer.senders().map(|sender| sender.unsettled()).sum(),
             held: self.peer.receivers().map(|receiver| receiver.held).sum(),
-            receivers: channels
-                .map(|channel| {
-                    let receivers = self.peer.registry().receivers(&channel).count();
-                    (channel, receivers)
-                })
-                .collect(),
+            receivers: self.peer.senders().map(|sender| receivers(&sender.channel)).collect(),
         }
     }
 

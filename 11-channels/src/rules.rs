@@ -45,7 +45,7 @@ pub mod situation {
 }
 
 /// The rules, over one run.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Rules {
     guarantee: Guarantee,
     /// The jobs that have reached a receiver's node …
@@ -59,8 +59,7 @@ pub struct Rules {
 impl Rules {
     /// The rules of a run in which all senders ask for this guarantee.
     pub fn new(guarantee: Guarantee) -> Self {
-        let (arrived, received) = (BTreeSet::new(), BTreeSet::new());
-        Rules { guarantee, arrived, received, heard: BTreeSet::new(), attempts: BTreeSet::new() }
+        Rules { guarantee, ..Rules::default() }
     }
 
     fn told(

@@ -1,6 +1,6 @@
 //! Whole runs, as [`simnet::lab`] asks for them: the roles, the storms, the goal. Given whole.
 
-use crate::message::{Fate, Guarantee, Spread};
+use crate::message::{Fate, Guarantee, Sending, Spread};
 use crate::node::{Node, User};
 use crate::peer::{Pace, Peer};
 use crate::rules::{ALIVE, GOAL, Rules, situation};
@@ -142,11 +142,9 @@ impl Roles {
             every: self.every.into(),
             receives: node >= self.nodes - self.receivers,
             takes: self.takes.into(),
-            buffer: self.buffer,
             bytes: self.value_bytes as usize,
             buffer_bytes: self.buffer_bytes as usize,
-            guarantee: self.guarantee,
-            spread: self.spread,
+            sending: Sending { capacity: self.buffer, guarantee: self.guarantee, spread: self.spread },
             broadcasts: if node == 0 { self.broadcasts } else { 0 },
         }
     }
@@ -237,10 +235,9 @@ impl Setup for Roles {
         let mut cluster = Cluster::new();
         let (nodes, founders, pace) = (self.nodes, self.founders, self.pace());
         for node in 0..nodes {
-            let work = self.work(node);
+            let script = Box::new(Script::new(self.work(node)));
             cluster.node(format!("n{}", node + 1), move || {
-                let peer = Peer::new(NodeId(node), nodes, founders, pace);
-                Node::new(peer, User::Script(Box::new(Script::new(work.clone()))))
+                Node::new(Peer::new(NodeId(node), nodes, founders, pace), User::Script(script.clone()))
             });
         }
         cluster
@@ -332,7 +329,8 @@ impl Setup for Roles {
         let all_sent = (0..self.senders).map(NodeId).all(|node| {
             let outputs = progress.of_this_life(node);
             let fates = outputs.filter(|output| matches!(output, Output::Settled(..))).count();
-            !progress.is_up(node) && has_told(progress, node) || fates >= self.jobs as usize
+            let has_begun = || progress.told().iter().any(|told| told.node == node);
+            !progress.is_up(node) && has_begun() || fates >= self.jobs as usize
         });
         // A node that has started again may have missed some.
         all_sent
@@ -388,9 +386,4 @@ impl Setup for Roles {
         let status = node.peer().member().status();
         status.term <= 2 && status.last.index <= 6 && node.peer().attempts() <= 2
     }
-}
-
-/// Whether this node has ever told anything.
-fn has_told(progress: &Progress<'_, Node>, node: NodeId) -> bool {
-    progress.told().iter().any(|told| told.node == node)
 }

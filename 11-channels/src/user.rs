@@ -1,6 +1,6 @@
 //! A scripted user, for simulated runs: it sends numbered jobs, and takes those that come. Given whole.
 
-use crate::message::{Call, Event, Fate, Guarantee, Sending, Spread};
+use crate::message::{Call, Event, Fate, Sending};
 use crate::peer::{Ctx, Timer};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
@@ -30,16 +30,12 @@ pub struct Work {
     pub receives: bool,
     /// How long it works on each.
     pub takes: Duration,
-    /// How many messages each of its ends has room for.
-    pub buffer: u32,
     /// The bytes of a job, at least those of its name.
     pub bytes: usize,
     /// The most bytes of jobs that wait at an end: see [`Pace::buffer`](crate::peer::Pace::buffer).
     pub buffer_bytes: usize,
-    /// How often a job may be received.
-    pub guarantee: Guarantee,
-    /// Which receiver is next.
-    pub spread: Spread,
+    /// The settings of its sender. Its receiver has as much room.
+    pub sending: Sending,
     /// How many broadcasts it makes.
     pub broadcasts: u32,
 }
@@ -132,14 +128,17 @@ impl Script {
         if self.work.sends > 0 {
             ctx.set_timer(Timer::User(SEND), self.work.every);
         }
-        let (channel, capacity) = (CHANNEL.to_string(), self.work.buffer);
+        let (channel, capacity) = (CHANNEL.to_string(), self.work.sending.capacity);
         let mut calls = Vec::new();
         if self.work.receives {
             calls.push(Call::OpenReceiver { receiver: RECEIVER, channel: channel.clone(), capacity });
         }
         if self.work.sends > 0 {
-            let sending = Sending { capacity, guarantee: self.work.guarantee, spread: self.work.spread };
-            calls.push(Call::OpenSender { sender: SENDER, channel: channel.clone(), sending });
+            calls.push(Call::OpenSender {
+                sender: SENDER,
+                channel: channel.clone(),
+                sending: self.work.sending,
+            });
         }
         calls.extend((1..=self.work.broadcasts).map(|number| {
             let body = format!("{:1$}", self.job(number.into()), self.work.bytes).as_str().into();
@@ -152,7 +151,8 @@ impl Script {
         let (job, jobs) = (self.job(u64::from(self.sent) + 1), self.unsettled.len());
         let body = format!("{job:0$}", self.work.bytes);
         let bytes = self.unsettled.values().sum::<usize>() + body.len();
-        self.is_due = jobs > 0 && (jobs == self.work.buffer as usize || bytes > self.work.buffer_bytes);
+        self.is_due =
+            jobs > 0 && (jobs == self.work.sending.capacity as usize || bytes > self.work.buffer_bytes);
         if self.is_due || self.sent == self.work.sends {
             return Vec::new();
         }

@@ -30,7 +30,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::body::Body;
 use tonic::codegen::{BoxFuture, Service, http};
-use tonic::server::NamedService;
+use tonic::server::{ClientStreamingService, Grpc, NamedService, ServerStreamingService, UnaryService};
 use tonic::transport::{Channel, Endpoint, Server};
 use tonic::{Request, Response, Status, Streaming};
 use tonic_prost::ProstCodec;
@@ -93,15 +93,15 @@ struct Addresses {
 #[derive(Clone, PartialEq, prost::Message)]
 struct Nothing {}
 
-/// An item of a queue, with its room.
-pub(crate) struct Queued<T> {
-    item: T,
+/// A letter in a queue, with its room.
+pub(crate) struct Queued {
+    letter: frame::Letter,
     _room: OwnedSemaphorePermit,
 }
 
-impl From<Queued<frame::Letter>> for frame::Letter {
-    fn from(queued: Queued<frame::Letter>) -> Self {
-        queued.item
+impl From<Queued> for frame::Letter {
+    fn from(queued: Queued) -> Self {
+        queued.letter
     }
 }
 
@@ -114,7 +114,7 @@ fn room_of(message: &[u8]) -> u32 {
 #[derive(Clone)]
 struct Served {
     nodes: Arc<[String]>,
-    arrived: mpsc::Sender<Queued<frame::Letter>>,
+    arrived: mpsc::Sender<Queued>,
     room: Arc<Semaphore>,
     long: Long,
 }
@@ -137,32 +137,26 @@ impl Service<http::Request<Body>> for Served {
         Box::pin(async move {
             Ok(match request.uri().path() {
                 "/channels.Channels/Bring" => {
-                    let grpc = tonic::server::Grpc::new(ProstCodec::default());
-                    let mut grpc = grpc.max_decoding_message_size(LONGEST);
-                    grpc.client_streaming(Bring(served), request).await
+                    let mut grpc = Grpc::new(ProstCodec::default()).max_decoding_message_size(LONGEST);
+                    grpc.client_streaming(served, request).await
                 }
                 "/channels.Channels/Fetch" => {
-                    let mut grpc = tonic::server::Grpc::new(ProstCodec::default());
-                    grpc.server_streaming(Fetch(served.long), request).await
+                    Grpc::new(ProstCodec::default()).server_streaming(served, request).await
                 }
-                "/channels.Channels/Nodes" => {
-                    let mut grpc = tonic::server::Grpc::new(ProstCodec::default());
-                    grpc.unary(Nodes(served.nodes), request).await
-                }
+                "/channels.Channels/Nodes" => Grpc::new(ProstCodec::default()).unary(served, request).await,
                 _ => Status::unimplemented("the service has Bring, Fetch and Nodes").into_http(),
             })
         })
     }
 }
 
-struct Bring(Served);
-
-impl tonic::server::ClientStreamingService<Letters> for Bring {
+/// `Bring`.
+impl ClientStreamingService<Letters> for Served {
     type Response = Nothing;
     type Future = BoxFuture<Response<Nothing>, Status>;
 
     fn call(&mut self, request: Request<Streaming<Letters>>) -> Self::Future {
-        let Served { nodes, arrived, room, .. } = self.0.clone();
+        let Served { nodes, arrived, room, .. } = self.clone();
         let nodes = nodes.len();
         Box::pin(async move {
             let mut stream = request.into_inner();
@@ -178,8 +172,8 @@ impl tonic::server::ClientStreamingService<Letters> for Bring {
                     let ended = || Status::unavailable("the node has ended");
                     let room = room.clone().acquire_many_owned(room_of(&message)).await;
                     let _room = room.map_err(|_| ended())?;
-                    let item = frame::Letter { from: NodeId(from), id, clock, message };
-                    arrived.send(Queued { item, _room }).await.map_err(|_| ended())?;
+                    let letter = frame::Letter { from: NodeId(from), id, clock, message };
+                    arrived.send(Queued { letter, _room }).await.map_err(|_| ended())?;
                 }
             }
             Ok(Response::new(Nothing {}))
@@ -187,35 +181,33 @@ impl tonic::server::ClientStreamingService<Letters> for Bring {
     }
 }
 
-struct Fetch(Long);
-
-impl tonic::server::ServerStreamingService<Ask> for Fetch {
+/// `Fetch`.
+impl ServerStreamingService<Ask> for Served {
     type Response = Chunk;
     type ResponseStream = Source;
     type Future = std::future::Ready<Result<Response<Source>, Status>>;
 
     fn call(&mut self, request: Request<Ask>) -> Self::Future {
-        let source = self.0.take(request.into_inner().key);
+        let source = self.long.take(request.into_inner().key);
         ready(source.map(Response::new).ok_or_else(|| {
             Status::not_found("the message was fetched before, or its sender has started again")
         }))
     }
 }
 
-struct Nodes(Arc<[String]>);
-
-impl tonic::server::UnaryService<Nothing> for Nodes {
+/// `Nodes`.
+impl UnaryService<Nothing> for Served {
     type Response = Addresses;
     type Future = std::future::Ready<Result<Response<Addresses>, Status>>;
 
     fn call(&mut self, _: Request<Nothing>) -> Self::Future {
-        ready(Ok(Response::new(Addresses { addresses: self.0.to_vec() })))
+        ready(Ok(Response::new(Addresses { addresses: self.nodes.to_vec() })))
     }
 }
 
 /// This node's connections.
 pub(crate) struct Wire {
-    queues: Vec<(mpsc::Sender<Queued<Letter>>, Arc<Semaphore>)>,
+    queues: Vec<(mpsc::Sender<Queued>, Arc<Semaphore>)>,
     _tasks: tokio::task::JoinSet<()>,
 }
 
@@ -226,7 +218,7 @@ impl Wire {
         nodes: &[String],
         lines: &[Channel],
         long: Long,
-    ) -> (Self, mpsc::Receiver<Queued<frame::Letter>>) {
+    ) -> (Self, mpsc::Receiver<Queued>) {
         let mut tasks = tokio::task::JoinSet::new();
         let (arriving, arrived) = mpsc::channel(QUEUE);
         let room = || Arc::new(Semaphore::new(QUEUE_BYTES));
@@ -256,10 +248,9 @@ impl Wire {
 
     /// Sends a letter, unless too many wait.
     pub(crate) fn send(&self, to: NodeId, letter: frame::Letter) {
-        let frame::Letter { from, id, clock, message } = letter;
         let (queue, room) = &self.queues[to.index()];
-        if let Ok(_room) = room.clone().try_acquire_many_owned(room_of(&message)) {
-            let _ = queue.try_send(Queued { item: Letter { from: from.0, id, clock, message }, _room });
+        if let Ok(_room) = room.clone().try_acquire_many_owned(room_of(&letter.message)) {
+            let _ = queue.try_send(Queued { letter, _room });
         }
     }
 }
@@ -282,8 +273,13 @@ fn differs(mine: &[String], theirs: &[String]) -> bool {
     mine.len() != theirs.len() || theirs.iter().enumerate().any(is_elsewhere)
 }
 
+fn on_the_wire(queued: Queued) -> Letter {
+    let frame::Letter { from, id, clock, message } = queued.letter;
+    Letter { from: from.0, id, clock, message }
+}
+
 /// Brings letters to the node `to`, in one call as long as its connection lasts.
-async fn bring(line: Channel, nodes: Arc<[String]>, to: usize, mut letters: mpsc::Receiver<Queued<Letter>>) {
+async fn bring(line: Channel, nodes: Arc<[String]>, to: usize, mut letters: mpsc::Receiver<Queued>) {
     let (mut batch, mut refusal) = (Vec::new(), None);
     while letters.recv_many(&mut batch, BATCH).await > 0 {
         if let Ok(theirs) = self::nodes(line.clone()).await {
@@ -310,11 +306,7 @@ async fn bring(line: Channel, nodes: Arc<[String]>, to: usize, mut letters: mpsc
             let codec = ProstCodec::<Letters, Nothing>::default();
             grpc.client_streaming(Request::new(ReceiverStream::new(body)), path("Bring"), codec).await
         });
-        while stream
-            .send(Letters { letters: batch.drain(..).map(|queued| queued.item).collect() })
-            .await
-            .is_ok()
-        {
+        while stream.send(Letters { letters: batch.drain(..).map(on_the_wire).collect() }).await.is_ok() {
             tokio::select! {
                 _ = &mut call => break,
                 count = letters.recv_many(&mut batch, BATCH) => if count == 0 {

@@ -2,7 +2,7 @@
 //!
 //! So a message of any length takes no more memory than a few chunks at both ends, and no other message waits behind it.
 
-use crate::front::grpc::{Chunk, fetch};
+use crate::front::grpc::Chunk;
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 use simnet::NodeId;
@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Status, Streaming, transport::Channel};
+use tonic::{Status, Streaming};
 
 /// The bytes of a chunk.
 const CHUNK: usize = 256 << 10;
@@ -22,7 +22,7 @@ const AHEAD: usize = 4;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Offer {
     pub(crate) node: NodeId,
-    key: u64,
+    pub(crate) key: u64,
 }
 
 /// The chunks of a long message, for the node that fetches it.
@@ -72,14 +72,9 @@ impl Long {
 
 /// A long message that is being fetched.
 #[derive(Debug)]
-pub struct Fetched(Streaming<Chunk>);
+pub struct Fetched(pub(crate) Streaming<Chunk>);
 
 impl Fetched {
-    /// Asks for the message.
-    pub(crate) async fn begin(line: Channel, offer: Offer) -> Result<Self, Lost> {
-        Ok(Fetched(fetch(line, offer.key).await?))
-    }
-
     /// The next bytes; `None` after the last. Later bytes stay with the sender until they are asked for.
     ///
     /// # Errors

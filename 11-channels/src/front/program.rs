@@ -317,10 +317,7 @@ impl Channels {
     /// # Errors
     /// When the message cannot be sent, or too many bytes of earlier broadcasts are still on their way.
     pub fn broadcast<T: Serialize>(&self, channel: &str, message: &T) -> Result<(), SendError> {
-        if let Some(refusal) = refusal(channel, 1) {
-            return Err(SendError::Malformed(refusal));
-        }
-        let bytes = encode(message)?;
+        let bytes = encode(message, refusal(channel, 1))?;
         let place = self.0.telling.place_now(bytes.len() + OVERHEAD).map_err(|_| SendError::Full)?;
         let mut waiting = lock(&self.0.waiting);
         if !self.0.call(Call::Broadcast { channel: channel.to_string(), body: bytes.into() }) {
@@ -357,7 +354,7 @@ impl Channels {
     pub async fn fetch(&self, offer: Offer) -> Result<Fetched, Lost> {
         let line = self.0.lines.get(offer.node.index());
         let line = line.ok_or_else(|| tonic::Status::not_found("its node is not in the list"))?;
-        Fetched::begin(line.clone(), offer).await
+        Ok(Fetched(grpc::fetch(line.clone(), offer.key).await?))
     }
 
     /// Closes all ends, sends the waiting messages, and tells the other nodes. Returns whether all that was done `within` this time; the node ends in
@@ -404,7 +401,11 @@ fn hear(waiting: &mut Waiting, message: Message) {
     }
 }
 
-fn encode<T: Serialize>(message: &T) -> Result<Vec<u8>, SendError> {
+/// The bytes of a message, unless it is too long or its channel has a [`refusal`].
+fn encode<T: Serialize>(message: &T, refusal: Option<String>) -> Result<Vec<u8>, SendError> {
+    if let Some(refusal) = refusal {
+        return Err(SendError::Malformed(refusal));
+    }
     let bytes = postcard::to_allocvec(message).map_err(|error| SendError::Malformed(error.to_string()))?;
     if bytes.len() > LONGEST {
         let why = format!("it must have at most {LONGEST} bytes, got {}: offer it instead", bytes.len());
@@ -419,15 +420,6 @@ struct SendingEnd {
     room: Room,
     /// Why it takes no messages.
     refusal: Option<String>,
-}
-
-impl SendingEnd {
-    fn encode<T: Serialize>(&self, message: &T) -> Result<Vec<u8>, SendError> {
-        match &self.refusal {
-            Some(refusal) => Err(SendError::Malformed(refusal.clone())),
-            None => encode(message),
-        }
-    }
 }
 
 impl Drop for SendingEnd {
@@ -454,7 +446,7 @@ impl<T: Serialize> Sender<T> {
     /// # Errors
     /// When the message cannot be sent.
     pub async fn send(&self, message: &T) -> Result<Receipt, SendError> {
-        let bytes = self.end.encode(message)?;
+        let bytes = encode(message, self.end.refusal.clone())?;
         let mut runs = self.end.node.runs.clone();
         let place = tokio::select! {
             place = self.end.room.place(bytes.len()) => place.map_err(|_| SendError::Closed)?,
@@ -468,7 +460,7 @@ impl<T: Serialize> Sender<T> {
     /// # Errors
     /// When there is none, or the message cannot be sent.
     pub fn try_send(&self, message: &T) -> Result<Receipt, SendError> {
-        let bytes = self.end.encode(message)?;
+        let bytes = encode(message, self.end.refusal.clone())?;
         let place = self.end.room.place_now(bytes.len()).map_err(|_| SendError::Full)?;
         self.hand_in(bytes, place)
     }

@@ -57,6 +57,14 @@ pub use wire::{datagram, packet, reliable, tcp, udp};
 #[doc(hidden)]
 pub type Boxed<'a, T> = std::pin::Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
+/// Waits for this future, or for ever when there is none.
+async fn or_never<F: Future>(future: Option<F>) -> F::Output {
+    match future {
+        Some(future) => future.await,
+        None => std::future::pending().await,
+    }
+}
+
 /// The earlier name of [`fault_injector`].
 #[doc(hidden)]
 pub mod mischief {

@@ -148,16 +148,14 @@ impl<M> Request<M> {
     }
 
     /// The most bytes that its answer may have. When the size depends on what is stored, this is the most that may be stored.
-    pub fn with_answer(mut self, most_bytes: usize) -> Self {
-        self.answer = most_bytes;
-        self
+    pub fn with_answer(self, most_bytes: usize) -> Self {
+        Request { answer: most_bytes, ..self }
     }
 
     /// The number by which [`Clients::answer_to`] names it. A later request of the same number takes its place. Without numbers, answers come in
     /// the order of the requests.
-    pub fn with_number(mut self, number: u64) -> Self {
-        self.number = Some(number);
-        self
+    pub fn with_number(self, number: u64) -> Self {
+        Request { number: Some(number), ..self }
     }
 }
 
@@ -289,20 +287,6 @@ struct Shared {
     warnings: Mutex<Warnings>,
 }
 
-/// Why a conversation was broken off.
-enum Broken {
-    /// The client has gone.
-    Lost,
-    /// The server has closed the connection, for this reason.
-    Closed(String),
-}
-
-impl From<io::Error> for Broken {
-    fn from(_: io::Error) -> Self {
-        Broken::Lost
-    }
-}
-
 impl Clients {
     /// Answers the oldest request of a connection. `write` adds the answer's bytes to those that wait.
     pub fn answer(&self, connection: u64, write: impl FnOnce(&mut Vec<u8>)) {
@@ -422,30 +406,26 @@ impl Clients {
             () = signals.closed.notified() => Ok(()),
         };
         let connection = self.table().remove(number);
-        let closed = match done {
-            Err(Broken::Closed(why)) => Some(why),
-            _ => connection.and_then(|connection| connection.closed),
-        };
-        if let Some(why) = closed {
+        if let Some(why) = done.err().or(connection.and_then(|connection| connection.closed)) {
             self.warn(format_args!("closed the connection of {address}: {why}"));
         }
         conversation.gone().await;
     }
 
-    /// Passes on the client's requests, each when there is room for its answer.
+    /// Passes on the client's requests, each when there is room for its answer. An error is the server's reason to close the connection.
     async fn hear(
         &self,
         mut reader: OwnedReadHalf,
         number: u64,
         signals: &Signals,
         conversation: &mut dyn Reader,
-    ) -> Result<(), Broken> {
+    ) -> Result<(), String> {
         let first = self.0.limits.first_request;
         let mut deadline = Some(Instant::now() + first);
         let (mut bytes, mut place) = (Vec::new(), 0);
         loop {
             let mut read = 0;
-            while let Some(request) = conversation.read(&bytes[read..]).map_err(Broken::Closed)? {
+            while let Some(request) = conversation.read(&bytes[read..])? {
                 (deadline, place) = (None, place + 1);
                 read += request.length;
                 if !request.said.is_empty() {
@@ -469,13 +449,14 @@ impl Clients {
             }
             bytes.reserve(if bytes.len() < CHUNK { CHUNK } else { OWN });
             let received = match deadline {
-                Some(at) => timeout_at(at, reader.read_buf(&mut bytes)).await.map_err(|_| {
-                    Broken::Closed(format!("its first request did not come within {} s", first.as_secs()))
-                })??,
-                None => reader.read_buf(&mut bytes).await?,
+                Some(at) => timeout_at(at, reader.read_buf(&mut bytes)).await,
+                None => Ok(reader.read_buf(&mut bytes).await),
             };
-            if received == 0 {
-                break;
+            let too_late = |_| format!("its first request did not come within {} s", first.as_secs());
+            match received.map_err(too_late)? {
+                Ok(0) => break,
+                Ok(_) => {}
+                Err(_) => return Ok(()), // The client has gone.
             }
         }
         // The client says no more, and may still read.
@@ -488,18 +469,15 @@ impl Clients {
 
     /// Waits until there is room for a request and its answer.
     async fn take_room(&self, number: u64, signals: &Signals, request: u64, needed: usize) {
-        loop {
-            let room = self.table().take_room(number, request, needed, &self.0.limits);
-            if matches!(room, None | Some(Room::Taken)) {
-                return;
-            }
+        let take_room = || self.table().take_room(number, request, needed, &self.0.limits);
+        while let Some(Room::Full | Room::FullForAll) = take_room() {
             let _ = timeout(LOOKS, signals.room.notified()).await;
             self.table().with(number, Connection::forget_unanswered);
         }
     }
 
-    /// Writes the answers, all that wait at once.
-    async fn write(&self, mut writer: OwnedWriteHalf, number: u64, signals: &Signals) -> Result<(), Broken> {
+    /// Writes the answers, all that wait at once. An error is the server's reason to close the connection.
+    async fn write(&self, mut writer: OwnedWriteHalf, number: u64, signals: &Signals) -> Result<(), String> {
         let stalled = self.0.limits.stalled;
         let mut bytes = Vec::new();
         loop {
@@ -512,11 +490,12 @@ impl Clients {
             while written < bytes.len() {
                 let Ok(done) = timeout(stalled, writer.write(&bytes[written..])).await else {
                     let (left, time) = (bytes.len() - written, stalled.as_secs());
-                    let why =
-                        format!("{left} bytes of answers wait for it, and it has read none for {time} s");
-                    return Err(Broken::Closed(why));
+                    return Err(format!(
+                        "{left} bytes of answers wait for it, and it has read none for {time} s"
+                    ));
                 };
-                written += done?;
+                let Ok(done) = done else { return Ok(()) }; // The client has gone.
+                written += done;
                 self.table().with(number, |connection| {
                     (connection.writing, connection.moved) = (bytes.len() - written, Instant::now());
                 });
@@ -526,7 +505,8 @@ impl Clients {
                 bytes.shrink_to(CHUNK);
                 signals.room.notify_one();
             } else if ends != Some(false) {
-                return Ok(writer.shutdown().await?);
+                let _ = writer.shutdown().await;
+                return Ok(());
             } else {
                 signals.answers.notified().await;
             }
@@ -570,11 +550,9 @@ impl Warnings {
             self.left_out += 1;
             return;
         }
-        if self.left_out > 0 {
-            warn(format_args!(
-                "{} more warnings about clients were left out",
-                std::mem::take(&mut self.left_out)
-            ));
+        let left_out = std::mem::take(&mut self.left_out);
+        if left_out > 0 {
+            warn(format_args!("{left_out} more warnings about clients were left out"));
         }
         warn(line);
         if count + 1 == WARNINGS {

@@ -53,36 +53,23 @@ impl Folder {
     /// # Errors
     /// When another process has it, or the file system refuses.
     pub fn take(path: &Path) -> io::Result<Self> {
+        let shown = path.display();
         let named = |what: &str, error: io::Error| {
-            io::Error::new(
-                error.kind(),
-                format!("could not {what} the data folder {}: {error}", path.display()),
-            )
+            io::Error::new(error.kind(), format!("could not {what} the data folder {shown}: {error}"))
         };
         make(path).map_err(|error| named("make", error))?;
-        let lock = OpenOptions::new()
-            .create(true)
-            .truncate(false)
-            .read(true)
-            .write(true)
-            .open(path.join("lock"))
-            .map_err(|error| named("lock", error))?;
-        match lock.try_lock() {
-            Ok(()) => {}
-            Err(TryLockError::WouldBlock) => {
-                return Err(io::Error::new(
-                    io::ErrorKind::WouldBlock,
-                    format!(
-                        "the data folder {} belongs to a process that is running: stop that one, or name another folder",
-                        path.display()
-                    ),
-                ));
-            }
-            Err(TryLockError::Error(error)) => return Err(named("lock", error)),
-        }
-        let open =
-            |path: PathBuf| OpenOptions::new().create(true).truncate(false).read(true).write(true).open(path);
-        let mark = open(path.join("journal.mark")).map_err(|error| named("write to", error))?;
+        let open = |name| {
+            OpenOptions::new().create(true).truncate(false).read(true).write(true).open(path.join(name))
+        };
+        let lock = open("lock").map_err(|error| named("lock", error))?;
+        lock.try_lock().map_err(|error| match error {
+            TryLockError::WouldBlock => io::Error::new(
+                io::ErrorKind::WouldBlock,
+                format!("the data folder {shown} belongs to a process that is running: stop that one, or name another folder"),
+            ),
+            TryLockError::Error(error) => named("lock", error),
+        })?;
+        let mark = open("journal.mark").map_err(|error| named("write to", error))?;
         let names = File::open(path).map_err(|error| named("read", error))?;
         let mut folder =
             Folder { path: path.to_owned(), names, journal: None, next: None, old: None, mark, lock };

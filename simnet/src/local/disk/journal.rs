@@ -159,10 +159,7 @@ pub enum Damage {
 
 /// The head of a file.
 pub fn head(generation: u64, written: u64) -> Vec<u8> {
-    let mut bytes = MAGIC.to_vec();
-    bytes.push(VERSION);
-    bytes.extend_from_slice(&generation.to_le_bytes());
-    bytes.extend_from_slice(&written.to_le_bytes());
+    let mut bytes = [&MAGIC[..], &[VERSION], &generation.to_le_bytes(), &written.to_le_bytes()].concat();
     bytes.extend_from_slice(&crc32c(&[&bytes]).to_le_bytes());
     bytes
 }
@@ -406,7 +403,11 @@ fn read_entry(
     generation: u64,
     offset: usize,
 ) -> Result<(Tag, Vec<Write>, usize), &'static str> {
-    let (tag, body, end) = whole_entry(bytes, generation, offset)?;
+    let (tag, head, end) = entry_head(bytes, offset)?;
+    let body = &bytes[offset + ENTRY_HEAD..end];
+    if long(&head[5..]) != u64::from(checksum(generation, offset, &head[..5], body)) {
+        return Err("the entry's checksum does not hold");
+    }
     if tag == Tag::Synced {
         return Ok((tag, Vec::new(), end));
     }
@@ -414,16 +415,6 @@ fn read_entry(
         Ok((writes, [])) => Ok((tag, writes, end)),
         _ => Err("the entry holds no list of writes"),
     }
-}
-
-/// The tag, the body and the end of the entry at `offset`, when its checksum holds.
-fn whole_entry(bytes: &[u8], generation: u64, offset: usize) -> Result<(Tag, &[u8], usize), &'static str> {
-    let (tag, head, end) = entry_head(bytes, offset)?;
-    let body = &bytes[offset + ENTRY_HEAD..end];
-    if long(&head[5..]) != u64::from(checksum(generation, offset, &head[..5], body)) {
-        return Err("the entry's checksum does not hold");
-    }
-    Ok((tag, body, end))
 }
 
 /// The tag, the head and the end of the entry at `offset`, if there can be one.

@@ -145,6 +145,10 @@ impl File {
         bytes
     }
 
+    fn sync(&mut self) {
+        self.changes.drain(..).for_each(|change| change.apply(&mut self.durable));
+    }
+
     /// All possible results of a crash for this file: changes up to any point, the last one cut at any byte, or whole but for a hole.
     fn after_crash(&self) -> Vec<Vec<u8>> {
         let mut bytes = self.durable.clone();
@@ -179,10 +183,10 @@ fn holed(bytes: &[u8], more: &[u8]) -> Vec<Vec<u8>> {
 impl Memory {
     /// A medium on which these bytes are durable.
     pub fn holding(journal: Option<Vec<u8>>) -> Self {
-        let Some(durable) = journal else { return Memory { journal: vec![None], ..Memory::default() } };
+        let file = journal.map(|durable| File { durable, changes: Vec::new() });
         Memory {
-            files: vec![File { durable, changes: Vec::new() }],
-            journal: vec![Some(0)],
+            journal: vec![file.is_some().then_some(0)],
+            files: Vec::from_iter(file),
             ..Memory::default()
         }
     }
@@ -250,9 +254,7 @@ impl Medium for Memory {
 
     fn sync(&mut self) -> io::Result<()> {
         self.operate()?;
-        let file = self.file();
-        file.durable = file.current();
-        file.changes.clear();
+        self.file().sync();
         Ok(())
     }
 
@@ -265,9 +267,7 @@ impl Medium for Memory {
 
     fn sync_next(&mut self) -> io::Result<()> {
         self.operate()?;
-        let next = &mut self.files[self.next.expect("the successor was written")];
-        next.durable = next.current();
-        next.changes.clear();
+        self.files[self.next.expect("the successor was written")].sync();
         Ok(())
     }
 

@@ -15,9 +15,9 @@ pub(super) struct Alarms<T> {
 }
 
 /// The hash of a timer, and its number.
-type Key = (u64, usize);
+type Key = (u64, u64);
 
-/// The alarms without the timers' type, so that these maps are compiled once.
+/// The alarms without the timers' type, so that these maps, which are of one type, are compiled once.
 #[derive(Default)]
 #[allow(
     clippy::disallowed_types,
@@ -36,19 +36,20 @@ impl Index {
     fn add(&mut self, hash: u64, at_us: u64) -> usize {
         let number = self.free.pop().unwrap_or(self.by_timer.len());
         self.set += 1;
-        self.by_time.insert((at_us, self.set), (hash, number));
-        self.by_timer.insert((hash, number), (at_us, self.set));
+        let (key, when) = ((hash, number as u64), (at_us, self.set));
+        self.by_time.insert(when, key);
+        self.by_timer.insert(key, when);
         number
     }
 
     /// Removes the alarm of this hash that `is_it` picks, and returns its number.
     fn remove(&mut self, hash: u64, is_it: &dyn Fn(usize) -> bool) -> Option<usize> {
-        let (&key, when) =
-            self.by_timer.range((hash, 0)..=(hash, usize::MAX)).find(|(key, _)| is_it(key.1))?;
+        let mut of_hash = self.by_timer.range((hash, 0)..=(hash, u64::MAX));
+        let (&key, when) = of_hash.find(|(key, _)| is_it(key.1 as usize))?;
         self.by_time.remove(when);
         self.by_timer.remove(&key);
-        self.free.push(key.1);
-        Some(key.1)
+        self.free.push(key.1 as usize);
+        Some(key.1 as usize)
     }
 
     fn next(&self) -> Option<(u64, Key)> {
@@ -88,7 +89,7 @@ impl<T: Eq + Hash> Alarms<T> {
     /// Takes the next one, if it is due.
     pub fn due(&mut self, now_us: u64) -> Option<T> {
         let (_, (hash, number)) = self.index.next().filter(|(at_us, _)| *at_us <= now_us)?;
-        self.timers[self.index.remove(hash, &|other| other == number)?].take()
+        self.timers[self.index.remove(hash, &|other| other as u64 == number)?].take()
     }
 }
 

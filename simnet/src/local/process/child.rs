@@ -6,8 +6,10 @@ use super::node::{News, NodeError, Options, run_among};
 use super::peers::{Host, look_up};
 use crate::cluster::Cluster;
 use crate::local::gateway::Gateway;
+use crate::local::or_never;
 use crate::local::transport::Bound;
 use crate::process::Observe;
+use crate::text::warn;
 use crate::trace::line;
 use std::cell::Cell;
 use std::future::pending;
@@ -16,6 +18,7 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 use std::time::Duration;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
+use tokio::time::sleep;
 
 /// How a node finds the others.
 #[derive(Clone, Debug)]
@@ -64,8 +67,7 @@ pub fn play_with_gateway<P: Observe>(
             "read {node} of the nodes {read:?}, expected one with a process of {names:?}"
         ))
     })?;
-    let open = Box::pin(async move { open().await });
-    live(process, options, &Others::FromParent, open, &mut |_| false, None).map(drop)
+    live(process, options, None, Box::pin(async { open().await }), &mut |_| false, None).map(drop)
 }
 
 /// Runs a node until `done` accepts an output, until `within` is over, or until it is asked to end: by SIGINT, by SIGTERM, or by its parent. It
@@ -80,11 +82,11 @@ pub fn serve<P: Observe>(
     mut done: impl FnMut(&P::Output) -> bool,
     within: Option<Duration>,
 ) -> Result<Ended, NodeError> {
-    let others = match peers {
-        Peers::Fixed(addresses) => Others::Fixed(addresses),
-        Peers::FromParent => Others::FromParent,
+    let by_hand = match peers {
+        Peers::Fixed(fixed) => Some(ByHand { listen: fixed[options.me.index()], fixed, hosts: &[] }),
+        Peers::FromParent => None,
     };
-    live(process, options, &others, Box::pin(async { Ok(None) }), &mut done, within)
+    live(process, options, by_hand, Box::pin(async { Ok(None) }), &mut done, within)
 }
 
 /// Runs a node as [`serve`] does, in a cluster that is spread over hosts: it listens on `listen`, and looks the names of the others up until
@@ -101,15 +103,15 @@ pub fn serve_among<P: Observe>(
     mut done: impl FnMut(&P::Output) -> bool,
     within: Option<Duration>,
 ) -> Result<Ended, NodeError> {
-    let open = Box::pin(async move { open().await });
-    live(process, options, &Others::Hosts { listen, hosts }, open, &mut done, within)
+    let by_hand = ByHand { listen, fixed: &[], hosts };
+    live(process, options, Some(by_hand), Box::pin(async { open().await }), &mut done, within)
 }
 
-/// How a node finds the others.
-enum Others<'a> {
-    Fixed(&'a [SocketAddr]),
-    Hosts { listen: SocketAddr, hosts: &'a [Host] },
-    FromParent,
+/// The addresses of a node that has no parent to send them: its own, and those of all nodes, either `fixed` or as `hosts` to look up.
+struct ByHand<'a> {
+    listen: SocketAddr,
+    fixed: &'a [SocketAddr],
+    hosts: &'a [Host],
 }
 
 /// A future of this thread.
@@ -118,7 +120,7 @@ type Here<'a, T> = Pin<Box<dyn Future<Output = T> + 'a>>;
 fn live<P: Observe>(
     process: P,
     options: Options,
-    others: &Others<'_>,
+    by_hand: Option<ByHand<'_>>,
     open: Here<'_, io::Result<Option<Gateway<P::Message>>>>,
     done: &mut dyn FnMut(&P::Output) -> bool,
     within: Option<Duration>,
@@ -138,12 +140,12 @@ fn live<P: Observe>(
         };
     };
     let open = async { Ok(Box::new(Typed::new(process, open.await?, tell)) as Box<dyn Inside>) };
-    run_to_its_end(options, others, Box::pin(open), &satisfied, within)
+    run_to_its_end(options, by_hand, Box::pin(open), &satisfied, within)
 }
 
 fn run_to_its_end<'a>(
     mut options: Options,
-    others: &Others<'_>,
+    by_hand: Option<ByHand<'_>>,
     open: Here<'a, io::Result<Box<dyn Inside + 'a>>>,
     satisfied: &Notify,
     within: Option<Duration>,
@@ -152,34 +154,36 @@ fn run_to_its_end<'a>(
     let ended = runtime.block_on(async {
         let mut signals = Signals::listen()?;
         let (book, addresses) = watch::channel(vec![None; options.names.len()]);
-        let (parent, orphaned) = match others {
-            Others::FromParent => {
-                listen_to_parent(book.clone()).map(|(parent, orphaned)| (Some(parent), Some(orphaned)))?
-            }
-            _ => (None, None),
-        };
+        let parent = if by_hand.is_none() { Some(listen_to_parent(book.clone())?) } else { None };
+        let (parent, orphaned) = parent.unzip();
         let why = Cell::new(Ended::Told);
         let stop = async {
             tokio::select! {
                 () = signals.arrive() => {}
-                () = or_never(orphaned) => {}
+                _ = or_never(orphaned) => {}
                 () = satisfied.notified() => why.set(Ended::Done),
-                () = over(within) => why.set(Ended::TimedOut),
+                () = or_never(within.map(sleep)) => why.set(Ended::TimedOut),
             }
         };
         tokio::pin!(stop);
-        let bound = match parent {
-            Some(parent) => tokio::select! {
+        let (bound, hosts) = match by_hand {
+            Some(ByHand { listen, fixed, hosts }) => {
+                let bound = Bound::bind(options.transport, listen).await?;
+                if fixed.is_empty() {
+                    tokio::spawn(look_up(hosts.to_vec(), bound.address(), book.clone()));
+                } else {
+                    book.send_replace(fixed.iter().copied().map(Some).collect());
+                }
+                let name = &options.names[options.me.index()];
+                warn(format_args!("{name} listens on {} by {}", bound.address(), options.transport));
+                (bound, hosts.iter().map(Host::to_string).collect())
+            }
+            None => tokio::select! {
                 () = &mut stop => return Ok(why.get()),
-                bound = agree(parent, &mut options) => bound?,
+                bound = or_never(parent.map(|parent| agree(parent, &mut options))) => (bound?, Vec::new()),
             },
-            None => listen_among(others, &options, &book).await?,
         };
         let mut inside = open.await?;
-        let hosts = match others {
-            Others::Hosts { hosts, .. } => hosts.iter().map(Host::to_string).collect(),
-            _ => Vec::new(),
-        };
         let report = run_among(&mut *inside, options, (bound, addresses, hosts), stop).await?;
         let _ = say(&FromNode::Done(report.wire));
         drop(book);
@@ -188,44 +192,6 @@ fn run_to_its_end<'a>(
     // No pending task, such as a look-up of a name, may keep the process alive.
     runtime.shutdown_background();
     ended
-}
-
-/// Binds the address of a node that was started by hand, and finds the others.
-async fn listen_among(
-    others: &Others<'_>,
-    options: &Options,
-    book: &watch::Sender<Vec<Option<SocketAddr>>>,
-) -> io::Result<Bound> {
-    let (me, kind) = (options.me.index(), options.transport);
-    let bound = match others {
-        Others::Fixed(fixed) => {
-            let bound = Bound::bind(kind, fixed[me]).await?;
-            book.send_replace(fixed.iter().copied().map(Some).collect());
-            bound
-        }
-        Others::Hosts { listen, hosts } => {
-            let bound = Bound::bind(kind, *listen).await?;
-            tokio::spawn(look_up(hosts.to_vec(), bound.address(), book.clone()));
-            bound
-        }
-        Others::FromParent => unreachable!("a parent says where to listen"),
-    };
-    crate::text::warn(format_args!("{} listens on {} by {kind}", options.names[me], bound.address()));
-    Ok(bound)
-}
-
-async fn or_never(orphaned: Option<oneshot::Receiver<()>>) {
-    match orphaned {
-        Some(orphaned) => drop(orphaned.await),
-        None => pending().await,
-    }
-}
-
-async fn over(within: Option<Duration>) {
-    match within {
-        Some(within) => tokio::time::sleep(within).await,
-        None => pending().await,
-    }
 }
 
 fn say(what: &FromNode) -> io::Result<()> {
@@ -241,11 +207,9 @@ fn listen_to_parent(
     let (ended, orphaned) = oneshot::channel();
     let (pass_on, parent) = mpsc::unbounded_channel();
     std::thread::Builder::new().name("parent".to_string()).spawn(move || {
-        for line in io::stdin().lock().lines() {
-            let Ok(line) = line else { break };
-            let said = serde_json::from_str(&line);
-            match said {
-                Ok(ToNode::Addresses(addresses)) if addresses.len() != book.borrow().len() => crate::text::warn(format_args!(
+        for line in io::stdin().lock().lines().map_while(Result::ok) {
+            match serde_json::from_str(&line) {
+                Ok(ToNode::Addresses(addresses)) if addresses.len() != book.borrow().len() => warn(format_args!(
                     "read {} addresses on standard input, expected one for each of {} nodes",
                     addresses.len(),
                     book.borrow().len()
@@ -257,7 +221,7 @@ fn listen_to_parent(
                     // Once the process has started, only the addresses matter.
                     let _ = pass_on.send(said);
                 }
-                Err(error) => crate::text::warn(format_args!(
+                Err(error) => warn(format_args!(
                     "read `{line}` on standard input, expected {{\"listen\":…}}, {{\"epoch\":…}} or {{\"addresses\":[…]}}: {error}"
                 )),
             }

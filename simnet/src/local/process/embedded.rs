@@ -4,21 +4,20 @@
 //! user calls it from the same program, needs less: it passes in received messages, and gets those to send.
 
 use super::engine::{Action, Engine};
-use super::node::{NodeError, unix_us};
+use super::node::{NodeError, RunClock};
 use crate::local::folder::Folder;
 use crate::local::frame::Letter;
-use crate::local::storage::FileStorage;
+use crate::local::or_never;
+use crate::local::storage::{FileStorage, Opened};
 use crate::local::transport::Place;
 use crate::node::NodeId;
 use crate::process::Process;
 use crate::text::warn;
-use crate::time::micros;
 use crate::trace::Name;
 use std::ops::ControlFlow;
 use std::path::Path;
-use std::time::Duration;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::sleep_until;
 
 /// So many messages of one kind are handled before the other kinds have their turn.
 const BATCH: usize = 256;
@@ -28,8 +27,8 @@ pub struct Embedded<P: Process> {
     engine: Engine<P>,
     disk: Option<FileStorage<Folder>>,
     written: u64,
-    /// The system's clock at the start, and from then on one that never runs back.
-    begun: (u64, Instant),
+    /// It counts from the Unix epoch.
+    clock: RunClock,
 }
 
 impl<P: Process> Embedded<P> {
@@ -44,25 +43,20 @@ impl<P: Process> Embedded<P> {
     pub fn new(process: P, me: NodeId, names: Vec<Name>, data: Option<&Path>) -> Result<Self, NodeError> {
         let (disk, opened) = match data {
             Some(folder) => {
-                let (folder, name) =
-                    (Folder::take(folder)?, names.get(me.index()).map_or("", |name| &**name));
-                let (disk, opened) = FileStorage::open_for(folder, me, name, P::REPAIRS_LOG)?;
+                let name = names.get(me.index()).map_or("", |name| name);
+                let (disk, opened) = FileStorage::open_for(Folder::take(folder)?, me, name, P::REPAIRS_LOG)?;
                 (Some(disk), opened)
             }
-            None => (None, crate::local::storage::Opened::default()),
+            None => (None, Opened::default()),
         };
-        let begun = (unix_us(), Instant::now());
+        let clock = RunClock::start(0);
         let nodes = u32::try_from(names.len()).expect("fewer than 2^32 nodes");
         assert!(me.0 + 1 < nodes, "{me} must be one of the names, and not the last, got {nodes} names");
-        let place = Place { run: 0, me, nodes, life: begun.0 };
+        let place = Place { run: 0, me, nodes, life: clock.now_us() };
         // Each life has a seed of its own: nodes with the same random delays would collide.
-        let engine = Engine::new(process, place, names, begun.0, opened.contents);
+        let engine = Engine::new(process, place, names, place.life, opened.contents);
         let engine = engine.with_gateway(NodeId(nodes - 1)).without_events();
-        Ok(Embedded { engine, disk, written: opened.written, begun })
-    }
-
-    fn now_us(&self) -> u64 {
-        self.begun.0 + micros(self.begun.1.elapsed())
+        Ok(Embedded { engine, disk, written: opened.written, clock })
     }
 
     /// Runs the node until `tell` breaks. `tell` gets the node's messages to the program, `send` those to other nodes; neither may block. `letters`
@@ -92,21 +86,18 @@ impl<P: Process> Embedded<P> {
         mut send: impl FnMut(NodeId, Letter),
         mut tell: impl FnMut(P::Message) -> ControlFlow<()>,
     ) -> Result<(), NodeError> {
-        self.engine.start(self.written, self.now_us())?;
+        self.engine.start(self.written, self.clock.now_us())?;
         let (mut arrived, mut asked, mut is_asked) = (Vec::new(), Vec::new(), true);
         loop {
             if self.carry_out(&mut send, &mut tell)?.is_break() {
                 return Ok(());
             }
-            let wakes_at = self
-                .engine
-                .wakes_at()
-                .map(|at| self.begun.1 + Duration::from_micros(at.saturating_sub(self.begun.0)));
+            let wakes_at = self.engine.wakes_at().map(|at_us| self.clock.instant(at_us));
             tokio::select! {
                 _ = letters.recv_many(&mut arrived, BATCH), if !letters.is_closed() => {
                     for letter in arrived.drain(..) {
                         let letter: Letter = letter.into();
-                        if let Err(why) = self.engine.receive(&letter, self.now_us())? {
+                        if let Err(why) = self.engine.receive(&letter, self.clock.now_us())? {
                             let from = self.engine.name(letter.from);
                             warn(format_args!("refused a message of {from}: {why}; start all nodes from the same build"));
                         }
@@ -115,15 +106,10 @@ impl<P: Process> Embedded<P> {
                 count = requests.recv_many(&mut asked, BATCH), if is_asked => {
                     is_asked = count > 0;
                     for request in asked.drain(..) {
-                        self.engine.request(request, self.now_us())?;
+                        self.engine.request(request, self.clock.now_us())?;
                     }
                 }
-                () = async {
-                    match wakes_at {
-                        Some(at) => sleep_until(at).await,
-                        None => std::future::pending().await,
-                    }
-                } => self.engine.wake(self.now_us())?,
+                () = or_never(wakes_at.map(sleep_until)) => self.engine.wake(self.clock.now_us())?,
             }
         }
     }
@@ -147,7 +133,7 @@ impl<P: Process> Embedded<P> {
                         if let Some(disk) = &mut self.disk {
                             disk.commit(writes)?;
                         }
-                        self.engine.synced(self.now_us());
+                        self.engine.synced(self.clock.now_us());
                     }
                     Action::Output(_) => {}
                 }

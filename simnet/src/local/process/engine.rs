@@ -13,7 +13,7 @@ use crate::node::NodeId;
 use crate::process::{FITS, Message, Observe, Process, too_long};
 use crate::random::{Purpose, Random};
 use crate::record::{Detail, body_of};
-use crate::storage::Write;
+use crate::storage::{Contents, Write};
 use crate::tally::Tally;
 use crate::time::Time;
 use crate::trace::{self, Event, Kind, Name};
@@ -40,19 +40,12 @@ pub enum Action<O> {
     Output(O),
 }
 
-/// An effect that waits for a sync.
-enum Held<P: Process> {
-    Send { to: NodeId, message: P::Message },
-    Output(P::Output),
-    Sync,
-}
-
 /// A process at work.
 pub struct Engine<P: Process> {
     place: Place,
     names: Vec<Name>,
     process: P,
-    contents: crate::storage::Contents,
+    contents: Contents,
     random: Random,
     effects: Vec<EffectOf<P>>,
     alarms: Alarms<P::Timer>,
@@ -61,7 +54,8 @@ pub struct Engine<P: Process> {
     /// The writes since the last sync began.
     unsynced: Vec<Write>,
     syncing: bool,
-    held: VecDeque<Held<P>>,
+    /// The effects that wait for the sync under way.
+    held: VecDeque<EffectOf<P>>,
     clock: Vec<u64>,
     next_id: u64,
     records: bool,
@@ -86,13 +80,7 @@ impl<P: Process> Engine<P> {
     ///
     /// # Panics
     /// When the names are not as many as the nodes.
-    pub fn new(
-        process: P,
-        place: Place,
-        names: Vec<Name>,
-        seed: u64,
-        contents: crate::storage::Contents,
-    ) -> Self {
+    pub fn new(process: P, place: Place, names: Vec<Name>, seed: u64, contents: Contents) -> Self {
         assert_eq!(names.len(), place.nodes as usize, "each node has a name");
         crate::panics::remember_places();
         let mut clock = vec![0; names.len()];
@@ -173,12 +161,9 @@ impl<P: Process> Engine<P> {
     /// # Errors
     /// When a handler panics.
     pub fn receive(&mut self, letter: &Letter, now_us: u64) -> Result<Result<(), String>, Violation> {
-        let malformed = |what: String| {
-            Ok(Err(format!(
-                "read {} bytes that are no message of this protocol: {what}",
-                letter.message.len()
-            )))
-        };
+        let length = letter.message.len();
+        let malformed =
+            |what| Ok(Err(format!("read {length} bytes that are no message of this protocol: {what}")));
         let message: P::Message = match postcard::take_from_bytes(&letter.message) {
             Ok((message, [])) => message,
             Ok((_, rest)) => return malformed(format!("{} bytes too many", rest.len())),
@@ -199,13 +184,17 @@ impl<P: Process> Engine<P> {
     /// When there is no [gateway](Engine::with_gateway).
     pub fn request(&mut self, message: P::Message, now_us: u64) -> Result<(), Violation> {
         let from = self.gateway.expect("requests come through a gateway");
-        let id = self.next_id;
-        self.next_id += 1;
-        let name = message.name();
-        let body = if self.records { body_of(&message, name) } else { None };
-        let detail = Detail { body, ..Detail::message(self.place.me, id, name) };
-        self.record_of(from, now_us, Kind::Send, detail);
+        let id = self.record_send(from, self.place.me, &message, now_us);
         self.deliver(from, id, message, now_us)
+    }
+
+    /// Gives a message its id, and records that it leaves.
+    fn record_send(&mut self, from: NodeId, to: NodeId, message: &P::Message, now_us: u64) -> u64 {
+        let (id, name) = (self.next_id, message.name());
+        self.next_id += 1;
+        let body = if self.records { body_of(message, name) } else { None };
+        self.record_of(from, now_us, Kind::Send, Detail { body, ..Detail::message(to, id, name) });
+        id
     }
 
     fn deliver(&mut self, from: NodeId, id: u64, message: P::Message, now_us: u64) -> Result<(), Violation> {
@@ -237,17 +226,14 @@ impl<P: Process> Engine<P> {
     pub fn synced(&mut self, now_us: u64) {
         self.syncing = false;
         self.record(now_us, Kind::Sync, Detail::default());
-        while !self.syncing {
-            match self.held.pop_front() {
-                None => break,
-                Some(Held::Send { to, message }) => self.transmit(to, message, now_us),
-                Some(Held::Output(output)) => self.tell(output, now_us),
-                Some(Held::Sync) => {
-                    // The disk carries out all waiting syncs as one, which includes the writes of the later ones.
-                    self.held.retain(|held| !matches!(held, Held::Sync));
-                    self.sync(now_us);
-                }
+        while !self.syncing
+            && let Some(effect) = self.held.pop_front()
+        {
+            if let Effect::Sync = effect {
+                // The disk carries out all waiting syncs as one, which includes the writes of the later ones.
+                self.held.retain(|held| !matches!(held, Effect::Sync));
             }
+            self.perform(effect, now_us);
         }
     }
 
@@ -287,16 +273,10 @@ impl<P: Process> Engine<P> {
     }
 
     fn handle(&mut self, now_us: u64, react: React<'_, P>) -> Result<(), Violation> {
-        let mut ctx = Context::new(
-            self.place.me,
-            Time(now_us),
-            &mut self.random,
-            &mut self.contents,
-            &mut self.effects,
-        );
-        let process = &mut self.process;
-        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| react(process, &mut ctx))) {
-            let violation = crate::panics::violation(&self.names[self.place.me.index()], &*panic);
+        let me = self.place.me;
+        let mut ctx = Context::new(me, Time(now_us), &mut self.random, &mut self.contents, &mut self.effects);
+        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| react(&mut self.process, &mut ctx))) {
+            let violation = crate::panics::violation(self.name(me), &*panic);
             self.record(now_us, Kind::Violation, Detail::violation(&violation));
             return Err(violation);
         }
@@ -309,17 +289,14 @@ impl<P: Process> Engine<P> {
 
     fn perform(&mut self, effect: EffectOf<P>, now_us: u64) {
         match effect {
-            Effect::Send { to, message } if self.syncing && message.waits_for_sync() => {
-                self.held.push_back(Held::Send { to, message });
+            Effect::Send { ref message, .. } if self.syncing && message.waits_for_sync() => {
+                self.held.push_back(effect);
             }
+            Effect::Output(_) | Effect::Sync if self.syncing => self.held.push_back(effect),
             Effect::Send { to, message } => self.transmit(to, message, now_us),
-            Effect::Output(output) if self.syncing => self.held.push_back(Held::Output(output)),
             Effect::Output(output) => self.tell(output, now_us),
-            Effect::Sync if self.syncing => self.held.push_back(Held::Sync),
             Effect::Sync => self.sync(now_us),
-            Effect::SetTimer { timer, after_us } => {
-                self.alarms.set(timer, now_us.saturating_add(after_us));
-            }
+            Effect::SetTimer { timer, after_us } => self.alarms.set(timer, now_us.saturating_add(after_us)),
             Effect::CancelTimer(timer) => self.alarms.cancel(&timer),
             Effect::Write(write) => {
                 let detail =
@@ -345,19 +322,11 @@ impl<P: Process> Engine<P> {
     /// # Panics
     /// When there is no node `to`.
     fn transmit(&mut self, to: NodeId, message: P::Message, now_us: u64) {
-        assert!(
-            to.index() < self.names.len(),
-            "sent {message:?} to {to}, but the cluster has {} nodes",
-            self.names.len()
-        );
-        let (id, name) = (self.next_id, message.name());
-        self.next_id += 1;
-        let body = if self.records { body_of(&message, name) } else { None };
-        let detail = Detail { body, ..Detail::message(to, id, name) };
-        self.record(now_us, Kind::Send, detail);
+        let nodes = self.names.len();
+        assert!(to.index() < nodes, "sent {message:?} to {to}, but the cluster has {nodes} nodes");
+        let (id, name) = (self.record_send(self.place.me, to, &message, now_us), message.name());
         if Some(to) == self.gateway {
-            let heard = Detail::message(self.place.me, id, name);
-            self.record_of(to, now_us, Kind::Deliver, heard);
+            self.record_of(to, now_us, Kind::Deliver, Detail::message(self.place.me, id, name));
             // The gateway encodes it, in the foreign protocol.
             self.tally.sent(self.place.me, to, name, 0);
             return self.foreign.push(message);

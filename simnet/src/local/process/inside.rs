@@ -70,19 +70,16 @@ impl<P: Observe, T: FnMut(News<'_, P::Output>)> Inside for Typed<P, T> {
     fn open(&mut self, place: Place, options: &Options, contents: Contents) {
         let process = self.process.take().expect("a node opens its engine once");
         let engine = Engine::new(process, place, options.names.clone(), options.seed, contents);
-        let engine = engine.with_longest_message(options.transport.longest_message());
-        let engine = if options.traces.is_some() {
-            engine.recording_views()
-        } else if options.halt_after.is_some() || options.tell_of.is_some() {
-            // Watched messages are found among the events.
-            engine
-        } else {
-            engine.without_events()
-        };
-        let engine = match &self.gateway {
-            Some(gateway) => engine.with_gateway(gateway.node()),
-            None => engine,
-        };
+        let mut engine = engine.with_longest_message(options.transport.longest_message());
+        if options.traces.is_some() {
+            engine = engine.recording_views();
+        } else if options.halt_after.is_none() && options.tell_of.is_none() {
+            // Without a trace, events serve only to find watched messages.
+            engine = engine.without_events();
+        }
+        if let Some(gateway) = &self.gateway {
+            engine = engine.with_gateway(gateway.node());
+        }
         self.engine = Some(engine);
     }
 
@@ -111,9 +108,7 @@ impl<P: Observe, T: FnMut(News<'_, P::Output>)> Inside for Typed<P, T> {
         let foreign = self.engine().take_foreign();
         let Some(gateway) = &mut self.gateway else { return false };
         let has_answers = !foreign.is_empty();
-        for message in foreign {
-            gateway.answer(message);
-        }
+        foreign.into_iter().for_each(|message| gateway.answer(message));
         has_answers
     }
 

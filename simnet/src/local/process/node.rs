@@ -8,15 +8,17 @@ use crate::local::fault_injector::{BadWire, InjectedFaults};
 use crate::local::folder::Folder;
 use crate::local::frame::Letter;
 use crate::local::gateway::Gateway;
+use crate::local::or_never;
 use crate::local::recording::Recording;
-use crate::local::storage::{FileStorage, StorageError};
+use crate::local::storage::{FileStorage, Opened, StorageError};
 use crate::local::transport::{Addresses, Bound, Known, Place, TransportKind, Wire};
 use crate::monitor::Violation;
 use crate::node::NodeId;
 use crate::process::Observe;
 use crate::random::{Purpose, Random};
-use crate::storage::{Contents, Write};
+use crate::storage::Write;
 use crate::tally::Tally;
+use crate::text::warn;
 use crate::time::micros;
 use crate::trace::{Event, Kind, Name};
 use serde::{Deserialize, Serialize};
@@ -162,13 +164,13 @@ const READINGS: u32 = 20;
 
 /// The time of the run: the system's clock at the start, and from then on one that never runs back.
 #[derive(Clone, Copy, Debug)]
-struct RunClock {
+pub(super) struct RunClock {
     base_us: u64,
     since: Instant,
 }
 
 impl RunClock {
-    fn start(epoch_us: u64) -> Self {
+    pub fn start(epoch_us: u64) -> Self {
         // Two clocks are read, and the process may lose the processor in between for longer than a message takes: the narrowest of
         // several readings counts.
         let readings = (0..READINGS).map(|_| {
@@ -180,11 +182,11 @@ impl RunClock {
         RunClock { base_us: wall_us.saturating_sub(epoch_us), since }
     }
 
-    fn now_us(&self) -> u64 {
+    pub fn now_us(&self) -> u64 {
         self.base_us + micros(self.since.elapsed())
     }
 
-    fn instant(&self, at_us: u64) -> Instant {
+    pub fn instant(&self, at_us: u64) -> Instant {
         self.since + Duration::from_micros(at_us.saturating_sub(self.base_us))
     }
 }
@@ -228,25 +230,19 @@ const AT_ONCE: usize = 64;
 const MUCH: usize = 1 << 20;
 
 impl Disk {
-    fn open(options: &Options, repairs: bool) -> Result<(Self, Contents, u64), NodeError> {
-        let Some(folder) = &options.data else { return Ok((Disk::None, Contents::default(), 0)) };
-        let name = &options.names[options.me.index()];
+    fn open(options: &Options, repairs: bool) -> Result<(Self, Opened), NodeError> {
+        let Some(folder) = &options.data else { return Ok((Disk::None, Opened::default())) };
+        let (name, shown) = (&options.names[options.me.index()], folder.display());
         let (storage, opened) = FileStorage::open_for(Folder::take(folder)?, options.me, name, repairs)?;
         if let Some(damage) = storage.damage() {
-            crate::text::warn(format_args!(
-                "{}: the journal is damaged {damage}; the node gets the lost entries again from the others",
-                folder.display()
+            warn(format_args!(
+                "{shown}: the journal is damaged {damage}; the node gets the lost entries again from the others"
             ));
         }
         if opened.torn > 0 {
-            crate::text::warn(format_args!(
-                "{}: threw away {} bytes of a write that was never synced",
-                folder.display(),
-                opened.torn
-            ));
+            warn(format_args!("{shown}: threw away {} bytes of a write that was never synced", opened.torn));
         }
-        let storage = Box::new(storage);
-        Ok((Disk::AtRest { storage, took: Duration::MAX }, opened.contents, opened.written))
+        Ok((Disk::AtRest { storage: Box::new(storage), took: Duration::MAX }, opened))
     }
 
     /// Makes these writes durable, or begins to. The node waits for a disk that was last faster than `patience`; a thread does for a slower one.
@@ -351,7 +347,7 @@ pub(super) async fn run_among(
     (bound, addresses, hosts): (Bound, Addresses, Vec<String>),
     stop: impl Future<Output = ()>,
 ) -> Result<Report, NodeError> {
-    let (disk, contents, written) = Disk::open(&options, inside.repairs_log())?;
+    let (disk, Opened { contents, written, .. }) = Disk::open(&options, inside.repairs_log())?;
     let ahead = Duration::from_micros(options.epoch_us.saturating_sub(unix_us()));
     // Another machine's clock may be wrong for good.
     sleep(ahead.min(LONGEST_AHEAD)).await;
@@ -393,14 +389,21 @@ pub(super) async fn run_among(
     shell.record()?;
     ended?;
     shell.save().await?;
-    Ok(shell.report())
+    let counts = shell.wire.counts();
+    let wire = WireReport {
+        bytes_sent: counts.bytes_sent(),
+        bytes_received: counts.bytes_received(),
+        messages_dropped: counts.messages_dropped(),
+        refusals: counts.refusals(),
+        mischief: counts.mischief_done(),
+    };
+    Ok(Report { tally: shell.inside.tally().clone(), wire })
 }
 
 impl<I: Inside + ?Sized> Shell<'_, I> {
     async fn live(&mut self, written: u64, stop: impl Future<Output = ()>) -> Result<(), NodeError> {
         tokio::pin!(stop);
-        let now_us = self.clock.now_us();
-        self.inside.start(written, now_us)?;
+        self.inside.start(written, self.clock.now_us())?;
         // The nodes of an experiment share one machine with many others, and do not poll.
         let is_service = self.options.data.is_some() && self.options.traces.is_none();
         let mut polling = Polling::new();
@@ -408,16 +411,15 @@ impl<I: Inside + ?Sized> Shell<'_, I> {
             self.carry_out().await?;
             self.has_sent = false;
             let wakes_at = self.wakes_at();
-            let halted = self.halted;
             tokio::select! {
                 () = &mut stop => return Ok(()),
-                letter = self.wire.receive(), if !halted => self.receive(&letter)?,
-                () = poll_fn(|context| self.inside.poll_requests(context)), if !halted => self.inside.serve(self.clock.now_us())?,
-                done = self.disk.finished(), if !halted => {
+                letter = self.wire.receive(), if !self.halted => self.receive(&letter)?,
+                () = poll_fn(|context| self.inside.poll_requests(context)), if !self.halted => self.inside.serve(self.clock.now_us())?,
+                done = self.disk.finished(), if !self.halted => {
                     done?;
                     self.synced();
                 }
-                () = at(wakes_at) => self.wake()?,
+                () = or_never(wakes_at.map(sleep_until)) => self.wake()?,
                 () = polling.begin(), if is_service => {}
             }
             polling.end();
@@ -426,7 +428,7 @@ impl<I: Inside + ?Sized> Shell<'_, I> {
 
     fn receive(&mut self, letter: &Letter) -> Result<(), NodeError> {
         if let Err(why) = self.inside.receive(letter, self.clock.now_us())? {
-            crate::text::warn(format_args!(
+            warn(format_args!(
                 "{}: refused a message of {}: {why}; start all nodes from the same build",
                 self.wire.counts().node(self.options.me),
                 self.wire.counts().node(letter.from)
@@ -573,29 +575,6 @@ impl<I: Inside + ?Sized> Shell<'_, I> {
         if !unsynced.is_empty() && self.disk.commit(unsynced, SOON)? {
             self.disk.finished().await?;
         }
-        self.disk.mark()?;
-        Ok(())
-    }
-
-    fn report(&mut self) -> Report {
-        let counts = self.wire.counts();
-        Report {
-            tally: self.inside.tally().clone(),
-            wire: WireReport {
-                bytes_sent: counts.bytes_sent(),
-                bytes_received: counts.bytes_received(),
-                messages_dropped: counts.messages_dropped(),
-                refusals: counts.refusals(),
-                mischief: counts.mischief_done(),
-            },
-        }
-    }
-}
-
-/// Sleeps until then, or for ever.
-async fn at(instant: Option<Instant>) {
-    match instant {
-        Some(instant) => sleep_until(instant).await,
-        None => pending().await,
+        Ok(self.disk.mark()?)
     }
 }

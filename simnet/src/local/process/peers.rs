@@ -1,9 +1,7 @@
 //! The hosts of a cluster whose nodes are started by hand: on one machine, in containers, or on several machines.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
-use std::path::Path;
 use std::str::FromStr;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -68,7 +66,7 @@ impl FromStr for Host {
 
 /// The nodes of a cluster and their hosts, in any order: `p1=alpha:5555,a1=10.0.0.2:5555`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct PeerList(BTreeMap<String, Host>);
+pub struct PeerList(Vec<(String, Host)>);
 
 impl PeerList {
     /// Reads a list, or the file that has it, an entry a line; `#` begins a remark.
@@ -79,7 +77,7 @@ impl PeerList {
         if argument.contains('=') {
             return argument.parse();
         }
-        let text = std::fs::read_to_string(Path::new(argument)).map_err(|error| {
+        let text = std::fs::read_to_string(argument).map_err(|error| {
             format!("peers must be a list such as p1=alpha:5555,a1=beta:5555 or a file that has it, got `{argument}`: {error}")
         })?;
         text.parse().map_err(|error| format!("{argument}: {error}"))
@@ -87,17 +85,24 @@ impl PeerList {
 
     /// The nodes' names, in the order of the alphabet.
     pub fn names(&self) -> impl Iterator<Item = &str> {
-        self.0.keys().map(String::as_str)
+        self.0.iter().map(|(name, _)| name.as_str())
     }
 
     /// The host of a node.
     pub fn host(&self, name: &str) -> Option<&Host> {
-        self.0.get(name)
+        Some(&self.0[self.place(name).ok()?].1)
     }
 
     /// Adds a node, unless the list has it.
     pub fn add(&mut self, name: &str, host: Host) {
-        self.0.entry(name.to_string()).or_insert(host);
+        if let Err(place) = self.place(name) {
+            self.0.insert(place, (name.to_string(), host));
+        }
+    }
+
+    /// Where a name stands in the order of the alphabet, or else where it belongs.
+    fn place(&self, name: &str) -> Result<usize, usize> {
+        self.0.binary_search_by_key(&name, |(name, _)| name)
     }
 
     /// How many nodes of a kind there are: those whose names are `kind` and a number, or `kind` alone.
@@ -129,7 +134,7 @@ impl FromStr for PeerList {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let mut list = BTreeMap::new();
+        let mut list = PeerList::default();
         let lines = text.lines().map(|line| line.split('#').next().unwrap_or_default());
         for entry in lines.flat_map(|line| line.split(',')).map(str::trim).filter(|entry| !entry.is_empty()) {
             let (name, host) = entry.split_once('=').ok_or_else(|| {
@@ -137,14 +142,15 @@ impl FromStr for PeerList {
             })?;
             let (name, host) =
                 (name.trim(), host.trim().parse().map_err(|error| format!("{entry}: {error}"))?);
-            if list.insert(name.to_string(), host).is_some() {
+            if list.host(name).is_some() {
                 return Err(format!("peers name `{name}` twice"));
             }
+            list.add(name, host);
         }
-        if list.is_empty() {
+        if list.0.is_empty() {
             return Err("peers must name at least one node, got an empty list".to_string());
         }
-        Ok(PeerList(list))
+        Ok(list)
     }
 }
 
@@ -168,11 +174,9 @@ pub(crate) async fn look_up(
             *address = reachable(&addresses, listen).or(*address);
         }
         let all = found.iter().all(Option::is_some);
-        book.send_if_modified(|known| {
-            let changed = *known != found;
-            *known = found;
-            changed
-        });
+        if *book.borrow() != found {
+            book.send_replace(found);
+        }
         if all && hosts.iter().all(|host| host.address().is_some()) {
             return;
         }

@@ -1,7 +1,6 @@
 //! Accepts the connections of other nodes, limits their number, and reports each refused one in a line.
 
 use super::transport::{LONGEST_PAUSE, MOST_SPARE, Place, Stranger, WireCounts};
-use std::future::Future;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::net::{TcpListener, TcpStream};
@@ -22,13 +21,10 @@ pub(crate) async fn serve<F>(
     let room = Arc::new(Semaphore::new(most));
     let mut attended = JoinSet::new();
     loop {
-        let (stream, who) = match listener.accept().await {
-            Ok(accepted) => accepted,
-            Err(_) => {
-                // Mostly too many open files: that lasts a while, and must not spin.
-                time::sleep(LONGEST_PAUSE).await;
-                continue;
-            }
+        let Ok((stream, who)) = listener.accept().await else {
+            // Mostly too many open files: that lasts a while, and must not spin.
+            time::sleep(LONGEST_PAUSE).await;
+            continue;
         };
         while attended.try_join_next().is_some() {}
         let Ok(permit) = room.clone().try_acquire_owned() else {

@@ -5,18 +5,14 @@
 //!
 //! A datagram holds two [frames](super::frame): a hello, since no connection identifies the sender, and a letter.
 
-use super::datagram_socket::DatagramSocket;
+use super::datagram_socket::{DatagramSocket, Post};
 #[cfg(doc)]
 use super::fault_injector::BadWire;
 use super::fault_injector::FaultInjector;
 use super::frame::{Decoder, Frame, Letter};
-use super::queue::{Receiver, Sender, queue};
-use super::transport::{Addresses, Parcel, Place, QUEUE, QUEUE_BYTES, Stranger, Transport, Wire, WireCounts};
-use crate::node::NodeId;
+use super::transport::{Addresses, Parcel, Place, QUEUE, QUEUE_BYTES, Stranger, Transport, Wire};
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
-use tokio::task::JoinSet;
 
 /// The most bytes that a UDP datagram over IPv4 may carry.
 pub const MAX_DATAGRAM: usize = 65_507;
@@ -44,94 +40,70 @@ impl Transport for Datagram {
     }
 
     fn start(self, place: Place, addresses: Addresses) -> Wire {
-        let counts = Arc::new(WireCounts::default());
-        let (arrived, letters) = queue();
-        let (post_box, parcels) = queue();
-        let post = Post {
-            socket: self.socket,
-            place,
-            addresses,
-            arrived,
-            waiting: Vec::new(),
-            counts: counts.clone(),
-        };
-        let mut tasks = JoinSet::new();
-        tasks.spawn(post.run(parcels));
-        Wire { queues: vec![post_box; place.nodes as usize], letters, counts, _tasks: tasks }
+        self.socket.start(place, addresses, run)
     }
 }
 
-struct Post {
-    socket: DatagramSocket,
-    place: Place,
-    addresses: Addresses,
-    arrived: Sender<Letter>,
-    /// Messages to nodes without a known address, as many as fit a queue: that a node is found late is no fault of the network.
-    waiting: Vec<Parcel>,
-    counts: Arc<WireCounts>,
-}
-
-impl Post {
-    async fn run(mut self, mut parcels: Receiver<Parcel>) {
-        // One more byte, to detect a datagram that is too long.
-        let mut buffer = vec![0; MAX_DATAGRAM + 1];
-        let mut book_is_open = true;
-        loop {
-            tokio::select! {
-                parcel = parcels.recv() => match parcel {
-                    Some((to, letter)) => self.send(to, letter).await,
-                    None => return,
+async fn run(mut post: Post) {
+    // One more byte, to detect a datagram that is too long.
+    let mut buffer = vec![0; MAX_DATAGRAM + 1];
+    // Messages to nodes without a known address, as many as fit a queue: that a node is found late is no fault of the network.
+    let mut waiting = Vec::new();
+    let mut book_is_open = true;
+    loop {
+        tokio::select! {
+            parcel = post.parcels.recv() => match parcel {
+                Some(parcel) => send(&mut post, parcel, &mut waiting).await,
+                None => return,
+            },
+            changed = post.addresses.changed(), if book_is_open => {
+                book_is_open = changed.is_ok();
+                for parcel in std::mem::take(&mut waiting) {
+                    send(&mut post, parcel, &mut waiting).await;
+                }
+            }
+            (length, who) = post.socket.receive(&mut buffer, &post.counts) => match read(&post.place, &buffer[..length]) {
+                Ok(letter) => if !post.arrived.send(letter).await {
+                    return;
                 },
-                changed = self.addresses.changed(), if book_is_open => {
-                    book_is_open = changed.is_ok();
-                    for (to, letter) in std::mem::take(&mut self.waiting) {
-                        self.send(to, letter).await;
-                    }
-                }
-                (length, who) = self.socket.receive(&mut buffer, &self.counts) => match self.read(&buffer[..length]) {
-                    Ok(letter) => if !self.arrived.send(letter).await {
-                        return;
-                    },
-                    Err(why) => self.counts.refuse(self.place.me, &who, &why),
-                }
+                Err(why) => post.counts.refuse(post.place.me, &who, &why),
             }
         }
     }
+}
 
-    async fn send(&mut self, to: NodeId, letter: Vec<u8>) {
-        let datagram = [&self.place.hello(to).encode()[..], &letter].concat();
-        let address = self.addresses.borrow()[to.index()];
-        match address {
-            Some(address) if datagram.len() <= MAX_DATAGRAM => {
-                self.socket.send(datagram, address, &self.counts).await;
-            }
-            None if self.has_room() => self.waiting.push((to, letter)),
-            None => self.counts.dropped(1),
-            Some(_) => {
-                self.counts.dropped(1);
-                self.counts.say(format_args!(
-                    "{}: dropped a message to {}: it makes a datagram of {} bytes, and at most {MAX_DATAGRAM} fit",
-                    self.counts.node(self.place.me),
-                    self.counts.node(to),
-                    datagram.len()
-                ));
-            }
+async fn send(post: &mut Post, (to, letter): Parcel, waiting: &mut Vec<Parcel>) {
+    let datagram = [&post.place.hello(to).encode()[..], &letter].concat();
+    let address = post.addresses.borrow()[to.index()];
+    match address {
+        Some(address) if datagram.len() <= MAX_DATAGRAM => {
+            post.socket.send(datagram, address, &post.counts).await
+        }
+        None if has_room(waiting) => waiting.push((to, letter)),
+        None => post.counts.dropped(1),
+        Some(_) => {
+            post.counts.dropped(1);
+            post.counts.say(format_args!(
+                "{}: dropped a message to {}: it makes a datagram of {} bytes, and at most {MAX_DATAGRAM} fit",
+                post.counts.node(post.place.me),
+                post.counts.node(to),
+                datagram.len()
+            ));
         }
     }
+}
 
-    fn has_room(&self) -> bool {
-        self.waiting.len() < QUEUE
-            && self.waiting.iter().map(|(_, letter)| letter.len()).sum::<usize>() < QUEUE_BYTES
-    }
+fn has_room(waiting: &[Parcel]) -> bool {
+    waiting.len() < QUEUE && waiting.iter().map(|(_, letter)| letter.len()).sum::<usize>() < QUEUE_BYTES
+}
 
-    fn read(&self, datagram: &[u8]) -> Result<Letter, Stranger> {
-        let mut decoder = Decoder::default();
-        decoder.push(datagram);
-        match (decoder.next()?, decoder.next()?) {
-            (Some(Frame::Hello(hello)), Some(frame)) if decoder.is_empty() => {
-                self.place.letter(self.place.admit(&hello)?, frame)
-            }
-            _ => Err(Stranger::Datagram(datagram.len())),
+fn read(place: &Place, datagram: &[u8]) -> Result<Letter, Stranger> {
+    let mut decoder = Decoder::default();
+    decoder.push(datagram);
+    match (decoder.next()?, decoder.next()?) {
+        (Some(Frame::Hello(hello)), Some(frame)) if decoder.is_empty() => {
+            place.letter(place.admit(&hello)?, frame)
         }
+        _ => Err(Stranger::Datagram(datagram.len())),
     }
 }

@@ -1,10 +1,14 @@
 //! A UDP socket, with fault injection below it.
 
 use super::fault_injector::{BadWire, FaultInjector};
-use super::transport::WireCounts;
+use super::frame::Letter;
+use super::queue::{Receiver, Sender, queue};
+use super::transport::{Addresses, Parcel, Place, Wire, WireCounts};
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use tokio::net::UdpSocket;
+use tokio::task::JoinSet;
 
 /// A bound UDP socket over a wire that may be bad.
 #[derive(Debug)]
@@ -14,23 +18,44 @@ pub(crate) struct DatagramSocket {
     injector: FaultInjector,
 }
 
+/// What the task of a transport of datagrams works with.
+pub(super) struct Post {
+    pub socket: DatagramSocket,
+    pub place: Place,
+    pub addresses: Addresses,
+    pub parcels: Receiver<Parcel>,
+    pub arrived: Sender<Letter>,
+    pub counts: Arc<WireCounts>,
+}
+
 impl DatagramSocket {
     pub(crate) async fn bind(address: SocketAddr) -> io::Result<Self> {
         let socket = UdpSocket::bind(address).await?;
-        Ok(DatagramSocket {
-            address: socket.local_addr()?,
-            socket,
-            injector: FaultInjector::new(0, BadWire::NONE),
-        })
+        let injector = FaultInjector::new(0, BadWire::NONE);
+        Ok(DatagramSocket { address: socket.local_addr()?, socket, injector })
     }
 
-    pub(crate) fn over(mut self, injector: FaultInjector) -> Self {
-        self.injector = injector;
-        self
+    pub(crate) fn over(self, injector: FaultInjector) -> Self {
+        DatagramSocket { injector, ..self }
     }
 
     pub(crate) fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// A transport at work: one task, which `run` makes, has the socket and the parcels for all peers.
+    pub(super) fn start<F: Future<Output = ()> + Send + 'static>(
+        self,
+        place: Place,
+        addresses: Addresses,
+        run: impl FnOnce(Post) -> F,
+    ) -> Wire {
+        let counts = Arc::new(WireCounts::default());
+        let (arrived, letters) = queue();
+        let (post_box, parcels) = queue();
+        let mut tasks = JoinSet::new();
+        tasks.spawn(run(Post { socket: self, place, addresses, parcels, arrived, counts: counts.clone() }));
+        Wire { queues: vec![post_box; place.nodes as usize], letters, counts, _tasks: tasks }
     }
 
     /// Sends a datagram over the wire, which may lose, duplicate or delay it.

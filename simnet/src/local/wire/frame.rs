@@ -139,17 +139,12 @@ impl Frame {
     /// # Errors
     /// When they are no frame, or more, or less than one.
     pub fn decode(bytes: &[u8]) -> Result<Self, FrameError> {
-        match take(bytes)? {
-            Some((frame, taken)) if taken == bytes.len() => Ok(frame),
-            Some((_, taken)) => Err(FrameError::Body {
-                length: bytes.len().saturating_sub(HEAD),
-                reason: format!("{} bytes follow the frame", bytes.len() - taken),
-            }),
-            None => Err(FrameError::Body {
-                length: bytes.len().saturating_sub(HEAD),
-                reason: "it ends before its frame does".to_string(),
-            }),
-        }
+        let reason = match take(bytes)? {
+            Some((frame, taken)) if taken == bytes.len() => return Ok(frame),
+            Some((_, taken)) => format!("{} bytes follow the frame", bytes.len() - taken),
+            None => "it ends before its frame does".to_string(),
+        };
+        Err(FrameError::Body { length: bytes.len().saturating_sub(HEAD), reason })
     }
 }
 
@@ -164,13 +159,7 @@ pub fn seal(body: &[u8]) -> Vec<u8> {
         "a message makes a frame of {length} bytes, but the wire carries at most {MAX_BODY}"
     );
     let length = (length as u32).to_le_bytes();
-    let mut bytes = Vec::with_capacity(HEAD + body.len());
-    bytes.extend_from_slice(&MAGIC);
-    bytes.push(VERSION);
-    bytes.extend_from_slice(&length);
-    bytes.extend_from_slice(&crc32c(&[&length, body]).to_le_bytes());
-    bytes.extend_from_slice(body);
-    bytes
+    [&MAGIC[..], &[VERSION], &length, &crc32c(&[&length, body]).to_le_bytes(), body].concat()
 }
 
 /// Takes frames out of a stream of bytes. It keeps at most one frame and the bytes pushed since.

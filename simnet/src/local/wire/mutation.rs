@@ -27,8 +27,7 @@ impl Mutations {
         self.bytes.clear();
         if self.random.below(16) == 0 {
             for _ in 0..self.random.below(64) {
-                let byte = self.random.bits() as u8;
-                self.bytes.push(byte);
+                self.bytes.push(self.random.bits() as u8);
             }
             return &self.bytes;
         }

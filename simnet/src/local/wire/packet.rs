@@ -152,17 +152,13 @@ impl Segment {
             |at: usize| head[at..at + 8].iter().rev().fold(0, |number, byte| number << 8 | u64::from(*byte));
         let word = |at: usize| u32::from_le_bytes([head[at], head[at + 1], head[at + 2], head[at + 3]]);
         let (flags, rest) = (head[52], &bytes[HEAD..]);
-        let fragment = match flags & (FRAGMENT | MORE) {
+        let fragment = match flags & !ASKS {
             0 if rest.is_empty() => None,
-            FRAGMENT => Some(Fragment { seq: word(53), more: false, bytes: rest.to_vec() }),
-            more if more == FRAGMENT | MORE => {
-                Some(Fragment { seq: word(53), more: true, bytes: rest.to_vec() })
+            flags if flags & !MORE == FRAGMENT => {
+                Some(Fragment { seq: word(53), more: flags & MORE != 0, bytes: rest.to_vec() })
             }
             _ => return Err(PacketError::Flags { found: flags, length: rest.len() }),
         };
-        if flags & !(FRAGMENT | MORE | ASKS) != 0 {
-            return Err(PacketError::Flags { found: flags, length: rest.len() });
-        }
         let envelope = Envelope { run: long(8), from: NodeId(word(16)), to: NodeId(word(20)) };
         let asks = flags & ASKS != 0;
         let segment =

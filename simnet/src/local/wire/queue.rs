@@ -24,18 +24,17 @@ impl Weighed for Parcel {
 }
 
 /// An item that waits, and its room, which is free again with the end of this value.
-struct Waiting<T> {
-    item: T,
-    _room: OwnedSemaphorePermit,
-}
+type Waiting<T> = (T, OwnedSemaphorePermit);
 
 /// The end that adds items. Its clones share the room.
+#[derive(Clone, Debug)]
 pub(crate) struct Sender<T> {
     items: mpsc::Sender<Waiting<T>>,
     room: Arc<Semaphore>,
 }
 
 /// The end that takes items.
+#[derive(Debug)]
 pub(crate) struct Receiver<T>(mpsc::Receiver<Waiting<T>>);
 
 /// A queue for at most [`QUEUE`] items of [`QUEUE_BYTES`] bytes together.
@@ -52,44 +51,26 @@ fn room_of(item: &impl Weighed) -> u32 {
 impl<T: Weighed> Sender<T> {
     /// Adds an item if there is room, and returns whether there was.
     pub(crate) fn try_send(&self, item: T) -> bool {
-        let Ok(_room) = self.room.clone().try_acquire_many_owned(room_of(&item)) else { return false };
-        self.items.try_send(Waiting { item, _room }).is_ok()
+        let Ok(room) = self.room.clone().try_acquire_many_owned(room_of(&item)) else { return false };
+        self.items.try_send((item, room)).is_ok()
     }
 
     /// Waits for room, and adds an item. Returns false when nobody takes items any more.
     pub(crate) async fn send(&self, item: T) -> bool {
         let room = self.room.clone().acquire_many_owned(room_of(&item)).await;
-        let Ok(_room) = room else { return false };
-        self.items.send(Waiting { item, _room }).await.is_ok()
-    }
-}
-
-impl<T> Clone for Sender<T> {
-    fn clone(&self) -> Self {
-        Sender { items: self.items.clone(), room: self.room.clone() }
+        let Ok(room) = room else { return false };
+        self.items.send((item, room)).await.is_ok()
     }
 }
 
 impl<T> Receiver<T> {
     /// The next item; `None` when no more can come. Dropping this future while it waits loses none.
     pub(crate) async fn recv(&mut self) -> Option<T> {
-        self.0.recv().await.map(|waiting| waiting.item)
+        self.0.recv().await.map(|(item, _room)| item)
     }
 
     /// The next item, if there is one now.
     pub(crate) fn try_recv(&mut self) -> Option<T> {
-        self.0.try_recv().ok().map(|waiting| waiting.item)
-    }
-}
-
-impl<T> std::fmt::Debug for Sender<T> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Sender").field("room", &self.room.available_permits()).finish_non_exhaustive()
-    }
-}
-
-impl<T> std::fmt::Debug for Receiver<T> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Receiver").field("items", &self.0.len()).finish_non_exhaustive()
+        self.0.try_recv().ok().map(|(item, _room)| item)
     }
 }

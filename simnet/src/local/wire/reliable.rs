@@ -19,6 +19,7 @@
 //! begun go to the new life.
 
 use super::packet::{Fragment, MAX_FRAGMENT, Segment};
+use super::transport::QUEUE_BYTES;
 use std::collections::VecDeque;
 
 /// How many fragments may be under way; a packet's acknowledgements reach as far.
@@ -26,8 +27,6 @@ pub const WINDOW: usize = 64;
 
 /// A fragment counts as lost after so many later packets have overtaken it.
 const PASSED_OVER: u32 = 3;
-/// How many bytes may wait to be sent; one message may have more.
-pub const MOST_WAITING_BYTES: usize = super::transport::QUEUE_BYTES;
 
 /// After so many attempts only the oldest fragment is still sent: the peer is away.
 const ATTEMPTS: u32 = 6;
@@ -168,7 +167,8 @@ impl Link {
         if message.len() > self.settings.longest_message {
             return Err(Refused::TooLong { length: message.len(), longest: self.settings.longest_message });
         }
-        let has_room = self.waiting.is_empty() || self.waiting_bytes + message.len() <= MOST_WAITING_BYTES;
+        // One message alone may have more bytes.
+        let has_room = self.waiting.is_empty() || self.waiting_bytes + message.len() <= QUEUE_BYTES;
         if self.waiting.len() >= self.settings.most_waiting || !has_room {
             return Err(Refused::Full { waiting: self.waiting.len() });
         }
@@ -196,9 +196,8 @@ impl Link {
     pub fn receive(&mut self, segment: Segment, now_us: u64) {
         match self.peer_life {
             Some(known) if segment.life < known => return, // It comes from a life that is over.
-            Some(known) if segment.life > known => self.meet(segment.life),
-            None => self.meet(segment.life),
-            Some(_) => {}
+            Some(known) if segment.life == known => {}
+            _ => self.meet(segment.life),
         }
         if segment.asks || segment.to_life != self.life {
             // The peer does not know this life yet: any answer carries it.
@@ -279,17 +278,13 @@ impl Link {
     fn arrived(&mut self, fragment: Fragment) {
         self.owes_ack = true;
         let place = fragment.seq.wrapping_sub(self.expected) as usize;
-        if place >= WINDOW {
-            // Behind the window it was read before. No sender goes beyond the window.
+        // Behind the window it was read before. No sender goes beyond the window.
+        if place >= WINDOW || self.early.get(place).is_some_and(Option::is_some) {
             self.counts.duplicates += 1;
             return;
         }
         if self.early.len() <= place {
             self.early.resize(place + 1, None);
-        }
-        if self.early[place].is_some() {
-            self.counts.duplicates += 1;
-            return;
         }
         self.early[place] = Some(fragment);
         while let Some(Some(fragment)) = self.early.front_mut().map(Option::take) {
@@ -317,9 +312,7 @@ impl Link {
         }
         self.greets = false;
         self.cut();
-        if let Some(place) =
-            self.under_way.iter().enumerate().position(|(place, _)| self.due_us(place) <= now_us)
-        {
+        if let Some(place) = (0..self.under_way.len()).find(|place| self.due_us(*place) <= now_us) {
             let seq = self.oldest().wrapping_add(place as u32);
             let fragment = &mut self.under_way[place];
             let counter =

@@ -13,15 +13,19 @@
 //! **Long messages.** Each transport carries messages up to a [stated length](TransportKind::longest_message). A protocol splits what may grow beyond it,
 //! with [`parts`](crate::parts) or by itself. The simulation breaks a rule at a longer message; a live node drops it, with a warning.
 
+use super::datagram::Datagram;
 use super::fault_injector::{BadWire, FaultInjector, InjectedFaults};
 use super::frame::{Frame, FrameError, Hello, Letter};
 use super::queue::{Receiver, Sender};
+use super::tcp::Tcp;
+use super::udp::Udp;
 use crate::local::Boxed;
 use crate::node::NodeId;
+use crate::text::warn;
 use crate::trace::Name;
 use serde::{Deserialize, Serialize};
 use std::fmt;
-use std::future::Future;
+use std::future::pending;
 use std::io;
 use std::net::SocketAddr;
 use std::str::FromStr;
@@ -276,14 +280,10 @@ impl WireCounts {
 
     /// Writes a line, unless too many have been written.
     pub(crate) fn say(&self, line: fmt::Arguments<'_>) {
-        let before = self.lines.fetch_add(1, Ordering::Relaxed);
-        if before < MOST_LINES {
-            let more = if before + 1 == MOST_LINES {
-                "; what more there is of this kind is only counted"
-            } else {
-                ""
-            };
-            crate::text::warn(format_args!("{line}{more}"));
+        match self.lines.fetch_add(1, Ordering::Relaxed) + 1 {
+            ..MOST_LINES => warn(line),
+            MOST_LINES => warn(format_args!("{line}; what more there is of this kind is only counted")),
+            _ => {}
         }
     }
 
@@ -344,7 +344,7 @@ impl Wire {
         match self.letters.recv().await {
             Some(letter) => letter,
             // The transport's tasks have ended, as at a shutdown: no letter comes any more.
-            None => std::future::pending().await,
+            None => pending().await,
         }
     }
 
@@ -378,14 +378,14 @@ pub trait Transport: Sized {
 #[derive(Debug)]
 pub enum Bound {
     /// TCP.
-    Tcp(super::tcp::Tcp),
+    Tcp(Tcp),
     /// UDP.
-    Udp(super::udp::Udp),
+    Udp(Udp),
     /// ZeroMQ.
     #[cfg(feature = "zmq")]
     Zmq(super::zmq::Zmq),
     /// Datagrams.
-    Datagram(super::datagram::Datagram),
+    Datagram(Datagram),
 }
 
 impl Bound {
@@ -396,13 +396,11 @@ impl Bound {
     pub fn bind(kind: TransportKind, address: SocketAddr) -> Boxed<'static, io::Result<Self>> {
         Box::pin(async move {
             let bound = match kind {
-                TransportKind::Tcp => super::tcp::Tcp::bind(address).await.map(Bound::Tcp),
-                TransportKind::Udp => super::udp::Udp::bind(address).await.map(Bound::Udp),
+                TransportKind::Tcp => Tcp::bind(address).await.map(Bound::Tcp),
+                TransportKind::Udp => Udp::bind(address).await.map(Bound::Udp),
                 #[cfg(feature = "zmq")]
                 TransportKind::Zmq => super::zmq::Zmq::bind(address).await.map(Bound::Zmq),
-                TransportKind::Datagram => {
-                    super::datagram::Datagram::bind(address).await.map(Bound::Datagram)
-                }
+                TransportKind::Datagram => Datagram::bind(address).await.map(Bound::Datagram),
             };
             bound.map_err(|error| {
                 io::Error::new(error.kind(), format!("could not listen on {address} by {kind}: {error}"))
@@ -449,25 +447,17 @@ impl Bound {
 
 /// Waits until the address of `peer` is known, and returns it.
 pub(crate) async fn address_of(peer: NodeId, addresses: &mut Addresses) -> SocketAddr {
-    loop {
-        if let Some(address) = addresses.borrow_and_update()[peer.index()] {
-            return address;
-        }
-        if addresses.changed().await.is_err() {
-            // The address will never become known.
-            std::future::pending::<()>().await;
-        }
+    let of_peer = |book: &[Option<SocketAddr>]| book[peer.index()];
+    match addresses.wait_for(|book| of_peer(book).is_some()).await.ok().and_then(|book| of_peer(&book)) {
+        Some(address) => address,
+        // The address will never become known.
+        None => pending().await,
     }
 }
 
 /// Waits until the address of `peer` is another one than `address`.
 pub(crate) async fn moved(peer: NodeId, address: SocketAddr, addresses: &mut Addresses) {
-    loop {
-        if addresses.changed().await.is_err() {
-            std::future::pending::<()>().await;
-        }
-        if addresses.borrow_and_update()[peer.index()] != Some(address) {
-            return;
-        }
+    if addresses.wait_for(|book| book[peer.index()] != Some(address)).await.is_err() {
+        pending().await
     }
 }

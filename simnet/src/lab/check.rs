@@ -5,7 +5,7 @@ use super::shell::{Protocol, Shell};
 use crate::checked::{Duplicates, Order};
 use crate::report::{say, wall_clock};
 use anyhow::bail;
-use std::collections::BTreeMap;
+use clap::ArgMatches;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use std::sync::Arc;
 pub(super) struct Arguments {
     /// The protocol
     #[arg(long)]
-    pub protocol: Option<String>,
+    protocol: Option<String>,
     /// Change these roles of the small cluster, as JSON: {"window":2}
     #[arg(long, value_name = "JSON")]
     roles: Option<String>,
@@ -42,9 +42,6 @@ pub(super) struct Arguments {
     /// Write the trace of a schedule that breaks a rule to this file
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
-    /// The flags of [`numbers`] that were given.
-    #[arg(skip)]
-    pub numbers: BTreeMap<String, u64>,
 }
 
 /// A small cluster has so many nodes at most.
@@ -59,22 +56,24 @@ pub(super) fn numbers(protocol: &Protocol) -> Vec<(String, u64)> {
     roles.filter_map(|(name, value)| Some((name.clone(), value.as_u64()?))).chain(limits).collect()
 }
 
-/// Explores the schedules, and reports the states, the bounds and any broken rule.
-pub(super) fn check(shell: &Shell, protocol: &Protocol, arguments: &Arguments) -> anyhow::Result<ExitCode> {
-    let limits = (protocol.small)().bounds().limits;
-    let is_limit = |name: &str| limits.iter().any(|(limit, _)| *limit == name);
-    let roles: serde_json::Map<String, serde_json::Value> = arguments
-        .numbers
-        .iter()
-        .filter(|(name, _)| !is_limit(name))
-        .map(|(name, number)| (name.clone(), (*number).into()))
-        .collect();
-    let setup = (protocol.small)().with_changes(arguments.roles.as_deref())?;
+/// Explores the schedules, and reports the states, the bounds and any broken rule. `flags` has those of the [`numbers`] too.
+pub(super) fn check(shell: &Shell, arguments: &Arguments, flags: &ArgMatches) -> anyhow::Result<ExitCode> {
+    let protocol = shell.find(arguments.protocol.as_deref())?;
+    let given = |name: &str| flags.try_get_one::<u64>(name).ok()?.copied();
+    let small = (protocol.small)();
+    let limits = small.bounds().limits;
+    let mut roles = serde_json::Map::new();
+    for (name, _) in shell.protocols.iter().flat_map(numbers) {
+        if let Some(number) = given(&name).filter(|_| limits.iter().all(|(limit, _)| *limit != name)) {
+            roles.insert(name, number.into());
+        }
+    }
+    let setup = small.with_changes(arguments.roles.as_deref())?;
     let setup = setup.with_changes(Some(&serde_json::to_string(&roles)?))?;
     setup.check().map_err(anyhow::Error::msg)?;
     let mut bounds = setup.bounds();
     for (name, limit) in &mut bounds.limits {
-        *limit = arguments.numbers.get(*name).copied().unwrap_or(*limit);
+        *limit = given(name).unwrap_or(*limit);
         in_range(&[(name, *limit, 1..=100)]).map_err(anyhow::Error::msg)?;
     }
     let words = setup.words();

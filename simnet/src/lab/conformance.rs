@@ -25,18 +25,18 @@
 use super::nodes::NodeList;
 use super::setup::{Progress, Setup};
 use crate::node::NodeId;
-use crate::process::Process;
 use crate::shard::Summary;
 use crate::sim::TimedOutput;
 use crate::time::Time;
 use crate::trace::{Kind, Name, Trace};
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
@@ -51,6 +51,24 @@ struct Tried<'a> {
     protocol: &'static str,
     folder: PathBuf,
     nodes: Vec<Name>,
+    /// The nodes that keep their memory on a disk.
+    durable: Vec<NodeId>,
+}
+
+/// A command that has ended.
+#[derive(Debug)]
+struct Output {
+    status: Option<i32>,
+    text: String,
+    errors: String,
+}
+
+impl Output {
+    /// The last line of its text, as JSON.
+    fn last_line<T: DeserializeOwned>(&self) -> T {
+        serde_json::from_str(self.text.lines().last().unwrap_or_default())
+            .unwrap_or_else(|error| panic!("the last line is not the expected JSON ({error}): {self:?}"))
+    }
 }
 
 /// Tries the `program` of the folder `lab` with the protocol of `S`. Files go below `scratch`.
@@ -58,34 +76,48 @@ struct Tried<'a> {
 /// # Panics
 /// When the program does not keep the contract.
 pub fn check<S: Setup>(lab: &str, program: &str, scratch: &str) {
+    let setup = S::default();
+    let (nodes, durable) = (setup.cluster().names().cloned().collect(), setup.bounds().may_crash);
     let folder = Path::new(scratch).join(format!("conformance-{}", S::PROTOCOL));
-    let _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(&folder).expect("cargo made the folder above");
-    let nodes = S::default().cluster().names().cloned().collect();
-    let tried = Tried { lab, program, protocol: S::PROTOCOL, folder, nodes };
-    // Simulated runs need the processor, and real nodes mostly wait.
-    std::thread::scope(|scope| {
-        let real = scope.spawn(|| {
-            tried.plays_real_nodes(&S::default());
-            #[cfg(unix)]
-            tried.leaves_nothing_behind();
-            #[cfg(unix)]
-            tried.plays_nodes_started_by_hand(&S::default());
-        });
-        tried.reports_a_simulated_run();
-        tried.runs_experiments_as_they_say();
-        tried.refuses_wrong_use();
-        tried.outlives_its_reader();
-        tried.explores();
-        tried.adds_up_its_shards();
-        tried.lists_its_nodes(&S::default());
-        if let Err(panic) = real.join() {
-            std::panic::resume_unwind(panic);
+    let mut told = Vec::new();
+    let mut is_done = |outputs: &[(NodeId, Value)]| {
+        for (node, output) in &outputs[told.len()..] {
+            let output = Deserialize::deserialize(output).expect("an output of this protocol");
+            told.push(TimedOutput { at: Time::ZERO, node: *node, output });
         }
-    });
+        setup.is_done(&Progress::new(&told, &|_| Some(0)))
+    };
+    Tried { lab, program, protocol: S::PROTOCOL, folder, nodes, durable }.check(&mut is_done);
 }
 
+/// Whether all work is done, by the outputs of the nodes so far. With it, the tests need none of the lab's types, and are compiled once.
+type IsDone<'a> = &'a mut (dyn FnMut(&[(NodeId, Value)]) -> bool + Send);
+
 impl Tried<'_> {
+    #[cfg_attr(not(unix), allow(unused_variables, reason = "nodes are started by hand on Unix only"))]
+    fn check(&self, is_done: IsDone<'_>) {
+        let _ = fs::remove_dir_all(&self.folder);
+        fs::create_dir_all(&self.folder).expect("cargo made the folder above");
+        // Simulated runs need the processor, and real nodes mostly wait.
+        std::thread::scope(|scope| {
+            let real = scope.spawn(|| {
+                self.plays_real_nodes();
+                #[cfg(unix)]
+                self.leaves_nothing_behind();
+                #[cfg(unix)]
+                self.plays_nodes_started_by_hand(is_done);
+            });
+            self.reports_a_simulated_run();
+            self.runs_experiments_as_they_say();
+            self.refuses_wrong_use();
+            self.outlives_its_reader();
+            self.explores();
+            self.adds_up_its_shards();
+            self.lists_its_nodes();
+            real.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        });
+    }
+
     /// A command with the arguments of `line`, and those of `--protocol`.
     fn command(&self, line: &str) -> Command {
         let mut command = Command::new(self.program);
@@ -98,18 +130,16 @@ impl Tried<'_> {
     }
 
     fn output(&self, line: &str) -> Output {
-        self.command(line).output().unwrap_or_else(|error| panic!("{}: {error}", self.program))
+        let output = self.command(line).output().unwrap_or_else(|error| panic!("{}: {error}", self.program));
+        let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
+        Output { status: output.status.code(), text: text(&output.stdout), errors: text(&output.stderr) }
     }
 
     /// The report of a run that ends with this status.
     fn report(&self, line: &str, status: i32) -> Value {
         let output = self.output(&format!("run --json {line}"));
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert_eq!(output.status.code(), Some(status), "{line}: {said}");
-        let text = String::from_utf8_lossy(&output.stdout);
-        let last = text.lines().last().unwrap_or_default();
-        serde_json::from_str(last)
-            .unwrap_or_else(|error| panic!("{line}: the last line is no JSON ({error}): {last}"))
+        assert_eq!(output.status, Some(status), "{line}: {}", output.errors);
+        output.last_line()
     }
 
     /// A file of this name and text; its path has no blanks, so that it can stand in a line.
@@ -128,11 +158,8 @@ impl Tried<'_> {
         assert_eq!((recorded.header.seed, &recorded.header.nodes), (42, &self.nodes));
         let plain = self.report("--seed 42", 0);
         assert_eq!(plain["trace_hash"], report["trace_hash"], "one seed is one run, recorded or not");
-        assert_ne!(
-            self.report("--seed 43", 0)["trace_hash"],
-            report["trace_hash"],
-            "another seed is another run"
-        );
+        let other = self.report("--seed 43", 0);
+        assert_ne!(other["trace_hash"], report["trace_hash"], "another seed is another run");
     }
 
     fn has_the_keys_of_the_contract(&self, report: &Value, world: &str) {
@@ -156,17 +183,12 @@ impl Tried<'_> {
             "title = \"idle\"\nseed = 5\n[[faults]]\nat = \"1us\"\nlasts = \"1us\"\nfault = \"isolate\"\nnode = \"{last}\"\n"
         );
         let idle = self.report(&format!("--experiment {}", self.file("idle.toml", &toml)), 1);
-        assert_eq!(
-            (&idle["seed"], &idle["violations"][0]["rule"]),
-            (&json!(5), &json!("every fault of a scenario does something"))
-        );
+        assert_eq!(idle["seed"], 5);
+        assert_eq!(idle["violations"][0]["rule"], "every fault of a scenario does something");
         let unfinished =
             self.report(&format!("--experiment {}", self.file("short.json", r#"{"limit":"1us"}"#)), 3);
-        assert_eq!(
-            unfinished["waits"].as_array().map(Vec::len),
-            Some(self.nodes.len()),
-            "a line a node: {unfinished}"
-        );
+        let waits = unfinished["waits"].as_array().map(Vec::len);
+        assert_eq!(waits, Some(self.nodes.len()), "a line a node: {unfinished}");
         #[cfg(unix)]
         {
             use std::io::Write;
@@ -205,19 +227,16 @@ impl Tried<'_> {
                 "names the node `nobody`",
             ),
         ];
-        let files = files.map(|(name, text, says)| {
+        let refuses = |line: &str, says: &str, path: &str| {
+            let Output { status, errors, .. } = self.output(line);
+            assert_eq!(status, Some(2), "{line}: {errors}");
+            let names_both = errors.contains(says) && errors.contains(path);
+            assert!(names_both, "{line}: expected `{says}` and `{path}` in: {errors}");
+        };
+        cases.into_iter().for_each(|(line, says)| refuses(line, says, ""));
+        for (name, text, says) in files {
             let path = self.file(name, text);
-            (format!("run --experiment {path}"), says, path)
-        });
-        let cases = cases.map(|(line, says)| (line.to_string(), says, String::new()));
-        for (line, says, path) in cases.iter().chain(&files) {
-            let output = self.output(line);
-            let said = String::from_utf8_lossy(&output.stderr);
-            assert_eq!(output.status.code(), Some(2), "{line}: {said}");
-            assert!(
-                said.contains(says) && said.contains(path),
-                "{line}: expected `{says}` and `{path}` in: {said}"
-            );
+            refuses(&format!("run --experiment {path}"), says, &path);
         }
     }
 
@@ -226,39 +245,26 @@ impl Tried<'_> {
             let mut child =
                 self.command(line).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
             drop(child.stdout.take());
-            let mut said = String::new();
-            child.stderr.take().expect("it is piped").read_to_string(&mut said).expect("it is text");
-            let status = child.wait().expect("it is a child").code();
-            assert!(
-                matches!(status, Some(0 | 3)) && !said.contains("panicked"),
-                "{line} | true: {status:?} {said}"
-            );
+            let output = child.wait_with_output().expect("it is a child");
+            let (status, said) = (output.status.code(), String::from_utf8_lossy(&output.stderr));
+            let is_calm = matches!(status, Some(0 | 3)) && !said.contains("panicked");
+            assert!(is_calm, "{line} | true: {status:?} {said}");
         }
     }
 
     fn explores(&self) {
-        let output = self.output("simulate --seeds 50");
-        let text = String::from_utf8_lossy(&output.stdout);
-        assert_eq!(output.status.code(), Some(0), "{text}");
+        let Output { status, text, .. } = self.output("simulate --seeds 50");
+        assert_eq!(status, Some(0), "{text}");
         for part in ["50 seeds in", "what faults did", "messages", "no rule was broken"] {
             assert!(text.contains(part), "{part} in {text}");
         }
         let output = self.output("check --most-states 2000");
-        let text = String::from_utf8_lossy(&output.stdout);
-        assert!(matches!(output.status.code(), Some(0 | 3)) && text.contains("states="), "{output:?}");
-    }
-
-    /// The last line that a command prints.
-    fn last_line<T: DeserializeOwned>(&self, line: &str) -> T {
-        let output = self.output(line);
-        let text = String::from_utf8_lossy(&output.stdout);
-        serde_json::from_str(text.lines().last().unwrap_or_default())
-            .unwrap_or_else(|error| panic!("{line}: {error}: {output:?}"))
+        assert!(matches!(output.status, Some(0 | 3)) && output.text.contains("states="), "{output:?}");
     }
 
     fn adds_up_its_shards(&self) {
         let shard = |shard: &str| -> Summary {
-            self.last_line(&format!("simulate --seeds 15 --shard {shard} --json"))
+            self.output(&format!("simulate --seeds 15 --shard {shard} --json")).last_line()
         };
         let mut added = shard("1/2");
         added.merge(shard("0/2")).expect("they are of one campaign");
@@ -267,14 +273,14 @@ impl Tried<'_> {
         assert_eq!(Summary { shards: whole.shards.clone(), ..added }, whole);
     }
 
-    fn lists_its_nodes<S: Setup>(&self, setup: &S) {
-        let list: NodeList = self.last_line("nodes --json");
+    fn lists_its_nodes(&self) {
+        let list: NodeList = self.output("nodes --json").last_line();
         assert!(list.nodes.iter().map(|node| &node.name).eq(&self.nodes), "{list:?}");
         let remember = list.nodes.iter().filter(|node| node.remembers).count();
-        assert_eq!(remember, setup.bounds().may_crash.len(), "{list:?}");
+        assert_eq!(remember, self.durable.len(), "{list:?}");
     }
 
-    fn plays_real_nodes<S: Setup>(&self, setup: &S) {
+    fn plays_real_nodes(&self) {
         let trace = self.file("local.jsonl", "");
         let report = self.report(&format!("--on local --trace {trace}"), 0);
         self.has_the_keys_of_the_contract(&report, "local");
@@ -287,9 +293,8 @@ impl Tried<'_> {
                 _ => {}
             }
         }
-        let durable = setup.bounds().may_crash;
-        let Some(node) = durable.iter().find_map(|node| self.nodes.get(node.index())) else {
-            assert_eq!(self.output("run --on local --kill-after Anything").status.code(), Some(2));
+        let Some(node) = self.durable.iter().find_map(|node| self.nodes.get(node.index())) else {
+            assert_eq!(self.output("run --on local --kill-after Anything").status, Some(2));
             return;
         };
         let crash =
@@ -334,7 +339,7 @@ impl Tried<'_> {
     }
 
     #[cfg(unix)]
-    fn plays_nodes_started_by_hand<S: Setup>(&self, setup: &S) {
+    fn plays_nodes_started_by_hand(&self, is_done: IsDone<'_>) {
         // Several protocols of one lab are tried at the same time.
         static CALLS: AtomicU16 = AtomicU16::new(0);
         let ports = 5555 + 100 * CALLS.fetch_add(1, Ordering::Relaxed)..;
@@ -344,42 +349,26 @@ impl Tried<'_> {
         let peers = self.file("peers", &format!("# any order\n{}\n", list.join("\n")));
         let (speak, hear) = channel();
         // The last first: a node waits for the others.
-        let members: Vec<Member> = (0..self.nodes.len())
-            .rev()
-            .map(|node| {
-                let data = self.folder.join(format!("data-{node}"));
-                let line = format!(
-                    "node {} --peers {peers} --timeout 60 --data {}",
-                    self.nodes[node],
-                    data.display()
-                );
-                let mut child = self
-                    .command(&line)
-                    .stdout(Stdio::piped())
-                    .stderr(Stdio::null())
-                    .spawn()
-                    .expect("it starts");
-                let lines = BufReader::new(child.stdout.take().expect("it is piped")).lines();
-                let speak = speak.clone();
-                std::thread::spawn(move || {
-                    lines
-                        .map_while(Result::ok)
-                        .for_each(|line| drop(speak.send((NodeId(node as u32), line))));
-                });
-                Member(child)
-            })
-            .collect();
+        let mut members = Vec::new();
+        for (node, name) in self.nodes.iter().enumerate().rev() {
+            let data = self.folder.join(format!("data-{node}"));
+            let mut command =
+                self.command(&format!("node {name} --peers {peers} --timeout 60 --data {}", data.display()));
+            let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("it starts");
+            let lines = BufReader::new(child.stdout.take().expect("it is piped")).lines();
+            let (speak, node) = (speak.clone(), NodeId(node as u32));
+            std::thread::spawn(move || {
+                lines.map_while(Result::ok).for_each(|line| drop(speak.send((node, line))))
+            });
+            members.push(Member(child));
+        }
         drop(speak);
-        let mut told: Vec<TimedOutput<<S::Node as Process>::Output>> = Vec::new();
-        while !setup.is_done(&Progress::new(&told, &|_| Some(0))) {
+        let mut told = Vec::new();
+        while !is_done(&told) {
             match hear.recv_timeout(BOUND) {
                 Ok((node, line)) => {
                     let line: Value = serde_json::from_str(&line).expect("a node tells JSON");
-                    if let Some(output) = line.get("output") {
-                        let output =
-                            serde_json::from_value(output.clone()).expect("an output of this protocol");
-                        told.push(TimedOutput { at: Time::ZERO, node, output });
-                    }
+                    told.extend(line.get("output").map(|output| (node, output.clone())));
                 }
                 Err(RecvTimeoutError::Timeout) => panic!("not done within {BOUND:?}, told {told:?}"),
                 Err(RecvTimeoutError::Disconnected) => panic!("all nodes have ended, told {told:?}"),

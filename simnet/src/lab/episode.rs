@@ -35,8 +35,7 @@ impl<S: Setup> Episode<S> {
 
     /// These roles, in a storm that `random` draws.
     pub fn in_a_storm(setup: S, length: Duration, random: &mut Random) -> Self {
-        let swarm = setup.swarm();
-        Self::in_a_storm_of(&swarm, setup, length, random)
+        Self::in_a_storm_of(&setup.swarm(), setup, length, random)
     }
 
     /// These roles, in a storm that `random` draws from another swarm than theirs: a test of an early part leaves out the faults that only later
@@ -50,11 +49,8 @@ impl<S: Setup> Episode<S> {
 
     /// These roles, without faults.
     pub fn calm(setup: S) -> Self {
-        Episode {
-            setup,
-            storm: Storm { weather: S::weather(), ..Storm::calm() },
-            length: Duration::from_secs(10),
-        }
+        let storm = Storm { weather: S::weather(), ..Storm::calm() };
+        Episode { setup, storm, length: Duration::from_secs(10) }
     }
 
     /// The run, about to begin, with all rules checked.

@@ -14,7 +14,6 @@ use anyhow::{Context, anyhow, bail};
 use serde::de::{DeserializeOwned, Error as _, IgnoredAny, Unexpected};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
@@ -97,20 +96,7 @@ pub struct Claims {
 
 impl<R: Default> Default for File<R> {
     fn default() -> Self {
-        let Experiment { title, roles, weather: _, sync, faults, limit } = Experiment::default();
-        let (topology, placement) = (None, None);
-        File {
-            title,
-            seed: None,
-            protocol: None,
-            roles,
-            weather: None,
-            topology,
-            placement,
-            sync,
-            faults,
-            limit,
-        }
+        Written { limit: usual_limit(), ..Written::default() }.into()
     }
 }
 
@@ -242,16 +228,16 @@ fn is_read_once(path: &Path) -> bool {
 
 /// The text of a file. An experiment is read several times, first for its protocol and then whole: so the text of a pipe is kept.
 fn text_of(path: &Path) -> Result<String, TextError> {
-    static KEPT: Mutex<BTreeMap<PathBuf, String>> = Mutex::new(BTreeMap::new());
+    static KEPT: Mutex<Vec<(PathBuf, String)>> = Mutex::new(Vec::new());
     if !is_read_once(path) {
         return text::read(path);
     }
     let mut kept = KEPT.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(text) = kept.get(path) {
+    if let Some((_, text)) = kept.iter().find(|(known, _)| known == path) {
         return Ok(text.clone());
     }
     let text = text::read(path)?;
-    kept.insert(path.to_path_buf(), text.clone());
+    kept.push((path.to_path_buf(), text.clone()));
     Ok(text)
 }
 

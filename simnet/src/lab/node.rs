@@ -3,7 +3,7 @@
 use super::experiment;
 use super::roles::{Roles, erased};
 use super::setup::Setup;
-use super::shell::{Protocol, Shell};
+use super::shell::Shell;
 use crate::campaign::parse_seed;
 use crate::delay::Delay;
 use crate::hash::TraceHash;
@@ -36,7 +36,7 @@ pub(super) struct Arguments {
     listen: Option<SocketAddr>,
     /// The protocol
     #[arg(long)]
-    pub protocol: Option<String>,
+    protocol: Option<String>,
     /// Take the roles of this experiment file
     #[arg(long, value_name = "FILE")]
     experiment: Option<PathBuf>,
@@ -80,7 +80,8 @@ pub struct ByHand {
 }
 
 /// Runs one node to its end.
-pub(super) fn node(shell: &Shell, protocol: &Protocol, arguments: &Arguments) -> anyhow::Result<ExitCode> {
+pub(super) fn node(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
+    let protocol = shell.find(arguments.protocol.as_deref())?;
     if let (Some(options), Some(roles)) = (&arguments.options, &arguments.roles) {
         let setup = serde_json::from_str(roles).and_then(|json| (protocol.from_json)(&json));
         let played = setup.context("the roles are malformed")?.play(options);

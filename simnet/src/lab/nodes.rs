@@ -1,8 +1,8 @@
 //! `nodes`: the nodes of an experiment, and the resources that each needs. Scripts that start nodes by hand, in a container or on a host, read it.
 
 use super::experiment;
-use super::run::shown;
-use super::shell::{Protocol, Shell};
+use super::run::{protocol_of, shown};
+use super::shell::Shell;
 use crate::node::NodeId;
 use crate::report::say;
 use crate::trace::Name;
@@ -15,10 +15,10 @@ use std::process::ExitCode;
 pub(super) struct Arguments {
     /// The protocol [default: the experiment's, else the first]
     #[arg(long)]
-    pub protocol: Option<String>,
+    protocol: Option<String>,
     /// The experiment file
     #[arg(long, value_name = "FILE")]
-    pub experiment: Option<PathBuf>,
+    experiment: Option<PathBuf>,
     /// Print them as one JSON object on the last line
     #[arg(long)]
     json: bool,
@@ -49,22 +49,23 @@ pub struct Listed {
 }
 
 /// Prints the nodes.
-pub(super) fn nodes(shell: &Shell, protocol: &Protocol, arguments: &Arguments) -> anyhow::Result<ExitCode> {
+pub(super) fn nodes(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
+    let path = arguments.experiment.as_deref();
+    let protocol = protocol_of(shell, arguments.protocol.as_deref(), path)?;
     // A mistake in the rest of the file is refused, too.
-    experiment::shared(arguments.experiment.as_deref())?;
-    let setup = (protocol.read)(arguments.experiment.as_deref())?;
-    setup.check().map_err(|error| anyhow!("{}: {error}", shown(arguments.experiment.as_deref())))?;
+    experiment::shared(path)?;
+    let setup = (protocol.read)(path)?;
+    setup.check().map_err(|error| anyhow!("{}: {error}", shown(path)))?;
     let (clients, disks) = (setup.clients(), setup.bounds().may_crash);
-    let cluster = setup.roster();
-    let listed = |name: &Name| {
-        let node = cluster.find(name);
-        let is_in = |nodes: &[NodeId]| node.is_some_and(|node| nodes.contains(&node));
-        Listed { name: name.clone(), remembers: is_in(&disks), is_client: is_in(&clients) }
+    let listed = |(node, name): (NodeId, &Name)| Listed {
+        name: name.clone(),
+        remembers: disks.contains(&node),
+        is_client: clients.contains(&node),
     };
     let list = NodeList {
         protocol: (shell.protocols.len() > 1).then(|| protocol.name.to_string()),
         transport: protocol.transport.to_string(),
-        nodes: cluster.names.iter().map(listed).collect(),
+        nodes: (0..).map(NodeId).zip(&setup.roster().names).map(listed).collect(),
     };
     let text =
         if arguments.json { serde_json::to_string(&list)? } else { serde_json::to_string_pretty(&list)? };

@@ -144,8 +144,7 @@ impl<S: Setup> Roles for Typed<S> {
                 if transport.has_datagrams() { placed.hub(weather) } else { placed.hub_of_streams(weather) };
             sim = sim.with_hub(hub).described(format!("{episode}; {placed}"));
         }
-        let chronicle = Chronicle::new(S::LEADS, S::LATENCIES);
-        let notes = chronicle.notes();
+        let (chronicle, notes) = Chronicle::new(S::LEADS, S::LATENCIES);
         if S::LEADS.is_some() || S::LATENCIES.is_some() {
             sim = sim.with_monitor(chronicle);
         }
@@ -159,7 +158,7 @@ impl<S: Setup> Roles for Typed<S> {
         let ending = Ending {
             done: done || self.0.is_enough(&Progress::new(sim.outputs(), &|node| sim.life(node))),
             outcome: self.0.outcome(sim.outputs(), &|node| sim.process(node)),
-            times: Times::of(sim.outputs(), sim.now().as_micros(), places).with_notes(&notes, places),
+            times: Times::of(sim.outputs(), notes.take(), sim.now().as_micros(), places),
             waits: sim.waits(),
         };
         (Box::new(sim), ending)
@@ -186,8 +185,7 @@ impl<S: Setup> Roles for Typed<S> {
         trace: &Trace,
     ) -> Result<(Replayed, Judgement, Ending), String> {
         let mut rules = self.0.rules_in(&conditions.storm);
-        let mut chronicle = Chronicle::new(S::LEADS, S::LATENCIES);
-        let notes = chronicle.notes();
+        let (mut chronicle, notes) = Chronicle::new(S::LEADS, S::LATENCIES);
         let replay = Replay::run(trace, &self.0.cluster(), vec![&mut rules, &mut chronicle])?;
         let told: &Outputs<S> = replay.outputs();
         let life = |node| replay.life(node);
@@ -196,7 +194,7 @@ impl<S: Setup> Roles for Typed<S> {
         let ending = Ending {
             done: self.0.is_done(&progress) || self.0.is_enough(&progress),
             outcome: self.0.outcome(told, &|node| replay.process(node)),
-            times: Times::of(told, end_us, &conditions.places).with_notes(&notes, &conditions.places),
+            times: Times::of(told, notes.take(), end_us, &conditions.places),
             waits: replay.waits(),
         };
         let judged = self.0.judge_with_delay(conditions.longest, told);

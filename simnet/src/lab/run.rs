@@ -15,8 +15,9 @@ use crate::local::mininet::{self, Entered};
 use crate::local::transport::TransportKind;
 use crate::local::world::{ThisMachine, World};
 use crate::report::{RunReport, real_us_since, wall_clock};
+use crate::text::warn;
 use crate::topology::{Placement, Topology};
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail};
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -28,13 +29,13 @@ const SEED: u64 = 7;
 pub(super) struct Arguments {
     /// The world: sim, local, docker, mininet
     #[arg(long, value_name = "WORLD", default_value = "sim")]
-    pub on: String,
+    on: String,
     /// The protocol [default: the experiment's, else the first]
     #[arg(long)]
-    pub protocol: Option<String>,
+    protocol: Option<String>,
     /// The experiment file: roles, weather, faults, limit (TOML, or JSON with the same keys)
     #[arg(long, value_name = "FILE")]
-    pub experiment: Option<PathBuf>,
+    experiment: Option<PathBuf>,
     /// The seed: any 64-bit number, decimal or 0x… [default: the experiment's, else 7]
     #[arg(long, value_parser = parse_seed, allow_hyphen_values = true)]
     seed: Option<u64>,
@@ -46,7 +47,7 @@ pub(super) struct Arguments {
     pub json: bool,
     /// The transport: tcp, udp, zmq or datagram [default: the one that the protocol rests on]. In the simulation it sets how long a message may be
     #[arg(long)]
-    pub transport: Option<TransportKind>,
+    transport: Option<TransportKind>,
     /// With real sockets: delay each message by a random time, in milliseconds at most
     #[arg(short, long, default_value_t = 0, value_name = "MS")]
     pub delay: u64,
@@ -72,33 +73,23 @@ pub(super) fn protocol_of<'a>(
     struct Head {
         protocol: Option<serde_json::Value>,
     }
-    let head: Option<Head> = experiment.map(read).transpose()?;
-    let asked = match head.and_then(|head| head.protocol) {
+    let file = shown(experiment);
+    let asked = match experiment.map(read::<Head>).transpose()?.and_then(|head| head.protocol) {
         None => None,
-        Some(serde_json::Value::String(name)) => {
-            Some(shell.find(Some(&name)).map_err(|error| anyhow::anyhow!("{}: {error}", shown(experiment)))?)
-        }
-        Some(other) => bail!("{}: protocol must be a name in quotes, got {other}", shown(experiment)),
+        Some(serde_json::Value::String(name)) => Some(shell.find(Some(&name)).context(file.clone())?),
+        Some(other) => bail!("{file}: protocol must be a name in quotes, got {other}"),
     };
     let told = protocol.map(|name| shell.find(Some(name))).transpose()?;
     match (told, asked) {
         (Some(told), Some(asked)) if told.name != asked.name => {
-            bail!(
-                "--protocol is {}, and {} is for {}: leave one of them out",
-                told.name,
-                shown(experiment),
-                asked.name
-            )
+            bail!("--protocol is {}, and {file} is for {}: leave one of them out", told.name, asked.name)
         }
         (told, asked) => told.or(asked).map_or_else(|| shell.find(None), Ok),
     }
 }
 
 pub(super) fn shown(path: Option<&Path>) -> String {
-    path.map_or_else(
-        || "the experiment".to_string(),
-        |path| experiment::users_file(path).display().to_string(),
-    )
+    path.map_or("the experiment".to_string(), |path| experiment::users_file(path).display().to_string())
 }
 
 /// The variable with the process id of the course's tool, which runs this program.
@@ -118,34 +109,31 @@ fn end_with_the_tool() {
 }
 
 /// Runs the experiment, and reports it.
-pub(super) fn run(shell: &Shell, protocol: &Protocol, arguments: &Arguments) -> anyhow::Result<ExitCode> {
+pub(super) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
+    let path = arguments.experiment.as_deref();
+    let protocol = protocol_of(shell, arguments.protocol.as_deref(), path)?;
     end_with_the_tool();
-    let mut file = experiment::shared(arguments.experiment.as_deref())?;
-    let roles = &*(protocol.read)(arguments.experiment.as_deref())?;
+    let mut file = experiment::shared(path)?;
+    let roles = &*(protocol.read)(path)?;
     let seed = arguments.seed.or(file.seed).unwrap_or(SEED);
     let (topology, placement) = (file.topology.take(), file.placement.take());
     let experiment = file.experiment((protocol.weather)());
-    let placed = roles.check().and_then(|()| {
-        if arguments.on == "sim" {
-            roles.check_simulated()?;
-        }
-        let cluster = roles.roster();
-        experiment.faults.names_nodes_of(&cluster)?;
-        experiment::place(topology, placement, &cluster.names, seed)
-    });
-    let placed =
-        placed.map_err(|error| anyhow::anyhow!("{}: {error}", shown(arguments.experiment.as_deref())))?;
+    let wrong = |error| anyhow!("{}: {error}", shown(path));
+    roles.check().map_err(wrong)?;
+    if arguments.on == "sim" {
+        roles.check_simulated().map_err(wrong)?;
+    }
+    let roster = roles.roster();
+    experiment.faults.names_nodes_of(&roster).map_err(wrong)?;
+    let placed = experiment::place(topology, placement, &roster.names, seed).map_err(wrong)?;
     let storm = experiment.storm();
     let places = Places {
-        names: roles.roster().names.clone(),
+        names: roster.names.clone(),
         sites: placed.as_ref().map(|placed| placed.nodes().map(|(_, host)| host.clone()).collect()),
     };
     let has_links = !["local", "docker"].contains(&&*arguments.on);
     if placed.is_some() && !has_links {
-        crate::text::warn(format_args!(
-            "left out: topology and placement, since the world {} has no links",
-            arguments.on
-        ));
+        warn(format_args!("left out: topology and placement, since the world {} has no links", arguments.on));
     }
     // Links may lose messages, and add their own delays.
     let longest = longest_delay(&storm).filter(|_| placed.is_none() || !has_links);
@@ -160,11 +148,8 @@ pub(super) fn run(shell: &Shell, protocol: &Protocol, arguments: &Arguments) -> 
         "docker" => live(&mut Docker::new(), conditions),
         #[cfg(unix)]
         "mininet" => {
-            let names = &conditions.places.names;
-            let placed = conditions
-                .placed
-                .clone()
-                .map_or_else(|| Topology::default().place(&Placement::default(), names, seed), Ok);
+            let usual = || Topology::default().place(&Placement::default(), &roster.names, seed);
+            let placed = conditions.placed.clone().map_or_else(usual, Ok);
             match mininet::enter(&placed.map_err(anyhow::Error::msg)?)? {
                 Entered::Inside(mut world) => live(&mut world, conditions),
                 Entered::Ended(status) => Ok(ExitCode::from(status)),

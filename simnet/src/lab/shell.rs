@@ -9,11 +9,10 @@ use crate::local::transport::TransportKind;
 use crate::report::{WRONG_USE, complain};
 use crate::sim::Run;
 use crate::swarm::Weather;
-use anyhow::bail;
+use anyhow::Context;
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use clap::{Arg, ArgMatches, Command, FromArgMatches, Subcommand, value_parser};
 use serde_json::Value;
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -89,17 +88,11 @@ impl Shell {
     /// # Panics
     /// When the program has no protocol.
     pub fn main<C: Subcommand>(self, own: impl FnOnce(C) -> anyhow::Result<ExitCode>) -> ExitCode {
-        let matches = self.command::<C>().get_matches();
-        let (name, flags) = matches.subcommand().expect("clap asks for a command");
-        let done = if C::has_subcommand(name) {
+        let matches = self.command(C::has_subcommand, C::augment_subcommands).get_matches();
+        let done = if matches.subcommand_name().is_some_and(C::has_subcommand) {
             C::from_arg_matches(&matches).map_err(anyhow::Error::from).and_then(own)
         } else {
-            Shared::from_arg_matches(&matches).map_err(anyhow::Error::from).and_then(|mut command| {
-                if let Shared::Check(arguments) = &mut command {
-                    arguments.numbers = self.numbers(flags);
-                }
-                self.shared(&command)
-            })
+            self.shared(&matches)
         };
         done.unwrap_or_else(|error| {
             complain(format_args!("{error:#}"));
@@ -107,12 +100,11 @@ impl Shell {
         })
     }
 
-    fn command<C: Subcommand>(&self) -> Command {
-        let about = self.about;
-        let command = Command::new(self.name).about(about).version(env!("CARGO_PKG_VERSION"));
+    fn command(&self, is_own: fn(&str) -> bool, add_own: fn(Command) -> Command) -> Command {
+        let command = Command::new(self.name).version(env!("CARGO_PKG_VERSION"));
         let command = command.subcommand_required(true).arg_required_else_help(true);
         let shared = Shared::augment_subcommands(Command::new(self.name));
-        let shared = shared.get_subcommands().filter(|shared| !C::has_subcommand(shared.get_name()));
+        let shared = shared.get_subcommands().filter(|shared| !is_own(shared.get_name()));
         let several = self.protocols.len() > 1;
         let names = self
             .protocols
@@ -123,8 +115,8 @@ impl Shell {
             let shared = if shared.get_name() == "check" { self.with_numbers(shared) } else { shared };
             shared.mut_arg("protocol", |protocol| protocol.value_parser(names.clone()).hide(!several))
         });
-        // The doc comment of `C` would replace the program's own description.
-        C::augment_subcommands(command.subcommands(shared)).about(about).long_about(None)
+        // The doc comment of the lab's commands would replace the program's own description.
+        add_own(command.subcommands(shared)).about(self.about).long_about(None)
     }
 
     /// `check` with a flag for each number of the small clusters.
@@ -142,34 +134,14 @@ impl Shell {
         })
     }
 
-    /// The values of those flags.
-    fn numbers(&self, flags: &ArgMatches) -> BTreeMap<String, u64> {
-        let names = self.protocols.iter().flat_map(check::numbers).map(|(name, _)| name);
-        names
-            .filter_map(|name| {
-                let number = *flags.try_get_one::<u64>(&name).ok()??;
-                Some((name, number))
-            })
-            .collect()
-    }
-
-    fn shared(&self, command: &Shared) -> anyhow::Result<ExitCode> {
-        match command {
-            Shared::Run(arguments) => {
-                let (protocol, experiment) = (arguments.protocol.as_deref(), arguments.experiment.as_deref());
-                run::run(self, run::protocol_of(self, protocol, experiment)?, arguments)
-            }
-            Shared::Nodes(arguments) => {
-                let (protocol, experiment) = (arguments.protocol.as_deref(), arguments.experiment.as_deref());
-                nodes::nodes(self, run::protocol_of(self, protocol, experiment)?, arguments)
-            }
-            Shared::Simulate(arguments) => {
-                simulate::simulate(self, self.find(arguments.protocol.as_deref())?, arguments)
-            }
-            Shared::Check(arguments) => {
-                check::check(self, self.find(arguments.protocol.as_deref())?, arguments)
-            }
-            Shared::Node(arguments) => node::node(self, self.find(arguments.protocol.as_deref())?, arguments),
+    fn shared(&self, matches: &ArgMatches) -> anyhow::Result<ExitCode> {
+        let (_, flags) = matches.subcommand().expect("clap asks for a command");
+        match &Shared::from_arg_matches(matches)? {
+            Shared::Run(arguments) => run::run(self, arguments),
+            Shared::Simulate(arguments) => simulate::simulate(self, arguments),
+            Shared::Check(arguments) => check::check(self, arguments, flags),
+            Shared::Node(arguments) => node::node(self, arguments),
+            Shared::Nodes(arguments) => nodes::nodes(self, arguments),
         }
     }
 
@@ -177,12 +149,9 @@ impl Shell {
     pub(super) fn find(&self, name: Option<&str>) -> anyhow::Result<&Protocol> {
         let Some(name) = name else { return Ok(&self.protocols[0]) };
         let found = self.protocols.iter().find(|known| known.name == name || known.aliases.contains(&name));
-        match found {
-            Some(protocol) => Ok(protocol),
-            None => {
-                let known: Vec<&str> = self.protocols.iter().map(|protocol| protocol.name).collect();
-                bail!("protocol must be one of: {}, got `{name}`", known.join(" "))
-            }
-        }
+        found.with_context(|| {
+            let known: Vec<&str> = self.protocols.iter().map(|protocol| protocol.name).collect();
+            format!("protocol must be one of: {}, got `{name}`", known.join(" "))
+        })
     }
 }

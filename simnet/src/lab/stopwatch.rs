@@ -1,5 +1,6 @@
 //! Latencies that outputs do not show by themselves: a lab names the events that begin and end them.
 
+use super::times::Lengths;
 use crate::hash::TraceHash;
 use crate::monitor::Happening;
 use crate::node::NodeId;
@@ -16,7 +17,7 @@ pub struct Stopwatch {
     /// By the hash of the key.
     started_us: BTreeMap<u64, u64>,
     stopped: BTreeSet<(&'static str, NodeId, u64)>,
-    pub(super) lengths_us: BTreeMap<&'static str, BTreeMap<NodeId, Vec<u64>>>,
+    pub(super) lengths_us: Lengths,
 }
 
 impl Stopwatch {
@@ -38,8 +39,8 @@ impl Stopwatch {
         if let Some(started_us) = self.started_us.get(&key)
             && self.stopped.insert((name, node, key))
         {
-            let lengths_us = self.lengths_us.entry(name).or_default().entry(node).or_default();
-            lengths_us.push(self.now_us.saturating_sub(*started_us));
+            let lengths_us = self.lengths_us.entry(name.to_string()).or_default();
+            lengths_us.push((node, self.now_us.saturating_sub(*started_us)));
         }
     }
 }
@@ -66,6 +67,6 @@ mod tests {
                 Some(node) => watch.stop("read", NodeId(node), key),
             }
         }
-        assert_eq!(watch.lengths_us["read"], BTreeMap::from([(NodeId(0), vec![4]), (NodeId(1), vec![8])]));
+        assert_eq!(watch.lengths_us["read"], [(NodeId(0), 4), (NodeId(1), 8)]);
     }
 }

@@ -3,7 +3,7 @@
 use crate::delay::Delay;
 use crate::local::folder::Folder;
 use crate::local::storage::FileStorage;
-use crate::report::wall_clock;
+use crate::report::{real_us_since, wall_clock};
 use crate::storage::Write;
 use std::sync::OnceLock;
 
@@ -30,7 +30,7 @@ fn measure() -> anyhow::Result<Delay> {
     for _ in 0..SYNCS {
         let begun = wall_clock();
         storage.commit(vec![Write::Append { entry: vec![0; 100] }])?;
-        took_us.push(u64::try_from(wall_clock().saturating_sub(begun).as_micros())?);
+        took_us.push(real_us_since(begun));
     }
     took_us.sort_unstable();
     let sync = Delay::Uniform { min_us: took_us[SYNCS / 10], max_us: took_us[SYNCS * 9 / 10] };

@@ -10,7 +10,7 @@ use crate::time::Time;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 /// The outputs with which a node begins to wait for an answer. Its next output ends the wait.
@@ -71,19 +71,18 @@ pub struct Led {
 }
 
 impl Span {
-    /// Of these lengths, which are put in order. There is at least one.
-    fn of(lengths: &mut [u64]) -> Self {
+    /// Of these lengths. There is at least one.
+    fn of(lengths: &[(NodeId, u64)]) -> Self {
+        let mut lengths: Vec<u64> = lengths.iter().map(|(_, length_us)| *length_us).collect();
         lengths.sort_unstable();
         let at = |percent: usize| lengths[(lengths.len() * percent).div_ceil(100).max(1) - 1];
-        Span {
-            count: lengths.len() as u64,
-            p50_us: at(50),
-            p90_us: at(90),
-            p99_us: at(99),
-            longest_us: at(100),
-        }
+        let count = lengths.len() as u64;
+        Span { count, p50_us: at(50), p90_us: at(90), p99_us: at(99), longest_us: at(100) }
     }
 }
+
+/// Lengths of time by name, in microseconds, each with the node at which it was measured.
+pub(super) type Lengths = BTreeMap<String, Vec<(NodeId, u64)>>;
 
 /// The nodes' names, and their sites where the experiment has a network.
 pub(super) struct Places {
@@ -92,21 +91,17 @@ pub(super) struct Places {
 }
 
 impl Times {
-    /// The times of these outputs, in a run that ended at `end_us`.
-    pub(super) fn of<O: Serialize>(told: &[TimedOutput<O>], end_us: u64, places: &Places) -> Self {
+    /// The times of these outputs and of the notes of a [`Chronicle`], in a run that ended at `end_us`.
+    pub(super) fn of<O: Serialize>(
+        told: &[TimedOutput<O>],
+        notes: Notes,
+        end_us: u64,
+        places: &Places,
+    ) -> Self {
         let heard = |told: &TimedOutput<O>| {
             (told.at.as_micros(), told.node, serde_json::to_value(&told.output).unwrap_or_default())
         };
-        Self::heard(&mut told.iter().map(heard), end_us, places)
-    }
-
-    /// These, with the notes of a [`Chronicle`].
-    pub(super) fn with_notes(mut self, notes: &RefCell<Notes>, places: &Places) -> Self {
-        let Notes { led, stopwatch } = notes.take();
-        for (name, of_nodes) in stopwatch.lengths_us {
-            self.add(name, of_nodes, places);
-        }
-        Times { leaders: led, ..self }
+        Self::heard(&mut told.iter().map(heard), notes, end_us, places)
     }
 
     /// The report with these times.
@@ -115,65 +110,69 @@ impl Times {
         report
     }
 
-    fn heard(told: &mut dyn Iterator<Item = (u64, NodeId, Value)>, end_us: u64, places: &Places) -> Self {
-        let mut times = Times::default();
-        let mut before: BTreeMap<NodeId, (String, u64)> = BTreeMap::new();
-        let mut lengths: BTreeMap<String, BTreeMap<NodeId, Vec<u64>>> = BTreeMap::new();
-        let mut pairs: BTreeMap<String, Vec<u64>> = BTreeMap::new();
-        let mut silence = Silence::default();
+    fn heard(
+        told: &mut dyn Iterator<Item = (u64, NodeId, Value)>,
+        notes: Notes,
+        end_us: u64,
+        places: &Places,
+    ) -> Self {
+        let mut times = Times { leaders: notes.led, ..Times::default() };
+        // The last output of each node.
+        let mut before: Vec<Option<(String, u64)>> = vec![None; places.names.len()];
+        let (mut lengths, mut pairs) = (Lengths::new(), Lengths::new());
+        // How many nodes wait for an answer, and since when none has got one.
+        let (mut waiting, mut silent_since_us) = (0, 0);
         for (at_us, node, output) in told {
             let Some((kind, fields)) = kind(&output) else { continue };
             for (field, length_us) in fields.into_iter().flatten() {
                 if let (Some(field), Some(length_us)) = (field.strip_suffix(LATENCY), length_us.as_u64()) {
                     let name = format!("{kind} {}", field.replace('_', " "));
-                    lengths.entry(name).or_default().entry(node).or_default().push(length_us);
+                    lengths.entry(name).or_default().push((node, length_us));
                 }
             }
             times.last_us.insert(kind.to_string(), at_us);
-            if let Some((earlier, since_us)) = before.insert(node, (kind.to_string(), at_us)) {
+            if let Some((earlier, since_us)) = before[node.index()].replace((kind.to_string(), at_us)) {
                 let (pair, took_us) = (format!("{earlier} to {kind}"), at_us.saturating_sub(since_us));
                 if REQUESTS.contains(&&*earlier) {
-                    lengths.entry(pair).or_default().entry(node).or_default().push(took_us);
-                    silence.ends(node, at_us);
+                    lengths.entry(pair).or_default().push((node, took_us));
+                    times.silences_us.push((silent_since_us, at_us));
+                    (waiting, silent_since_us) = (waiting - 1, at_us);
                 } else {
-                    pairs.entry(pair).or_default().push(took_us);
+                    pairs.entry(pair).or_default().push((node, took_us));
                 }
             }
             if REQUESTS.contains(&kind) {
-                silence.begins(node, at_us);
+                if waiting == 0 {
+                    silent_since_us = at_us;
+                }
+                waiting += 1;
             }
         }
-        times.medians_us =
-            pairs.into_iter().map(|(pair, mut lengths)| (pair, Span::of(&mut lengths).p50_us)).collect();
-        for (name, of_nodes) in lengths {
-            times.add(&name, of_nodes, places);
+        if waiting > 0 {
+            times.silences_us.push((silent_since_us, end_us.max(silent_since_us)));
         }
-        times.silences_us = silence.longest(end_us);
+        times.silences_us.sort_by_key(|(from, until)| std::cmp::Reverse(until.saturating_sub(*from)));
+        times.silences_us.truncate(SILENCES);
+        times.medians_us.extend(pairs.into_iter().map(|(pair, lengths)| (pair, Span::of(&lengths).p50_us)));
+        for (name, lengths) in lengths.into_iter().chain(notes.stopwatch.lengths_us) {
+            if let Some(sites) = &places.sites {
+                times.add_apart(&format!("{name} at"), &lengths, sites);
+            }
+            times.add_apart(&format!("{name} of"), &lengths, &places.names);
+            times.latencies.insert(name, Span::of(&lengths));
+        }
         times
     }
 
-    /// Adds a latency: of all nodes, by node and by site, as far as these differ.
-    fn add(&mut self, name: &str, of_nodes: BTreeMap<NodeId, Vec<u64>>, places: &Places) {
-        let mut at_sites: BTreeMap<&Name, Vec<u64>> = BTreeMap::new();
-        for (node, lengths) in &of_nodes {
-            if let Some(sites) = &places.sites {
-                at_sites.entry(&sites[node.index()]).or_default().extend(lengths);
-            }
+    /// Adds a latency for each of the nodes' `labels`, their names or their sites, as far as these differ.
+    fn add_apart(&mut self, name: &str, lengths: &[(NodeId, u64)], labels: &[Name]) {
+        let mut apart = Lengths::new();
+        for &(node, length_us) in lengths {
+            apart.entry(format!("{name} {}", labels[node.index()])).or_default().push((node, length_us));
         }
-        let nodes = of_nodes.len();
-        if at_sites.len() > 1 && at_sites.len() <= MOST_NODES {
-            let spans =
-                at_sites.into_iter().map(|(site, mut all)| (format!("{name} at {site}"), Span::of(&mut all)));
-            self.latencies.extend(spans);
+        if (2..=MOST_NODES).contains(&apart.len()) {
+            self.latencies.extend(apart.into_iter().map(|(name, lengths)| (name, Span::of(&lengths))));
         }
-        let mut all: Vec<u64> = of_nodes.values().flatten().copied().collect();
-        if nodes > 1 && nodes <= MOST_NODES {
-            let of_node = |(node, mut lengths): (NodeId, Vec<u64>)| {
-                (format!("{name} of {}", places.names[node.index()]), Span::of(&mut lengths))
-            };
-            self.latencies.extend(of_nodes.into_iter().map(of_node));
-        }
-        self.latencies.insert(name.to_string(), Span::of(&mut all));
     }
 }
 
@@ -185,39 +184,6 @@ fn kind(output: &Value) -> Option<(&str, Option<&serde_json::Map<String, Value>>
             fields.iter().next().map(|(kind, fields)| (kind.as_str(), fields.as_object()))
         }
         _ => None,
-    }
-}
-
-/// How long nobody is answered while some node waits.
-#[derive(Default)]
-struct Silence {
-    waiting: BTreeSet<NodeId>,
-    since_us: u64,
-    all: Vec<(u64, u64)>,
-}
-
-impl Silence {
-    fn begins(&mut self, node: NodeId, at_us: u64) {
-        if self.waiting.is_empty() {
-            self.since_us = at_us;
-        }
-        self.waiting.insert(node);
-    }
-
-    fn ends(&mut self, node: NodeId, at_us: u64) {
-        if self.waiting.remove(&node) {
-            self.all.push((self.since_us, at_us));
-            self.since_us = at_us;
-        }
-    }
-
-    fn longest(mut self, end_us: u64) -> Vec<(u64, u64)> {
-        if !self.waiting.is_empty() {
-            self.all.push((self.since_us, end_us.max(self.since_us)));
-        }
-        self.all.sort_by_key(|(from, until)| std::cmp::Reverse(until.saturating_sub(*from)));
-        self.all.truncate(SILENCES);
-        self.all
     }
 }
 
@@ -239,13 +205,10 @@ pub(super) struct Chronicle<P: Process> {
 }
 
 impl<P: Process> Chronicle<P> {
-    pub fn new(leads: Option<Leads<P>>, latencies: Option<Latencies<P>>) -> Self {
-        Chronicle { leads, latencies, notes: Rc::default() }
-    }
-
-    /// What it notes; readable once the run has ended.
-    pub fn notes(&self) -> Rc<RefCell<Notes>> {
-        self.notes.clone()
+    /// A chronicle, and its notes: they are readable once the run has ended.
+    pub fn new(leads: Option<Leads<P>>, latencies: Option<Latencies<P>>) -> (Self, Rc<RefCell<Notes>>) {
+        let notes = Rc::default();
+        (Chronicle { leads, latencies, notes: Rc::clone(&notes) }, notes)
     }
 }
 
@@ -289,7 +252,7 @@ mod tests {
         let names = ["c1", "c2", "m1"].map(Name::from).to_vec();
         let sites = ["paris", "rome", "rome"].map(Name::from).to_vec();
         let mut told = told.iter().map(|(at, node, output)| (*at, NodeId(*node), output.clone()));
-        Times::heard(&mut told, 100, &Places { names, sites: Some(sites) })
+        Times::heard(&mut told, Notes::default(), 100, &Places { names, sites: Some(sites) })
     }
 
     #[test]

@@ -77,12 +77,8 @@ pub fn page(title: &str, outcome: &Outcome, status: u8) -> String {
         facts.add_row([key.replace('_', " "), clean(&value).into_owned()]);
     }
     facts.add_row(["nodes".to_owned(), names(&outcome.nodes)]);
-    let fired: Vec<String> = outcome
-        .faults
-        .iter()
-        .filter(|(_, count)| **count > 0)
-        .map(|(kind, count)| format!("{kind} {count}"))
-        .collect();
+    let fired = outcome.faults.iter().filter(|(_, count)| **count > 0);
+    let fired: Vec<String> = fired.map(|(kind, count)| format!("{kind} {count}")).collect();
     let fired = if fired.is_empty() { "none".to_owned() } else { fired.join(", ") };
     facts.add_row(["faults that fired".to_owned(), fired]);
     let real = format!("{} real", micros(outcome.real_us));

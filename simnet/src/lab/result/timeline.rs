@@ -4,6 +4,7 @@ use super::outcome::Outcome;
 use super::table;
 use crate::delay::format_us;
 use crate::diagram;
+use crate::lab::Led;
 use crate::trace::Trace;
 
 /// A timeline with more lines than this has its beginning and its end.
@@ -15,11 +16,8 @@ const USUAL: u64 = 4;
 /// The timeline; empty for a run without leaders and faults, whose picture says all.
 pub fn timeline(outcome: &Outcome, trace: Option<&Trace>) -> String {
     let times = &outcome.times;
-    let mut lines: Vec<(u64, Option<u64>, String)> = times
-        .leaders
-        .iter()
-        .map(|led| (led.from_us, led.until_us, format!("{} leads, {}", led.node, led.term)))
-        .collect();
+    let leads = |led: &Led| (led.from_us, led.until_us, format!("{} leads, {}", led.node, led.term));
+    let mut lines: Vec<(u64, Option<u64>, String)> = times.leaders.iter().map(leads).collect();
     lines.extend(trace.into_iter().flat_map(diagram::faults).map(|(at, what)| (at, None, what)));
     if lines.is_empty() {
         return String::new();
@@ -38,7 +36,7 @@ pub fn timeline(outcome: &Outcome, trace: Option<&Trace>) -> String {
         if left_out > 0 && place == LINES / 2 {
             rows.add_row([String::new(), String::new(), format!("… {left_out} more …")]);
         }
-        if left_out == 0 || !(LINES / 2..LINES / 2 + left_out).contains(&place) {
+        if !(LINES / 2..LINES / 2 + left_out).contains(&place) {
             let until = until.map_or_else(String::new, |until| format_us(rounded(until)));
             rows.add_row([format_us(rounded(from)), until, what]);
         }

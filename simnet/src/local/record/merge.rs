@@ -21,7 +21,18 @@ pub fn merge(lives: &[Trace], dead: &[Name]) -> Option<Trace> {
     let mut ids = BTreeMap::new();
     while let Some(node) = next(&streams) {
         let event = streams[node].pop_front().expect("it is the head of this stream");
-        record(&mut recorder, &header.nodes, node, event, &mut ids);
+        let me = NodeId(node as u32);
+        let peer = event.peer.and_then(|peer| header.nodes.iter().position(|name| *name == peer));
+        let peer = peer.map(|peer| NodeId(peer as u32));
+        let id = event.id.and_then(|id| match event.kind {
+            Kind::Send => {
+                let number = ids.len() as u64;
+                Some(*ids.entry((me, id)).or_insert(number))
+            }
+            _ => ids.get(&(peer?, id)).copied(),
+        });
+        let detail = Detail { peer, id, name: event.name.as_deref(), body: event.body, why: event.why };
+        recorder.event(event.at, event.kind, Some(me), detail);
     }
     Some(Trace { header, events: recorder.events })
 }
@@ -30,18 +41,15 @@ pub fn merge(lives: &[Trace], dead: &[Name]) -> Option<Trace> {
 fn stream(name: &Name, lives: &[Trace], dead: bool) -> VecDeque<Event> {
     let mut stream: VecDeque<Event> = VecDeque::new();
     for life in lives {
-        let events: Vec<&Event> =
-            life.events.iter().filter(|event| event.node.as_ref() == Some(name)).collect();
+        let mut events = life.events.iter().filter(|event| event.node.as_ref() == Some(name)).peekable();
         let again = !stream.is_empty();
-        if !events.is_empty() {
+        if events.peek().is_some() {
             stream.extend(stream.back().map(crash_after));
         }
-        stream.extend(events.into_iter().cloned().map(|mut event| {
-            if again && event.kind == Kind::Start {
-                event.kind = Kind::Restart;
-            }
-            event
-        }));
+        for event in events {
+            let kind = if again && event.kind == Kind::Start { Kind::Restart } else { event.kind };
+            stream.push_back(Event { kind, ..event.clone() });
+        }
     }
     if dead {
         stream.extend(stream.back().map(crash_after));
@@ -51,57 +59,27 @@ fn stream(name: &Name, lives: &[Trace], dead: bool) -> VecDeque<Event> {
 
 /// The crash of a killed process, which could not record it: after its last event, and before its next life.
 fn crash_after(last: &Event) -> Event {
-    Event {
-        kind: Kind::Crash,
-        peer: None,
-        id: None,
-        name: None,
-        body: None,
-        why: Some("the process ended".to_string()),
-        ..last.clone()
-    }
+    let why = Some("the process ended".to_string());
+    Event { why, clock: last.clock.clone(), ..event(last.at, Kind::Crash, last.node.clone()) }
+}
+
+/// An event without details, which no process has recorded.
+pub(in crate::local) fn event(at: u64, kind: Kind, node: Option<Name>) -> Event {
+    Event { at, seq: 0, kind, node, peer: None, id: None, name: None, body: None, why: None, clock: None }
 }
 
 /// The node whose event comes next: the earliest of those that depend on no event still to come.
 fn next(streams: &[VecDeque<Event>]) -> Option<usize> {
     let heads = || streams.iter().enumerate().filter_map(|(node, stream)| Some((node, stream.front()?)));
-    let ready = heads().filter(|(node, head)| {
-        streams
-            .iter()
-            .enumerate()
-            .all(|(other, stream)| other == *node || !depends(head, other, stream.front()))
-    });
-    let earliest = ready.min_by_key(|(_, head)| head.at);
+    let is_ready =
+        |node, head| heads().all(|(other, to_come)| other == node || !depends(head, other, to_come));
+    let earliest = heads().filter(|(node, head)| is_ready(*node, head)).min_by_key(|(_, head)| head.at);
     // Clocks of one run have no cycle. For files of different runs, time alone decides.
     earliest.or_else(|| heads().min_by_key(|(_, head)| head.at)).map(|(node, _)| node)
 }
 
 /// Whether `head` depends on `to_come`, an event of the node `other`.
-fn depends(head: &Event, other: usize, to_come: Option<&Event>) -> bool {
+fn depends(head: &Event, other: usize, to_come: &Event) -> bool {
     let entry = |event: &Event| event.clock.as_ref().and_then(|clock| clock.get(other).copied());
-    match (entry(head), to_come.and_then(entry)) {
-        (Some(heard_of), Some(of_this)) => of_this <= heard_of,
-        _ => false,
-    }
-}
-
-fn record(
-    recorder: &mut Recorder,
-    names: &[Name],
-    node: usize,
-    event: Event,
-    ids: &mut BTreeMap<(NodeId, u64), u64>,
-) {
-    let me = NodeId(node as u32);
-    let peer = event.peer.and_then(|peer| names.iter().position(|name| *name == peer));
-    let peer = peer.map(|peer| NodeId(peer as u32));
-    let id = event.id.and_then(|id| match event.kind {
-        Kind::Send => {
-            let number = ids.len() as u64;
-            Some(*ids.entry((me, id)).or_insert(number))
-        }
-        _ => ids.get(&(peer?, id)).copied(),
-    });
-    let detail = Detail { peer, id, name: event.name.as_deref(), body: event.body, why: event.why };
-    recorder.event(event.at, event.kind, Some(me), detail);
+    entry(head).zip(entry(to_come)).is_some_and(|(heard_of, of_this)| of_this <= heard_of)
 }

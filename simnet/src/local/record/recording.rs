@@ -4,8 +4,7 @@
 //! that is ever read is in some file. Only the machine's own crash can lose lines.
 
 use super::merge::merge;
-use crate::trace::line;
-use crate::trace::{Event, Header, Name, ReadError, Trace};
+use crate::trace::{Event, Header, Name, ReadError, Trace, line};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
 use std::path::Path;
@@ -14,7 +13,6 @@ use std::path::Path;
 #[derive(Debug)]
 pub struct Recording {
     file: File,
-    lines: Vec<u8>,
     seq: u64,
 }
 
@@ -27,7 +25,7 @@ impl Recording {
         fs::create_dir_all(folder)?;
         let mut file = File::create(folder.join(format!("{node}.{life}.jsonl")))?;
         file.write_all(line(header).as_bytes())?;
-        Ok(Recording { file, lines: Vec::new(), seq: 0 })
+        Ok(Recording { file, seq: 0 })
     }
 
     /// Adds events, in one write.
@@ -35,13 +33,13 @@ impl Recording {
     /// # Errors
     /// When the file system refuses.
     pub fn add(&mut self, events: Vec<Event>) -> io::Result<()> {
-        self.lines.clear();
+        let mut lines = String::new();
         for mut event in events {
             event.seq = self.seq;
             self.seq += 1;
-            self.lines.extend_from_slice(line(&event).as_bytes());
+            lines += &line(&event);
         }
-        if self.lines.is_empty() { Ok(()) } else { self.file.write_all(&self.lines) }
+        self.file.write_all(lines.as_bytes())
     }
 }
 

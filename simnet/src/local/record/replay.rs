@@ -60,10 +60,7 @@ pub(crate) struct Replayed {
     pub violation: Option<Violation>,
 }
 
-impl<'a, P: Process> Replay<'a, P>
-where
-    P::Output: DeserializeOwned,
-{
+impl<'a, P: Process<Output: DeserializeOwned>> Replay<'a, P> {
     /// Runs `trace` again with the processes of `cluster`, up to the first rule that is broken.
     ///
     /// # Errors
@@ -118,11 +115,8 @@ where
     where
         P: Observe,
     {
-        let (names, mut lines) = (Names::from_list(&self.replayed.header.nodes), Vec::new());
-        for node in names.ids() {
-            lines.push(format!("{} {}", names.of(node), waits(self.process(node), &names)));
-        }
-        lines
+        let names = Names::from_list(&self.replayed.header.nodes);
+        names.ids().map(|node| format!("{} {}", names.of(node), waits(self.process(node), &names))).collect()
     }
 }
 
@@ -229,11 +223,8 @@ impl Player<'_> {
         };
         let message = forms.iter().find_map(|json| self.processes.read_message(json));
         let (Some(to), Some(mut message), Some(id)) = (to, message, event.id) else {
-            return Err(self.unfaithful(
-                from,
-                "a message of this protocol",
-                &format!("{name} {:?}", event.body),
-            ));
+            let got = format!("{name} {:?}", event.body);
+            return Err(self.unfaithful(from, "a message of this protocol", &got));
         };
         // Programs behind a gateway have no process to compare their messages with.
         if !self.processes.is_outsider(from)
@@ -250,11 +241,8 @@ impl Player<'_> {
         let from = self.find(event.peer.as_ref());
         let message = event.id.and_then(|id| self.messages.get(&id).copied());
         let (Some(from), Some(message)) = (from, message) else {
-            return Err(self.unfaithful(
-                to,
-                "a message that was sent",
-                &format!("{:?} from {:?}", event.name, event.peer),
-            ));
+            let got = format!("{:?} from {:?}", event.name, event.peer);
+            return Err(self.unfaithful(to, "a message that was sent", &got));
         };
         self.tally.delivered += 1;
         self.processes.happens(to, Time(event.at), Seen::Delivered(from, message))?;

@@ -1,10 +1,9 @@
 //! The faults of a plan as timed acts on live nodes; names those that a world cannot carry out. Pure.
 
-use super::world::{Change, Cuts};
+use super::world::Cuts;
 use crate::fault::{Fault, Plan};
 use crate::node::NodeId;
 use crate::trace::Name;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// An action on the run.
@@ -63,14 +62,12 @@ pub(crate) fn acts_of(
             acts.push(Act { at: at + Duration::from_micros(lasts.0), fault, what: ends });
         }
     }
-    acts.sort_by_key(|act| act.at);
+    sort(&mut acts);
     (acts, left_out)
 }
 
-/// Adds the changes that a world makes by itself. At the same time they come after the faults.
-pub(crate) fn add_changes(acts: &mut Vec<Act>, changes: &[Change]) {
-    let changes = changes.iter().enumerate();
-    acts.extend(changes.map(|(place, change)| Act { at: change.at, fault: 0, what: What::Change(place) }));
+/// Puts acts in the order of their times; those of one time keep their order.
+pub(crate) fn sort(acts: &mut [Act]) {
     acts.sort_by_key(|act| act.at);
 }
 
@@ -81,59 +78,46 @@ pub(crate) fn find(nodes: &[Name], name: &str) -> Option<NodeId> {
 
 /// The links that a fault cuts, as in the simulated world; `None` when it cuts none, or names an unknown node.
 fn cuts_of(fault: &Fault, nodes: &[Name]) -> Option<Cuts> {
-    let all: Vec<NodeId> = (0..nodes.len()).map(|node| NodeId(node as u32)).collect();
-    let ids = |names: &[Name]| match names {
-        [] => Some(all.clone()),
-        names => names.iter().map(|name| find(nodes, name)).collect(),
-    };
-    let links = |from: &[NodeId], to: &[NodeId]| -> Cuts {
-        let pairs = from.iter().flat_map(|from| to.iter().map(|to| (*from, *to)));
-        pairs.filter(|(from, to)| from != to).collect()
-    };
-    match fault {
-        Fault::Partition { sides } => {
-            let mut side_of = BTreeMap::new();
-            for (place, side) in sides.iter().enumerate() {
-                for name in side {
-                    side_of.insert(find(nodes, name)?, place);
-                }
-            }
-            let mut cuts = links(&all, &all);
-            cuts.retain(|(from, to)| match (side_of.get(from), side_of.get(to)) {
-                (Some(mine), Some(other)) => mine != other,
-                _ => false,
-            });
-            Some(cuts)
-        }
-        Fault::OneWay { from, to } => Some(links(&ids(from)?, &ids(to)?)),
-        Fault::Isolate { node } => {
-            let node = [find(nodes, node)?];
-            Some(&links(&node, &all) | &links(&all, &node))
-        }
-        _ => None,
+    if fault.nodes().into_iter().any(|name| find(nodes, name).is_none()) {
+        return None;
     }
+    let is_cut: &dyn Fn(&Name, &Name) -> bool = match fault {
+        Fault::Partition { sides } => &move |from, to| {
+            let side = |name| sides.iter().rposition(|side| side.contains(name));
+            side(from).zip(side(to)).is_some_and(|(mine, other)| mine != other)
+        },
+        // An empty list stands for all nodes.
+        Fault::OneWay { from: senders, to: readers } => &move |from, to| {
+            (senders.is_empty() || senders.contains(from)) && (readers.is_empty() || readers.contains(to))
+        },
+        Fault::Isolate { node } => &move |from, to| from == node || to == node,
+        _ => return None,
+    };
+    let all = || (0..nodes.len() as u32).map(NodeId);
+    let links = all().flat_map(|from| all().map(move |to| (from, to)));
+    Some(links.filter(|(from, to)| from != to && is_cut(&nodes[from.index()], &nodes[to.index()])).collect())
 }
 
 /// Which links are cut, and by which faults.
 #[derive(Debug, Default)]
-pub(crate) struct Ledger(BTreeMap<usize, Cuts>);
+pub(crate) struct Ledger(Vec<(usize, Cuts)>);
 
 impl Ledger {
     /// A fault cuts these links. Returns all that are cut now.
     pub fn cut(&mut self, fault: usize, cuts: Cuts) -> Cuts {
-        self.0.insert(fault, cuts);
+        self.0.push((fault, cuts));
         self.all()
     }
 
     /// A fault has ended. Returns all that are still cut.
     pub fn heal(&mut self, fault: usize) -> Cuts {
-        self.0.remove(&fault);
+        self.0.retain(|(other, _)| *other != fault);
         self.all()
     }
 
     /// All links that are cut.
     pub fn all(&self) -> Cuts {
-        self.0.values().flatten().copied().collect()
+        self.0.iter().flat_map(|(_, cuts)| cuts).copied().collect()
     }
 }
 

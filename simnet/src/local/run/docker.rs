@@ -15,10 +15,9 @@ use super::world::{Cuts, Host, Run, World, kill};
 use crate::fault::Fault;
 use crate::node::NodeId;
 use serde_json::Value;
-use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
 use std::fs;
-use std::io::{self, Write};
+use std::io::{self, Error, ErrorKind, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -39,14 +38,14 @@ pub struct Docker {
     /// The program `ip`, which cuts single links; without it only whole nodes can be cut off.
     ip: Option<PathBuf>,
     /// The prefix of a program's command in a container.
-    loader: Vec<OsString>,
+    loader: Vec<String>,
     /// The run's folder, once there is something to remove.
     folder: Option<PathBuf>,
     network: String,
     /// The nodes' containers and addresses, by id.
     nodes: Vec<(String, Ipv4Addr)>,
     /// Nodes whose containers are off the network.
-    cut_off: BTreeSet<NodeId>,
+    cut_off: Vec<NodeId>,
     /// Links with blackhole routes, besides those of nodes that are off the network.
     nowhere: Cuts,
 }
@@ -64,7 +63,7 @@ impl Docker {
             folder: None,
             network: String::new(),
             nodes: Vec::new(),
-            cut_off: BTreeSet::new(),
+            cut_off: Vec::new(),
             nowhere: Cuts::new(),
         }
     }
@@ -74,21 +73,19 @@ impl Docker {
         // Containers may have fixed addresses only where the run itself names the subnet. The engine knows the free ones, so it chooses first.
         let create = ["network", "create", "--internal", "--label", label];
         for attempt in 1.. {
-            ask([&create[..], &[&self.network]].concat())?;
-            let subnets = subnets(&ask(["network", "inspect", &self.network])?);
+            ask(&[&create[..], &[&self.network]].concat())?;
+            let subnets = subnets(&ask(&["network", "inspect", &self.network])?);
             let found = subnets.iter().find_map(|subnet| Some((subnet, first_of(subnet)?)));
             let Some((subnet, (first, room))) = found else {
-                return Err(io::Error::other(format!(
+                return Err(Error::other(format!(
                     "the engine chose the subnets {subnets:?}, expected one of IPv4"
                 )));
             };
             if nodes > room {
-                return Err(io::Error::other(format!(
-                    "{nodes} nodes do not fit the engine's subnet {subnet}"
-                )));
+                return Err(Error::other(format!("{nodes} nodes do not fit the engine's subnet {subnet}")));
             }
-            ask(["network", "rm", &self.network])?;
-            match ask([&create[..], &["--subnet", subnet, &self.network]].concat()) {
+            ask(&["network", "rm", &self.network])?;
+            match ask(&[&create[..], &["--subnet", subnet, &self.network]].concat()) {
                 Ok(_) => return Ok(first),
                 Err(error) if attempt == ATTEMPTS => return Err(error),
                 Err(_) => {}
@@ -99,20 +96,19 @@ impl Docker {
 
     /// Sets blackhole routes for exactly these links.
     fn lead_nowhere(&mut self, wanted: Cuts) -> io::Result<()> {
-        let changed: Cuts = &wanted ^ &self.nowhere;
-        let senders: BTreeSet<NodeId> = changed.iter().map(|(from, _)| *from).collect();
-        for sender in senders {
+        for sender in (0..self.nodes.len() as u32).map(NodeId) {
             let mut routes = String::new();
-            for (_, to) in changed.iter().filter(|(from, _)| *from == sender) {
-                let verb = if wanted.contains(&(sender, *to)) { "replace" } else { "delete" };
-                routes += &format!("route {verb} blackhole {}\n", self.nodes[to.index()].1);
+            for link in wanted.symmetric_difference(&self.nowhere).filter(|(from, _)| *from == sender) {
+                let verb = if wanted.contains(link) { "replace" } else { "delete" };
+                routes += &format!("route {verb} blackhole {}\n", self.nodes[link.1.index()].1);
             }
-            let ip = self.ip.as_ref().ok_or(io::ErrorKind::Unsupported)?;
-            let mut words: Vec<OsString> =
-                ["exec", "--interactive", "--user", "0", self.container(sender)].map(Into::into).into();
-            words.extend(self.loader.iter().cloned());
-            words.extend([ip.into(), "-batch".into(), "-".into()]);
-            if is_there(tell(words, &routes))? {
+            if routes.is_empty() {
+                continue;
+            }
+            let mut words = vec!["exec", "--interactive", "--user", "0", self.container(sender)];
+            words.extend(self.loader.iter().map(String::as_str));
+            words.extend([text(self.ip.as_ref().ok_or(ErrorKind::Unsupported)?)?, "-batch", "-"]);
+            if is_there(tell(&words, &routes))? {
                 self.nowhere.retain(|(from, _)| *from != sender);
                 self.nowhere.extend(wanted.iter().filter(|(from, _)| *from == sender));
             }
@@ -147,7 +143,7 @@ impl World for Docker {
     fn open(&mut self, run: &Run<'_>) -> io::Result<Vec<Host>> {
         let program = Program::of_this_process()?;
         self.loader = program.loader();
-        let info = ask(["info", "--format", "{{json .}}"])?;
+        let info = ask(&["info", "--format", "{{json .}}"])?;
         // Another run may remove the same things at the same time.
         let _ = remove_abandoned();
 
@@ -161,24 +157,20 @@ impl World for Docker {
         self.nowhere.clear();
         let archive = run.folder.join("nothing.tar");
         fs::write(&archive, [0; 1024])?;
-        let image = ask(["import", "--change", &format!("LABEL {LABEL}={folder:?}"), text(&archive)?])?;
+        let image = ask(&["import", "--change", &format!("LABEL {LABEL}={folder:?}"), text(&archive)?])?;
         let first = self.make_network(&label, u32::try_from(run.names.len()).unwrap_or(u32::MAX))?;
 
-        let mut shared: Vec<OsString> =
-            ["run", "--interactive", "--read-only", "--cap-drop", "ALL"].map(Into::into).into();
-        shared.extend(
-            ["--log-driver", "none", "--security-opt", "label=disable", "--label", &label].map(Into::into),
-        );
-        shared.extend(
-            ["--network", &self.network, "--mount", &format!("type=bind,src={folder},dst={folder}")]
-                .map(Into::into),
-        );
+        let (mount, user) = (format!("type=bind,src={folder},dst={folder}"), owner(run.folder)?);
+        let mut shared = vec!["docker", "run", "--interactive", "--read-only", "--cap-drop", "ALL"];
+        shared.extend(["--log-driver", "none", "--security-opt", "label=disable", "--label", &label]);
+        shared.extend(["--network", &self.network, "--mount", &mount]);
         // The nodes' files should belong to the user who started the run. An engine without root does that by itself.
         if !is_rootless(&info) {
-            shared.extend(["--user".into(), owner(run.folder)?.into()]);
+            shared.extend(["--user", &user]);
         }
         // Only `ip` may change routes, and runs as root; the node has no privileges.
-        shared.extend(["--cap-add", "NET_ADMIN"].map(Into::into));
+        shared.extend(["--cap-add", "NET_ADMIN"]);
+        let mut shared: Vec<OsString> = shared.into_iter().map(Into::into).collect();
         for path in program.files().chain(self.ip.as_deref()) {
             let path = text(path)?;
             shared.extend(["--mount".into(), format!("type=bind,src={path},dst={path},readonly").into()]);
@@ -186,13 +178,10 @@ impl World for Docker {
         let mut hosts = Vec::new();
         for (node, address) in run.names.iter().zip(u32::from(first)..) {
             let (container, address) = (format!("{name}-{node}"), Ipv4Addr::from(address));
-            let mut prefix: Vec<OsString> = vec!["docker".into()];
-            prefix.extend(shared.iter().cloned());
-            prefix.extend(
-                ["--name", &container, "--hostname", node, "--ip", &address.to_string(), image.trim()]
-                    .map(Into::into),
-            );
-            prefix.extend(self.loader.iter().cloned());
+            let own = ["--name", &container, "--hostname", node, "--ip", &address.to_string(), image.trim()];
+            let mut prefix = shared.clone();
+            prefix.extend(own.map(Into::into));
+            prefix.extend(self.loader.iter().map(Into::into));
             self.nodes.push((container, address));
             hosts.push(Host {
                 // The interface disappears while the node is cut off, and comes back: a socket that listens on all interfaces stays.
@@ -206,47 +195,45 @@ impl World for Docker {
 
     fn kill(&mut self, node: NodeId, _process: u32) -> io::Result<()> {
         // Podman's `rm --force` lets a program end by itself.
-        let _ = ask(["kill", self.container(node)]);
-        ask(["rm", "--force", self.container(node)])?;
-        self.cut_off.remove(&node);
+        let _ = ask(&["kill", self.container(node)]);
+        ask(&["rm", "--force", self.container(node)])?;
+        self.cut_off.retain(|other| *other != node);
         self.nowhere.retain(|(from, _)| *from != node);
         Ok(())
     }
 
     fn pause(&mut self, node: NodeId, _process: u32) -> io::Result<()> {
-        ask(["pause", self.container(node)]).map(drop)
+        ask(&["pause", self.container(node)]).map(drop)
     }
 
     fn resume(&mut self, node: NodeId, _process: u32) -> io::Result<()> {
-        ask(["unpause", self.container(node)]).map(drop)
+        ask(&["unpause", self.container(node)]).map(drop)
     }
 
     fn cut(&mut self, cuts: &Cuts) -> io::Result<()> {
         let nodes = || (0..self.nodes.len()).map(|node| NodeId(node as u32));
         let both = |one, other| cuts.contains(&(one, other)) && cuts.contains(&(other, one));
         let is_alone = |node| !cuts.is_empty() && nodes().all(|other| other == node || both(node, other));
-        let alone: BTreeSet<NodeId> = nodes().filter(|node| is_alone(*node)).collect();
+        let alone: Vec<NodeId> = nodes().filter(|node| is_alone(*node)).collect();
         // In this order, a link that was cut before and is cut now stays cut in between.
-        for node in &alone - &self.cut_off {
-            if is_there(ask(["network", "disconnect", &self.network, self.container(node)]))? {
-                self.cut_off.insert(node);
+        for &node in &alone {
+            let disconnect = ["network", "disconnect", &self.network, self.container(node)];
+            if !self.cut_off.contains(&node) && is_there(ask(&disconnect))? {
+                self.cut_off.push(node);
             }
         }
         let links = cuts.iter().filter(|(from, to)| !alone.contains(from) && !alone.contains(to));
         self.lead_nowhere(links.copied().collect())?;
-        for node in &self.cut_off.clone() - &alone {
+        while let Some(&node) = self.cut_off.iter().find(|node| !alone.contains(node)) {
             let (container, address) = &self.nodes[node.index()];
-            ask(["network", "connect", "--ip", &address.to_string(), &self.network, container])?;
-            self.cut_off.remove(&node);
+            ask(&["network", "connect", "--ip", &address.to_string(), &self.network, container])?;
+            self.cut_off.retain(|other| *other != node);
         }
         Ok(())
     }
 
     fn close(&mut self) -> io::Result<()> {
-        match self.folder.take() {
-            Some(folder) => remove(text(&folder)?),
-            None => Ok(()),
-        }
+        self.folder.take().map_or(Ok(()), |folder| remove(text(&folder)?))
     }
 }
 
@@ -261,37 +248,34 @@ impl Drop for Docker {
 fn remove_abandoned() -> io::Result<()> {
     let label = format!("{{{{index .Config.Labels {LABEL:?}}}}}");
     // The image of another run may disappear in between: each is asked about by itself.
-    let images = listed("images", LABEL)?;
-    let folders = images.iter().filter_map(|image| ask(["image", "inspect", "--format", &label, image]).ok());
-    let folders: BTreeSet<String> = folders.map(|folder| folder.trim_end().to_string()).collect();
-    let mut abandoned = folders.iter().filter(|folder| is_abandoned(Path::new(folder)));
-    abandoned.try_for_each(|folder| remove(folder))
+    for image in listed("images", LABEL)?.split_whitespace() {
+        if let Ok(folder) = ask(&["image", "inspect", "--format", &label, image])
+            && is_abandoned(Path::new(folder.trim_end()))
+        {
+            remove(folder.trim_end())?;
+        }
+    }
+    Ok(())
 }
 
 /// Removes the containers, networks and images of the run with this folder.
 fn remove(folder: &str) -> io::Result<()> {
     let label = format!("{LABEL}={folder}");
-    let all = |command: &[&str], ids: &[String]| match ids {
-        [] => Ok(String::new()),
-        ids => ask(command.iter().copied().chain(ids.iter().map(String::as_str))),
+    let all = |command: &[&str], ids: &str| {
+        let ids: Vec<&str> = ids.split_whitespace().collect();
+        if ids.is_empty() { Ok(()) } else { ask(&[command, &ids].concat()).map(drop) }
     };
     // In this order: a network in use cannot be removed, nor the image of a container.
     let containers = listed("ps", &label)?;
     let _ = all(&["kill"], &containers);
     all(&["rm", "--force"], &containers)?;
-    let networks = ask(["network", "ls", "--quiet", "--filter", &format!("label={label}")])?;
-    all(&["network", "rm"], &words(&networks))?;
-    all(&["rmi", "--force"], &listed("images", &label)?)?;
-    Ok(())
+    all(&["network", "rm"], &ask(&["network", "ls", "--quiet", "--filter", &format!("label={label}")])?)?;
+    all(&["rmi", "--force"], &listed("images", &label)?)
 }
 
-/// The ids of all containers (`ps`) or images with this label. Newer engines list images without a name only with `--all`.
-fn listed(what: &str, label: &str) -> io::Result<Vec<String>> {
-    Ok(words(&ask([what, "--all", "--quiet", "--no-trunc", "--filter", &format!("label={label}")])?))
-}
-
-fn words(answer: &str) -> Vec<String> {
-    answer.split_whitespace().map(str::to_string).collect()
+/// The ids of all containers (`ps`) or images with this label, one a line. Newer engines list images without a name only with `--all`.
+fn listed(what: &str, label: &str) -> io::Result<String> {
+    ask(&[what, "--all", "--quiet", "--no-trunc", "--filter", &format!("label={label}")])
 }
 
 /// The subnets in the answer to `network inspect`: Docker's, or Podman's.
@@ -321,12 +305,12 @@ fn is_there(answer: io::Result<String>) -> io::Result<bool> {
 }
 
 /// Runs one command of the engine's, and returns its output.
-fn ask<A: AsRef<OsStr>>(arguments: impl IntoIterator<Item = A>) -> io::Result<String> {
+fn ask(arguments: &[&str]) -> io::Result<String> {
     tell(arguments, "")
 }
 
 /// Runs one command of the engine's with this input, of a few lines at most, and returns its output.
-fn tell<A: AsRef<OsStr>>(arguments: impl IntoIterator<Item = A>, input: &str) -> io::Result<String> {
+fn tell(arguments: &[&str], input: &str) -> io::Result<String> {
     const HOW: &str = "or run on another world, such as `--on local`";
     let mut command = Command::new("docker");
     command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -334,11 +318,11 @@ fn tell<A: AsRef<OsStr>>(arguments: impl IntoIterator<Item = A>, input: &str) ->
     #[cfg(unix)]
     std::os::unix::process::CommandExt::process_group(&mut command, 0);
     let mut child = command.spawn().map_err(|error| match error.kind() {
-        io::ErrorKind::NotFound => io::Error::new(
+        ErrorKind::NotFound => Error::new(
             error.kind(),
             format!("there is no program `docker` here: install Docker Engine (Debian: apt install docker.io), {HOW}"),
         ),
-        kind => io::Error::new(kind, format!("docker cannot be started: {error}")),
+        kind => Error::new(kind, format!("docker cannot be started: {error}")),
     })?;
     if let Some(mut stdin) = child.stdin.take() {
         // A command that reads no input may have ended.
@@ -349,12 +333,11 @@ fn tell<A: AsRef<OsStr>>(arguments: impl IntoIterator<Item = A>, input: &str) ->
     thread::Builder::new().spawn(move || answer.send(child.wait_with_output()))?;
     let Ok(output) = answered.recv_timeout(PATIENCE) else {
         let _ = kill(process);
-        let words: Vec<_> = command.get_args().map(OsStr::to_string_lossy).collect();
-        let what = words.join(" ");
-        return Err(io::Error::new(
-            io::ErrorKind::TimedOut,
-            format!("the Docker engine did not carry out `docker {what}` within {PATIENCE:?}"),
-        ));
+        let why = format!(
+            "the Docker engine did not carry out `docker {}` within {PATIENCE:?}",
+            arguments.join(" ")
+        );
+        return Err(Error::new(ErrorKind::TimedOut, why));
     };
     let Output { status, stdout, stderr } = output?;
     if status.success() {
@@ -365,7 +348,7 @@ fn tell<A: AsRef<OsStr>>(arguments: impl IntoIterator<Item = A>, input: &str) ->
     let is_reason = |line: &&str| !line.trim().is_empty() && !line.starts_with("Emulate Docker CLI");
     let said = said.lines().find(is_reason).unwrap_or("it did not say why");
     let is_absent = ["Cannot connect to the Docker daemon", "permission denied", "error during connect"];
-    Err(io::Error::other(match is_absent.iter().any(|absent| said.contains(absent)) {
+    Err(Error::other(match is_absent.iter().any(|absent| said.contains(absent)) {
         true => format!(
             "no Docker engine answers ({said}): start it (`sudo systemctl start docker`) as a user who may use it, {HOW}"
         ),
@@ -376,7 +359,7 @@ fn tell<A: AsRef<OsStr>>(arguments: impl IntoIterator<Item = A>, input: &str) ->
 /// A path as text, for a command line on which commas separate fields.
 fn text(path: &Path) -> io::Result<&str> {
     path.to_str().filter(|path| !path.contains([',', '"', '\n'])).ok_or_else(|| {
-        io::Error::other(format!(
+        Error::other(format!(
             "docker cannot mount {}: the path must be text without commas and quotes",
             path.display()
         ))
@@ -400,59 +383,51 @@ fn owner(folder: &Path) -> io::Result<String> {
 
 #[cfg(not(unix))]
 fn owner(_: &Path) -> io::Result<String> {
-    Err(io::ErrorKind::Unsupported.into())
+    Err(ErrorKind::Unsupported.into())
 }
 
 /// A program, with the files that it needs in an empty container.
 struct Program {
     path: PathBuf,
     /// The folders of the libraries that it has loaded. A program that is linked statically has none.
-    libraries: BTreeSet<PathBuf>,
+    libraries: Vec<String>,
     /// The library that loads the others.
-    loader: Option<PathBuf>,
+    loader: Option<String>,
 }
 
 impl Program {
     fn of_this_process() -> io::Result<Self> {
         let maps = fs::read_to_string("/proc/self/maps").map_err(|error| {
-            io::Error::new(
-                error.kind(),
-                format!(
-                    "the docker world shares this program with its containers, which takes Linux: {error}"
-                ),
-            )
+            let why = "the docker world shares this program with its containers, which takes Linux";
+            Error::new(error.kind(), format!("{why}: {error}"))
         })?;
         Ok(Program::from_maps(std::env::current_exe()?, &maps))
     }
 
     /// `maps` is the content of `/proc/PID/maps`: one mapped file a line, its path last.
     fn from_maps(path: PathBuf, maps: &str) -> Self {
-        let files = maps.lines().filter_map(|line| Some(Path::new(&line[line.find('/')?..])));
-        let libraries: Vec<&Path> = files
-            .filter(|file| {
-                let name = file.file_name().unwrap_or_default().to_string_lossy();
-                name.ends_with(".so") || name.contains(".so.")
-            })
-            .collect();
-        let is_loader =
-            |file: &&&Path| file.file_name().is_some_and(|name| name.to_string_lossy().starts_with("ld-"));
-        Program {
-            path,
-            loader: libraries.iter().find(is_loader).map(|file| file.to_path_buf()),
-            libraries: libraries.iter().filter_map(|file| file.parent()).map(Path::to_owned).collect(),
+        let (mut libraries, mut loader) = (Vec::new(), None);
+        for file in maps.lines().filter_map(|line| Some(&line[line.find('/')?..])) {
+            let Some((folder, name)) = file.rsplit_once('/') else { continue };
+            if name.ends_with(".so") || name.contains(".so.") {
+                libraries.push(folder.to_string());
+                loader = loader.or(name.starts_with("ld-").then(|| file.to_string()));
+            }
         }
+        libraries.sort();
+        libraries.dedup();
+        Program { path, libraries, loader }
     }
 
     /// The files of this machine that a container needs.
     fn files(&self) -> impl Iterator<Item = &Path> {
-        self.libraries.iter().chain([&self.path]).map(PathBuf::as_path)
+        self.libraries.iter().map(Path::new).chain([&*self.path])
     }
 
     /// The prefix of the program's path: the loader, with the libraries' folders. So the program needs no loader at its usual path.
-    fn loader(&self) -> Vec<OsString> {
+    fn loader(&self) -> Vec<String> {
         let Some(loader) = &self.loader else { return Vec::new() };
-        let folders: Vec<&OsStr> = self.libraries.iter().map(|folder| folder.as_os_str()).collect();
-        vec![loader.into(), "--library-path".into(), folders.join(OsStr::new(":"))]
+        vec![loader.clone(), "--library-path".to_string(), self.libraries.join(":")]
     }
 }
 

@@ -1,19 +1,21 @@
 //! Drives a live run: handles the news of its nodes, and carries out the planned faults.
 
-use super::acts::{Act, Ledger, What, acts_of, add_changes, find};
+use super::acts::{Act, Ledger, What, acts_of, sort};
 use super::launch::{Launch, Listens, NodeEvent};
 use super::live_run::{Ambush, LiveRunError, News, failed, traces};
 use super::world::{Change, Host, Run, World};
+use crate::cluster::Roster;
 use crate::delay::Delay;
 use crate::fault::Plan;
 use crate::local::child::Signals;
 use crate::local::fault_injector::BadWire;
+use crate::local::merge::event;
 use crate::local::node::{Options, WireReport, unix_us};
 use crate::local::transport::TransportKind;
 use crate::node::NodeId;
+use crate::text::warn;
 use crate::trace::{Event, Kind, Name};
 use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 use std::process::{self, Stdio};
@@ -24,14 +26,12 @@ use tokio::time::{Instant, sleep_until};
 pub(crate) struct Description<'a> {
     pub lab: &'a str,
     pub described: &'a str,
-    pub names: Vec<Name>,
+    pub roster: &'a Roster,
     pub seed: u64,
     pub faults: &'a Plan,
     pub transport: TransportKind,
     pub wire: BadWire,
     pub delay: Delay,
-    /// The nodes that join during the run, and when.
-    pub joining: Vec<(NodeId, Duration)>,
     pub ambush: Option<&'a Ambush>,
     pub limit: Duration,
 }
@@ -39,7 +39,7 @@ pub(crate) struct Description<'a> {
 /// Makes the command that plays a node.
 pub(super) type Start<'a> = &'a dyn Fn(&Options) -> io::Result<process::Command>;
 /// Gets the news, with each output as JSON, and returns whether all is done.
-pub(super) type Watch<'a> = &'a mut dyn FnMut(News<Value>) -> Result<bool, LiveRunError>;
+pub(crate) type Watch<'a> = &'a mut dyn FnMut(&News<Value>) -> serde_json::Result<bool>;
 
 /// The driver of one live run.
 pub(super) struct Driver<'a> {
@@ -53,33 +53,26 @@ pub(super) struct Driver<'a> {
     watch: Watch<'a>,
     /// The last result of `watch`.
     done: bool,
-    kills: u64,
-    /// Nodes that have halted and wait for their kill.
-    halted: BTreeSet<NodeId>,
-    /// Nodes whose message, the trigger of the ambush, has arrived.
-    heard: BTreeSet<NodeId>,
-    killed: BTreeSet<NodeId>,
-    down: BTreeSet<NodeId>,
-    /// Paused nodes, by the fault that has paused them.
-    paused: BTreeMap<NodeId, usize>,
-    cuts: Ledger,
-    /// The changes that the world makes by itself.
-    changes: Vec<Change>,
-    /// The driver's actions on nodes and network.
-    troubles: Vec<Event>,
-    /// The node that has ended by itself.
-    ended: Option<Name>,
-}
-
-/// The results of a run, for its report.
-pub(super) struct End {
-    /// Nodes that were killed and not started again.
-    pub dead: Vec<Name>,
     pub kills: u64,
-    /// The node that has ended by itself.
-    pub ended: Option<Name>,
+    nodes: Vec<Node>,
+    cuts: Ledger,
     /// The driver's actions on nodes and network.
     pub troubles: Vec<Event>,
+    /// The node that has ended by itself.
+    pub ended: Option<Name>,
+}
+
+/// The state of a node, as the driver knows it.
+#[derive(Clone, Default)]
+struct Node {
+    /// It has halted, and waits for its kill.
+    is_halted: bool,
+    /// Its message, the trigger of the ambush, has arrived.
+    is_heard: bool,
+    was_killed: bool,
+    is_down: bool,
+    /// The fault that has paused it.
+    paused_by: Option<usize>,
 }
 
 impl<'a> Driver<'a> {
@@ -100,70 +93,62 @@ impl<'a> Driver<'a> {
             watch,
             done: false,
             kills: 0,
-            halted: BTreeSet::new(),
-            heard: BTreeSet::new(),
-            killed: BTreeSet::new(),
-            down: BTreeSet::new(),
-            paused: BTreeMap::new(),
+            nodes: vec![Node::default(); description.roster.names.len()],
             cuts: Ledger::default(),
-            changes: Vec::new(),
             troubles: Vec::new(),
             ended: None,
         }
     }
 
-    pub fn end(self) -> End {
-        let dead = self.down.iter().map(|node| self.name(*node)).collect();
-        End { dead, kills: self.kills, ended: self.ended, troubles: self.troubles }
+    /// Nodes that were killed and not started again.
+    pub fn dead(&self) -> Vec<Name> {
+        self.ids().filter(|node| self.nodes[node.index()].is_down).map(|node| self.name(node)).collect()
+    }
+
+    fn ids(&self) -> impl Iterator<Item = NodeId> + use<> {
+        (0..self.nodes.len() as u32).map(NodeId)
     }
 
     fn name(&self, node: NodeId) -> Name {
-        self.description.names[node.index()].clone()
+        self.description.roster.names[node.index()].clone()
     }
 
     /// Plays it to its end. Returns the counters of the sockets, and whether a signal has ended the run.
     pub async fn run(&mut self) -> Result<(WireReport, bool), LiveRunError> {
-        let description = self.description;
+        let &Description { lab, roster, faults, transport, wire, .. } = self.description;
         let world = self.world.name().to_string();
-        if description.wire != BadWire::NONE && !description.transport.has_datagrams() {
-            crate::text::warn(format_args!(
-                "left out, since {} mends them: loss, duplicates, stragglers",
-                description.transport
-            ));
+        if wire != BadWire::NONE && !transport.has_datagrams() {
+            warn(format_args!("left out, since {transport} mends them: loss, duplicates, stragglers"));
         }
-        let (mut acts, left_out) =
-            acts_of(description.faults, &description.names, &world, |fault| self.world.can(fault));
-        left_out.iter().for_each(crate::text::warn);
-        self.changes = self.world.changes();
-        add_changes(&mut acts, &self.changes);
-        let joins = description.joining.iter();
-        acts.extend(joins.map(|(node, at)| Act { at: *at, fault: usize::MAX, what: What::Join(*node) }));
-        acts.sort_by_key(|act| act.at);
+        let (mut acts, left_out) = acts_of(faults, &roster.names, &world, |fault| self.world.can(fault));
+        left_out.iter().for_each(warn);
+        // At the same time, the world's own changes come after the faults, and joins after these.
+        let (changes, joining) = (self.world.changes().into_iter().enumerate(), roster.joining());
+        acts.extend(changes.map(|(place, change)| Act {
+            at: change.at,
+            fault: 0,
+            what: What::Change(place),
+        }));
+        acts.extend(joining.iter().map(|&(node, at)| Act { at, fault: 0, what: What::Join(node) }));
+        sort(&mut acts);
         // Before any node starts: a signal from now on ends the run normally.
         let mut signals = Signals::listen().map_err(failed("signals cannot be waited for"))?;
-        let run = Run { lab: description.lab, names: &description.names, folder: self.folder };
+        let run = Run { lab, names: &roster.names, folder: self.folder };
         self.hosts = self.world.open(&run).map_err(failed(format!("the world {world} cannot be had")))?;
-        let nodes = (0..description.names.len()).map(|node| NodeId(node as u32));
-        let commands = nodes.map(|node| Ok((self.command(node)?, self.listens(node))));
-        let commands = commands.collect::<io::Result<Vec<_>>>();
-        let commands = commands.map_err(failed("the nodes' commands cannot be made"))?;
-        let joining = description.joining.iter().map(|(node, _)| *node).collect();
-        let mut launch = Launch::start_all_but(commands, joining)
-            .await
-            .map_err(failed("the cluster cannot be started"))?;
-        crate::text::warn(format_args!(
-            "{} nodes run, by {}",
-            description.names.len(),
-            description.transport
-        ));
+        let mut commands = Vec::new();
+        for (node, host) in self.ids().zip(&self.hosts) {
+            let command = self.command(node).map_err(failed("the nodes' commands cannot be made"))?;
+            commands.push((command, Listens { on: host.listen, announced: host.announce }));
+        }
+        let launch = Launch::start_all_but(commands, joining.iter().map(|(node, _)| *node).collect());
+        let mut launch = launch.await.map_err(failed("the cluster cannot be started"))?;
+        warn(format_args!("{} nodes run, by {transport}", self.nodes.len()));
         let interrupted = tokio::select! {
             () = signals.arrive() => true,
             directed = self.direct(&mut launch, acts) => { directed?; false }
         };
         // A paused node could not end normally.
-        for node in std::mem::take(&mut self.paused).into_keys() {
-            self.resume(&launch, node)?;
-        }
+        self.ids().try_for_each(|node| self.resume(&launch, node))?;
         let wire = launch.stop().await.map_err(failed("the cluster cannot be stopped"))?;
         Ok((wire, interrupted))
     }
@@ -176,7 +161,7 @@ impl<'a> Driver<'a> {
             tokio::select! {
                 () = sleep_until(begun + next) => {
                     if next == limit {
-                        crate::text::warn(format_args!("nothing more is waited for: the limit of {limit:?} is reached"));
+                        warn(format_args!("nothing more is waited for: the limit of {limit:?} is reached"));
                         return Ok(());
                     }
                     self.perform(launch, acts.remove(0)).await?;
@@ -193,18 +178,11 @@ impl<'a> Driver<'a> {
             What::Join(node) => launch.join(node).await,
             What::Kill(node) => self.kill(launch, node).await?,
             What::StartAgain(node) => self.start_again(launch, node).await?,
-            What::Pause(node) => {
-                if !self.down.contains(&node) && !self.paused.contains_key(&node) {
-                    self.pause(launch, node)?;
-                    self.paused.insert(node, fault);
-                }
+            What::Pause(node) => self.pause(launch, node, fault)?,
+            What::Resume(node) if self.nodes[node.index()].paused_by == Some(fault) => {
+                self.resume(launch, node)?
             }
-            What::Resume(node) => {
-                if self.paused.get(&node) == Some(&fault) {
-                    self.paused.remove(&node);
-                    self.resume(launch, node)?;
-                }
-            }
+            What::Resume(_) => {}
             What::Cut(cuts) => {
                 let all = self.cuts.cut(fault, cuts);
                 self.world.cut(&all).map_err(failed("the network cannot be cut"))?;
@@ -217,17 +195,12 @@ impl<'a> Driver<'a> {
                 self.world.cut(&all).map_err(failed("the network cannot be healed"))?;
             }
             What::Change(place) => {
-                let Change { heals, kind, described, .. } = self.changes[place].clone();
-                self.world
-                    .change(place)
-                    .map_err(failed(format!("{described}: the network cannot be changed")))?;
-                crate::text::warn(&described);
-                self.record(
-                    launch,
-                    if heals { Kind::Heal } else { Kind::Partition },
-                    None,
-                    Some((kind, described)),
-                );
+                let Change { heals, kind: name, described, .. } = self.world.changes().swap_remove(place);
+                let changed = self.world.change(place);
+                changed.map_err(failed(format!("{described}: the network cannot be changed")))?;
+                warn(&described);
+                let kind = if heals { Kind::Heal } else { Kind::Partition };
+                self.record_change(launch, kind, name, described);
             }
         }
         Ok(())
@@ -240,83 +213,92 @@ impl<'a> Driver<'a> {
         told: NodeEvent,
     ) -> Result<(), LiveRunError> {
         match told {
-            NodeEvent::Output(output) => self.done = (self.watch)(News::Told(node, output))?,
-            NodeEvent::Halted => drop(self.halted.insert(node)),
-            NodeEvent::Heard(from) => self.heard.extend(find(&self.description.names, &from)),
+            NodeEvent::Output(output) => self.report(News::Told(node, output))?,
+            NodeEvent::Halted => self.nodes[node.index()].is_halted = true,
+            NodeEvent::Heard(from) => {
+                if let Some(from) = self.description.roster.find(&from) {
+                    self.nodes[from.index()].is_heard = true;
+                }
+            }
             NodeEvent::Done(_) => {}
-            NodeEvent::Ended if self.down.contains(&node) => {}
+            NodeEvent::Ended if self.nodes[node.index()].is_down => {}
             NodeEvent::Ended => self.ended = Some(self.name(node)),
         }
-        let due = self.halted.iter().copied().find(|halted| self.heard.contains(halted));
-        if let Some(due) = due.filter(|due| !self.killed.contains(due)) {
+        let due = self.ids().zip(&self.nodes).find(|(_, node)| node.is_halted && node.is_heard);
+        if let Some((due, Node { was_killed: false, .. })) = due {
             self.kill(launch, due).await?;
             self.start_again(launch, due).await?;
         }
         Ok(())
     }
 
-    async fn kill(&mut self, launch: &mut Launch, node: NodeId) -> Result<(), LiveRunError> {
-        // Two crashes of one node may overlap.
-        if self.down.contains(&node) {
-            return Ok(());
-        }
-        let name = self.name(node);
-        let killed = match launch.process_id(node) {
-            Some(process) => self.world.kill(node, process),
-            None => Ok(()),
-        };
-        killed.map_err(failed(format!("{name} cannot be killed")))?;
-        launch.kill(node).await.map_err(failed(format!("{name} cannot be killed")))?;
-        crate::text::warn(format_args!("killed {name}"));
-        self.record(launch, Kind::Crash, Some(name), None);
-        self.kills += 1;
-        self.killed.insert(node);
-        self.down.insert(node);
-        self.halted.remove(&node);
-        self.paused.remove(&node);
-        self.done = (self.watch)(News::Killed(node))?;
+    /// Passes news on to `watch`.
+    fn report(&mut self, news: News<Value>) -> Result<(), LiveRunError> {
+        self.done = (self.watch)(&news).map_err(|error| {
+            let News::Told(node, output) = news else { unreachable!("only outputs are read") };
+            LiveRunError::Output { node: self.name(node), output: output.to_string(), error }
+        })?;
         Ok(())
     }
 
-    async fn start_again(&mut self, launch: &mut Launch, node: NodeId) -> Result<(), LiveRunError> {
-        if !self.down.contains(&node) {
+    async fn kill(&mut self, launch: &mut Launch, node: NodeId) -> Result<(), LiveRunError> {
+        // Two crashes of one node may overlap.
+        if self.nodes[node.index()].is_down {
             return Ok(());
         }
         let name = self.name(node);
-        let what = format!("{name} cannot be started again");
-        let started = match self.command(node) {
-            Ok(command) => launch.spawn_again(node, command).await,
-            Err(error) => Err(error),
-        };
-        started.map_err(failed(what))?;
+        if let Some(process) = launch.process_id(node) {
+            self.world.kill(node, process).map_err(failed(format!("{name} cannot be killed")))?;
+        }
+        launch.kill(node).await.map_err(failed(format!("{name} cannot be killed")))?;
+        warn(format_args!("killed {name}"));
+        self.troubles.push(now(launch, Kind::Crash, Some(name)));
+        self.kills += 1;
+        // A node that was killed is in no ambush any more.
+        self.nodes[node.index()] = Node { was_killed: true, is_down: true, ..Node::default() };
+        self.report(News::Killed(node))
+    }
+
+    async fn start_again(&mut self, launch: &mut Launch, node: NodeId) -> Result<(), LiveRunError> {
+        if !self.nodes[node.index()].is_down {
+            return Ok(());
+        }
+        let name = self.name(node);
+        let started = async { launch.spawn_again(node, self.command(node)?).await };
+        started.await.map_err(failed(format!("{name} cannot be started again")))?;
         let cuts = self.cuts.all();
         if !cuts.is_empty() {
             self.world.cut(&cuts).map_err(failed(format!("{name} cannot be cut off again")))?;
         }
         launch.announce(node).await;
-        crate::text::warn(format_args!("started {name} again"));
-        self.down.remove(&node);
-        self.done = (self.watch)(News::StartedAgain(node))?;
-        Ok(())
+        warn(format_args!("started {name} again"));
+        self.nodes[node.index()].is_down = false;
+        self.report(News::StartedAgain(node))
     }
 
-    fn pause(&mut self, launch: &Launch, node: NodeId) -> Result<(), LiveRunError> {
+    /// Pauses a node by this fault, unless it is down or paused.
+    fn pause(&mut self, launch: &Launch, node: NodeId, fault: usize) -> Result<(), LiveRunError> {
         let name = self.name(node);
+        let state @ Node { is_down: false, paused_by: None, .. } = &mut self.nodes[node.index()] else {
+            return Ok(());
+        };
+        state.paused_by = Some(fault);
         // A node that has ended by itself is reported separately.
         let Some(process) = launch.process_id(node) else { return Ok(()) };
         self.world.pause(node, process).map_err(failed(format!("{name} cannot be paused")))?;
-        crate::text::warn(format_args!("paused {name}"));
-        self.record(launch, Kind::Pause, Some(name), None);
+        warn(format_args!("paused {name}"));
+        self.troubles.push(now(launch, Kind::Pause, Some(name)));
         Ok(())
     }
 
+    /// Lets a node go on, if it is paused.
     fn resume(&mut self, launch: &Launch, node: NodeId) -> Result<(), LiveRunError> {
-        let name = self.name(node);
-        let Some(process) = launch.process_id(node) else { return Ok(()) };
+        let (name, paused_by) = (self.name(node), self.nodes[node.index()].paused_by.take());
+        let Some(process) = paused_by.and(launch.process_id(node)) else { return Ok(()) };
         // Recorded before the node goes on, so that its next events come after it.
-        self.record(launch, Kind::Resume, Some(name.clone()), None);
+        self.troubles.push(now(launch, Kind::Resume, Some(name.clone())));
         self.world.resume(node, process).map_err(failed(format!("{name} cannot go on")))?;
-        crate::text::warn(format_args!("{name} goes on"));
+        warn(format_args!("{name} goes on"));
         Ok(())
     }
 
@@ -324,35 +306,12 @@ impl<'a> Driver<'a> {
     fn record_cut(&mut self, launch: &Launch, kind: Kind, fault: usize) {
         let fault = &self.description.faults.faults[fault].fault;
         let verb = if kind == Kind::Heal { "ended" } else { "begun" };
-        crate::text::warn(format_args!("{verb}: {fault}"));
-        self.record(launch, kind, None, Some((fault.kind(), fault.to_string())));
+        warn(format_args!("{verb}: {fault}"));
+        self.record_change(launch, kind, fault.kind(), fault.to_string());
     }
 
-    fn record(
-        &mut self,
-        launch: &Launch,
-        kind: Kind,
-        node: Option<Name>,
-        fault: Option<(&'static str, String)>,
-    ) {
-        let (name, why) = fault.unzip();
-        self.troubles.push(Event {
-            at: unix_us().saturating_sub(launch.epoch_us()),
-            seq: 0,
-            kind,
-            node,
-            peer: None,
-            id: None,
-            name: name.map(Name::from),
-            body: None,
-            why,
-            clock: None,
-        });
-    }
-
-    fn listens(&self, node: NodeId) -> Listens {
-        let host = &self.hosts[node.index()];
-        Listens { on: host.listen, announced: host.announce }
+    fn record_change(&mut self, launch: &Launch, kind: Kind, name: &str, why: String) {
+        self.troubles.push(Event { name: Some(name.into()), why: Some(why), ..now(launch, kind, None) });
     }
 
     /// The command that plays a node on its host, in its first life or a later one.
@@ -360,7 +319,7 @@ impl<'a> Driver<'a> {
         let description = self.description;
         let name = self.name(node);
         let host = &self.hosts[node.index()];
-        let first = !self.killed.contains(&node);
+        let first = !self.nodes[node.index()].was_killed;
         let ambush = description.ambush;
         let data = match ambush {
             Some(ambush) if ambush.forget && !first => format!("{name}-{}", self.kills),
@@ -373,7 +332,7 @@ impl<'a> Driver<'a> {
             transport: description.transport,
             wire: if description.transport.has_datagrams() { description.wire } else { BadWire::NONE },
             seed: description.seed,
-            names: description.names.clone(),
+            names: description.roster.names.clone(),
             me: node,
             // The launch sends the time when all nodes listen.
             epoch_us: self.run,
@@ -389,4 +348,9 @@ impl<'a> Driver<'a> {
         command.stderr(Stdio::inherit());
         Ok(command.into())
     }
+}
+
+/// An action of the driver at this moment, as an event of the trace.
+fn now(launch: &Launch, kind: Kind, node: Option<Name>) -> Event {
+    event(unix_us().saturating_sub(launch.epoch_us()), kind, node)
 }

@@ -4,9 +4,11 @@ use crate::local::Boxed;
 use crate::local::control::{FromNode, ToNode};
 use crate::local::node::{LONGEST_AHEAD, WireReport, unix_us};
 use crate::node::NodeId;
+use crate::text::warn;
 use crate::time::micros;
 use crate::trace::line;
 use serde_json::Value;
+use std::collections::VecDeque;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::process::Stdio;
@@ -14,7 +16,7 @@ use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 /// How long the next node may take to listen: on a busy machine, containers start slowly.
 const LISTENS_WITHIN: Duration = Duration::from_secs(60);
@@ -67,14 +69,28 @@ struct Member {
     joins_at: Option<SocketAddr>,
 }
 
+impl Member {
+    async fn tell(&mut self, what: &ToNode) {
+        if let Some(stdin) = &mut self.stdin
+            && (stdin.write_all(line(what).as_bytes()).await.is_err() || stdin.flush().await.is_err())
+        {
+            // It has ended, which is reported separately.
+            self.stdin = None;
+        }
+    }
+}
+
+/// A node, its life, and its message; `None` at the end of its standard output.
+type Said = (NodeId, u32, Option<FromNode>);
+
 /// A running cluster. Dropped, it kills the remaining processes.
 pub struct Launch {
     members: Vec<Member>,
     book: Vec<Option<SocketAddr>>,
-    news: mpsc::UnboundedReceiver<(NodeId, u32, FromNode)>,
-    speak: mpsc::UnboundedSender<(NodeId, u32, FromNode)>,
-    ended: mpsc::UnboundedReceiver<(NodeId, u32)>,
-    end: mpsc::UnboundedSender<(NodeId, u32)>,
+    news: mpsc::UnboundedReceiver<Said>,
+    speak: mpsc::UnboundedSender<Said>,
+    /// The events that [`Launch::next`] has not returned yet.
+    events: VecDeque<(NodeId, NodeEvent)>,
     wire: WireReport,
     epoch_us: u64,
 }
@@ -93,45 +109,36 @@ impl Launch {
     /// # Errors
     /// When one cannot be started, or a minute passes without the next one listening.
     pub fn start_on(commands: Vec<(Command, Listens)>) -> Boxed<'static, io::Result<Self>> {
-        Launch::start_all_but(commands, Vec::new())
+        Box::pin(Launch::start_all_but(commands, Vec::new()))
     }
 
     /// The same, but for the nodes that [join](Launch::join) later: their programs listen already, and their processes have not begun.
-    pub(super) fn start_all_but(
+    pub(super) async fn start_all_but(
         commands: Vec<(Command, Listens)>,
         joining: Vec<NodeId>,
-    ) -> Boxed<'static, io::Result<Self>> {
-        Box::pin(async move {
-            let (speak, news) = mpsc::unbounded_channel();
-            let (end, ended) = mpsc::unbounded_channel();
-            let book = vec![None; commands.len()];
-            let wire = WireReport::default();
-            let mut launch = Launch { members: Vec::new(), book, news, speak, ended, end, wire, epoch_us: 0 };
-            for (node, (command, listens)) in commands.into_iter().enumerate() {
-                let member = launch.spawn(NodeId(node as u32), 0, command, listens).await?;
-                launch.members.push(member);
-            }
-            for node in 0..launch.members.len() {
-                if launch.book[node].is_none() {
-                    launch.await_listening(NodeId(node as u32)).await?;
-                }
-            }
-            for node in joining {
-                launch.members[node.index()].joins_at = launch.book[node.index()].take();
-            }
-            // All processes begin at one moment, for which each node waits.
-            let ahead = (AHEAD + AHEAD_EACH * launch.members.len() as u32).min(LONGEST_AHEAD);
-            launch.epoch_us = unix_us() + micros(ahead);
-            let begins = Instant::now() + ahead;
-            for node in
-                (0..launch.members.len()).filter(|node| launch.book[*node].is_some()).collect::<Vec<_>>()
-            {
-                launch.tell(node, &ToNode::Epoch(launch.epoch_us)).await;
-            }
-            launch.publish().await;
-            sleep_until(begins).await;
-            Ok(launch)
-        })
+    ) -> io::Result<Self> {
+        let (speak, news) = mpsc::unbounded_channel();
+        let (nodes, wire) = (commands.len(), WireReport::default());
+        let (book, events) = (vec![None; nodes], VecDeque::new());
+        let mut launch = Launch { members: Vec::new(), book, news, speak, events, wire, epoch_us: 0 };
+        for (node, (command, listens)) in commands.into_iter().enumerate() {
+            let member = launch.spawn(NodeId(node as u32), 0, command, listens).await?;
+            launch.members.push(member);
+        }
+        for node in 0..nodes {
+            launch.await_listening(NodeId(node as u32)).await?;
+        }
+        for node in joining {
+            launch.members[node.index()].joins_at = launch.book[node.index()].take();
+        }
+        // All processes begin at one moment, for which each node waits.
+        let ahead = (AHEAD + AHEAD_EACH * nodes as u32).min(LONGEST_AHEAD);
+        launch.epoch_us = unix_us() + micros(ahead);
+        let begins = Instant::now() + ahead;
+        launch.tell_all(&ToNode::Epoch(launch.epoch_us)).await;
+        launch.tell_all(&ToNode::Addresses(launch.book.clone())).await;
+        sleep_until(begins).await;
+        Ok(launch)
     }
 
     /// When the run began, in microseconds of the Unix epoch: all nodes listened, and their processes started.
@@ -157,66 +164,38 @@ impl Launch {
         #[cfg(unix)]
         command.process_group(0);
         let mut child = command.spawn()?;
-        let mut stdin = child.stdin.take().expect("it is piped");
         let stdout = child.stdout.take().expect("it is piped");
-        let (speak, end) = (self.speak.clone(), self.end.clone());
+        let speak = self.speak.clone();
         tokio::spawn(async move {
             let mut lines = BufReader::new(stdout).lines();
             while let Ok(Some(line)) = lines.next_line().await {
                 match serde_json::from_str(&line) {
-                    Ok(news) => drop(speak.send((node, life, news))),
-                    Err(error) => crate::text::warn(format_args!(
-                        "{node} wrote `{line}`, expected a line of news: {error}"
-                    )),
+                    Ok(news) => drop(speak.send((node, life, Some(news)))),
+                    Err(error) => {
+                        warn(format_args!("{node} wrote `{line}`, expected a line of news: {error}"))
+                    }
                 }
             }
-            let _ = end.send((node, life));
+            let _ = speak.send((node, life, None));
         });
-        // A node that has ended already is reported separately.
-        let _ = stdin.write_all(line(&ToNode::Listen(listens.on)).as_bytes()).await;
-        Ok(Member { child, listens, stdin: Some(stdin), life, ended: false, joins_at: None })
+        let stdin = child.stdin.take();
+        let mut member = Member { child, listens, stdin, life, ended: false, joins_at: None };
+        member.tell(&ToNode::Listen(listens.on)).await;
+        Ok(member)
     }
 
-    fn silent(&self) -> io::Error {
-        let silent: Vec<String> = (0..self.book.len())
-            .filter(|node| self.book[*node].is_none())
-            .map(|node| format!("n{node}"))
-            .collect();
-        io::Error::new(
-            io::ErrorKind::TimedOut,
-            format!("{} did not listen within {LISTENS_WITHIN:?}", silent.join(" ")),
-        )
-    }
-
-    /// Sends the addresses of all nodes to each.
-    async fn publish(&mut self) {
-        let addresses = ToNode::Addresses(self.book.clone());
-        for node in 0..self.members.len() {
-            // A process begins when it gets them.
-            if self.members[node].joins_at.is_none() {
-                self.tell(node, &addresses).await;
-            }
+    /// Tells all nodes but those that join later: a process begins when it gets the addresses.
+    async fn tell_all(&mut self, what: &ToNode) {
+        for member in self.members.iter_mut().filter(|member| member.joins_at.is_none()) {
+            member.tell(what).await;
         }
     }
 
-    /// Lets a node begin that was left out at the start.
-    pub(super) fn join(&mut self, node: NodeId) -> Boxed<'_, ()> {
-        let address = self.members[node.index()].joins_at.take();
-        if address.is_none() {
-            // It was killed before its time, and has begun with its restart.
-            return Box::pin(async {});
-        }
-        self.book[node.index()] = address;
-        self.announce(node)
-    }
-
-    async fn tell(&mut self, node: usize, what: &ToNode) {
-        let member = &mut self.members[node];
-        if let Some(stdin) = &mut member.stdin
-            && (stdin.write_all(line(what).as_bytes()).await.is_err() || stdin.flush().await.is_err())
-        {
-            // It has ended, which is reported separately.
-            member.stdin = None;
+    /// Lets a node begin that was left out at the start. One that was killed before its time has begun with its restart.
+    pub(super) async fn join(&mut self, node: NodeId) {
+        if let Some(address) = self.members[node.index()].joins_at.take() {
+            self.book[node.index()] = Some(address);
+            self.announce(node).await;
         }
     }
 
@@ -225,32 +204,38 @@ impl Launch {
     pub fn next(&mut self) -> Boxed<'_, (NodeId, NodeEvent)> {
         Box::pin(async move {
             loop {
-                tokio::select! {
-                    biased;
-                    Some((node, life, news)) = self.news.recv() => {
-                        if life != self.members[node.index()].life {
-                            continue;
-                        }
-                        match news {
-                            FromNode::Listening(_) => {}
-                            FromNode::Output(output) => return (node, NodeEvent::Output(output)),
-                            FromNode::Heard(from) => return (node, NodeEvent::Heard(from)),
-                            FromNode::Halted => return (node, NodeEvent::Halted),
-                            FromNode::Done(wire) => {
-                                self.wire += wire;
-                                return (node, NodeEvent::Done(wire));
-                            }
-                        }
-                    }
-                    Some((node, life)) = self.ended.recv() => {
-                        if life == self.members[node.index()].life {
-                            self.members[node.index()].ended = true;
-                            return (node, NodeEvent::Ended);
-                        }
-                    }
+                match self.events.pop_front() {
+                    Some(event) => return event,
+                    None => self.receive().await,
                 }
             }
         })
+    }
+
+    /// Takes note of the next message of any node.
+    async fn receive(&mut self) {
+        let (node, life, news) = self.news.recv().await.expect("the launch has a sender");
+        let member = &mut self.members[node.index()];
+        let event = match news {
+            _ if life != member.life => return,
+            Some(FromNode::Listening(address)) => {
+                let announced = member.listens.announced.unwrap_or(address.ip());
+                self.book[node.index()] = Some((announced, address.port()).into());
+                return;
+            }
+            Some(FromNode::Output(output)) => NodeEvent::Output(output),
+            Some(FromNode::Heard(from)) => NodeEvent::Heard(from),
+            Some(FromNode::Halted) => NodeEvent::Halted,
+            Some(FromNode::Done(wire)) => {
+                self.wire += wire;
+                NodeEvent::Done(wire)
+            }
+            None => {
+                member.ended = true;
+                NodeEvent::Ended
+            }
+        };
+        self.events.push_back((node, event));
     }
 
     /// Kills a node as `kill -9` does, and waits until it is dead.
@@ -262,6 +247,7 @@ impl Launch {
             let member = &mut self.members[node.index()];
             (member.stdin, member.joins_at) = (None, None);
             // From now on any last messages of the node are ignored.
+            self.events.retain(|(of, _)| *of != node);
             member.life += 1;
             member.ended = true;
             member.child.kill().await
@@ -279,51 +265,36 @@ impl Launch {
     }
 
     /// Starts `command` in the place of a node that was killed, up to the moment when it listens.
-    pub(super) fn spawn_again(&mut self, node: NodeId, command: Command) -> Boxed<'_, io::Result<()>> {
-        Box::pin(async move {
-            let index = node.index();
-            self.book[index] = None;
-            let Member { life, listens, .. } = self.members[index];
-            self.members[index] = self.spawn(node, life, command, listens).await?;
-            self.await_listening(node).await
-        })
+    pub(super) async fn spawn_again(&mut self, node: NodeId, command: Command) -> io::Result<()> {
+        let index = node.index();
+        self.book[index] = None;
+        let Member { life, listens, .. } = self.members[index];
+        self.members[index] = self.spawn(node, life, command, listens).await?;
+        self.await_listening(node).await
     }
 
     /// Lets a node that listens begin, and sends its address to all others.
-    pub(super) fn announce(&mut self, node: NodeId) -> Boxed<'_, ()> {
-        Box::pin(async move {
-            self.tell(node.index(), &ToNode::Epoch(self.epoch_us)).await;
-            self.publish().await;
-        })
+    pub(super) async fn announce(&mut self, node: NodeId) {
+        self.members[node.index()].tell(&ToNode::Epoch(self.epoch_us)).await;
+        self.tell_all(&ToNode::Addresses(self.book.clone())).await;
     }
 
+    /// Waits until this node listens. Events of others are kept meanwhile.
     async fn await_listening(&mut self, node: NodeId) -> io::Result<()> {
-        timeout(LISTENS_WITHIN, self.listens(node)).await.map_err(|_| self.silent())?
-    }
-
-    /// Waits until this node listens. Messages of others are kept meanwhile.
-    async fn listens(&mut self, node: NodeId) -> io::Result<()> {
-        let mut kept = Vec::new();
-        let listens = loop {
-            tokio::select! {
-                biased;
-                Some((who, life, news)) = self.news.recv() => match news {
-                    FromNode::Listening(address) if who == node && life == self.members[node.index()].life => {
-                        let announced = self.members[node.index()].listens.announced.unwrap_or(address.ip());
-                        self.book[node.index()] = Some((announced, address.port()).into());
-                        break Ok(());
-                    }
-                    news => kept.push((who, life, news)),
-                },
-                Some((who, life)) = self.ended.recv() => {
-                    if (who, life) == (node, self.members[node.index()].life) {
-                        break Err(io::Error::other(format!("{node} ended before it listened; what it said stands above")));
-                    }
-                }
+        let deadline = Instant::now() + LISTENS_WITHIN;
+        while self.book[node.index()].is_none() {
+            if self.members[node.index()].ended {
+                let why = format!("{node} ended before it listened; what it said stands above");
+                return Err(io::Error::other(why));
             }
-        };
-        kept.into_iter().for_each(|news| drop(self.speak.send(news)));
-        listens
+            if timeout_at(deadline, self.receive()).await.is_err() {
+                let silent = (0..self.book.len()).filter(|node| self.book[*node].is_none());
+                let silent: Vec<String> = silent.map(|node| format!("n{node}")).collect();
+                let why = format!("{} did not listen within {LISTENS_WITHIN:?}", silent.join(" "));
+                return Err(io::Error::new(io::ErrorKind::TimedOut, why));
+            }
+        }
+        Ok(())
     }
 
     /// Lets all nodes end normally; kills those that take more than ten seconds. Returns the counters of the others' sockets.

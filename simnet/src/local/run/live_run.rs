@@ -44,7 +44,7 @@
 //! ```
 
 pub(crate) use super::driver::Description;
-use super::driver::{Driver, End, Start};
+use super::driver::{Driver, Start, Watch};
 use super::run_folder::RunFolder;
 use super::world::{ThisMachine, World};
 use crate::cluster::Cluster;
@@ -144,15 +144,13 @@ impl Played {
             ("duplicate", done.duplicated),
             ("reorder", done.reordered),
         ];
-        let mut faults: BTreeMap<&'static str, u64> =
-            all.into_iter().filter(|(_, count)| *count > 0).collect();
+        let mut faults = BTreeMap::new();
+        faults.extend(all.into_iter().filter(|(_, count)| *count > 0));
         for event in &self.trace.events {
+            let is_named = |kind: &&str| Some(*kind) == event.name.as_deref();
             let kind = match event.kind {
                 Kind::Pause => Some("pause"),
-                Kind::Partition => {
-                    let mut kinds = Fault::KINDS.into_iter().chain([CUT]);
-                    kinds.find(|kind| Some(*kind) == event.name.as_deref())
-                }
+                Kind::Partition => Fault::KINDS.into_iter().chain([CUT]).find(is_named),
                 _ => None,
             };
             kind.into_iter().for_each(|kind| *faults.entry(kind).or_default() += 1);
@@ -253,13 +251,12 @@ impl<'a, P: Process<Output: DeserializeOwned>> LiveRun<'a, P> {
         let description = Description {
             lab: self.lab,
             described: &self.described,
-            names: self.cluster.roster().names.clone(),
+            roster: self.cluster.roster(),
             seed: self.seed,
             faults: self.faults,
             transport: self.transport,
             wire: self.wire,
             delay: self.delay,
-            joining: self.cluster.roster().joining(),
             ambush: self.ambush.as_ref(),
             limit: self.limit,
         };
@@ -279,32 +276,21 @@ pub(crate) fn play(
     description: &Description<'_>,
     world: &mut dyn World,
     command: Start<'_>,
-    watch: &mut dyn FnMut(&News<Value>) -> serde_json::Result<bool>,
+    watch: Watch<'_>,
 ) -> Result<Played, LiveRunError> {
-    let watch = &mut |news: News<Value>| {
-        watch(&news).map_err(|error| {
-            let News::Told(node, output) = news else { unreachable!("only outputs are read") };
-            LiveRunError::Output {
-                node: description.names[node.index()].clone(),
-                output: output.to_string(),
-                error,
-            }
-        })
-    };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(failed("no runtime can be had"))?;
     let folder = RunFolder::make(description.lab).map_err(failed("no temporary folder can be made"))?;
     let mut driver = Driver::new(description, world, folder.path(), command, watch);
     let played = runtime.block_on(driver.run());
-    let End { dead, kills, ended, troubles } = driver.end();
+    let dead = driver.dead();
+    let Driver { kills, ended, troubles, .. } = driver;
     // The world is cleaned up even after a failed run; the first error has the cause.
     let closed = world.close().map_err(failed(format!("the {} world cannot be cleaned up", world.name())));
     let (wire, interrupted) = played?;
     closed?;
-    let nothing = || {
-        let header = header(description.lab, description.seed, &description.names, description.described);
-        Trace { header, events: Vec::new() }
-    };
+    let &Description { lab, seed, roster, described, .. } = description;
+    let nothing = || Trace { header: header(lab, seed, &roster.names, described), events: Vec::new() };
     let told = collect(&traces(folder.path()), &dead)?;
     // A signal may come before any node has begun its trace.
     let mut trace = told.or_else(|| interrupted.then(nothing)).ok_or(LiveRunError::Silent)?;
@@ -408,11 +394,9 @@ impl<'a> RunReport<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::local::engine::header;
 
     fn event(at: u64, kind: Kind, node: Option<&str>) -> Event {
-        let node = node.map(Name::from);
-        Event { at, seq: 0, kind, node, peer: None, id: None, name: None, body: None, why: None, clock: None }
+        crate::local::merge::event(at, kind, node.map(Name::from))
     }
 
     #[test]

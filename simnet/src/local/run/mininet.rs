@@ -53,7 +53,8 @@ pub struct Mininet {
 /// anything starts.
 pub fn enter(placed: &Placed) -> io::Result<Entered> {
     if let Some(socket) = env::var_os(SOCKET) {
-        return Ok(Entered::Inside(Mininet::new(placed, socket.into())));
+        let (socket, changes) = (socket.into(), changes(placed));
+        return Ok(Entered::Inside(Mininet { socket, driver: None, addresses: Vec::new(), changes }));
     }
     let hosts = placed.graph().hosts.len().max(placed.nodes().count());
     if hosts > MOST_HOSTS {
@@ -127,7 +128,7 @@ fn changes(placed: &Placed) -> Vec<(Change, Value)> {
 /// The same times without overlaps: a link that is down twice at once comes back once.
 fn together(times: &[(u64, Option<u64>)]) -> Vec<(u64, Option<u64>)> {
     let mut times = times.to_vec();
-    times.sort_by_key(|(from, _)| *from);
+    times.sort_unstable();
     let mut apart: Vec<(u64, Option<u64>)> = Vec::new();
     for (from, until) in times {
         match apart.last_mut() {
@@ -141,20 +142,12 @@ fn together(times: &[(u64, Option<u64>)]) -> Vec<(u64, Option<u64>)> {
 }
 
 impl Mininet {
-    fn new(placed: &Placed, socket: PathBuf) -> Self {
-        Mininet { socket, driver: None, addresses: Vec::new(), changes: changes(placed) }
-    }
-
     /// Asks the driver for a change of the network, and waits until it is made.
     fn ask(&mut self, wish: &Value) -> io::Result<()> {
-        #[derive(Deserialize)]
-        struct Reply {
-            error: Option<String>,
-        }
         let driver = self.driver.as_mut().ok_or(io::ErrorKind::NotConnected)?;
         writeln!(driver.get_mut(), "{wish}")?;
-        let reply: Reply = read(driver)?;
-        reply.error.map_or(Ok(()), |error| Err(io::Error::other(error)))
+        let reply: Value = read(driver)?;
+        reply["error"].as_str().map_or(Ok(()), |error| Err(io::Error::other(error)))
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use tempfile::TempDir;
 
 /// How the names of all these folders begin.
@@ -65,8 +65,9 @@ pub fn is_abandoned(folder: &Path) -> bool {
 fn remove_abandoned(parent: &Path) {
     let Ok(entries) = fs::read_dir(parent) else { return };
     let ours = entries.flatten().filter(|entry| entry.file_name().to_string_lossy().starts_with(PREFIX));
-    let folders: Vec<PathBuf> = ours.map(|entry| entry.path()).collect();
-    for folder in folders.into_iter().filter(|folder| folder.join(LOCK).is_file() && is_abandoned(folder)) {
+    for folder in
+        ours.map(|entry| entry.path()).filter(|folder| folder.join(LOCK).is_file() && is_abandoned(folder))
+    {
         let _ = fs::remove_dir_all(folder);
     }
 }

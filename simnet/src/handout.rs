@@ -21,7 +21,6 @@
 
 #![allow(clippy::disallowed_methods, reason = "a program that hangs must not make its test hang")]
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufRead, BufReader, Read};
 use std::panic::resume_unwind;
@@ -79,7 +78,7 @@ impl Handout {
     }
 
     fn play(&self, place: &str, measured: bool, lines: &[&str]) {
-        let mut terminals: BTreeMap<&str, Terminal> = BTreeMap::new();
+        let mut terminals: Vec<(&str, Terminal)> = Vec::new();
         let mut ports: Vec<(String, String)> = Vec::new();
         let mut status = 0;
         for step in steps(lines) {
@@ -88,18 +87,16 @@ impl Handout {
                 (Some(name), Some(typed)) => {
                     let started = Terminal::start(self.command(&typed));
                     let said = started.say(step.shown.len(), &typed);
-                    let first =
-                        |lines: &[String]| lines.first().map(|line| self::ports(line)).unwrap_or_default();
-                    let shown: Vec<String> = step.shown.iter().map(ToString::to_string).collect();
-                    ports.extend(first(&shown).into_iter().zip(first(&said)));
-                    terminals.insert(name, started);
+                    if let (Some(shown), Some(said)) = (step.shown.first(), said.first()) {
+                        ports.extend(self::ports(shown).into_iter().zip(self::ports(said)));
+                    }
+                    terminals.retain(|(other, _)| *other != name);
+                    terminals.push((name, started));
                     said
                 }
-                (Some(name), None) => match terminals.get(name) {
-                    Some(terminal) => terminal.say(step.shown.len(), name),
-                    None => {
-                        panic!("{place}: the terminal `{name}` is looked at and was not opened")
-                    }
+                (Some(name), None) => match terminals.iter().find(|(other, _)| *other == name) {
+                    Some((_, terminal)) => terminal.say(step.shown.len(), name),
+                    None => panic!("{place}: the terminal `{name}` is looked at and was not opened"),
                 },
                 (None, Some(typed)) if typed == "echo $?" => vec![status.to_string()],
                 (None, Some(typed)) => {
@@ -121,32 +118,23 @@ impl Handout {
 
     fn command(&self, typed: &str) -> Command {
         let words: Vec<&str> = typed.split(' ').collect();
-        let mut command = match words[..] {
-            [first, ..] if first == self.name => {
-                let mut command = Command::new(&self.program);
-                command.args(&words[1..]);
-                command
-            }
+        let cargo = PathBuf::from(std::env::var_os("CARGO").unwrap_or("cargo".into()));
+        let (program, arguments) = match words[..] {
+            [first, ..] if first == self.name => (&self.program, words[1..].to_vec()),
             ["cargo", "run", ..] => {
-                let own = words.iter().position(|word| *word == "--").unwrap_or(words.len() - 1);
-                let mut command = Command::new(&self.program);
-                command.args(&words[own + 1..]);
-                command
+                (&self.program, words.iter().copied().skip_while(|word| *word != "--").skip(1).collect())
             }
-            ["cargo", "course", "run", ..] => {
-                let mut command = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
-                command.args(&words[1..]).args(["--width", "100"]);
-                command
-            }
+            ["cargo", "course", "run", ..] => (&cargo, [&words[1..], &["--width", "100"]].concat()),
             _ => panic!(
                 "the handout types `{typed}`, expected `{} …`, `cargo run … -- …`, `cargo course run …` or `echo $?`",
                 self.name
             ),
         };
+        let mut command = Command::new(program);
         for name in ["SIMNET_SEEDS", "SIMNET_SEED", "SIMNET_TRACE", "SIMNET_KEPT", "COURSE_ROOT"] {
             command.env_remove(name);
         }
-        command.env("COURSE_PROGRAM", &self.program);
+        command.args(arguments).env("COURSE_PROGRAM", &self.program);
         command.current_dir(self.lab.parent().expect("a lab is in a workspace")).stdin(Stdio::null());
         command
     }
@@ -222,19 +210,14 @@ fn total(sheet: &str, key: &str) -> f32 {
 
 /// The blocks that are transcripts: where each begins, whether its numbers are measured, its lines.
 fn transcripts(text: &str) -> Vec<(usize, bool, Vec<&str>)> {
-    let mut found: Vec<(usize, bool, Vec<&str>)> = Vec::new();
-    let mut inside = None;
-    for (number, line) in text.lines().enumerate() {
-        match (inside, line.strip_prefix("```")) {
-            (None, Some(kind)) => {
-                inside = Some(kind.starts_with("console"));
-                if kind.starts_with("console") {
-                    found.push((number + 1, kind == "console measured", Vec::new()));
-                }
-            }
-            (Some(_), Some(_)) => inside = None,
-            (Some(true), None) => found.last_mut().expect("a block has begun").2.push(line),
-            _ => {}
+    let (mut found, mut lines) = (Vec::new(), text.lines().zip(1..));
+    while let Some((kind, number)) =
+        lines.find_map(|(line, number)| Some((line.strip_prefix("```")?, number)))
+    {
+        let block =
+            lines.by_ref().map(|(line, _)| line).take_while(|line| !line.starts_with("```")).collect();
+        if kind.starts_with("console") {
+            found.push((number, kind == "console measured", block));
         }
     }
     found
@@ -250,16 +233,14 @@ struct Step<'a> {
 
 fn steps<'a>(lines: &[&'a str]) -> Vec<Step<'a>> {
     let mut steps: Vec<Step<'a>> = Vec::new();
-    let mut opened: Vec<&str> = Vec::new();
     for line in lines {
         let is_name = |name: &str| name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit());
         match (line.split_once("$ "), line.strip_suffix(':')) {
             (Some((name, typed)), _) if is_name(name) => {
                 let terminal = (!["", "client"].contains(&name)).then_some(name);
-                opened.extend(terminal);
                 steps.push(Step { terminal, typed: Some(typed), shown: Vec::new() });
             }
-            (_, Some(name)) if opened.contains(&name) => {
+            (_, Some(name)) if steps.iter().any(|step| step.terminal == Some(name)) => {
                 steps.push(Step { terminal: Some(name), typed: None, shown: Vec::new() });
             }
             _ => steps.last_mut().expect("a transcript begins with a command").shown.push(line),
@@ -299,10 +280,7 @@ impl Terminal {
         while said.len() < count {
             match self.lines.recv_timeout(BOUND) {
                 Ok(line) => said.push(line),
-                Err(why) => {
-                    said.push(format!("({what}: {why})"));
-                    break;
-                }
+                Err(why) => return [said, vec![format!("({what}: {why})")]].concat(),
             }
         }
         said
@@ -421,14 +399,13 @@ fn matches(shown: &[Line], got: &[Line]) -> bool {
         let spaces = !(shown.is_fixed && got.is_fixed) || text_matches(shown.printed, got.printed);
         (text_matches(&shown.plain, &got.plain) && spaces) || is_remarked(shown, got)
     };
-    match shown.split_first() {
-        None => got.is_empty(),
-        Some((first, rest)) if first.plain == "…" => {
+    match (shown, got) {
+        ([], _) => got.is_empty(),
+        ([first, rest @ ..], _) if first.plain == "…" => {
             (0..=got.len()).any(|skip| matches(rest, &got[skip..]))
         }
-        Some((first, rest)) => {
-            got.split_first().is_some_and(|(line, later)| same(first, line) && matches(rest, later))
-        }
+        ([first, rest @ ..], [line, later @ ..]) => same(first, line) && matches(rest, later),
+        (_, []) => false,
     }
 }
 

@@ -3,6 +3,7 @@
 //! Accepted are UTF-8 with and without a byte-order mark, UTF-16, and the line ends of all systems. For a file that is no text the error names its
 //! format. Lines may be blank, and the last one may lack its line break: the parser of the format decides whether to allow that.
 
+use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -92,17 +93,14 @@ pub fn open(path: impl AsRef<Path>) -> Result<Box<dyn BufRead>, TextError> {
 pub fn decode<'a>(mut from: impl Read + 'a) -> Result<Box<dyn BufRead + 'a>, NotText> {
     let mut head = Vec::new();
     from.by_ref().take(HEAD).read_to_end(&mut head)?;
-    let (encoding, mark) = encoding(&head)?;
+    let (utf16, mark) = encoding(&head)?;
     head.drain(..mark);
     let bytes = io::Cursor::new(head).chain(from);
-    let mut text: Box<dyn BufRead + 'a> = match encoding {
-        Encoding::Utf8 => Box::new(BufReader::new(bytes)),
-        Encoding::Utf16(unit) => Box::new(BufReader::new(Utf16 {
-            from: BufReader::new(bytes),
-            unit,
-            high: None,
-            left: Vec::new(),
-        })),
+    let mut text: Box<dyn BufRead + 'a> = match utf16 {
+        None => Box::new(BufReader::new(bytes)),
+        Some(unit) => {
+            Box::new(BufReader::new(Utf16 { from: bytes, unit, high: None, left: VecDeque::new() }))
+        }
     };
     let begins = text.fill_buf()?;
     // Before 2001, Macs ended lines with `\r` alone; some spreadsheets still offer it.
@@ -123,24 +121,19 @@ fn not_utf8(error: &std::string::FromUtf8Error) -> NotText {
 /// How two bytes make a number.
 type Unit = fn([u8; 2]) -> u16;
 
-enum Encoding {
-    Utf8,
-    Utf16(Unit),
-}
-
-/// The encoding of a file that begins so, and the length of its byte-order mark.
-fn encoding(head: &[u8]) -> Result<(Encoding, usize), NotText> {
+/// The encoding of a file that begins so, UTF-16 with this unit or else UTF-8, and the length of its byte-order mark.
+fn encoding(head: &[u8]) -> Result<(Option<Unit>, usize), NotText> {
     let (little, big): (Unit, Unit) = (u16::from_le_bytes, u16::from_be_bytes);
     match head {
         [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => {
             return Err(NotText::Binary("text in UTF-32, which is not read; next: save it as UTF-8"));
         }
-        [0xef, 0xbb, 0xbf, ..] => return Ok((Encoding::Utf8, 3)),
-        [0xff, 0xfe, ..] => return Ok((Encoding::Utf16(little), 2)),
-        [0xfe, 0xff, ..] => return Ok((Encoding::Utf16(big), 2)),
+        [0xef, 0xbb, 0xbf, ..] => return Ok((None, 3)),
+        [0xff, 0xfe, ..] => return Ok((Some(little), 2)),
+        [0xfe, 0xff, ..] => return Ok((Some(big), 2)),
         // Without a mark, but each second byte is 0, as in Latin letters.
-        [1..=255, 0, 1..=255, 0, ..] => return Ok((Encoding::Utf16(little), 0)),
-        [0, 1..=255, 0, 1..=255, ..] => return Ok((Encoding::Utf16(big), 0)),
+        [1..=255, 0, 1..=255, 0, ..] => return Ok((Some(little), 0)),
+        [0, 1..=255, 0, 1..=255, ..] => return Ok((Some(big), 0)),
         _ => {}
     }
     if let Some((_, format, unpack)) = PACKED.iter().find(|(begins, ..)| head.starts_with(begins)) {
@@ -156,7 +149,7 @@ fn encoding(head: &[u8]) -> Result<(Encoding, usize), NotText> {
     if 4 * head.iter().filter(|byte| **byte == 0).count() > head.len() {
         return Err(NotText::Binary("a binary file"));
     }
-    Ok((Encoding::Utf8, 0))
+    Ok((None, 0))
 }
 
 /// The first bytes of compressed files, their formats, and the programs that unpack them.
@@ -180,12 +173,12 @@ const OTHERS: [(&[u8], &str); 5] = [
 
 /// UTF-16 as UTF-8. Halves of characters that stand alone become U+FFFD.
 struct Utf16<R> {
-    from: BufReader<R>,
+    from: R,
     unit: Unit,
     /// The first half of a character whose second is still to come.
     high: Option<u16>,
     /// UTF-8 that has not been read yet.
-    left: Vec<u8>,
+    left: VecDeque<u8>,
 }
 
 impl<R: Read> Read for Utf16<R> {
@@ -202,12 +195,9 @@ impl<R: Read> Read for Utf16<R> {
             if !is_end && units.last().is_some_and(|unit| (0xd800..0xdc00).contains(unit)) {
                 self.high = units.pop();
             }
-            self.left = String::from_utf16_lossy(&units).into_bytes();
+            self.left = String::from_utf16_lossy(&units).into_bytes().into();
         }
-        let length = self.left.len().min(to.len());
-        to[..length].copy_from_slice(&self.left[..length]);
-        self.left.drain(..length);
-        Ok(length)
+        self.left.read(to)
     }
 }
 

@@ -57,16 +57,9 @@ pub fn clean(text: &str) -> Cow<'_, str> {
 /// Text as one [`clean`] line of at most `most` characters; `…` marks a cut.
 pub fn short(text: &str, most: usize) -> String {
     // The part beyond the cut is not scanned: it may be long.
-    let end = text.char_indices().nth(most).map(|(at, _)| at);
-    let kept = match end {
-        None => text,
-        Some(end) => text[..end].char_indices().next_back().map_or("", |(last, _)| &text[..last]),
-    };
-    let mut short = clean(kept).replace('\n', " ");
-    if end.is_some() && most > 0 {
-        short.push('…');
-    }
-    short
+    let is_cut = text.chars().nth(most).is_some();
+    let kept: String = text.chars().take(if is_cut { most.saturating_sub(1) } else { most }).collect();
+    clean(&kept).replace('\n', " ") + if is_cut && most > 0 { "…" } else { "" }
 }
 
 /// Whether a character controls the terminal or the layout of text, instead of being shown.

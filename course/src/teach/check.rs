@@ -55,7 +55,8 @@ impl Linter<'_> {
     /// The file with this path from the workspace's root.
     fn file(&mut self, name: impl Into<String>) -> Checked<'_> {
         let name = name.into();
-        let text = String::from_utf8_lossy(&fs::read(self.workspace.root.join(&name)).unwrap_or_default()).into();
+        let text =
+            String::from_utf8_lossy(&fs::read(self.workspace.root.join(&name)).unwrap_or_default()).into();
         Checked { name, text, findings: &mut self.findings }
     }
 }

@@ -65,9 +65,12 @@ struct Output {
 
 impl Output {
     /// The last line of its text, as JSON.
+    #[track_caller]
     fn last_line<T: DeserializeOwned>(&self) -> T {
-        serde_json::from_str(self.text.lines().last().unwrap_or_default())
-            .unwrap_or_else(|error| panic!("the last line is not the expected JSON ({error}): {self:?}"))
+        match serde_json::from_str(self.text.lines().last().unwrap_or_default()) {
+            Ok(read) => read,
+            Err(error) => panic!("the last line is not the expected JSON ({error}): {self:?}"),
+        }
     }
 }
 

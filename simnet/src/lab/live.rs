@@ -47,13 +47,14 @@ pub(super) fn run(
         command.args(["node", "--protocol", protocol, "--roles", &json, "--options", &node.to_string()]);
         Ok(command)
     };
-    let ambush = match (arguments.kill_after.clone(), roles.bounds().may_crash) {
-        (None, _) => None,
-        (Some(_), nodes) if nodes.is_empty() => bail!(
+    // Only nodes that keep their memory on a disk may crash.
+    let ambush = |after| Ambush { nodes: roles.bounds().may_crash, after, forget: arguments.forget };
+    let ambush = arguments.kill_after.clone().map(ambush);
+    if ambush.as_ref().is_some_and(|ambush| ambush.nodes.is_empty()) {
+        bail!(
             "--kill-after is for nodes that keep their memory on a disk, and no node of `{protocol}` does: leave it out"
-        ),
-        (Some(after), nodes) => Some(Ambush { nodes, after, forget: arguments.forget }),
-    };
+        );
+    }
     let mut worst = 0;
     for iteration in 0..arguments.iterations {
         let begun = wall_clock();

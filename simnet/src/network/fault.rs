@@ -208,7 +208,12 @@ impl Fault {
         match self {
             Partition { .. } | OneWay { .. } | Isolate { .. } | Deaf { .. } | Mute { .. } => true,
             Loss { .. } | Filter { .. } | Slow { .. } | Bandwidth { .. } => true,
-            Crash { .. } | CrashAmid { .. } | Pause { .. } | DiskFull { .. } | Clock { .. } | Replay { .. } => false,
+            Crash { .. }
+            | CrashAmid { .. }
+            | Pause { .. }
+            | DiskFull { .. }
+            | Clock { .. }
+            | Replay { .. } => false,
         }
     }
 

@@ -19,7 +19,6 @@ use rustix::mount::{
     MountFlags, MountPropagationFlags, UnmountFlags, mount, mount_bind_recursive, mount_change,
     mount_remount, unmount,
 };
-use rustix::net::{AddressFamily, SendFlags, SocketFlags, SocketType, send, socket_with};
 use rustix::process::{
     Pid, PidfdFlags, Resource, Rlimit, Signal, WaitOptions, chdir, chroot, getegid, geteuid, getpid,
     kill_process, pidfd_open, pivot_root, set_child_subreaper, set_parent_process_death_signal, setrlimit,
@@ -135,7 +134,7 @@ fn unshare(what: UnshareFlags) -> Result<(), Errno> {
 
 /// Sets the loopback device up, which is down in a new network. The kernel takes this as a message: RTM_NEWLINK.
 fn raise_loopback() -> Result<()> {
-    let socket = socket_with(AddressFamily::NETLINK, SocketType::RAW, SocketFlags::CLOEXEC, None)?;
+    const AF_NETLINK: i32 = 16;
     const RTM_NEWLINK: u16 = 16;
     const NLM_F_REQUEST: u16 = 1;
     const LOOPBACK: u32 = 1;
@@ -149,7 +148,7 @@ fn raise_loopback() -> Result<()> {
     for field in [LOOPBACK, IFF_UP, IFF_UP] {
         message.extend(field.to_ne_bytes());
     }
-    send(&socket, &message, SendFlags::empty())?;
+    socket2::Socket::new(AF_NETLINK.into(), socket2::Type::RAW, None)?.send(&message)?;
     Ok(())
 }
 

@@ -522,14 +522,8 @@ impl fmt::Debug for Clients {
 
 /// Lets the system ask a silent client whether it is still there: a machine that has lost its power says no farewell.
 fn keep_alive(stream: &TcpStream) {
-    #[cfg(any(target_os = "linux", target_os = "macos"))]
-    {
-        use rustix::net::sockopt::{set_socket_keepalive, set_tcp_keepidle};
-        let _ = set_socket_keepalive(stream, true)
-            .and_then(|()| set_tcp_keepidle(stream, Duration::from_secs(60)));
-    }
-    #[cfg(not(any(target_os = "linux", target_os = "macos")))]
-    let _ = stream;
+    let keepalive = socket2::TcpKeepalive::new().with_time(Duration::from_secs(60));
+    let _ = socket2::SockRef::from(stream).set_tcp_keepalive(&keepalive);
 }
 
 /// Warnings about clients, which can cause as many as they like.

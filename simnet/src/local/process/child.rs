@@ -82,11 +82,11 @@ pub fn serve<P: Observe>(
     mut done: impl FnMut(&P::Output) -> bool,
     within: Option<Duration>,
 ) -> Result<Ended, NodeError> {
-    let by_hand = match peers {
-        Peers::Fixed(fixed) => Some(ByHand { listen: fixed[options.me.index()], fixed, hosts: &[] }),
+    let listed = match peers {
+        Peers::Fixed(fixed) => Some(Listed { listen: fixed[options.me.index()], fixed, hosts: &[] }),
         Peers::FromParent => None,
     };
-    live(process, options, by_hand, Box::pin(async { Ok(None) }), &mut done, within)
+    live(process, options, listed, Box::pin(async { Ok(None) }), &mut done, within)
 }
 
 /// Runs a node as [`serve`] does, in a cluster that is spread over hosts: it listens on `listen`, and looks the names of the others up until
@@ -103,12 +103,12 @@ pub fn serve_among<P: Observe>(
     mut done: impl FnMut(&P::Output) -> bool,
     within: Option<Duration>,
 ) -> Result<Ended, NodeError> {
-    let by_hand = ByHand { listen, fixed: &[], hosts };
-    live(process, options, Some(by_hand), Box::pin(async { open().await }), &mut done, within)
+    let listed = Listed { listen, fixed: &[], hosts };
+    live(process, options, Some(listed), Box::pin(async { open().await }), &mut done, within)
 }
 
 /// The addresses of a node that has no parent to send them: its own, and those of all nodes, either `fixed` or as `hosts` to look up.
-struct ByHand<'a> {
+struct Listed<'a> {
     listen: SocketAddr,
     fixed: &'a [SocketAddr],
     hosts: &'a [Host],
@@ -120,7 +120,7 @@ type Here<'a, T> = Pin<Box<dyn Future<Output = T> + 'a>>;
 fn live<P: Observe>(
     process: P,
     options: Options,
-    by_hand: Option<ByHand<'_>>,
+    listed: Option<Listed<'_>>,
     open: Here<'_, io::Result<Option<Gateway<P::Message>>>>,
     done: &mut dyn FnMut(&P::Output) -> bool,
     within: Option<Duration>,
@@ -140,12 +140,12 @@ fn live<P: Observe>(
         };
     };
     let open = async { Ok(Box::new(Typed::new(process, open.await?, tell)) as Box<dyn Inside>) };
-    run_to_its_end(options, by_hand, Box::pin(open), &satisfied, within)
+    run_to_its_end(options, listed, Box::pin(open), &satisfied, within)
 }
 
 fn run_to_its_end<'a>(
     mut options: Options,
-    by_hand: Option<ByHand<'_>>,
+    listed: Option<Listed<'_>>,
     open: Here<'a, io::Result<Box<dyn Inside + 'a>>>,
     satisfied: &Notify,
     within: Option<Duration>,
@@ -154,7 +154,7 @@ fn run_to_its_end<'a>(
     let ended = runtime.block_on(async {
         let mut signals = Signals::listen()?;
         let (book, addresses) = watch::channel(vec![None; options.names.len()]);
-        let parent = if by_hand.is_none() { Some(listen_to_parent(book.clone())?) } else { None };
+        let parent = if listed.is_none() { Some(listen_to_parent(book.clone())?) } else { None };
         let (parent, orphaned) = parent.unzip();
         let why = Cell::new(Ended::Told);
         let stop = async {
@@ -166,8 +166,8 @@ fn run_to_its_end<'a>(
             }
         };
         tokio::pin!(stop);
-        let (bound, hosts) = match by_hand {
-            Some(ByHand { listen, fixed, hosts }) => {
+        let (bound, hosts) = match listed {
+            Some(Listed { listen, fixed, hosts }) => {
                 let bound = Bound::bind(options.transport, listen).await?;
                 if fixed.is_empty() {
                     tokio::spawn(look_up(hosts.to_vec(), bound.address(), book.clone()));
@@ -178,6 +178,7 @@ fn run_to_its_end<'a>(
                 warn(format_args!("{name} listens on {} by {}", bound.address(), options.transport));
                 (bound, hosts.iter().map(Host::to_string).collect())
             }
+            // Such a node has a parent.
             None => tokio::select! {
                 () = &mut stop => return Ok(why.get()),
                 bound = or_never(parent.map(|parent| agree(parent, &mut options))) => (bound?, Vec::new()),

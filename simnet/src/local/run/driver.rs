@@ -45,6 +45,8 @@ pub(crate) type Watch<'a> = &'a mut dyn FnMut(&News<Value>) -> serde_json::Resul
 pub(super) struct Driver<'a> {
     description: &'a Description<'a>,
     world: &'a mut dyn World,
+    /// The world's own changes.
+    changes: Vec<Change>,
     hosts: Vec<Host>,
     folder: &'a Path,
     /// The run's number distinguishes it from earlier runs on the same ports.
@@ -85,6 +87,7 @@ impl<'a> Driver<'a> {
     ) -> Self {
         Driver {
             description,
+            changes: world.changes(),
             world,
             hosts: Vec::new(),
             folder,
@@ -123,7 +126,7 @@ impl<'a> Driver<'a> {
         let (mut acts, left_out) = acts_of(faults, &roster.names, &world, |fault| self.world.can(fault));
         left_out.iter().for_each(warn);
         // At the same time, the world's own changes come after the faults, and joins after these.
-        let (changes, joining) = (self.world.changes().into_iter().enumerate(), roster.joining());
+        let (changes, joining) = (self.changes.iter().enumerate(), roster.joining());
         acts.extend(changes.map(|(place, change)| Act {
             at: change.at,
             fault: 0,
@@ -195,7 +198,7 @@ impl<'a> Driver<'a> {
                 self.world.cut(&all).map_err(failed("the network cannot be healed"))?;
             }
             What::Change(place) => {
-                let Change { heals, kind: name, described, .. } = self.world.changes().swap_remove(place);
+                let Change { heals, kind: name, described, .. } = self.changes[place].clone();
                 let changed = self.world.change(place);
                 changed.map_err(failed(format!("{described}: the network cannot be changed")))?;
                 warn(&described);

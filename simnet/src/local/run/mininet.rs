@@ -144,10 +144,14 @@ fn together(times: &[(u64, Option<u64>)]) -> Vec<(u64, Option<u64>)> {
 impl Mininet {
     /// Asks the driver for a change of the network, and waits until it is made.
     fn ask(&mut self, wish: &Value) -> io::Result<()> {
+        #[derive(Deserialize)]
+        struct Reply {
+            error: Option<String>,
+        }
         let driver = self.driver.as_mut().ok_or(io::ErrorKind::NotConnected)?;
         writeln!(driver.get_mut(), "{wish}")?;
-        let reply: Value = read(driver)?;
-        reply["error"].as_str().map_or(Ok(()), |error| Err(io::Error::other(error)))
+        let reply: Reply = read(driver)?;
+        reply.error.map_or(Ok(()), |error| Err(io::Error::other(error)))
     }
 }
 

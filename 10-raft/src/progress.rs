@@ -89,6 +89,7 @@ impl<S: StateMachine> Leadership<S> {
     /// For the leader `me` of the members in `log`, whose next entry is the first of its term.
     pub fn new(me: NodeId, log: &Log<S>, now: Time) -> Self {
         let first = log.last().index + 1;
+        // Not `collect`, which compiles a sort of its own.
         let mut peers = BTreeMap::new();
         peers.extend(log.config().others(me).map(|node| (node, Progress::new(first, now))));
         Leadership {

@@ -89,7 +89,7 @@ struct Committed {
     by: u64,
 }
 
-/// Values in the order of their keys. Terms and indexes grow, so a new key belongs near the end: a list is as fast as a tree, and compiles sooner.
+/// Values in the order of their keys. Terms, indexes and numbers grow, so a new key belongs near the end: a list is as fast as a tree, and compiles sooner.
 type Sorted<K, V> = Vec<(K, V)>;
 
 /// The value of `key`, which is `new` if the list had none.
@@ -117,8 +117,8 @@ pub struct Rules {
     committed: Vec<Committed>,
     /// The last entry that each member has applied.
     applied: Sorted<NodeId, u64>,
-    /// The first committed entry of each command, by its number and its session.
-    serials: Sorted<(u64, u64), u64>,
+    /// The first committed entry of each command, by its session and then by its number.
+    serials: Sorted<u64, Sorted<u64, u64>>,
     /// The read that has just reached a member with leases: the member, its client and the request's tag.
     read: Option<(NodeId, NodeId, u64)>,
     /// When a lease has last answered one.
@@ -212,8 +212,11 @@ impl Rules {
             let got = format!("{} leads it, too", nodes.name(leader));
             return Err(Violation::new(ONE_LEADER, expected, got));
         }
-        let is_new_term = self.leaders.len() > terms;
-        let Some(member) = member_on(nodes, leader).filter(|_| is_new_term) else { return Ok(()) };
+        if self.leaders.len() == terms {
+            // This leader was checked at its first message.
+            return Ok(());
+        }
+        let Some(member) = member_on(nodes, leader) else { return Ok(()) };
         if self.leased > Time::ZERO && at < self.leased + member.pace.election / 5 {
             marks.reach(situation::EDGE);
         }
@@ -307,7 +310,11 @@ impl Rules {
             match member.log.get(index).map(|entry| &entry.payload) {
                 Some(Payload::Config(_)) => marks.reach(situation::MEMBERS),
                 Some(Payload::Command { serial, .. })
-                    if *value_of(&mut self.serials, (serial.number, serial.session), index) != index =>
+                    if *value_of(
+                        value_of(&mut self.serials, serial.session, Vec::new()),
+                        serial.number,
+                        index,
+                    ) != index =>
                 {
                     marks.reach(situation::TWICE);
                 }

@@ -13,7 +13,6 @@ use simnet::{Context, Delay, Message, NodeId, Observe, Process};
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
-use std::time::Duration;
 use tokio::sync::watch;
 
 /// Messages of one run.

@@ -113,13 +113,14 @@ impl Setup for Roles {
     const TRANSPORT: TransportKind = TransportKind::Datagram;
 
     fn check(&self) -> Result<(), String> {
+        let highest = u64::from(self.numbers).saturating_sub(1);
         let ranges = [
             ("messages", self.messages, 1..=1_000_000),
             ("longest_message", self.longest_message as u64, 0..=1_000_000),
             ("fragment", self.fragment as u64, 1..=60_000),
             ("numbers", u64::from(self.numbers), 2..=u64::from(u32::MAX)),
-            ("first", u64::from(self.first), 0..=u64::from(self.numbers) - 1),
-            ("window", u64::from(self.window.unwrap_or(1)), 1..=MOST_WINDOW.min(u64::from(self.numbers) - 1)),
+            ("first", u64::from(self.first), 0..=highest),
+            ("window", u64::from(self.window.unwrap_or(1)), 1..=MOST_WINDOW.min(highest)),
             ("resend", self.resend.0, 1..=60_000_000),
             ("longest", self.longest.0, self.resend.0..=3_600_000_000),
         ];

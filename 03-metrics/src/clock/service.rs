@@ -26,6 +26,7 @@ const YEAR_NS: u64 = 31_556_952_000_000_000;
 
 /// Why a clock cannot be asked.
 #[derive(Debug, Error)]
+// No `#[from]`: the message already contains the source, and a report that prints sources would repeat it.
 pub enum ClockError {
     /// No clock answers there.
     #[error(transparent)]

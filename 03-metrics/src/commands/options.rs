@@ -21,6 +21,7 @@ const BUCKET: &str = "metrics";
 
 /// A database.
 #[derive(Args)]
+// No `Debug`: it would show the token.
 pub struct Database {
     /// The database: http://HOST:PORT. TLS is not spoken. A command that needs one takes INFLUX_HOST where this is absent.
     #[arg(long, value_name = "URL")]

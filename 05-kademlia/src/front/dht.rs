@@ -255,7 +255,8 @@ impl Dht {
                 Message::Done { rpc, value, copies, steps } if rpc == number => {
                     return Some((value, copies, steps));
                 }
-                _ => {} // An earlier request, given up.
+                // An answer to an earlier request, which was given up.
+                _ => {}
             }
         }
     }

@@ -383,6 +383,7 @@ fn write_operation(operation: &Operation, to: &mut Vec<u8>) {
             let (plain, numbered) = match kind {
                 Kind::Persistent => (0, 2),
                 Kind::Ephemeral => (1, 3),
+                // ZooKeeper has no sequential container.
                 Kind::Container => (4, 6),
                 Kind::Ttl(_) => (5, 6),
             };

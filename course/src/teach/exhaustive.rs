@@ -8,7 +8,7 @@ use crate::show;
 use crate::teach::bug::{Bug, Check};
 use crate::teach::bugs::Copy;
 use crate::teach::tree;
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 use serde::Serialize;
 use simnet::text::warn;
 use std::path::Path;

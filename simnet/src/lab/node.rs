@@ -81,7 +81,8 @@ pub struct ByHand {
 
 /// Runs one node to its end.
 pub(super) fn node(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
-    let protocol = shell.find(arguments.protocol.as_deref())?;
+    let protocol =
+        super::run::protocol_of(shell, arguments.protocol.as_deref(), arguments.experiment.as_deref())?;
     if let (Some(options), Some(roles)) = (&arguments.options, &arguments.roles) {
         let setup = serde_json::from_str(roles).and_then(|json| (protocol.from_json)(&json));
         let played = setup.context("the roles are malformed")?.play(options);

@@ -42,6 +42,10 @@ pub enum NodeEvent {
     Ended,
 }
 
+/// The earlier name of [`NodeEvent`].
+#[doc(hidden)]
+pub use NodeEvent as Told;
+
 /// The address on which a node listens, and the one that the others use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Listens {

@@ -43,7 +43,13 @@ pub use node::Node;
 pub use peer::{Peer, Settings};
 pub use value::Value;
 
-/// The lab's program, without the commands that only it has. It stands here, so that the simulation is compiled once, for program and tests.
+/// The storm of a seed, and the calm after it. With it the simulation is compiled here, once for program and tests.
+pub fn storm(trial: &simnet::Trial) -> simnet::Sim<node::Node> {
+    simnet::lab::Episode::<setup::Roles>::draw(trial.seed).survive_and_reach_the_goal(trial)
+}
+
+/// The lab's program, without the commands that only it has. Inlined, it is compiled with the program, which grading does not need.
+#[inline]
 pub fn shell() -> simnet::lab::Shell {
     simnet::lab::Shell::new("05-kademlia", "kademlia", "A distributed hash table").protocol::<setup::Roles>()
 }

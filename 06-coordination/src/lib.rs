@@ -44,7 +44,13 @@ pub use front::{commands as programs, gateway, inspect, jute, remote, serve, she
 #[doc(hidden)]
 pub use {workload as program, znode as nodes};
 
-/// The lab's program, without the commands that only it has. It stands here, so that the simulation is compiled once, for program and tests.
+/// The storm of a seed, and the calm after it. With it the simulation is compiled here, once for program and tests.
+pub fn storm(trial: &simnet::Trial) -> simnet::Sim<node::Node> {
+    simnet::lab::Episode::<setup::Roles>::draw(trial.seed).survive_and_reach_the_goal(trial)
+}
+
+/// The lab's program, without the commands that only it has. Inlined, it is compiled with the program, which grading does not need.
+#[inline]
 pub fn shell() -> simnet::lab::Shell {
     simnet::lab::Shell::new("06-coordination", "coordination", "ZooKeeper's service")
         .protocol::<setup::Roles>()

@@ -49,7 +49,13 @@ pub use cluster::Roles;
 pub use message::{Message, Output, Pace, Timer};
 pub use node::{Node, View};
 
-/// The lab's program, without the commands that only it has. It stands here, so that the simulation is compiled once, for program and tests.
+/// The storm of a seed, and the calm after it. With it the simulation is compiled here, once for program and tests.
+pub fn storm(trial: &simnet::Trial) -> simnet::Sim<Node> {
+    simnet::lab::Episode::<Roles>::draw(trial.seed).survive_and_reach_the_goal(trial)
+}
+
+/// The lab's program, without the commands that only it has. Inlined, it is compiled with the program, which grading does not need.
+#[inline]
 pub fn shell() -> simnet::lab::Shell {
     simnet::lab::Shell::new("07-paxos", "paxos", "Single-decree Paxos").protocol::<Roles>()
 }

@@ -53,7 +53,13 @@ pub use node::{Node, Output, Timer};
 pub use packet::{Data, Packet, Tsi};
 pub use serial::Sqn;
 
-/// The lab's program, without the commands that only it has. It stands here, so that the simulation is compiled once, for program and tests.
+/// The storm of a seed, and the calm after it. With it the simulation is compiled here, once for program and tests.
+pub fn storm(trial: &simnet::Trial) -> simnet::Sim<node::Node> {
+    simnet::lab::Episode::<setup::Roles>::draw(trial.seed).survive_and_reach_the_goal(trial)
+}
+
+/// The lab's program, without the commands that only it has. Inlined, it is compiled with the program, which grading does not need.
+#[inline]
 pub fn shell() -> simnet::lab::Shell {
     simnet::lab::Shell::new("08-mcast", "mcast", "ZeroMQ over reliable multicast").protocol::<setup::Roles>()
 }

@@ -71,7 +71,13 @@ pub use member::{Member, Pace};
 pub use message::{Ask, Message, Reply};
 pub use node::{Node, Output, Timer};
 
-/// The lab's program, without the commands that only it has. It stands here, so that the simulation is compiled once, for program and tests.
+/// The storm of a seed, and the calm after it. With it the simulation is compiled here, once for program and tests.
+pub fn storm(trial: &simnet::Trial) -> simnet::Sim<Node<store::Store>> {
+    simnet::lab::Episode::<setup::Roles>::draw(trial.seed).survive_and_reach_the_goal(trial)
+}
+
+/// The lab's program, without the commands that only it has. Inlined, it is compiled with the program, which grading does not need.
+#[inline]
 pub fn shell() -> simnet::lab::Shell {
     simnet::lab::Shell::new("10-raft", "raft", "Raft, replicating any state machine")
         .protocol::<setup::Roles>()

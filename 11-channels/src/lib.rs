@@ -47,7 +47,13 @@ pub use front::{long, program};
 pub use message::{Fate, Guarantee, Sending, Spread};
 pub use program::{Channels, Options, Receiver, Sender};
 
-/// The lab's program. It stands here, so that the simulation is compiled once, for program and tests.
+/// The storm of a seed, and the calm after it. With it the simulation is compiled here, once for program and tests.
+pub fn storm(trial: &simnet::Trial) -> simnet::Sim<node::Node> {
+    simnet::lab::Episode::<setup::Roles>::draw(trial.seed).survive_and_reach_the_goal(trial)
+}
+
+/// The lab's program. Inlined, it is compiled with the program, which grading does not need.
+#[inline]
 pub fn shell() -> simnet::lab::Shell {
     simnet::lab::Shell::new("11-channels", "channels", "Channels between processes, on Raft and gRPC")
         .protocol::<setup::Roles>()

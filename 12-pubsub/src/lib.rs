@@ -58,7 +58,13 @@ pub mod subscriber;
 
 pub use cluster::Roles;
 
-/// The lab's program. It stands here, so that the simulation is compiled once, for program and tests.
+/// The storm of a seed, and the calm after it. With it the simulation is compiled here, once for program and tests.
+pub fn storm(trial: &simnet::Trial) -> simnet::Sim<node::Node> {
+    simnet::lab::Episode::<Roles>::draw(trial.seed).survive_and_reach_the_goal(trial)
+}
+
+/// The lab's program. Inlined, it is compiled with the program, which grading does not need.
+#[inline]
 pub fn shell() -> simnet::lab::Shell {
     simnet::lab::Shell::new("12-pubsub", "pubsub", "Publish and subscribe, whatever fails")
         .protocol::<Roles>()

@@ -175,7 +175,9 @@ fn long_messages_wait_up_to_a_number_of_bytes() {
             let (_book, addresses) = watch::channel(vec![None, None]);
             let wire = bind(*kind).await.start(place(0, 1), addresses);
             let length = kind.longest_message();
-            let taken = (0..400).filter(|number| wire.send(NodeId(1), letter(0, *number, length))).count();
+            let twice_as_many = 0..2 * (1 + QUEUE_BYTES / length) as u64;
+            let taken =
+                twice_as_many.filter(|number| wire.send(NodeId(1), letter(0, *number, length))).count();
             assert!(taken > 0 && taken <= 1 + QUEUE_BYTES / length, "{kind} took {taken} of {length} bytes");
         });
     }

@@ -18,7 +18,7 @@ const AT_THE_ROOT: [&str; 8] = [
     "rust-toolchain.toml",
 ];
 
-/// The end of those lines of the workspace's manifest that no copy has: a copy is built as students' code is.
+/// The mark of those lines of cargo's settings that no copy has: a copy is built as students' code is.
 const ONLY_HERE: &str = "# Only here.";
 
 /// The files of `simnet`, of these labs and their imports, of the `tool` if wanted, and of the root, with a manifest that names no others.
@@ -37,8 +37,11 @@ pub fn read(workspace: &Workspace, labs: &[Folder], tool: bool) -> Result<Tree> 
         }
     }
     let text = files::read(&workspace.root.join("Cargo.toml"))?;
-    let kept = text.lines().filter(|line| !line.ends_with(ONLY_HERE));
-    let text: String = kept.flat_map(|line| [line, "\n"]).collect();
     tree.insert("Cargo.toml".to_owned(), manifest::with_members(&text, &folders)?.into());
+    for name in ["Cargo.toml", ".cargo/config.toml"] {
+        let Ok(text) = tree::text(&tree, name) else { continue };
+        let kept: String = text.split_inclusive('\n').filter(|line| !line.contains(ONLY_HERE)).collect();
+        tree.insert(name.to_owned(), kept.into());
+    }
     Ok(tree)
 }

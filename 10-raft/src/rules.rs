@@ -370,7 +370,7 @@ impl Monitor<Node<Store>> for Rules {
                     marks.reach(situation::RESTARTED);
                 }
                 if member.newcomer.is_some() {
-                    // It comes back as a new one. What it has promised before still counts for (1) and (3).
+                    // It comes back as a new one. Its earlier promises still count for (1) and (3).
                     self.votes.retain(|((_, voter), _)| voter != node);
                     marks.reach(situation::EMPTIED);
                 }

@@ -209,7 +209,7 @@ pub fn restore(workspace: &Workspace, lab: &Lab) -> Result<()> {
 pub fn lost(workspace: &Workspace, lab: &Lab) -> Vec<String> {
     let kept = workspace.root.join(FOLDER).join(&lab.folder.name);
     let lost = |file: &String| {
-        // What cannot be read is not warned of.
+        // An unreadable file gets no warning.
         let given = files::read(&kept.join(file)).ok()?;
         let Some(own) = lab.read(file) else { return Some(lab.file(file)) };
         let merged = merge(&given, &own);

@@ -72,7 +72,7 @@ pub struct Study<'a> {
     pub runs: u32,
     /// The first seed.
     pub seed: u64,
-    /// What the experiment measures, and its bounds.
+    /// The experiment's measures, and their bounds.
     pub claims: &'a Claims,
     program: PathBuf,
     sweeps: Vec<Sweep>,

@@ -164,7 +164,7 @@ pub fn code(text: &str) -> Vec<(usize, char)> {
     found
 }
 
-/// What follows the comment, the string or the character that begins `text`; `None` when code begins it. `before` is the letter before the text.
+/// The text after the comment, the string or the character that begins `text`; `None` when code begins it. `before` is the letter before the text.
 fn after_no_code(text: &str, before: char) -> Option<&str> {
     let after = |from: usize, end: &str| skip(text, from).split_once(end).map_or("", |(_, rest)| rest);
     // An `r` that ends a name begins no string; one after a `b` or `c` prefix does.

@@ -18,7 +18,7 @@ pub(crate) struct DatagramSocket {
     injector: FaultInjector,
 }
 
-/// What the task of a transport of datagrams works with.
+/// The state of a datagram transport's task.
 pub(super) struct Post {
     pub socket: DatagramSocket,
     pub place: Place,

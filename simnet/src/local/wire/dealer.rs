@@ -1,4 +1,4 @@
-//! What a node reads from a ZeroMQ peer: only the traffic of another node, a DEALER whose messages have one frame, no longer than ours. Pure.
+//! Reads a ZeroMQ peer, and admits only the traffic of another node, a DEALER whose messages have one frame, no longer than ours. Pure.
 
 use super::frame;
 use super::zmtp::{self, Head, MORE, Part, Reader, ZmtpError};

@@ -39,18 +39,6 @@ impl Row {
     }
 }
 
-/// Reads the two worlds of `--compare`.
-pub fn worlds(text: &str) -> Result<[String; 2], String> {
-    match text.split_once(',') {
-        Some((predicts, measures))
-            if predicts != measures && ![predicts, measures].contains(&"") && !measures.contains(',') =>
-        {
-            Ok([predicts, measures].map(str::to_owned))
-        }
-        _ => Err(format!("expected two different worlds, such as sim,local; got `{text}`")),
-    }
-}
-
 /// Prints the measures of both worlds, and returns whether the bounds of `[hold]` hold.
 pub fn report(worlds: &[String; 2], points: &Points<'_>) -> Result<bool> {
     let &Study { args, workspace, lab, runs, seed, claims, .. } = points.study;

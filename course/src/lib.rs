@@ -1,7 +1,6 @@
 //! `cargo course`: the tool of the course. This file is the command line; each subcommand has a file of its own.
 
 mod book;
-mod cargo;
 mod compare;
 mod compiler;
 mod deploy;
@@ -11,26 +10,15 @@ mod given;
 mod graded;
 mod hints;
 mod installed;
-mod lab;
 mod labs;
 mod libtest;
-mod limits;
-mod markup;
-mod measures;
 mod merge;
 mod mistakes;
 mod next;
 mod next_failure;
 mod nodes;
-mod picture;
-mod program;
 mod progress;
 mod replay;
-mod run;
-mod running;
-mod seed;
-mod show;
-mod spacetime;
 mod standing;
 mod study;
 mod tasks;
@@ -39,9 +27,12 @@ mod test;
 mod times;
 mod topo;
 mod watch;
-mod workspace;
 
 use clap::{Parser, Subcommand};
+use course_run::{
+    cargo, ended, lab, limits, markup, measures, picture, program, run, running, seed, show, spacetime,
+    workspace,
+};
 use simnet::lab::result::{outcome, table, terminal};
 use simnet::text::warn;
 use std::process::ExitCode;
@@ -120,7 +111,10 @@ pub fn main() -> ExitCode {
         Command::Watch(args) => watch::run(&args, &workspace),
         Command::Next(args) => next::run(&args, &workspace),
         Command::Progress(args) => progress::run(&args, &workspace),
-        Command::Run(args) => run::run(&args, &workspace),
+        Command::Run(args) => match run::Request::read(&args, &workspace)? {
+            request if request.is_study() => study::run(&request),
+            request => run::once(request),
+        },
         Command::Topo(args) => topo::run(&args, &workspace),
         Command::Manifest(args) => deploy::run(&args, &workspace),
         Command::Merge(args) => merge::run(&args),
@@ -128,15 +122,4 @@ pub fn main() -> ExitCode {
         Command::Book(args) => book::run(&args, &workspace),
         Command::Teach(command) => command.run(&workspace),
     }))
-}
-
-/// The exit status of a command, and its error on the terminal.
-fn ended(done: anyhow::Result<u8>) -> ExitCode {
-    match done {
-        Ok(status) => ExitCode::from(status),
-        Err(error) => {
-            warn(format_args!("error: {error:#}"));
-            ExitCode::from(2)
-        }
-    }
 }

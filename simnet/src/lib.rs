@@ -87,59 +87,31 @@
 //! | `node/` | the interface of a lab: the process, its context, storage, randomness |
 //! | `text/` | files from users, lines on a terminal |
 
-pub mod campaign;
-#[cfg(feature = "checked")]
-pub mod checked;
-mod explain;
-#[cfg(feature = "handout")]
-pub mod handout;
-mod judge;
-#[cfg(feature = "lab")]
-pub mod lab;
-#[cfg(feature = "local")]
-pub mod local;
-mod network;
-mod node;
-#[cfg(feature = "async")]
-pub mod program;
-pub mod sim;
-pub mod text;
-pub mod topology;
-
-#[doc(inline)]
-pub use campaign::{Campaign, Trial};
-#[doc(hidden)]
-pub use campaign::{shard, shrink};
-pub use cluster::Cluster;
-pub use context::{Context, Effect, EffectOf};
-pub use delay::Delay;
-pub(crate) use explain::record;
-pub use explain::{diagram, page, trace};
-pub use fault::{Fault, Plan};
-pub use hash::TraceHash;
-pub use judge::{history, linearizability, monitor, report, rule, solo};
-pub(crate) use judge::{panics, patience, tally};
-pub use monitor::{Happening, Judgement, Marks, Monitor, Nodes, Violation};
-pub use network::{buffer, delay, experiment, fault, hub, swarm};
-pub use node::{Names, NodeId};
-pub(crate) use node::{cluster, context, hash, pairs, process, state_machine, time};
-pub use node::{parts, random, storage};
-pub use process::{Message, Observe, Process};
 #[cfg(feature = "async")]
 #[doc(no_inline)]
 pub use program::tokio;
-pub use random::{Chance, Random, RandomSource};
+#[cfg(feature = "async")]
 #[doc(inline)]
-pub use scenario::Scenario;
+pub use simnet_core::program;
 #[doc(inline)]
-pub use sim::Sim;
+pub use simnet_core::{
+    Campaign, Chance, Cluster, Context, Count, Delay, DiskFate, Effect, EffectOf, Fault, Happening,
+    Judgement, Marks, Message, Monitor, Names, NodeId, Nodes, Observe, Plan, Process, Random, RandomSource,
+    Scenario, Sim, Solo, StateMachine, Storage, Storm, Swarm, Tally, Time, TraceHash, Trial, Violation,
+    Weather, buffer, campaign, delay, diagram, experiment, fault, history, hub, linearizability, monitor,
+    page, parts, random, report, rule, sim, solo, storage, swarm, text, this_test, topology, trace,
+};
+#[cfg(feature = "checked")]
+#[doc(inline)]
+pub use simnet_core::{checked, renamed};
 #[doc(hidden)]
-pub use sim::{determinism, scenario};
-pub use solo::Solo;
-pub use state_machine::StateMachine;
-pub use storage::{DiskFate, Storage};
-pub use swarm::{Storm, Swarm, Weather};
-pub use tally::{Count, Tally};
-#[doc(hidden)]
-pub use text::nearest;
-pub use time::Time;
+pub use simnet_core::{determinism, nearest, scenario, shard, shrink};
+#[cfg(feature = "handout")]
+#[doc(inline)]
+pub use simnet_shell::handout;
+#[cfg(feature = "lab")]
+#[doc(inline)]
+pub use simnet_shell::lab;
+#[cfg(feature = "local")]
+#[doc(inline)]
+pub use simnet_shell::local;

@@ -4,19 +4,19 @@ mod cells;
 mod effect;
 mod plot;
 mod points;
-mod sweep;
 mod table;
 
 pub use points::{Middle, Point, Points};
-pub use sweep::{Sweep, toml_value};
 
 use crate::lab::Lab;
 use crate::program::{self, Ended, Run};
-use crate::run::{self, Args};
+use crate::run::{self, Args, Request};
 use crate::workspace::{Workspace, files};
 use crate::{compare, measures, outcome, terminal};
 use anyhow::{Result, bail};
 use cells::Cell;
+use course_run::study::MOST_RUNS;
+use course_run::sweep::{self, Sweep, WORLD};
 use simnet::lab::experiment::Claims;
 use simnet::report::wall_clock;
 use simnet::text::warn;
@@ -24,41 +24,7 @@ use std::fs;
 use std::io::stderr;
 use std::path::PathBuf;
 use std::time::Duration;
-use sweep::WORLD;
 use table::{HELD, Row};
-
-/// The most runs of one combination.
-const MOST_RUNS: u32 = 10_000;
-
-/// The flags of a study.
-#[derive(clap::Args)]
-pub struct Flags {
-    /// Run the experiment so often, with one seed after the other [default: `measure.runs` of the experiment, else 1]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MOST_RUNS)))]
-    runs: Option<u32>,
-    /// Give a key of the experiment, `world` or `transport` each of these values: `roles.members=3,5,7`. Several keys are combined
-    #[arg(long, value_name = "KEY=VALUES")]
-    sweep: Vec<Sweep>,
-    /// Keep each run as a row of this file. The same command goes on where it was stopped
-    #[arg(long, value_name = "FILE")]
-    csv: Option<PathBuf>,
-    /// Draw the medians with their spread, as SVG
-    #[arg(long, value_name = "FILE")]
-    plot: Option<PathBuf>,
-    /// The key at the plot's lower edge [default: the first of --sweep]; the others have a line for each value
-    #[arg(long, value_name = "KEY", requires = "plot")]
-    x: Option<String>,
-    /// The measure of the table and the plot [default: the first of `measure.only`, else the first latency]
-    #[arg(long, value_name = "NAME")]
-    pub measure: Option<String>,
-}
-
-impl Flags {
-    /// Whether one of them asks for a study.
-    pub fn is_asked(&self) -> bool {
-        self.runs.is_some() || !self.sweep.is_empty() || self.csv.is_some() || self.plot.is_some()
-    }
-}
 
 /// A study, ready to run.
 pub struct Study<'a> {
@@ -80,7 +46,11 @@ pub struct Study<'a> {
 }
 
 /// Runs the study, and reports it. The status is the worst of all runs; 1 when a bound of `[hold]` does not hold.
-pub fn run(args: &Args, workspace: &Workspace, lab: &Lab, seed: u64, claims: &Claims) -> Result<u8> {
+pub fn run(request: &Request) -> Result<u8> {
+    let &Request { args, workspace, ref lab, seed, ref claims, .. } = request;
+    if args.shows_one_run() {
+        bail!("--page, --svg and --links show one run, and this is a study of many: leave them out");
+    }
     let flags = &args.study;
     let runs = flags.runs.unwrap_or(claims.measure.runs);
     if !(1..=MOST_RUNS).contains(&runs) {

@@ -62,7 +62,8 @@ pub fn with_members(text: &str, members: &[String]) -> Result<String> {
     let mut after = before.clone();
     after.insert("workspace".to_owned(), Value::Table(fewer.clone()));
     // Cargo warns about a profile for an absent package. Profiles of foreign packages stay, since every workspace of the course has those packages.
-    let absent = self::members(&before).into_iter().filter(|old| members.iter().all(|member| member != old));
+    let is_copied = |old: &str| members.iter().any(|member| Path::new(old).starts_with(member));
+    let absent = self::members(&before).into_iter().filter(|old| !is_copied(old));
     let absent: Vec<String> = absent.map(package_of).collect();
     for profiled in after.get_mut("profile").into_iter().flat_map(profiled_packages) {
         remove(profiled, &|name, _| absent.iter().any(|package| package == name));
@@ -107,9 +108,9 @@ fn profiled_packages(profiles: &mut Value) -> impl Iterator<Item = &mut Table> {
     profiles.filter_map(|(_, profile)| profile.get_mut("package")?.as_table_mut())
 }
 
-/// The package in a member's folder: other than a lab's, it is called as the folder.
+/// The package in a member's folder: other than a lab's, it is called as the folder, `course-run` in `course/run`.
 fn package_of(member: &str) -> String {
-    Folder::read(Path::new(member)).map_or_else(|| member.to_owned(), |folder| folder.package())
+    Folder::read(Path::new(member)).map_or_else(|| member.replace('/', "-"), |folder| folder.package())
 }
 
 /// Removes the programs from a package: its library and its tests stay.

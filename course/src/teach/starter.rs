@@ -241,6 +241,13 @@ fn keep_students_half(tree: &mut Tree) {
             tree.insert(name.to_owned(), kept.to_owned().into());
         }
     }
+    // A student's first command needs the whole tool.
+    if let Ok(text) = tree::text(tree, ".cargo/config.toml") {
+        tree.insert(
+            ".cargo/config.toml".to_owned(),
+            text.replace("--package course-run", "--package course").into(),
+        );
+    }
 }
 
 /// Removes the solution, except the parts up to `solved`, and the wrong solutions of a lab from the tree.

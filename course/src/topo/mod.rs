@@ -2,18 +2,17 @@
 
 mod commands;
 mod middleware;
-mod picture;
 mod shape;
 
-use crate::outcome::Outcome;
 use crate::workspace::{Workspace, files};
 use crate::{lab, nodes, seed, show};
 use anyhow::{Context, Result, anyhow};
+use course_run::network::{self, Place, places};
 use middleware::Middleware;
 use shape::Shape;
 use simnet::delay::parse_us;
 use simnet::lab::experiment;
-use simnet::topology::{Graph, Link, Placed, Placement, Topology};
+use simnet::topology::{Graph, Link, Placement, Topology};
 use simnet::trace::Name;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
@@ -57,12 +56,6 @@ pub struct Args {
     out: PathBuf,
 }
 
-/// A node at its host.
-struct Place {
-    node: Name,
-    host: Name,
-}
-
 /// A controller's address, as `mn --controller remote` takes it.
 fn controller(text: &str) -> Result<String, String> {
     let wrong =
@@ -77,38 +70,11 @@ fn controller(text: &str) -> Result<String, String> {
 fn role(text: &str) -> Result<(String, Value), String> {
     let (name, value) = text.split_once('=').ok_or("a role must be NAME=VALUE, such as acceptors=5")?;
     // A value that is no number, list or truth value is text.
-    Ok((name.to_owned(), crate::study::toml_value(value).unwrap_or_else(|| value.into())))
+    Ok((name.to_owned(), course_run::sweep::toml_value(value).unwrap_or_else(|| value.into())))
 }
 
 /// An experiment that may take longer than this many microseconds needs a word, where time is real.
 const LONG_US: u64 = 300_000_000;
-/// More lines than these draw no network that a reader of a terminal can take in.
-const LINES: usize = 40;
-
-/// The network of a run, where its experiment has one: hosts with their nodes, and links with their delays and rates.
-pub fn drawn(file: &Path, outcome: &Outcome) -> Result<String> {
-    #[derive(Default, serde::Deserialize)]
-    #[serde(default)]
-    struct Network {
-        topology: Option<Topology>,
-        placement: Option<Placement>,
-    }
-    let Network { topology, placement } = experiment::read(file)?;
-    let names: Vec<Name> = outcome.nodes.iter().map(|name| Name::from(name.as_str())).collect();
-    let placed =
-        experiment::place(topology, placement, &names, outcome.seed).map_err(|error| anyhow!(error))?;
-    let Some(placed) = placed else { return Ok(String::new()) };
-    let lines = picture::lines(placed.graph(), &places(&placed));
-    if lines.len() > LINES {
-        let graph = placed.graph();
-        return Ok(format!("\nnetwork: {} hosts, {} switches\n", graph.hosts.len(), graph.switches.len()));
-    }
-    Ok(format!("\nnetwork\n  {}\n", lines.join("\n  ")))
-}
-
-fn places(placed: &Placed) -> Vec<Place> {
-    placed.nodes().map(|(node, host)| Place { node: node.clone(), host: host.clone() }).collect()
-}
 
 /// Writes the network's files, and prints how to use them.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
@@ -129,7 +95,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let folder = std::path::absolute(&args.out)?;
     let write = |name: &str, text: &str| files::write(&folder.join(name), text);
     let file = folder.join("experiment.toml");
-    let head = "# Written by `cargo course topo`. Every key of the network: simnet/src/topology/mod.rs";
+    let head = "# Written by `cargo course topo`. Every key of the network: simnet/core/src/topology/mod.rs";
     write("experiment.toml", &format!("{head}\n\n{}", toml::to_string(&experiment)?))?;
 
     let listed = lab.as_ref().map(|lab| nodes::list(workspace, lab, Some(&file))).transpose()?;
@@ -141,8 +107,8 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let graph = placed.graph();
     let places = places(&placed);
     write("network.json", &serde_json::to_string(graph)?)?;
-    write("network.dot", &picture::dot(graph, &places))?;
-    write("network.svg", &picture::svg(graph, &places))?;
+    write("network.dot", &network::dot(graph, &places))?;
+    write("network.svg", &network::svg(graph, &places))?;
     // At Mininet's prompt the files are named from the course's folder.
     let shown = folder.strip_prefix(&workspace.root).unwrap_or(&folder);
     let commands = match (&lab, &listed) {

@@ -272,8 +272,8 @@ fn everything_that_can_go_wrong() -> BTreeSet<String> {
     all.extend([Late::Never, Late::InOrder, Late::Shuffled].map(|way| late(way).to_owned()));
     let delays = [Delay::NONE, Delay::uniform(ms(1), ms(2)), Delay::exponential(ms(1))];
     all.extend(delays.map(|way| delay(way).to_owned()));
-    let hubs =
-        std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("src/network/hub.rs")).unwrap();
+    let hubs = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("core/src/network/hub.rs"))
+        .unwrap();
     let name = |line: &str| {
         let (_, name) = line.split_once(" Hub<M> for ")?;
         Some(format!("hub::{}", name.split(['<', ' ']).next()?))
@@ -330,7 +330,7 @@ fn each_wrong_simulator_names_the_tests_that_catch_it() {
         let path = entry.unwrap().path();
         let patch = std::fs::read_to_string(&path).unwrap();
         let (header, diff) = patch.split_once("\n\n").expect("a blank line before the diff");
-        assert!(diff.starts_with("diff --git a/simnet/src/"), "{path:?}: it changes the simulator");
+        assert!(diff.starts_with("diff --git a/simnet/core/src/"), "{path:?}: it changes the simulator");
         let (_, caught_by) = header.split_once("\nCaught-by:").expect("a line `Caught-by:`");
         for test in caught_by.split(',').map(str::trim) {
             assert!(tests.contains(test), "{path:?}: there is no test `{test}` in simnet/tests");
@@ -343,7 +343,8 @@ fn each_wrong_simulator_names_the_tests_that_catch_it() {
 #[test]
 fn the_table_names_for_everything_that_can_go_wrong_the_tests_that_show_it() {
     let table =
-        std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("src/network/faults.md")).unwrap();
+        std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("core/src/network/faults.md"))
+            .unwrap();
     let (rows, tests) = (rows(&table), tests());
     let listed: BTreeSet<String> =
         rows.iter().flat_map(|cells| in_backticks(cells[0])).map(str::to_owned).collect();

@@ -41,7 +41,7 @@ pub fn check(linter: &mut Linter, folder: &str) -> Result<()> {
             }
         }
         let first = text.lines().next().unwrap_or_default();
-        let in_source = path.starts_with(&format!("{folder}/src/"));
+        let in_source = path.contains("/src/");
         if in_source && !first.starts_with("//!") && !first.contains("@generated") {
             file.at_line(
                 1,

@@ -1,0 +1,33 @@
+//! The base of `cargo course`: it finds a lab, builds it, runs it once and draws the run. The package `course` builds all other commands on it.
+
+pub mod cargo;
+pub mod lab;
+pub mod limits;
+pub mod markup;
+pub mod measures;
+pub mod network;
+pub mod picture;
+pub mod program;
+pub mod run;
+pub mod running;
+pub mod seed;
+pub mod show;
+pub mod spacetime;
+pub mod study;
+pub mod sweep;
+pub mod workspace;
+
+use simnet::lab::result::{outcome, table, terminal};
+use simnet::text::warn;
+use std::process::ExitCode;
+
+/// The exit status of a command, and its error on the terminal.
+pub fn ended(done: anyhow::Result<u8>) -> ExitCode {
+    match done {
+        Ok(status) => ExitCode::from(status),
+        Err(error) => {
+            warn(format_args!("error: {error:#}"));
+            ExitCode::from(2)
+        }
+    }
+}

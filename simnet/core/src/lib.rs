@@ -1,0 +1,59 @@
+//! The floors of `simnet` that compute, from `text/` to `checked/`. Use them through `simnet`, whose docs describe the whole.
+//!
+//! Items that are hidden from the docs are public for `simnet-shell` or for a macro, and may change.
+
+pub mod campaign;
+#[cfg(feature = "checked")]
+pub mod checked;
+mod explain;
+mod judge;
+mod network;
+mod node;
+#[cfg(feature = "async")]
+pub mod program;
+pub mod sim;
+pub mod text;
+pub mod topology;
+
+#[doc(inline)]
+pub use campaign::{Campaign, Trial};
+#[doc(hidden)]
+pub use campaign::{shard, shrink};
+pub use cluster::Cluster;
+pub use context::{Context, Effect, EffectOf};
+pub use delay::Delay;
+#[doc(hidden)]
+pub use explain::record;
+pub use explain::{diagram, page, trace};
+pub use fault::{Fault, Plan};
+pub use hash::TraceHash;
+#[doc(hidden)]
+pub use judge::panics;
+pub use judge::{history, linearizability, monitor, report, rule, solo};
+pub(crate) use judge::{patience, tally};
+pub use monitor::{Happening, Judgement, Marks, Monitor, Nodes, Violation};
+pub use network::{buffer, delay, experiment, fault, hub, swarm};
+#[doc(hidden)]
+pub use node::{Name, cluster, context, process, time};
+pub use node::{Names, NodeId};
+pub(crate) use node::{hash, pairs, state_machine};
+pub use node::{parts, random, storage};
+pub use process::{Message, Observe, Process};
+#[cfg(feature = "async")]
+#[doc(no_inline)]
+pub use program::tokio;
+pub use random::{Chance, Random, RandomSource};
+#[doc(inline)]
+pub use scenario::Scenario;
+#[doc(inline)]
+pub use sim::Sim;
+#[doc(hidden)]
+pub use sim::{determinism, scenario};
+pub use solo::Solo;
+pub use state_machine::StateMachine;
+pub use storage::{DiskFate, Storage};
+pub use swarm::{Storm, Swarm, Weather};
+pub use tally::{Count, Tally};
+#[doc(hidden)]
+pub use text::nearest;
+pub use time::Time;

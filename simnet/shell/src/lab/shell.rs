@@ -1,0 +1,157 @@
+//! A lab's program: the shared commands over its protocols, beside the lab's own.
+
+use super::episode::Episode;
+use super::roles::{Roles, erased};
+use super::setup::Setup;
+use super::{check, experiment, node, nodes, run, simulate};
+use crate::local::transport::TransportKind;
+use anyhow::Context;
+use clap::builder::{PossibleValue, PossibleValuesParser};
+use clap::{Arg, ArgMatches, Command, FromArgMatches, Subcommand, value_parser};
+use serde_json::Value;
+use simnet_core::campaign::Trial;
+use simnet_core::report::{WRONG_USE, complain};
+use simnet_core::sim::Run;
+use simnet_core::swarm::Weather;
+use std::path::Path;
+use std::process::ExitCode;
+
+/// The program of a lab, before it runs.
+pub struct Shell {
+    pub(super) lab: &'static str,
+    pub(super) name: &'static str,
+    pub(super) about: &'static str,
+    pub(super) protocols: Vec<Protocol>,
+}
+
+/// One protocol, with its type erased.
+pub(super) struct Protocol {
+    pub name: &'static str,
+    aliases: &'static [&'static str],
+    pub transport: TransportKind,
+    pub storm_test: &'static str,
+    pub weather: fn() -> Weather,
+    pub small: fn() -> Box<dyn Roles>,
+    /// The roles of an experiment file, or the default ones.
+    pub read: fn(Option<&Path>) -> anyhow::Result<Box<dyn Roles>>,
+    pub from_json: fn(&Value) -> serde_json::Result<Box<dyn Roles>>,
+    /// The storm of a seed, and the calm after it.
+    pub storm: fn(&Trial) -> Box<dyn Run>,
+}
+
+/// The commands that all labs have.
+#[derive(Subcommand)]
+#[allow(clippy::large_enum_variant, reason = "there is one, on the command line")]
+enum Shared {
+    /// Run one experiment in one world, and report what happened
+    Run(run::Arguments),
+    /// Run many seeds: storms of every kind, then a calm in which the goal must be reached
+    Simulate(simulate::Arguments),
+    /// Explore every schedule of a small cluster, up to stated bounds
+    Check(check::Arguments),
+    /// Run one node of a cluster that is spread over terminals, containers or machines
+    Node(node::Arguments),
+    /// List the nodes of an experiment, and what a cluster must give each
+    Nodes(nodes::Arguments),
+}
+
+/// For labs without commands of their own.
+#[derive(Subcommand)]
+pub enum NoCommands {}
+
+impl Shell {
+    /// The program `name` of the lab in the folder `lab`.
+    pub fn new(lab: &'static str, name: &'static str, about: &'static str) -> Self {
+        Shell { lab, name, about, protocols: Vec::new() }
+    }
+
+    /// Adds a protocol. The first is the default.
+    #[must_use]
+    pub fn protocol<S: Setup>(mut self) -> Self {
+        self.protocols.push(Protocol {
+            name: S::PROTOCOL,
+            aliases: S::ALIASES,
+            transport: S::TRANSPORT,
+            storm_test: S::STORM_TEST,
+            weather: S::weather,
+            small: || erased(S::small()),
+            read: |path| path.map_or_else(|| Ok(S::default()), experiment::roles).map(erased),
+            from_json: |json| S::deserialize(json).map(erased),
+            storm: |trial| Box::new(Episode::<S>::draw(trial.seed).survive_and_reach_the_goal(trial)),
+        });
+        self
+    }
+
+    /// Reads the command line and runs its command. `own` handles the commands that only this lab has; one with the name of a shared command replaces
+    /// it.
+    ///
+    /// # Panics
+    /// When the program has no protocol.
+    pub fn main<C: Subcommand>(self, own: impl FnOnce(C) -> anyhow::Result<ExitCode>) -> ExitCode {
+        let matches = self.command(C::has_subcommand, C::augment_subcommands).get_matches();
+        let done = if matches.subcommand_name().is_some_and(C::has_subcommand) {
+            C::from_arg_matches(&matches).map_err(anyhow::Error::from).and_then(own)
+        } else {
+            self.shared(&matches)
+        };
+        done.unwrap_or_else(|error| {
+            complain(format_args!("{error:#}"));
+            ExitCode::from(WRONG_USE)
+        })
+    }
+
+    fn command(&self, is_own: fn(&str) -> bool, add_own: fn(Command) -> Command) -> Command {
+        let command = Command::new(self.name).version(env!("CARGO_PKG_VERSION"));
+        let command = command.subcommand_required(true).arg_required_else_help(true);
+        let shared = Shared::augment_subcommands(Command::new(self.name));
+        let shared = shared.get_subcommands().filter(|shared| !is_own(shared.get_name()));
+        let several = self.protocols.len() > 1;
+        let names = self
+            .protocols
+            .iter()
+            .map(|protocol| PossibleValue::new(protocol.name).aliases(protocol.aliases.iter().copied()));
+        let names = PossibleValuesParser::new(names);
+        let shared = shared.cloned().map(|shared| {
+            let shared = if shared.get_name() == "check" { self.with_numbers(shared) } else { shared };
+            shared.mut_arg("protocol", |protocol| protocol.value_parser(names.clone()).hide(!several))
+        });
+        // The doc comment of the lab's commands would replace the program's own description.
+        add_own(command.subcommands(shared)).about(self.about).long_about(None)
+    }
+
+    /// `check` with a flag for each number of the small clusters.
+    fn with_numbers(&self, check: Command) -> Command {
+        let numbers = self.protocols.iter().flat_map(check::numbers);
+        numbers.fold(check, |check, (name, number)| {
+            let flag = name.replace('_', "-");
+            if check.get_arguments().any(|known| known.get_long() == Some(&flag)) {
+                return check;
+            }
+            let help = format!("Change `{name}` of the small cluster [default: {number}]");
+            // clap keeps names that live as long as the program.
+            let (name, flag): (&str, &str) = (name.leak(), flag.leak());
+            check.arg(Arg::new(name).long(flag).help(help).value_name("N").value_parser(value_parser!(u64)))
+        })
+    }
+
+    fn shared(&self, matches: &ArgMatches) -> anyhow::Result<ExitCode> {
+        let (_, flags) = matches.subcommand().expect("clap asks for a command");
+        match &Shared::from_arg_matches(matches)? {
+            Shared::Run(arguments) => run::run(self, arguments),
+            Shared::Simulate(arguments) => simulate::simulate(self, arguments),
+            Shared::Check(arguments) => check::check(self, arguments, flags),
+            Shared::Node(arguments) => node::node(self, arguments),
+            Shared::Nodes(arguments) => nodes::nodes(self, arguments),
+        }
+    }
+
+    /// The protocol of this name; the first where there is no name.
+    pub(super) fn find(&self, name: Option<&str>) -> anyhow::Result<&Protocol> {
+        let Some(name) = name else { return Ok(&self.protocols[0]) };
+        let found = self.protocols.iter().find(|known| known.name == name || known.aliases.contains(&name));
+        found.with_context(|| {
+            let known: Vec<&str> = self.protocols.iter().map(|protocol| protocol.name).collect();
+            format!("protocol must be one of: {}, got `{name}`", known.join(" "))
+        })
+    }
+}

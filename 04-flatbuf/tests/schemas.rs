@@ -149,8 +149,13 @@ fn chain(length: usize, name: impl Fn(usize) -> String) -> Schema {
 
 #[test]
 fn a_deep_schema_is_compared_however_deep_it_is() {
-    let (old, new) = (chain(100_000, |at| format!("Old{at}")), chain(100_000, |at| format!("New{at}")));
+    let old = chain(100_000, |at| format!("Old{at}"));
     expect("a schema may follow itself", 0, changes(&old, &old).len());
+}
+
+#[test]
+fn a_deep_schema_has_a_note_for_each_renamed_table() {
+    let (old, new) = (chain(100_000, |at| format!("Old{at}")), chain(100_000, |at| format!("New{at}")));
     let found = changes(&old, &new);
     expect_that(
         "each table has another name, and nothing breaks",

@@ -70,22 +70,23 @@
 //!
 //! # Folders
 //!
-//! A folder imports only from those below it in this table.
+//! This crate gathers two: `core/` computes, and `shell/` waits for sockets, files and other programs. Cargo builds them side by side, and the
+//! course's own repository leaves the shell unoptimized. A folder imports only from those below it in this table.
 //!
-//! | folder of `src/` | contents |
+//! | folder | contents |
 //! |---|---|
-//! | `lab/` | the program that all labs share: flags, experiments, reports |
-//! | `local/` | the world of real processes, also in containers and on hosts of Mininet |
-//! | `checked/` | the world that explores every schedule |
-//! | `program/` | ordinary async programs as processes |
-//! | `campaign/` | one test under many seeds, and the shortest schedule that breaks a rule |
-//! | `sim/` | the simulated world, and schedules as text |
-//! | `topology/` | hosts, switches and links |
-//! | `network/` | the path of a message between two nodes, and all faults |
-//! | `explain/` | traces, and pictures of them |
-//! | `judge/` | rules watched from outside, clients' histories, counters, reports |
-//! | `node/` | the interface of a lab: the process, its context, storage, randomness |
-//! | `text/` | files from users, lines on a terminal |
+//! | `shell/src/lab/` | the program that all labs share: flags, experiments, reports |
+//! | `shell/src/local/` | the world of real processes, also in containers and on hosts of Mininet |
+//! | `core/src/checked/` | the world that explores every schedule |
+//! | `core/src/program/` | ordinary async programs as processes |
+//! | `core/src/campaign/` | one test under many seeds, and the shortest schedule that breaks a rule |
+//! | `core/src/sim/` | the simulated world, and schedules as text |
+//! | `core/src/topology/` | hosts, switches and links |
+//! | `core/src/network/` | the path of a message between two nodes, and all faults |
+//! | `core/src/explain/` | traces, and pictures of them |
+//! | `core/src/judge/` | rules watched from outside, clients' histories, counters, reports |
+//! | `core/src/node/` | the interface of a lab: the process, its context, storage, randomness |
+//! | `core/src/text/` | files from users, lines on a terminal |
 
 #[cfg(feature = "async")]
 #[doc(no_inline)]

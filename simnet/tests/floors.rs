@@ -1,4 +1,4 @@
-//! The floors of `src/`: a folder imports only from those below it, in the order of the table in the docs of `lib.rs`.
+//! The floors of the sources: a folder imports only from those below it, in the order of the table in the docs of `src/lib.rs`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -39,16 +39,15 @@ fn sources(folder: &Path, found: &mut Vec<PathBuf>) {
     }
 }
 
-/// The imports of a folder in `of` from a higher one, where the paths of all begin with `root`. The file `table` lists the folders.
-fn upward_imports(of: &str, table: &str, root: &str) -> Vec<String> {
+/// The imports of a folder in `of` from a higher one, where the paths of all begin with `root`. Its file `top` re-exports names, and `floors` lists its folders.
+fn upward_imports(of: &str, top: &str, floors: &[&str], root: &str) -> Vec<String> {
     let of = Path::new(env!("CARGO_MANIFEST_DIR")).join(of);
-    let docs = fs::read_to_string(of.join(table)).expect("the file with the table");
-    let reexports = code(&of.join(table));
-    let (floors, origins) = (floors(&docs), origins(&reexports));
-    assert!(floors.len() > 5, "the table lists {floors:?}");
+    let reexports = code(&of.join(top));
+    let origins = origins(&reexports);
+    assert!(floors.len() > 1, "the table lists {floors:?}");
     let height = |name: &str| floors.iter().rev().position(|floor| *floor == name);
     let mut upward = Vec::new();
-    for floor in &floors {
+    for floor in floors {
         let mut files = Vec::new();
         sources(&of.join(floor), &mut files);
         assert!(!files.is_empty(), "{floor} has no file");
@@ -74,7 +73,13 @@ fn upward_imports(of: &str, table: &str, root: &str) -> Vec<String> {
 
 #[test]
 fn a_folder_imports_only_from_those_below_it() {
-    let mut upward = upward_imports("src", "lib.rs", "crate::");
-    upward.extend(upward_imports("src/local", "mod.rs", "crate::local::"));
+    let local = floors(include_str!("../shell/src/local/mod.rs"));
+    let mut upward = upward_imports("shell/src/local", "mod.rs", &local, "crate::local::");
+    // Cargo keeps the core from importing the shell.
+    for of in ["core/src/", "shell/src/"] {
+        let all = floors(include_str!("../src/lib.rs"));
+        let own: Vec<&str> = all.iter().filter_map(|folder| folder.strip_prefix(of)).collect();
+        upward.extend(upward_imports(of, "lib.rs", &own, "crate::"));
+    }
     assert!(upward.is_empty(), "imports of a higher folder:\n{}", upward.join("\n"));
 }

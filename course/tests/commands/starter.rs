@@ -102,14 +102,17 @@ fn ignored_result_is_warned_of_in_a_starter() {
 }
 
 #[test]
-fn first_build_shows_how_far_it_is() {
+fn first_command_in_a_starter_builds_the_whole_tool_and_shows_how_far_it_is() {
     let course = Fixture::new();
     course.write(".cargo/config.toml", include_str!("../../../.cargo/config.toml"));
+    let place = tempfile::tempdir().unwrap();
+    let out = place.path().join("my-labs");
+    course.course(&["starter", out.to_str().unwrap()]).expect(0, &[]);
     let mut cargo = std::process::Command::new(env!("CARGO"));
-    let cargo = cargo.current_dir(course.root()).args(["course", "labs"]).env("CARGO_NET_OFFLINE", "true");
+    let cargo = cargo.current_dir(out).args(["course", "labs"]).env("CARGO_NET_OFFLINE", "true");
     let said = cargo.env_remove("CARGO_TARGET_DIR").output().unwrap();
     let said = String::from_utf8_lossy(&said.stderr);
-    assert!(said.contains("Compiling course"), "{said}");
+    assert!(said.contains("Compiling course v"), "{said}");
 }
 
 #[test]

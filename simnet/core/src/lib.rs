@@ -34,7 +34,7 @@ pub(crate) use judge::{patience, tally};
 pub use monitor::{Happening, Judgement, Marks, Monitor, Nodes, Violation};
 pub use network::{buffer, delay, experiment, fault, hub, swarm};
 #[doc(hidden)]
-pub use node::{Name, cluster, context, process, time};
+pub use node::{Name, checksum, cluster, context, process, time};
 pub use node::{Names, NodeId};
 pub(crate) use node::{hash, pairs, state_machine};
 pub use node::{parts, random, storage};

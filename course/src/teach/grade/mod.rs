@@ -5,6 +5,8 @@ pub mod class;
 mod compile;
 mod confine;
 mod dropped_functions;
+#[cfg(target_os = "linux")]
+mod family;
 mod grader;
 mod harness;
 mod marks;

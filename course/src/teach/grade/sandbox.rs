@@ -8,6 +8,7 @@
 //! program's file system, and the outer one ends any processes that the program leaves behind.
 
 use super::confine::{Confined, End, INNER, Isolation, Limits, Mount, OUTER, PROBE, Report, report_path};
+use super::family::Family;
 use crate::limits::Clock;
 use crate::teach::tree;
 use crate::workspace::files;
@@ -158,6 +159,7 @@ fn watch(first: u32, limits: &Limits) -> Result<Option<End>> {
     let pid = Pid::from_raw(i32::try_from(first)?).context("a process has a number")?;
     let handle = pidfd_open(pid, PidfdFlags::empty())?;
     let page = page_size();
+    let mut family = Family::of(first);
     let mut between = Duration::from_millis(10);
     loop {
         let timeout = Timespec { tv_sec: 0, tv_nsec: i64::from(between.subsec_nanos()) };
@@ -169,7 +171,7 @@ fn watch(first: u32, limits: &Limits) -> Result<Option<End>> {
         if clock.elapsed().as_millis() >= u128::from(limits.wall_ms) {
             return Ok(Some(End::OutOfTime));
         }
-        let tree = tree_of(first);
+        let tree = family.now();
         if tree.iter().map(|process| process.resident).sum::<u64>() * page / (1 << 20) > limits.memory_mb {
             return Ok(Some(End::OutOfMemory));
         }
@@ -183,42 +185,6 @@ fn watch(first: u32, limits: &Limits) -> Result<Option<End>> {
 /// Linux reports processor time in hundredths of a second.
 const TICK_MS: u64 = 10;
 
-/// A process, as `/proc` shows it.
-struct Process {
-    pid: u32,
-    parent: u32,
-    /// Its own time, and that of children that were waited for.
-    ticks: u64,
-    /// Its pages in memory.
-    resident: u64,
-}
-
-/// A process and all below it. The outer process still sees this machine's `/proc`.
-fn tree_of(first: u32) -> Vec<Process> {
-    let mut others = Vec::new();
-    for entry in fs::read_dir("/proc").into_iter().flatten().flatten() {
-        let Some(pid) = entry.file_name().to_str().and_then(|name| name.parse::<u32>().ok()) else {
-            continue;
-        };
-        let Ok(stat) = fs::read_to_string(entry.path().join("stat")) else { continue };
-        // The name, in parentheses, may hold anything.
-        let Some((_, rest)) = stat.rsplit_once(") ") else { continue };
-        let fields: Vec<u64> = rest.split(' ').map(|field| field.trim().parse().unwrap_or(0)).collect();
-        if fields.len() > 21 {
-            let parent = u32::try_from(fields[1]).unwrap_or(0);
-            let ticks = fields[11..=14].iter().sum();
-            others.push(Process { pid, parent, ticks, resident: fields[21] });
-        }
-    }
-    let mut tree: Vec<Process> = others.extract_if(.., |process| process.pid == first).collect();
-    let mut at = 0;
-    while let Some(parent) = tree.get(at).map(|process| process.pid) {
-        at += 1;
-        tree.extend(others.extract_if(.., |process| process.parent == parent));
-    }
-    tree
-}
-
 /// Ends all processes below this one, and returns when they are gone.
 fn end_all_below() -> Result<()> {
     let own = std::process::id();
@@ -226,7 +192,7 @@ fn end_all_below() -> Result<()> {
         // A process that ends leaves its own children to this process.
         while matches!(wait(WaitOptions::NOHANG), Ok(Some(_))) {}
         let below: Vec<u32> =
-            tree_of(own).iter().map(|process| process.pid).filter(|pid| *pid != own).collect();
+            Family::of(own).now().iter().map(|process| process.pid).filter(|pid| *pid != own).collect();
         if below.is_empty() {
             return Ok(());
         }

@@ -1,5 +1,6 @@
 //! The interface of a lab: the process, its context, its storage, its randomness.
 
+pub mod checksum;
 pub mod cluster;
 pub mod context;
 pub mod hash;

@@ -29,7 +29,6 @@ mod wire;
 
 #[doc(inline)]
 pub use clients::gateway;
-pub(crate) use disk::checksum;
 pub use process::{alone, child, embedded, engine, node, peers, stop};
 pub use record::{recording, replay};
 pub use run::{live_run, world};

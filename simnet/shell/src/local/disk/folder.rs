@@ -1,8 +1,8 @@
 //! A [`Medium`] on the file system: the folder of one node, locked against a second process.
 
-use super::checksum::crc32c;
 use super::growing::{Growing, whole, write_at};
 use super::medium::Medium;
+use simnet_core::checksum::crc32c;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::hash::{BuildHasher, RandomState};
 use std::io;

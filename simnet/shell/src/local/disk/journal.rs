@@ -51,8 +51,8 @@
 //! The record [`OWNER`] names the journal's [`Owner`]. It is a record like those of the process, which never sees it. A journal without it gets it when
 //! a node opens it.
 
-use super::checksum::{Pieces, crc32c};
 use serde::{Deserialize, Serialize};
+use simnet_core::checksum::{Pieces, crc32c};
 use simnet_core::storage::Write;
 
 /// The version of the format that this code writes, and the only one it reads.

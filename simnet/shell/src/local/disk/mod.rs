@@ -3,11 +3,10 @@
 //! | file | idea |
 //! |---|---|
 //! | [`storage`] | writes a node's records to its disk, and reads them at the next start |
-//! | [`journal`], `checksum` | the bytes of the file, and how damage is noticed |
+//! | [`journal`] | the bytes of the file, and how damage is noticed |
 //! | [`medium`] | the operations that storage needs of a file system |
 //! | [`folder`], `growing` | these operations on a folder of this machine |
 
-pub(crate) mod checksum;
 pub mod folder;
 mod growing;
 pub mod journal;

@@ -28,9 +28,9 @@
 //! assert_eq!(decoder.next(), Ok(Some(Frame::Letter(letter))));
 //! ```
 
-use crate::local::checksum::crc32c;
 use serde::{Deserialize, Serialize};
 use simnet_core::NodeId;
+use simnet_core::checksum::crc32c;
 
 /// The version of the format that this code writes, and the only one it reads.
 pub const VERSION: u8 = 1;

@@ -14,8 +14,8 @@
 //!
 //! All numbers are little-endian.
 
-use crate::local::checksum::crc32c;
 use simnet_core::NodeId;
+use simnet_core::checksum::crc32c;
 
 /// The version of the format that this code writes, and the only one it reads.
 pub const VERSION: u8 = 1;

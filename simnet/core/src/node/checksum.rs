@@ -4,7 +4,7 @@
 const POLYNOMIAL: u32 = 0x82F6_3B78;
 
 /// `TABLES[n][byte]` is the remainder of `byte` with `n` zeros behind it: eight bytes are taken at once.
-const TABLES: [[u32; 256]; 8] = tables();
+static TABLES: [[u32; 256]; 8] = tables();
 
 const fn tables() -> [[u32; 256]; 8] {
     let mut tables = [[0; 256]; 8];
@@ -31,7 +31,7 @@ const fn times_x(crc: u32) -> u32 {
 }
 
 /// The checksum of `parts`, one after the other.
-pub(crate) fn crc32c(parts: &[&[u8]]) -> u32 {
+pub fn crc32c(parts: &[&[u8]]) -> u32 {
     parts.iter().fold(0, |checksum, part| more(checksum, part))
 }
 
@@ -86,7 +86,7 @@ const SQUARES: [u32; 64] = {
 /// A checksum is a remainder of polynomials: that of a piece is the difference of those of two beginnings, the shorter one multiplied by the power
 /// of x that stands for the piece's length.
 #[derive(Debug)]
-pub(super) struct Pieces<'a> {
+pub struct Pieces<'a> {
     bytes: &'a [u8],
     /// The checksums of each beginning whose length is a multiple of [`STEP`], as far as they were asked for.
     beginnings: Vec<u32>,
@@ -96,7 +96,8 @@ pub(super) struct Pieces<'a> {
 const STEP: usize = 128;
 
 impl<'a> Pieces<'a> {
-    pub(super) fn of(bytes: &'a [u8]) -> Self {
+    /// Those of `bytes`; none is computed yet.
+    pub fn of(bytes: &'a [u8]) -> Self {
         Pieces { bytes, beginnings: vec![0] }
     }
 
@@ -110,7 +111,7 @@ impl<'a> Pieces<'a> {
     }
 
     /// The checksum of some bytes with the piece `from..end` behind them, from theirs.
-    pub(super) fn behind(&mut self, checksum: u32, from: usize, end: usize) -> u32 {
+    pub fn behind(&mut self, checksum: u32, from: usize, end: usize) -> u32 {
         if end - from <= STEP {
             return more(checksum, &self.bytes[from..end]);
         }

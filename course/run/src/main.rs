@@ -1,5 +1,5 @@
-//! `cargo course` in the course's own repository. It carries out a single run itself, and passes every other command to the whole tool: so the
-//! first run of a clone waits neither for the whole tool nor for its crates. A starter calls the whole tool at once.
+//! `cargo course` in the course's own repository. It runs a lab's default experiment itself, and passes every other command to the whole tool: so
+//! the first run of a clone waits neither for the whole tool nor for its crates. A starter calls the whole tool at once.
 
 use anyhow::{Context, Result};
 use clap::Parser;
@@ -23,6 +23,10 @@ fn main() -> ExitCode {
 /// Runs a lab once, if the command line asks for that. The whole tool prints all help, and explains all wrong use.
 fn single_run() -> Option<Result<u8>> {
     let Known::Run(args) = Known::try_parse().ok()?;
+    // An experiment file may be a pipe, which the whole tool could not read again.
+    if args.experiment.is_some() {
+        return None;
+    }
     let workspace = Workspace::find().ok()?;
     let request = Request::read(&args, &workspace).ok()?;
     (!request.is_study()).then(|| run::once(request))

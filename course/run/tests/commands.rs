@@ -30,13 +30,14 @@ fn single_run_starts_the_labs_program_without_the_whole_tool() {
 
 #[test]
 fn other_commands_reach_the_whole_tool_as_typed() {
-    let commands: [&[&str]; 8] = [
+    let commands: [&[&str]; 9] = [
         &[],
         &["--help"],
         &["starter", "../my labs", "--lab", "07"],
         &["run", "--help"],
         &["run", "07", "--sed", "8"],
         &["run", "no-such-lab"],
+        &["run", "07", "--experiment", "/dev/stdin"],
         &["run", "07", "--runs", "3"],
         &["run", "07", "--compare", "sim,local"],
     ];

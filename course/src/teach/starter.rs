@@ -36,8 +36,9 @@ pub struct Args {
 }
 
 /// The paths of the framework and the tool that a starter lacks.
-const OF_INSTRUCTORS: [&str; 7] = [
+const OF_INSTRUCTORS: [&str; 8] = [
     "course/TEACHING.md",
+    "course/run/tests/",
     "course/src/teach/",
     "course/tests/",
     "simnet/benches/",

@@ -207,6 +207,14 @@ fn packages_names_and_handouts() {
         &["course/Cargo.toml:7\n  read      the dependency `lab-counter`"],
     );
     finds(
+        |c| {
+            c.replace("Cargo.toml", "\"peers\"]", "\"peers\", \"simnet/core\"]");
+            let manifest = "[package]\nname = \"simnet-core\"\n[dependencies]\nlab-counter = \"0.1\"\n";
+            c.write("simnet/core/Cargo.toml", manifest);
+        },
+        &["simnet/core/Cargo.toml:4\n  read      the dependency `lab-counter`"],
+    );
+    finds(
         |c| c.write("01-counter/src/utils.rs", "//! x\n"),
         &["01-counter/src/utils.rs:1\n  read      the name `utils`"],
     );

@@ -77,7 +77,15 @@ fn starter_of_this_course_has_nothing_of_the_instructors_half() {
     whole(&out, &mut text);
     let paths: Vec<&str> = text.lines().filter_map(|line| line.strip_prefix(out.to_str()?)).collect();
     assert!(paths.contains(&"/course/src/teach.rs") && paths.contains(&"/simnet/src/lib.rs"), "{paths:?}");
-    for folder in ["/bugs", "/mutants", "/src/teach/", "/course/tests", "/course/TEACHING", "/simnet/tests"] {
+    for folder in [
+        "/bugs",
+        "/mutants",
+        "/src/teach/",
+        "/course/tests",
+        "/run/tests",
+        "/course/TEACHING",
+        "/simnet/tests",
+    ] {
         assert!(!paths.iter().any(|path| path.contains(folder)), "the starter has {folder}");
     }
     for patch in fs::read_dir(course.join("07-paxos/bugs")).unwrap() {

@@ -23,6 +23,11 @@ pub fn check(linter: &mut Linter, folders: &[Folder]) -> Result<()> {
     let simnet = || BTreeSet::from(["simnet".to_owned()]);
     imports(linter, "simnet", &BTreeSet::new(), &ours)?;
     imports(linter, "course", &simnet(), &ours)?;
+    let framework = ours.iter().filter(|name| name.starts_with("simnet")).cloned().collect();
+    for part in members.iter().filter(|member| member.starts_with("simnet/") || member.starts_with("course/"))
+    {
+        imports(linter, part, &framework, &ours)?;
+    }
     for folder in folders {
         if !members.contains(&folder.name.as_str()) {
             let read = format!("members without \"{}\"", folder.name);

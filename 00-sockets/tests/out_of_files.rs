@@ -34,6 +34,9 @@ fn a_server_that_is_out_of_files_serves_the_clients_it_has() {
         let first_address = first.local_addr().unwrap();
         asks.set(first).unwrap();
         assert_eq!(next(), Event::Accepted(first_address));
+        // The server asks for another connection at once, and a call that is under way has its file already. An answer shows that it has returned.
+        asks.get().unwrap().write_all(&request(4)).unwrap();
+        assert_eq!(next(), Event::Answered(first_address));
 
         let second = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
         let before = getrlimit(Resource::Nofile);

@@ -36,7 +36,7 @@ fn single_run() -> Option<Result<u8>> {
 fn whole_tool() -> Result<u8> {
     let manifest = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name("Cargo.toml");
     let program = format!("course{}", env::consts::EXE_SUFFIX);
-    // Only the first build is long enough to need cargo's progress.
+    // Cargo shows its progress in the first build only: later it would add two lines to every command.
     let is_built = env::current_exe()?.with_file_name(program).exists();
     let mut command = Command::new(cargo::program());
     command.arg("run").args(is_built.then_some("--quiet")).arg("--manifest-path").arg(manifest);

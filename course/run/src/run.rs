@@ -84,7 +84,7 @@ impl Args {
 /// The default seed of a run.
 pub const SEED: u64 = 7;
 
-/// What a command line asks for, with its experiment file read.
+/// A command line of `run`, with its lab found and its experiment file read.
 pub struct Request<'a> {
     /// The command line.
     pub args: &'a Args,

@@ -67,9 +67,9 @@ pub struct RunReport<'a> {
 
 /// A run of real processes that was run again under the monitors: `local::Replay`, which lies on a higher floor.
 pub trait LiveReplay<'a> {
-    /// What was to be played: `local::LiveRun`.
+    /// The plan of the run: `local::LiveRun`.
     type Run;
-    /// What came of it: `local::Played`.
+    /// The result of the run: `local::Played`.
     type Played;
 
     /// The world's part of the report.

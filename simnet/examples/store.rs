@@ -30,6 +30,12 @@ struct Store {
     syncs: bool,
 }
 
+/// Parses a line of the log into a key and its value.
+fn parse_log_line(line: &str) -> Option<(String, u64)> {
+    let (name, number) = line.split_once(' ')?;
+    Some((name.to_owned(), number.parse().ok()?))
+}
+
 async fn serve(listener: TcpListener, path: String, syncs: bool) -> io::Result<()> {
     let mut log = OpenOptions::new().read(true).append(true).create(true).open(path).await?;
     let mut text = String::new();
@@ -37,10 +43,8 @@ async fn serve(listener: TcpListener, path: String, syncs: bool) -> io::Result<(
     // Discard the last line if a crash left it incomplete.
     text.truncate(text.rfind('\n').map_or(0, |end| end + 1));
     log.set_len(text.len() as u64).await?;
-    let line = |line: &str| {
-        line.split_once(' ').and_then(|(name, number)| Some((name.to_owned(), number.parse().ok()?)))
-    };
-    let store = Store { numbers: text.lines().filter_map(line).collect(), log, syncs };
+    let store = Store { numbers: text.lines().filter_map(parse_log_line).collect(), log, syncs };
+
     let routes = Router::new()
         .route("/{name}", routing::get(read).put(write))
         .layer(map_response(async |response| program::with_fixed_date(response)))

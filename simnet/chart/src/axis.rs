@@ -61,6 +61,7 @@ impl Axis {
             }
             return Axis::linear(min, max, title);
         }
+
         for value in &mut values {
             *value = value.abs();
         }
@@ -131,6 +132,7 @@ impl Axis {
         let padding = 10_f64.powf(0.02 * decades);
         let from = min / padding;
         let to = max * padding;
+
         let digits: &[f64] = if decades < 4.0 { &[1.0, 2.0, 5.0] } else { &[1.0] };
         let every = (decades / 10.0).ceil().max(1.0) as usize;
         let powers = (from.log10().floor() as i32..=to.log10().ceil() as i32).step_by(every);
@@ -147,6 +149,7 @@ impl Axis {
         let end = |value: f64, padding: f64| (scale.position(value) + padding).sinh() * small;
         let from = end(min, -padding);
         let to = end(max.max(0.0), padding);
+
         let greatest = to.max(-from);
         let every = ((greatest / small).log10() / 10.0).ceil().max(1.0) as usize;
         let powers = (small.log10().ceil() as i32..=greatest.log10().ceil() as i32).step_by(every);

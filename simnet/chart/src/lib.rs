@@ -35,8 +35,10 @@ pub const MAX_MAGNITUDE: f64 = 1e100;
 const LOG_SCALE_RATIO: f64 = 10.0;
 /// The maximum number of lines in a chart. More would be hard to distinguish.
 pub const MAX_LINES: usize = 6;
-/// The maximum width of a character and the height of a line of text, in pixels.
-const GLYPH: (usize, i32) = (8, 22);
+/// The maximum width of a character, in pixels.
+const CHAR_WIDTH: usize = 8;
+/// The height of a line of text, in pixels.
+const LINE_HEIGHT: i32 = 22;
 /// The width of the line sample in a legend entry, in pixels.
 const LEGEND_SAMPLE_WIDTH: i32 = 44;
 /// The radius of an isolated point, in pixels.
@@ -123,18 +125,21 @@ impl Chart {
         span_name: &str,
     ) -> Result<(), DrawingAreaErrorKind<std::io::Error>> {
         let Chart { title, across, up, lines, left_out, notes } = self;
-        let below = GLYPH.1 * i32::try_from(notes.len()).unwrap_or_default();
-        let canvas = SVGBackend::with_string(svg, (SIZE.0, SIZE.1 + below as u32)).into_drawing_area();
+        let footer_height = LINE_HEIGHT * i32::try_from(notes.len()).unwrap_or_default();
+        let canvas =
+            SVGBackend::with_string(svg, (SIZE.0, SIZE.1 + footer_height as u32)).into_drawing_area();
         canvas.fill(&BACKGROUND)?;
         let font = |size: i32| ("sans-serif", size).into_font().color(&FOREGROUND);
-        let more = (*left_out > 0).then(|| format!("{left_out} more not shown"));
+
+        let more = if *left_out > 0 { Some(format!("{left_out} more not shown")) } else { None };
         // Put the legend to the right of the plot area, so that it covers no data.
         let characters = lines.iter().map(|line| &line.name).chain(&more).map(|name| width(name)).max();
         let characters = characters.unwrap_or_default().max(width(span_name));
-        let names =
-            if characters == 0 { 0 } else { LEGEND_SAMPLE_WIDTH + (characters * GLYPH.0) as i32 + MARGIN };
+        let legend_width =
+            if characters == 0 { 0 } else { LEGEND_SAMPLE_WIDTH + (characters * CHAR_WIDTH) as i32 + MARGIN };
         let (above, footer) = canvas.split_vertically(SIZE.1 as i32);
-        let (area, legend) = above.split_horizontally(SIZE.0 as i32 - names);
+        let (area, legend) = above.split_horizontally(SIZE.0 as i32 - legend_width);
+
         let mut chart = ChartBuilder::on(&area)
             .caption(xml_safe(title), font(20))
             .margin(MARGIN)
@@ -155,8 +160,9 @@ impl Chart {
         chart.draw_series(
             spans.iter().map(|span| Rectangle::new([(span.start, up.to), (span.end, up.from)], shade)),
         )?;
+
         let middle = Pos::new(HPos::Left, VPos::Center);
-        let mut at = MARGIN + 2 * GLYPH.1;
+        let mut legend_y = MARGIN + 2 * LINE_HEIGHT;
         for (line, (color, _)) in lines.iter().zip(PALETTE) {
             for stroke in &line.strokes {
                 match stroke[..] {
@@ -165,6 +171,7 @@ impl Chart {
                     _ => chart.draw_series(LineSeries::new(stroke.iter().copied(), color.stroke_width(2)))?,
                 };
             }
+
             for &(x, low, high) in &line.bars {
                 let (_, top) = chart.backend_coord(&(x, high));
                 let (x, bottom) = chart.backend_coord(&(x, low));
@@ -179,24 +186,37 @@ impl Chart {
                     canvas.draw(&Rectangle::new(block, color.filled()))?;
                 }
             }
+
             if line.name.is_empty() {
                 continue;
             }
-            legend
-                .draw(&PathElement::new([(0, at), (LEGEND_SAMPLE_WIDTH - 8, at)], color.stroke_width(3)))?;
-            legend.draw(&Text::new(line.name.as_str(), (LEGEND_SAMPLE_WIDTH, at), font(14).pos(middle)))?;
-            at += GLYPH.1;
+            legend.draw(&PathElement::new(
+                [(0, legend_y), (LEGEND_SAMPLE_WIDTH - 8, legend_y)],
+                color.stroke_width(3),
+            ))?;
+            legend.draw(&Text::new(
+                line.name.as_str(),
+                (LEGEND_SAMPLE_WIDTH, legend_y),
+                font(14).pos(middle),
+            ))?;
+            legend_y += LINE_HEIGHT;
         }
+
         if !spans.is_empty() {
-            legend.draw(&Rectangle::new([(0, at - 8), (LEGEND_SAMPLE_WIDTH - 8, at + 8)], shade))?;
-            legend.draw(&Text::new(xml_safe(span_name), (LEGEND_SAMPLE_WIDTH, at), font(14).pos(middle)))?;
-            at += GLYPH.1;
+            legend
+                .draw(&Rectangle::new([(0, legend_y - 8), (LEGEND_SAMPLE_WIDTH - 8, legend_y + 8)], shade))?;
+            legend.draw(&Text::new(
+                xml_safe(span_name),
+                (LEGEND_SAMPLE_WIDTH, legend_y),
+                font(14).pos(middle),
+            ))?;
+            legend_y += LINE_HEIGHT;
         }
         if let Some(more) = more {
-            legend.draw(&Text::new(more, (LEGEND_SAMPLE_WIDTH, at), font(14).pos(middle)))?;
+            legend.draw(&Text::new(more, (LEGEND_SAMPLE_WIDTH, legend_y), font(14).pos(middle)))?;
         }
         for (note, row) in notes.iter().zip(0..) {
-            footer.draw(&Text::new(xml_safe(note), (MARGIN, row * GLYPH.1), font(13)))?;
+            footer.draw(&Text::new(xml_safe(note), (MARGIN, row * LINE_HEIGHT), font(13)))?;
         }
         canvas.present()
     }

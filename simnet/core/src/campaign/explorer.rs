@@ -49,6 +49,7 @@ impl Request {
         let lab = scenario.lab.clone().unwrap_or_default();
         PROBE.set(Probe { nodes: scenario.nodes.clone(), lab, advance: self.advance.clone(), found: None });
         let attempted = attempt(test, trial(RunMode::Explored(script.clone())));
+
         let mut position = PROBE.take().found.unwrap_or_else(|| {
             // The test ended without sending a message that the scenario expects from it.
             let why = match attempted.map(|sim| sim.results().end_of_script()) {
@@ -58,9 +59,13 @@ impl Request {
             };
             Err(Deviation { line: 0, step: "the test runs the whole scenario".to_owned(), why })
         })?;
+
         if self.with_assertions && position.violation.is_none() {
             let replayed = attempt(test, trial(RunMode::Scripted(script)));
-            position.violation = replayed.map_or_else(Some, |sim| sim.results().violation.cloned());
+            position.violation = match replayed {
+                Ok(sim) => sim.results().violation.cloned(),
+                Err(violation) => Some(violation),
+            };
         }
         Ok(position)
     }

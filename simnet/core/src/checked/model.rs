@@ -53,8 +53,20 @@ type Verdicts = std::collections::HashMap<(u64, u32), Verdict, BuildHasherDefaul
 /// again.
 const MAX_CACHED_VERDICTS: usize = 1 << 18;
 
-/// An initial state of the cluster, with the node steps that led to it: node starts and initial requests.
-type InitialState = (State, Vec<Arc<Reaction>>);
+/// An initial state of the cluster.
+struct InitialState {
+    state: State,
+    /// The node steps that led to the state: node starts and initial requests.
+    startup: Vec<Arc<Reaction>>,
+}
+
+/// An event that can happen next in a state.
+struct EnabledEvent {
+    node: NodeId,
+    cause: Cause,
+    /// For a delivery, the index of the message in the network.
+    message_index: Option<usize>,
+}
 
 /// A [`Question`](super::Question) expressed as a `stateright` model.
 pub(super) struct ClusterModel {
@@ -108,7 +120,8 @@ impl ClusterModel {
             fingerprint: 0,
         };
         state.fingerprint = self.fingerprint(&state);
-        let mut initial_states = vec![(state, Vec::new())];
+        let mut initial_states = vec![InitialState { state, startup: Vec::new() }];
+
         let without_crash = |state: &State, node, cause| {
             self.node_model.reactions_in_search(node, state.packed.node(node), cause).without_crash.clone()
         };
@@ -134,10 +147,10 @@ impl ClusterModel {
         reactions: &dyn Fn(&State) -> Vec<Arc<Reaction>>,
     ) -> Vec<InitialState> {
         let mut after = Vec::new();
-        for (state, startup) in initial_states {
+        for InitialState { state, startup } in initial_states {
             let reactions = reactions(&state);
             if state.violation.is_some() || reactions.is_empty() {
-                after.push((state, startup));
+                after.push(InitialState { state, startup });
                 continue;
             }
             let sums = self.sums(&state.packed);
@@ -148,7 +161,7 @@ impl ClusterModel {
                         self.after_in_order(&state, self.delivered_index(&state.packed, &reaction), &reaction)
                     }
                 };
-                after.push((next, [&startup[..], &[reaction]].concat()));
+                after.push(InitialState { state: next, startup: [&startup[..], &[reaction]].concat() });
             }
         }
         after
@@ -164,20 +177,9 @@ impl ClusterModel {
             let mut entries = state.packed.entries(nodes);
             entries.any(|entry| entry.number == interned.number && entry.pending)
         });
+
         let end = reaction.end.number;
-        let receiver = |interned: &InternedEnvelope| {
-            let to = interned.value.to;
-            if to == reaction.node { end } else { state.packed.node(to) }
-        };
-        let new: Vec<_> = reaction
-            .sent
-            .iter()
-            .filter(|interned| {
-                self.node_model.has_process(interned.value.to)
-                    && !state.packed.has(nodes, interned.number)
-                    && !self.is_obsolete(interned.value.to, receiver(interned), interned.number)
-            })
-            .collect();
+        let new = self.added_by(&state.packed, reaction);
         let numbers: Vec<u32> = new.iter().map(|interned| interned.number).collect();
         let changed = end != reaction.begin.number && reaction.panic.is_none();
         let removed = if changed { self.made_obsolete_by(&state.packed, reaction) } else { Vec::new() };
@@ -188,6 +190,7 @@ impl ClusterModel {
             &numbers,
             |number| removed.iter().any(|(interned, _)| interned.number == number),
         );
+
         let mut next = self.successor(state, reaction, packed);
         next.duplicates += u32::from(delivered.is_some() && !is_first);
         let is_no_op = next.violation.is_none()
@@ -197,6 +200,7 @@ impl ClusterModel {
         if is_no_op {
             return (next, true);
         }
+
         let sum = |(index, renaming): (usize, &Renaming)| {
             let renamed_node = renaming.of(reaction.node);
             let mut sum = sums[index]
@@ -218,6 +222,7 @@ impl ClusterModel {
             sum
         };
         next.fingerprint = self.canonical_hash(&next, self.node_model.renamings.iter().enumerate().map(sum));
+
         // The fingerprint (the state's hash) was updated incrementally, and a mistake would silently merge
         // distinct states. Recomputing it from scratch is slow, so verify only 1 state in 64.
         if next.fingerprint.is_multiple_of(64) {
@@ -237,6 +242,7 @@ impl ClusterModel {
             let oldest = entries.partition_point(|number| link(*number) < own_link);
             entries.drain(oldest..=index);
         }
+
         let capacity =
             if let Order::Lossy { most: capacity } = self.search.order { capacity } else { usize::MAX };
         // Unlike on an unordered network, a message that is sent twice is queued twice.
@@ -251,6 +257,7 @@ impl ClusterModel {
             }
         }
         drop(envelopes);
+
         let number = |node| if node == reaction.node { reaction.end.number } else { state.packed.node(node) };
         let mut next =
             self.successor(state, reaction, PackedState::new(self.node_model.ids().map(number), &entries));
@@ -279,19 +286,38 @@ impl ClusterModel {
         self.obsolete.as_ref().is_some_and(|obsolete| obsolete.contains(node, state, message))
     }
 
+    /// Returns the messages that `reaction` adds to an unordered network: those that are not in it yet and
+    /// can affect their receiver.
+    fn added_by<'a>(&self, packed: &PackedState, reaction: &'a Reaction) -> Vec<&'a InternedEnvelope> {
+        let mut added = Vec::new();
+        for interned in &reaction.sent {
+            let to = interned.value.to;
+            if !self.node_model.has_process(to) || packed.has(self.nodes(), interned.number) {
+                continue;
+            }
+            let receiver_state = if to == reaction.node { reaction.end.number } else { packed.node(to) };
+            if !self.is_obsolete(to, receiver_state, interned.number) {
+                added.push(interned);
+            }
+        }
+        added
+    }
+
     /// Returns the messages in the network that can no longer affect their receiver after `reaction`, each
     /// with whether it was still awaiting its first delivery.
     fn made_obsolete_by(&self, packed: &PackedState, reaction: &Reaction) -> Vec<(InternedEnvelope, bool)> {
         let Some(obsolete) = &self.obsolete else { return Vec::new() };
         let envelopes = self.node_model.envelopes.read();
-        let entries = packed.entries(self.nodes()).map(|entry| (envelopes.get(entry.number), entry.pending));
-        entries
-            .filter(|(interned, _)| {
-                interned.value.to == reaction.node
-                    && obsolete.contains(reaction.node, reaction.end.number, interned.number)
-            })
-            .map(|(interned, pending)| (interned.clone(), pending))
-            .collect()
+        let mut removed = Vec::new();
+        for entry in packed.entries(self.nodes()) {
+            let interned = envelopes.get(entry.number);
+            if interned.value.to == reaction.node
+                && obsolete.contains(reaction.node, reaction.end.number, interned.number)
+            {
+                removed.push((interned.clone(), entry.pending));
+            }
+        }
+        removed
     }
 
     fn fingerprint(&self, state: &State) -> u64 {
@@ -310,15 +336,17 @@ impl ClusterModel {
             }
         }
         drop(table);
+
         let table = self.node_model.envelopes.read();
         // On FIFO links, the hash includes each message's position: the number of older messages on its link.
-        let mut link = None;
+        let mut previous_link = None;
         let mut older = 0_u64;
         for entry in packed.entries(self.nodes()) {
             let interned = table.get(entry.number);
             if self.search.order != Order::Any {
-                let own_link = Some(interned.value.link());
-                older = if std::mem::replace(&mut link, own_link) == own_link { older + 1 } else { 0 };
+                let link = Some(interned.value.link());
+                older = if link == previous_link { older + 1 } else { 0 };
+                previous_link = link;
             }
             for (sum, hash) in sums.iter_mut().zip(&interned.hashes) {
                 *sum = sum.wrapping_add(entry_hash(hash.wrapping_add(older << 1), entry.pending));
@@ -370,66 +398,77 @@ impl ClusterModel {
         let nodes: Vec<_> =
             self.node_model.ids().map(|node| table.get(state.packed.node(node)).clone()).collect();
         drop(table);
-        let current = (reaction.node, reaction.begin.value.process.as_ref());
-        let view = View { nodes: &nodes, current, names: &self.node_model.names, read_other_nodes };
+
+        let view = View {
+            nodes: &nodes,
+            reacting_node: reaction.node,
+            reacting_process: reaction.begin.value.process.as_ref(),
+            names: &self.node_model.names,
+            read_other_nodes,
+        };
         let changed = self.node_model.protocol.judge(&state.monitor_state.monitor, reaction, view)?;
-        match &reaction.panic {
-            Some(violation) => Err(Arc::new(violation.clone())),
-            None => {
-                Ok(changed.map_or_else(|| state.monitor_state.clone(), |monitor| self.hash_monitor(monitor)))
-            }
+        if let Some(violation) = &reaction.panic {
+            return Err(Arc::new(violation.clone()));
+        }
+        match changed {
+            Some(monitor) => Ok(self.hash_monitor(monitor)),
+            None => Ok(state.monitor_state.clone()),
         }
     }
 
-    /// Returns the enabled events, each with its node and, for a delivery, the index of the message in the
-    /// network.
-    fn causes(&self, state: &State, may_crash: bool) -> Vec<(NodeId, Cause, Option<usize>)> {
+    /// Returns the deliveries, timers and crashes that can happen next in `state`.
+    fn enabled_events(&self, state: &State, may_crash: bool) -> Vec<EnabledEvent> {
         let may_duplicate = match self.search.duplicates {
             Duplicates::Any => true,
             Duplicates::AtMost(max) => state.duplicates < max,
         };
-        let mut causes = Vec::new();
-        let mut before = None;
+
+        let mut events = Vec::new();
+        let mut previous_link = None;
         let envelopes = self.node_model.envelopes.read();
         for (index, entry) in state.packed.entries(self.nodes()).enumerate() {
             let link @ (_, receiver) = envelopes.get(entry.number).value.link();
             let may_arrive = match self.search.order {
                 Order::Any => entry.pending || may_duplicate,
                 // Only the oldest message on each link can be delivered.
-                Order::Reliable => before.replace(link) != Some(link),
+                Order::Reliable => previous_link != Some(link),
                 Order::Lossy { .. } => true,
             };
             if may_arrive {
-                causes.push((receiver, Cause::Deliver(entry.number), Some(index)));
+                let cause = Cause::Deliver(entry.number);
+                events.push(EnabledEvent { node: receiver, cause, message_index: Some(index) });
             }
+            previous_link = Some(link);
         }
         drop(envelopes);
+
         let table = self.node_model.nodes.read();
         for node in self.node_model.ids() {
             let timers = table.get(state.packed.node(node)).value.timers.len();
             for index in 0..timers as u32 {
-                causes.push((node, Cause::Timer(index), None));
+                events.push(EnabledEvent { node, cause: Cause::Timer(index), message_index: None });
             }
             if may_crash {
-                causes.push((node, Cause::Crash, None));
+                events.push(EnabledEvent { node, cause: Cause::Crash, message_index: None });
             }
         }
-        causes
+        events
     }
 
     /// Appends every step that `state` enables, except steps that have no effect.
     fn steps(&self, state: &State, steps: &mut Vec<Step>) {
         let may_crash = state.crashes < self.search.crashes;
-        let sums = (self.search.order == Order::Any).then(|| self.sums(&state.packed));
-        for (node, cause, index) in self.causes(state, may_crash) {
+        let sums = if self.search.order == Order::Any { Some(self.sums(&state.packed)) } else { None };
+        for EnabledEvent { node, cause, message_index } in self.enabled_events(state, may_crash) {
             let reactions = self.node_model.reactions_in_search(node, state.packed.node(node), cause);
             let with_crash = if may_crash { &reactions.with_crash[..] } else { &[] };
-            for reaction in
-                reactions.without_crash.iter().chain(with_crash).filter(|reaction| !reaction.exceeds_bounds)
-            {
+            for reaction in reactions.without_crash.iter().chain(with_crash) {
+                if reaction.exceeds_bounds {
+                    continue;
+                }
                 let (next, is_no_op) = match &sums {
                     Some(sums) => self.after(state, sums, reaction),
-                    None => (self.after_in_order(state, index, reaction), false),
+                    None => (self.after_in_order(state, message_index, reaction), false),
                 };
                 if !is_no_op {
                     steps.push(Step { reaction: reaction.clone(), next });
@@ -444,13 +483,18 @@ impl ClusterModel {
         let first = &path[0].0;
         let last = &path[path.len() - 1].0;
         let violation = last.violation.as_ref().expect("a counterexample ends in a violation");
-        let (_, startup) = self
+
+        let initial = self
             .initial_states
             .iter()
-            .find(|(state, _)| state == first)
+            .find(|initial| initial.state == *first)
             .expect("a path begins at an initial state");
-        let mut schedule: Vec<_> = startup.iter().map(|reaction| (0, &**reaction)).collect();
-        schedule.extend((1..).zip(path.iter().filter_map(|(_, steps)| Some(&*steps.as_ref()?.reaction))));
+        let mut schedule: Vec<_> = initial.startup.iter().map(|reaction| (0, &**reaction)).collect();
+        let steps = path.iter().filter_map(|(_, step)| step.as_ref());
+        for (number, step) in (1..).zip(steps) {
+            schedule.push((number, &*step.reaction));
+        }
+
         let header = Header::of("checked", lab, 0, &self.node_model.names, description);
         let events = counterexample::trace_events(&self.node_model, &schedule, violation);
         (Violation::clone(violation), Trace { header, events })
@@ -470,7 +514,7 @@ impl Model for ClusterModel {
     type Action = Step;
 
     fn init_states(&self) -> Vec<Self::State> {
-        self.initial_states.iter().map(|(state, _)| state.clone()).collect()
+        self.initial_states.iter().map(|initial| initial.state.clone()).collect()
     }
 
     fn actions(&self, state: &Self::State, steps: &mut Vec<Self::Action>) {
@@ -478,7 +522,9 @@ impl Model for ClusterModel {
             return;
         }
         let visited = self.visited.fetch_add(1, Ordering::Relaxed) + 1;
-        if let (true, Some(progress)) = (visited.is_multiple_of(PROGRESS_INTERVAL), &self.search.progress) {
+        if visited.is_multiple_of(PROGRESS_INTERVAL)
+            && let Some(progress) = &self.search.progress
+        {
             progress(visited);
         }
         self.steps(state, steps);

@@ -77,8 +77,9 @@ pub(super) fn explore(node_model: &NodeModel, requests: &[Envelope]) -> Option<O
         exploration.pending.push_back((node, unstarted, Cause::Start));
     }
     for sent in requests.iter() {
-        exploration.message(sent.to, node_model.intern_envelope(sent).number);
+        exploration.add_message(sent.to, node_model.intern_envelope(sent).number);
     }
+
     let mut reactions = 0;
     while let Some((node, state, cause)) = exploration.pending.pop_front() {
         reactions += 1;
@@ -105,23 +106,25 @@ impl Exploration<'_> {
             }
             for interned in reaction.sent.iter() {
                 if self.node_model.has_process(interned.value.to) {
-                    self.message(interned.value.to, interned.number);
+                    self.add_message(interned.value.to, interned.number);
                 }
             }
             if reaction.panic.is_none() {
-                self.state(node, state, reaction.end.number, reaction.end.value.timers.len());
+                self.add_transition(node, state, reaction.end.number, reaction.end.value.timers.len());
             }
         }
     }
 
-    fn message(&mut self, node: NodeId, message: u32) {
+    /// Records that `node` can receive `message`. If that is new, queues its delivery in every known state.
+    fn add_message(&mut self, node: NodeId, message: u32) {
         if self.nodes[node.index()].inbox.insert(message) {
             let states = self.nodes[node.index()].states.keys();
             self.pending.extend(states.map(|state| (node, *state, Cause::Deliver(message))));
         }
     }
 
-    fn state(&mut self, node: NodeId, from: u32, to: u32, timers: usize) {
+    /// Records a transition of `node`. If the state `to` is new, queues every event that can happen in it.
+    fn add_transition(&mut self, node: NodeId, from: u32, to: u32, timers: usize) {
         let isolated = &mut self.nodes[node.index()];
         let is_new = !isolated.states.contains_key(&to);
         let depth = isolated.states[&from].depth + 1;
@@ -147,6 +150,8 @@ impl IsolatedNode {
         for (state, message) in &self.useful {
             useful[*state as usize][*message as usize / 64] |= 1 << (message % 64);
         }
+
+        // Propagate each set to the predecessors of its state, until no set grows.
         let mut pending: Vec<u32> = self.states.keys().copied().collect();
         while let Some(state) = pending.pop() {
             for before in &self.states[&state].before {

@@ -167,14 +167,14 @@ where
                     MonitorEvent::Sent { from: *from, to: *to, message: message.get() }
                 }
                 Event::Handled(after) => {
-                    view.current.1 = Some(after);
+                    view.reacting_process = Some(after);
                     MonitorEvent::Handled { node }
                 }
                 Event::Output(output) => {
                     MonitorEvent::Output { node, output: output.downcast_ref().expect(SAME_TYPE) }
                 }
                 Event::Crashed(_) => {
-                    view.current.1 = None;
+                    view.reacting_process = None;
                     MonitorEvent::Crashed { node }
                 }
                 Event::Restarted => MonitorEvent::Restarted { node },

@@ -337,6 +337,7 @@ impl NodeModel {
         let is_outside =
             |event: &_| matches!(event, Event::Handled(after) if !self.protocol.is_within(after));
         let exceeds_bounds = run.events.iter().any(is_outside);
+
         let mut sends: Vec<InternedEnvelope> = Vec::new();
         for event in &mut run.events {
             if let Event::Sent(envelope) = event {
@@ -347,12 +348,14 @@ impl NodeModel {
                 sends.push(interned);
             }
         }
+
         let mut sent: Vec<InternedEnvelope> = Vec::new();
         for interned in &sends {
             if sent.iter().all(|other| other.number != interned.number) {
                 sent.push(interned.clone());
             }
         }
+
         let Run { end, events, panic, crashes, .. } = run;
         let number = self.reactions.fetch_add(1, Ordering::Relaxed);
         let end = self.intern_node(end);
@@ -376,23 +379,28 @@ impl NodeModel {
     fn runs(&self, node: NodeId, begin: &NodeState, stimulus: &Stimulus) -> Vec<Run> {
         let mut runs = Vec::new();
         let may_crash = self.may_crash[node.index()];
-        let each =
-            |crash, first| each_choice(first, &|script| self.run(node, begin, stimulus, crash, script));
-        let with_crash = |crash, first| each(Some(crash), first).into_iter().map(|(_, run)| run);
+        let runs_with_crash = |crash, choices| {
+            let outcomes =
+                each_choice(choices, &|script| self.run(node, begin, stimulus, Some(crash), script));
+            outcomes.into_iter().map(|(_, run)| run)
+        };
+
         if matches!(stimulus, Stimulus::Crash) {
             if may_crash && begin.process.is_some() {
                 for kept_writes in 0..=begin.disk.unsynced_writes() {
-                    runs.extend(with_crash(Crash { after_effects: 0, kept_writes }, Vec::new()));
+                    runs.extend(runs_with_crash(Crash { after_effects: 0, kept_writes }, Vec::new()));
                 }
             }
             return runs;
         }
-        for (choices, run) in each(None, Vec::new()) {
+
+        for (choices, run) in each_choice(Vec::new(), &|script| self.run(node, begin, stimulus, None, script))
+        {
             if may_crash && !matches!(stimulus, Stimulus::Start) {
                 for crash in crashes_within(&run.effect_kinds, begin.disk.unsynced_writes()) {
                     // Repeat the handler's random choices up to the crash, then explore every outcome of the
                     // random choices made during the restart.
-                    runs.extend(with_crash(crash, choices.clone()));
+                    runs.extend(runs_with_crash(crash, choices.clone()));
                 }
             }
             let is_no_op = run.panic.is_none() && run.effect_kinds.is_empty() && run.end == *begin;
@@ -426,7 +434,9 @@ impl NodeModel {
             }
             Stimulus::Crash => {}
         }
-        if let (Some(crash), None) = (crash, &run.panic) {
+        if let Some(crash) = crash
+            && run.panic.is_none()
+        {
             self.crash(node, crash, script, &mut run);
         }
         run.end.disk.forget_counts();
@@ -465,6 +475,7 @@ impl NodeModel {
             run.panic = Some(panics::violation(&self.names[id.index()], &*panic));
             return;
         }
+
         run.events.push(Event::Handled(process.clone()));
         run.effect_kinds.extend(effects.iter().map(EffectKind::of));
         let performed = performed.unwrap_or(effects.len());
@@ -524,6 +535,7 @@ impl NodeModel {
                 Stimulus::Timer(timer) => Stimulus::Timer((renamer.timer)(timer, renaming)),
                 Stimulus::Crash => Stimulus::Crash,
             };
+
             let renamed_node = renaming.of(node);
             let after = self.runs(renamed_node, &renamer.node(begin, renaming), &renamed_stimulus);
             let mut renamed_then_run: Vec<Outcome> = after.iter().map(Outcome::of_run).collect();
@@ -533,24 +545,26 @@ impl NodeModel {
             renamed_then_run.sort_unstable();
             run_then_renamed.sort_unstable();
             if renamed_then_run != run_then_renamed {
-                let name = |node: NodeId| &self.names[node.index()];
-                let what = match stimulus {
-                    Stimulus::Start => "its start".to_string(),
-                    Stimulus::Deliver(Envelope { from, message, .. }) => {
-                        format!("{} from {}", self.protocol.debug_message(message), name(*from))
-                    }
-                    Stimulus::Timer(timer) => format!("the timer {}", self.protocol.timer(timer)),
-                    Stimulus::Crash => "a crash".to_string(),
-                };
-                let exchanged =
-                    renaming.changed().map(|(from, to)| format!("{} as {}", name(from), name(to)));
-                let names = exchanged.collect::<Vec<_>>().join(", ");
-                let _ = self
-                    .asymmetry
-                    .set(format!("{} reacts differently to {what} after renaming {names}", name(node)));
+                let _ = self.asymmetry.set(self.describe_asymmetry(node, stimulus, renaming));
                 return;
             }
         }
+    }
+
+    /// Describes a `stimulus` to which `node` reacts differently after `renaming`.
+    fn describe_asymmetry(&self, node: NodeId, stimulus: &Stimulus, renaming: &Renaming) -> String {
+        let name = |node: NodeId| &self.names[node.index()];
+        let what = match stimulus {
+            Stimulus::Start => "its start".to_string(),
+            Stimulus::Deliver(Envelope { from, message, .. }) => {
+                format!("{} from {}", self.protocol.debug_message(message), name(*from))
+            }
+            Stimulus::Timer(timer) => format!("the timer {}", self.protocol.timer(timer)),
+            Stimulus::Crash => "a crash".to_string(),
+        };
+        let exchanged = renaming.changed().map(|(from, to)| format!("{} as {}", name(from), name(to)));
+        let names = exchanged.collect::<Vec<_>>().join(", ");
+        format!("{} reacts differently to {what} after renaming {names}", name(node))
     }
 }
 

@@ -51,14 +51,14 @@ impl PackedState {
     pub fn after(
         &self,
         nodes: usize,
-        node: (NodeId, u32),
+        (node, node_state): (NodeId, u32),
         delivered: Option<u32>,
         sent: &[u32],
         removed: impl Fn(u32) -> bool,
     ) -> Self {
         let mut packed = Vec::with_capacity(self.0.len() + sent.len());
         packed.extend_from_slice(&self.0[..nodes]);
-        packed[node.0.index()] = node.1;
+        packed[node.index()] = node_state;
         let entries = self.entries(nodes).filter(|entry| !removed(entry.number));
         packed.extend(entries.map(|entry| {
             let pending = entry.pending && delivered != Some(entry.number);
@@ -106,8 +106,9 @@ impl Hash for State {
 /// What the invariant monitor can read of the nodes while it checks one node's step.
 pub(super) struct View<'a> {
     pub nodes: &'a [Arc<Interned<NodeState>>],
-    /// The reacting node and its current process, which is `None` while the node is down.
-    pub current: (NodeId, Option<&'a Value>),
+    pub reacting_node: NodeId,
+    /// The current process of `reacting_node`, or `None` while that node is down.
+    pub reacting_process: Option<&'a Value>,
     pub names: &'a [Name],
     /// Set when the monitor reads a node other than the one taking the step. Its verdict then depends on that
     /// node too, and must not be cached.
@@ -116,8 +117,8 @@ pub(super) struct View<'a> {
 
 impl<P: 'static> Nodes<P> for View<'_> {
     fn process(&self, node: NodeId) -> Option<&P> {
-        if node == self.current.0 {
-            return Some(self.current.1?.get());
+        if node == self.reacting_node {
+            return Some(self.reacting_process?.get());
         }
         self.read_other_nodes.set(true);
         Some(self.nodes[node.index()].value.process.as_ref()?.get())

@@ -128,6 +128,7 @@ impl Recorder {
         if self.events.len() / 2 >= self.max_events || self.bytes > self.max_bytes {
             self.discard_older_half();
         }
+
         let clock = node.and_then(|node| self.tick(node, kind, detail.id));
         // A send also stores a copy of the clock for its delivery. Lazy bodies are not counted.
         let clocks = if kind == Kind::Send { 2 } else { 1 };
@@ -136,6 +137,7 @@ impl Recorder {
             + detail.body.as_ref().map_or(0, size_of_json);
         self.sizes.push(size);
         self.bytes += size;
+
         self.lazy_bodies.push(None);
         let name = detail.name.map(|name| self.intern(name));
         self.events.push(Event {

@@ -169,7 +169,13 @@ impl Trace {
     pub(crate) fn all_nodes(&self) -> Vec<&Name> {
         let mut seen = BTreeSet::new();
         let others = self.events.iter().flat_map(|event| event.node.iter().chain(&event.peer));
-        self.header.nodes.iter().chain(others).filter(|name| seen.insert(Name::clone(name))).collect()
+        let mut nodes = Vec::new();
+        for name in self.header.nodes.iter().chain(others) {
+            if seen.insert(Name::clone(name)) {
+                nodes.push(name);
+            }
+        }
+        nodes
     }
 
     /// Writes the trace as JSON Lines.
@@ -195,6 +201,7 @@ impl Trace {
         let (_, first) = lines.next().ok_or(ReadError::Empty)?;
         let first = first?;
         let malformed = |line: usize, expected| move |source| ReadError::Malformed { line, expected, source };
+
         // Check the version first, because another version may have a different header.
         #[derive(Deserialize)]
         struct Version {
@@ -205,6 +212,7 @@ impl Trace {
         if simnet_trace != VERSION {
             return Err(ReadError::Version { found: simnet_trace });
         }
+
         let header = serde_json::from_str(&first).map_err(malformed(1, "a header"))?;
         let mut events = Vec::new();
         for (index, line) in lines {

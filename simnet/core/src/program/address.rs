@@ -57,16 +57,20 @@ impl Hosts {
     /// and the addresses that its packets have. A wildcard destination means this node, as on Linux.
     pub fn route(&self, me: NodeId, bound: IpAddr, to: IpAddr) -> Result<(Option<NodeId>, Addresses)> {
         let loopback = if to.is_ipv4() { Ipv4Addr::LOCALHOST.into() } else { Ipv6Addr::LOCALHOST.into() };
-        let bound = Some(bound).filter(|bound| !bound.is_unspecified() && !is_group(*bound));
-        if let Some(bound) = bound.filter(|bound| bound.is_ipv4() != to.is_ipv4()) {
+        let bound = if bound.is_unspecified() || is_group(bound) { None } else { Some(bound) };
+        if let Some(bound) = bound
+            && bound.is_ipv4() != to.is_ipv4()
+        {
             let text = format!("a socket bound to {bound} cannot reach {to}, which has another IP version");
             return Err(Error::new(ErrorKind::NetworkUnreachable, text));
         }
+
         let to = if to.is_unspecified() { bound.unwrap_or(loopback) } else { to };
         let node = self.node_at(to, me);
         if node.is_none() && to.is_ipv6() {
             return Err(no_node(to));
         }
+
         let from = bound.unwrap_or(if to.is_loopback() { loopback } else { address(me) });
         if node != Some(me) && from.is_loopback() {
             let text = format!("a socket bound to {from} cannot reach {to}; bind it to 0.0.0.0");
@@ -190,10 +194,12 @@ impl ToSocketAddrs for str {
         if let Ok(address) = self.parse() {
             return Ok(vec![address]);
         }
-        let parts = self.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse().ok()?)));
-        let invalid =
-            || Error::new(ErrorKind::InvalidInput, format!("invalid address `{self}`; expected `host:port`"));
-        parts.ok_or_else(invalid)?.addresses()
+        if let Some((host, port)) = self.rsplit_once(':')
+            && let Ok(port) = port.parse::<u16>()
+        {
+            return (host, port).addresses();
+        }
+        Err(Error::new(ErrorKind::InvalidInput, format!("invalid address `{self}`; expected `host:port`")))
     }
 }
 

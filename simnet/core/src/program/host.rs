@@ -160,11 +160,13 @@ impl Program {
         // Discard any earlier panic. It has already been reported, the test has caught it, or it came from a
         // destructor during a crash, which a real crash would not have run.
         panics::take_message();
+
         let before = current.now;
         current.now = current.now.max(ctx.steady().0);
         if cfg!(feature = "intercept") {
             current.wall_ahead_us = ctx.now().0.wrapping_sub(ctx.steady().0).cast_signed();
         }
+
         current.stack.turn += 1;
         for (from, packet) in self.held_packets.drain(..) {
             deliver(&mut current, from, packet);
@@ -173,6 +175,7 @@ impl Program {
         if current.now > before {
             current.operations = 0;
         }
+
         let mut woken = std::mem::take(&mut current.stack.woken);
         if let (Some(runtime), Some(state)) = (&self.runtime, &self.run)
             && (!woken.is_empty() || self.settings.has_foreign_timers)
@@ -184,7 +187,9 @@ impl Program {
             current.wakeup.set_suppressed(true);
             let passed_us = current.now - self.foreign_clock_us;
             self.foreign_clock_us = current.now;
-            let passed = self.settings.has_foreign_timers.then(|| Duration::from_micros(passed_us));
+            let passed =
+                if self.settings.has_foreign_timers { Some(Duration::from_micros(passed_us)) } else { None };
+
             current_node::enter(current);
             {
                 let _running = state.progress.running(ctx.me(), state.now.get());
@@ -198,8 +203,12 @@ impl Program {
             woken.clear();
             current.stack.woken = woken;
         }
+
         self.perform(&mut current, ctx);
-        let violation = current.violation.take().map(with_advice).or_else(|| self.caught_panic());
+        let violation = match current.violation.take() {
+            Some(text) => Some(with_advice(text)),
+            None => self.caught_panic(),
+        };
         self.current = Some(current);
         if let Some(text) = violation {
             resume_unwind(Box::new(text));
@@ -350,7 +359,9 @@ fn on_idle() {
 fn run(runtime: &LocalRuntime, woken: &mut Vec<Waker>, passed: Option<Duration>) {
     let mut has_begun = false;
     runtime.block_on(async {
-        if let Some(passed) = passed.filter(|passed| !passed.is_zero()) {
+        if let Some(passed) = passed
+            && !passed.is_zero()
+        {
             tokio::time::advance(passed).await;
         }
         poll_fn(|context| {
@@ -430,12 +441,14 @@ impl Process for Program {
         let mut disk = storage.last_checkpoint().unwrap_or_else(new_disk);
         disk.replay(storage.log());
         ctx.storage().release();
+
         let incarnation = ctx.random(u64::MAX);
         let seed = ctx.random(u64::MAX);
         // The highest level keeps the span enabled whenever any event is.
         self.span = tracing::error_span!(
             target: "simnet", "node", name = %run.progress.name(ctx.me()), seed = run.progress.seed
         );
+
         let mut current = NodeState {
             now: ctx.steady().0,
             wall_ahead_us: 0,
@@ -464,10 +477,12 @@ impl Process for Program {
         if let Some(outcome) = self.previous_crash {
             disk::recover(&mut current, outcome);
         }
+
         // A new runtime reads the clock and creates hash maps, which the node must see with the interception layer.
         current_node::enter(Box::new(current));
         let runtime = runtime(&self.settings, seed);
         self.current = Some(current_node::leave());
+
         let make = self.make.clone();
         runtime.spawn_local(Scheduled::new(async move {
             make().await;
@@ -517,7 +532,9 @@ impl Observe for Program {
         self.runtime.as_ref()?;
         let current = self.current.as_ref()?;
         let mut what = current.stack.waits(names);
-        what.extend(current.sleeps.due().map(|_| "a timer".to_owned()));
+        if current.sleeps.due().is_some() {
+            what.push("a timer".to_owned());
+        }
         Some(if what.is_empty() {
             "an internal event, such as a channel or lock".to_owned()
         } else {

@@ -67,9 +67,10 @@ impl Stack {
             return if is_taken(wanted) { Err(os_error(ErrorKind::AddrInUse)) } else { Ok(wanted) };
         }
         let with_port = |port| SocketAddr::new(wanted.ip(), port);
-        self.ephemeral_port(|port| is_taken(with_port(port)))
-            .map(with_port)
-            .ok_or_else(|| Error::new(ErrorKind::AddrInUse, "all ports are in use"))
+        match self.ephemeral_port(|port| is_taken(with_port(port))) {
+            Some(port) => Ok(with_port(port)),
+            None => Err(Error::new(ErrorKind::AddrInUse, "all ports are in use")),
+        }
     }
 
     /// Creates a TCP socket that is not bound.

@@ -187,9 +187,11 @@ impl Stack {
             let text = format!("the socket and the address {to} have different IP versions");
             return Err(Error::new(ErrorKind::InvalidInput, text));
         }
+
         let (peer, addresses) = hosts.route(self.me, bound.ip(), family.import(to)?.ip())?;
         let peer = peer.ok_or_else(|| address::no_node(addresses.to))?;
-        let addresses = (peer == self.me).then_some(addresses);
+        let addresses = if peer == self.me { Some(addresses) } else { None };
+
         let link = |local_port| Link { peer, local_port, remote_port: to.port(), addresses };
         let local_port = match bound.port() {
             0 => self.ephemeral_port(|port| {
@@ -203,6 +205,7 @@ impl Stack {
         let local_port = local_port.ok_or_else(|| {
             Error::new(ErrorKind::AddrNotAvailable, format!("no local port is free for a connection to {to}"))
         })?;
+
         self.endpoints.remove(&key);
         let id = self.number();
         self.next_key();
@@ -229,7 +232,8 @@ impl Stack {
     pub fn connection(&mut self, key: Key) -> &mut Connection {
         let connection =
             self.connections.get_mut(&key).expect("a socket is not used after its process has ended");
-        if !std::mem::replace(&mut connection.is_changed, true) {
+        if !connection.is_changed {
+            connection.is_changed = true;
             self.changed.push(key);
         }
         if connection.turn != self.turn {
@@ -265,6 +269,7 @@ impl Stack {
         }
         self.release_wakers(key);
         self.udp_sockets.remove(&key);
+
         let listener = self.endpoints.remove(&key).and_then(|endpoint| endpoint.listener);
         for key in listener.into_iter().flat_map(|listener| listener.waiting) {
             let tcp = &mut self.connection(key).tcp;
@@ -425,7 +430,9 @@ impl Stack {
 
     /// Runs the timers of all connections whose deadline has passed.
     pub fn on_timer(&mut self, now: u64) {
-        while let Some(Reverse((at, key))) = self.due.peek().copied().filter(|Reverse((at, _))| *at <= now) {
+        while let Some(&Reverse((at, key))) = self.due.peek()
+            && at <= now
+        {
             self.due.pop();
             if self.connections.get(&key).is_some_and(|connection| connection.due == Some(at)) {
                 let connection = self.connection(key);
@@ -460,6 +467,7 @@ impl Stack {
                     Packet { kind, from, to, window, connection, at, ack, bytes, addresses },
                 ));
             });
+
             if let Some(at) = connection.tcp.due()
                 && connection.due.is_none_or(|due| at < due)
             {

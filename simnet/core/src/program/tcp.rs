@@ -308,15 +308,18 @@ impl Tcp {
     pub fn on_timer(&mut self, now: u64) {
         self.owes_ack |= self.ack_at.is_some_and(|at| at <= now);
         if self.give_up_at().is_some_and(|at| at <= now) {
-            return self.fail(ErrorKind::TimedOut);
+            self.fail(ErrorKind::TimedOut);
+            return;
         }
+
         if self.probe_at().is_some_and(|at| at <= now) {
             let is_dead = match self.options.user_timeout_us {
                 Some(timeout) => self.probes > 0 && now >= self.received_at + timeout,
                 None => self.probes >= self.options.keepalive_retries,
             };
             if is_dead {
-                return self.fail(ErrorKind::TimedOut);
+                self.fail(ErrorKind::TimedOut);
+                return;
             }
             if self.probes == 0 {
                 // Keepalive may have been enabled long after the last packet. Space the probes from now on.
@@ -325,12 +328,14 @@ impl Tcp {
             self.probes += 1;
             self.must_probe = true;
         }
+
         if self.resend_at.is_none_or(|at| at > now) {
             return;
         }
         let max_retries = if self.is_open() { MAX_RETRIES } else { MAX_SYN_RETRIES };
         if self.resends == max_retries {
-            return self.fail(ErrorKind::TimedOut);
+            self.fail(ErrorKind::TimedOut);
+            return;
         }
         self.resends += 1;
         self.must_transmit = true;
@@ -370,6 +375,7 @@ impl Tcp {
             (State::Open, Kind::Syn | Kind::SynAck) => self.owes_ack = true,
             (State::Open, _) => {}
         }
+
         self.handle_ack(now, &packet);
         match packet.kind {
             Kind::Data => self.handle_data(now, packet.at, packet.bytes),
@@ -401,6 +407,7 @@ impl Tcp {
             // Reset the retransmission count, so that the connection does not time out.
             self.resends = 0;
         }
+
         let ack = packet.ack.min(self.next);
         if ack <= self.acked {
             return;
@@ -411,9 +418,15 @@ impl Tcp {
         if self.timed.is_some_and(|(number, _)| number < ack) {
             self.update_round_trip(now);
         }
+
         self.resends = 0;
-        self.resend_at = (self.acked < self.next).then(|| now + self.retransmission_timeout_us());
-        self.stalled_since = self.resend_at.map(|_| now);
+        if self.acked < self.next {
+            self.resend_at = Some(now + self.retransmission_timeout_us());
+            self.stalled_since = Some(now);
+        } else {
+            self.resend_at = None;
+            self.stalled_since = None;
+        }
         self.must_transmit = self.acked < self.lost_before;
     }
 
@@ -448,7 +461,8 @@ impl Tcp {
             return;
         }
         if self.is_abandoned {
-            return self.reset();
+            self.reset();
+            return;
         }
         if at > self.expected {
             self.owes_ack = true;
@@ -458,13 +472,16 @@ impl Tcp {
             }
             return;
         }
+
         bytes.truncate(self.advertised_window_end.saturating_sub(at) as usize);
         self.append(at, &bytes);
-        while let Some(entry) = self.out_of_order.first_entry().filter(|entry| *entry.key() <= self.expected)
+        while let Some(entry) = self.out_of_order.first_entry()
+            && *entry.key() <= self.expected
         {
             let (at, bytes) = entry.remove_entry();
             self.append(at, &bytes);
         }
+
         if self.expected - self.last_ack_sent >= 2 * MAX_SEGMENT_SIZE as u64 {
             self.owes_ack = true;
         } else {
@@ -507,7 +524,7 @@ impl Tcp {
             packet(self, first, 0, Vec::new());
             if first != Kind::Rst {
                 self.stalled_since.get_or_insert(now);
-                self.timed = (self.resends == 0).then_some((0, now));
+                self.timed = if self.resends == 0 { Some((0, now)) } else { None };
                 self.resend_at = Some(now + self.retransmission_timeout_us());
             }
         }
@@ -529,6 +546,7 @@ impl Tcp {
             packet(self, kind, self.acked, self.copy(self.acked, bytes));
             self.resend_at = Some(now + self.retransmission_timeout_us());
         }
+
         while self.next < self.written.min(self.peer_window_end) {
             let bytes = ((self.written.min(self.peer_window_end) - self.next) as usize).min(MAX_SEGMENT_SIZE);
             packet(self, Kind::Data, self.next, self.copy(self.next, bytes));
@@ -541,7 +559,9 @@ impl Tcp {
             self.next += 1;
             has_sent = true;
         }
-        if std::mem::take(&mut self.must_probe) && !has_sent {
+
+        let must_probe = std::mem::take(&mut self.must_probe);
+        if must_probe && !has_sent {
             // The peer acknowledges an empty segment, or resets the connection if it has restarted.
             packet(self, Kind::Data, self.acked, Vec::new());
             has_sent = true;
@@ -550,6 +570,7 @@ impl Tcp {
             packet(self, Kind::Ack, self.next, Vec::new());
             has_sent = true;
         }
+
         if has_sent {
             self.last_ack_sent = self.expected;
             self.advertised_window_end = self.window_end();

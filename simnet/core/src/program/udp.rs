@@ -123,7 +123,8 @@ impl Stack {
             ));
         }
         let (_, Addresses { from, .. }) = hosts.route(me, socket.address.ip(), address::address(me))?;
-        Ok((from.is_loopback().then_some(me), Addresses { from, to }))
+        let receiver = if from.is_loopback() { Some(me) } else { None };
+        Ok((receiver, Addresses { from, to }))
     }
 
     /// Connects a UDP socket to `to`. As on Linux, a wildcard socket gets the local address of that route.
@@ -148,15 +149,17 @@ impl Stack {
         if to.port() == 0 {
             return Err(Error::new(ErrorKind::InvalidInput, "a datagram cannot be sent to port 0"));
         }
+
         let socket = self.udp(key);
         socket.take_error()?;
         let is_group = address::is_group(addresses.to);
         let packet = Packet {
             // Only a connected socket learns of a closed port, so other senders need no response.
             at: u64::from(!is_group && socket.peer == Some(SocketAddr::new(addresses.to, to.port()))),
-            addresses: (is_group || receiver == Some(me)).then(|| Box::new(addresses)),
+            addresses: if is_group || receiver == Some(me) { Some(Box::new(addresses)) } else { None },
             ..Packet::datagram(socket.address.port(), to.port(), bytes.to_vec())
         };
+
         let loops_back = !addresses.to.is_multicast() || socket.options.multicast_loop_v4;
         match receiver {
             Some(node) => self.out.push((node, packet)),

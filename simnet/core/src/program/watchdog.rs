@@ -132,8 +132,10 @@ fn watch(timeout_seconds: u64) {
     loop {
         std::thread::sleep(Duration::from_secs(1));
         let new = std::mem::take(&mut *NEW_RUNS.lock().unwrap_or_else(PoisonError::into_inner));
-        let observe = |run| Observation { run, phase: 0, now_us: u64::MAX, stalled_seconds: 0 };
-        observations.extend(new.into_iter().map(observe));
+        for run in new {
+            observations.push(Observation { run, phase: 0, now_us: u64::MAX, stalled_seconds: 0 });
+        }
+
         observations.retain_mut(|observation| {
             let Some(run) = observation.run.upgrade() else { return false };
             observation.update(&run);

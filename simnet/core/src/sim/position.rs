@@ -195,6 +195,7 @@ impl<P: Observe> Sim<P> {
             if let End::Deviated(deviation) = self.results().end_of_script() {
                 return Err(deviation);
             }
+
             let mut position = self.pending();
             let next_start_us = self.queue.next_us();
             if self.checks.violation.is_none()
@@ -204,6 +205,7 @@ impl<P: Observe> Sim<P> {
                 appended.push(step);
                 continue;
             }
+
             for (id, summary) in (0..).map(NodeId).zip(&mut position.nodes) {
                 self.add_state(id, summary);
             }
@@ -304,27 +306,27 @@ fn append(
     let message =
         position.messages.iter().find(|message| takes_part(&message.from) && takes_part(&message.to));
     let timer = position.timers.iter().find(|timer| advance.timers && takes_part(&timer.node));
-    let start_us =
-        next_start_us.filter(|at_us| advance.timers && timer.is_none_or(|timer| *at_us < timer.due_us));
     let script = Arc::make_mut(script);
-    let (wait_ms, action) = match (sync, message, start_us, timer) {
-        (Some(node), ..) => (0, Action::Sync { node: node.name.clone() }),
-        (_, Some(message), ..) => {
-            let verb = if message.is_deliverable { Verb::Deliver } else { Verb::Lose };
-            let from = message.from.clone();
-            let to = message.to.clone();
-            (0, Action::Message { verb, from, to, words: message.pattern() })
-        }
-        (_, _, Some(start_us), _) => {
-            let wait_ms = start_us.saturating_sub(script.end_us()).div_ceil(1_000);
-            script.wait(wait_ms.saturating_mul(1_000));
-            return Some(format!("wait {wait_ms} ms"));
-        }
-        (.., Some(timer)) => {
-            (timer.wait_ms, Action::Alarm { node: timer.node.clone(), timer: timer.name.clone() })
-        }
-        _ => return None,
+
+    let (wait_ms, action) = if let Some(node) = sync {
+        (0, Action::Sync { node: node.name.clone() })
+    } else if let Some(message) = message {
+        let verb = if message.is_deliverable { Verb::Deliver } else { Verb::Lose };
+        let from = message.from.clone();
+        let to = message.to.clone();
+        (0, Action::Message { verb, from, to, words: message.pattern() })
+    } else if advance.timers
+        && let Some(start_us) = next_start_us
+        && timer.is_none_or(|timer| start_us < timer.due_us)
+    {
+        let wait_ms = start_us.saturating_sub(script.end_us()).div_ceil(1_000);
+        script.wait(wait_ms.saturating_mul(1_000));
+        return Some(format!("wait {wait_ms} ms"));
+    } else {
+        let timer = timer?;
+        (timer.wait_ms, Action::Alarm { node: timer.node.clone(), timer: timer.name.clone() })
     };
+
     let mut text = action.to_string();
     if wait_ms > 0 {
         script.wait(wait_ms.saturating_mul(1_000));
@@ -341,7 +343,9 @@ fn complete(position: Position, run: &dyn Run, trace: Option<Trace>) -> Position
     if let Some(mut trace) = trace {
         // The user may still deliver these messages.
         for event in trace.events.iter_mut() {
-            drop(event.why.take_if(|why| why == UNDELIVERED));
+            if event.why.as_deref() == Some(UNDELIVERED) {
+                event.why = None;
+            }
         }
         trace.write(&mut text).expect("writing to memory cannot fail");
     }

@@ -61,19 +61,21 @@ pub enum NotText {
 /// Fails if the file cannot be read, is not text, or is larger than [`MAX_FILE_BYTES`].
 pub fn read(path: impl AsRef<Path>) -> Result<String, TextError> {
     let path = path.as_ref();
-    let read_all = || {
-        let mut bytes = Vec::new();
-        decode(File::open(path)?)?.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)?;
-        if bytes.len() as u64 > MAX_FILE_BYTES {
-            return Err(NotText::TooLong);
-        }
-        if bytes.contains(&0) {
-            return Err(NotText::Binary("a binary file"));
-        }
-        let text = String::from_utf8(bytes).map_err(|error| not_utf8(&error))?;
-        Ok(if text.contains('\r') { text.replace("\r\n", "\n") } else { text })
-    };
-    read_all().map_err(|why| TextError { path: path.to_path_buf(), why })
+    read_text(path).map_err(|why| TextError { path: path.to_path_buf(), why })
+}
+
+/// Implements [`read`], with an error that does not name the file.
+fn read_text(path: &Path) -> Result<String, NotText> {
+    let mut bytes = Vec::new();
+    decode(File::open(path)?)?.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > MAX_FILE_BYTES {
+        return Err(NotText::TooLong);
+    }
+    if bytes.contains(&0) {
+        return Err(NotText::Binary("a binary file"));
+    }
+    let text = String::from_utf8(bytes).map_err(|error| not_utf8(&error))?;
+    Ok(if text.contains('\r') { text.replace("\r\n", "\n") } else { text })
 }
 
 /// Opens a file for streaming, as UTF-8 without a byte-order mark.
@@ -107,22 +109,26 @@ pub fn stdin_lines() -> impl Iterator<Item = io::Result<String>> {
     lines_as_they_arrive(io::stdin())
 }
 
-fn lines_as_they_arrive<'a>(mut from: impl Read + 'a) -> impl Iterator<Item = io::Result<String>> + 'a {
-    let open = move || {
-        // Detect the encoding from the bytes that are available, because waiting for more could block. Only a
-        // byte-order mark or a first code unit that is incomplete needs a further read.
-        let mut probe = Vec::new();
-        let mut chunk = [0; PROBE_BYTES as usize];
-        while matches!(probe[..], [] | [0xef | 0xfe | 0xff | 0] | [0xef, 0xbb] | [_, 0] | [_, 0, _]) {
-            match from.read(&mut chunk)? {
-                0 if probe.is_empty() => return Ok(Box::new(io::empty()) as Box<dyn BufRead>),
-                0 => break,
-                length => probe.extend_from_slice(&chunk[..length]),
-            }
+/// Like [`decode`], but detects the encoding from the bytes that are available, because waiting for more
+/// could block.
+fn decode_available<'a>(mut from: impl Read + 'a) -> io::Result<Box<dyn BufRead + 'a>> {
+    let mut probe = Vec::new();
+    let mut chunk = [0; PROBE_BYTES as usize];
+    // Only a byte-order mark or a first code unit that is incomplete needs a further read.
+    while matches!(probe[..], [] | [0xef | 0xfe | 0xff | 0] | [0xef, 0xbb] | [_, 0] | [_, 0, _]) {
+        match from.read(&mut chunk)? {
+            0 if probe.is_empty() => return Ok(Box::new(io::empty())),
+            0 => break,
+            length => probe.extend_from_slice(&chunk[..length]),
         }
-        decode_after(probe, from).map_err(|why| io::Error::new(io::ErrorKind::InvalidData, why))
-    };
-    std::iter::once_with(open).flat_map(|opened| {
+    }
+    decode_after(probe, from).map_err(|why| io::Error::new(io::ErrorKind::InvalidData, why))
+}
+
+/// Returns the lines of `from`, or a single error if it is not text. Nothing is read until the first line is
+/// requested.
+fn lines_as_they_arrive<'a>(from: impl Read + 'a) -> impl Iterator<Item = io::Result<String>> + 'a {
+    std::iter::once_with(move || decode_available(from)).flat_map(|opened| {
         let (text, error) = match opened {
             Ok(text) => (Some(text), None),
             Err(error) => (None, Some(Err(error))),
@@ -145,6 +151,7 @@ fn decode_after<'a>(mut probe: Vec<u8>, from: impl Read + 'a) -> Result<Box<dyn 
             pending: VecDeque::new(),
         })),
     };
+
     let start = text.fill_buf()?;
     // Classic Mac OS ended lines with a lone `\r`, and some spreadsheets still offer that format. Ignore the
     // last byte, because it may be the first half of `\r\n`.
@@ -168,7 +175,8 @@ type DecodeUnit = fn([u8; 2]) -> u16;
 /// Detects the encoding from the first bytes of a file. Returns the UTF-16 decoder, or `None` for UTF-8, and
 /// the length of the byte-order mark.
 fn encoding(probe: &[u8]) -> Result<(Option<DecodeUnit>, usize), NotText> {
-    let (little, big): (DecodeUnit, DecodeUnit) = (u16::from_le_bytes, u16::from_be_bytes);
+    let little: DecodeUnit = u16::from_le_bytes;
+    let big: DecodeUnit = u16::from_be_bytes;
     match probe {
         [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => {
             return Err(NotText::Binary("encoded as UTF-32 (save it as UTF-8)"));
@@ -181,6 +189,7 @@ fn encoding(probe: &[u8]) -> Result<(Option<DecodeUnit>, usize), NotText> {
         [0, 1..=255, 0, 1..=255, ..] => return Ok((Some(big), 0)),
         _ => {}
     }
+
     if let Some((_, format, unpack)) = COMPRESSED_FORMATS.iter().find(|(start, ..)| probe.starts_with(start))
     {
         return Err(NotText::Compressed { format, unpack });
@@ -238,12 +247,14 @@ impl<R: Read> Read for Utf16<R> {
             if bytes.is_empty() {
                 return Ok(0);
             }
+
             if length > 0 {
                 let whole = bytes.len() / 2 * 2;
                 let last = bytes[..whole].last_chunk().map(|pair| (self.unit)(*pair));
                 let is_high_surrogate = last.is_some_and(|unit| (0xd800..0xdc00).contains(&unit));
                 self.undecoded = bytes.split_off(if is_high_surrogate { whole - 2 } else { whole });
             }
+
             let pairs = bytes.chunks(2).map(|pair| (self.unit)([pair[0], pair.get(1).copied().unwrap_or(0)]));
             let units: Vec<u16> = pairs.collect();
             self.pending = String::from_utf16_lossy(&units).into_bytes().into();

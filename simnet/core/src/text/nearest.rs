@@ -6,12 +6,11 @@
 /// name.
 pub fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let allowed = name.chars().count().div_ceil(3);
-    known
+    let (distance, candidate) = known
         .into_iter()
         .map(|candidate| (strsim::levenshtein(name, candidate), candidate))
-        .min_by_key(|(distance, _)| *distance)
-        .filter(|(distance, _)| *distance <= allowed)
-        .map(|(_, candidate)| candidate)
+        .min_by_key(|(distance, _)| *distance)?;
+    if distance <= allowed { Some(candidate) } else { None }
 }
 
 /// Returns ``"; did you mean `x`?"`` to append to an error message, or an empty string if no name is close.

@@ -18,7 +18,9 @@ pub fn plural(count: impl Display, noun: &str) -> String {
     if count == "1" {
         return format!("1 {noun}");
     }
-    if let Some(stem) = noun.strip_suffix('y').filter(|stem| !stem.ends_with(['a', 'e', 'i', 'o', 'u'])) {
+    if let Some(stem) = noun.strip_suffix('y')
+        && !stem.ends_with(['a', 'e', 'i', 'o', 'u'])
+    {
         return format!("{count} {stem}ies");
     }
     // The "ch" of "epoch" is pronounced as "k", so its plural is "epochs".

@@ -88,15 +88,40 @@ pub(super) struct Shape {
     pub routers: Vec<Name>,
     pub subnets: Vec<Subnet>,
     pub ends: Vec<[Name; 2]>,
-    /// The prefix for the names of the next hosts, and the number of hosts that existed when it was set. Host
-    /// numbers restart at 1 for each prefix, as in `r2l3s1h1`.
-    pub host_naming: (String, usize),
+    /// The prefix for the names of the next hosts. Host numbers restart at 1 for each prefix, as in `r2l3s1h1`.
+    pub host_prefix: String,
+    /// The number of hosts that existed when `host_prefix` was set.
+    pub hosts_before_prefix: usize,
 }
 
 impl Shape {
+    /// Builds the shape that `topology` describes, for a cluster of `nodes` nodes.
+    fn of(topology: &Topology, nodes: usize) -> Result<Self, String> {
+        let one_per_node = u32::try_from(nodes).unwrap_or(u32::MAX).max(1);
+        let hosts = topology.hosts.unwrap_or(one_per_node);
+        match topology.kind {
+            Kind::Single => match topology.networks {
+                Some(networks) => networks.shape(),
+                None => Ok(Shape::tree(1, check_range("topology.hosts", hosts, MAX_HOSTS)?)),
+            },
+            Kind::Linear => Ok(Shape::linear(check_range("topology.hosts", hosts, MAX_HOSTS)?)),
+            Kind::Tree => {
+                let depth = check_range("topology.depth", topology.depth.unwrap_or(1), 8)?;
+                let fanout = check_range("topology.fanout", topology.fanout.unwrap_or(2), 100)?;
+                if fanout.saturating_pow(depth) > MAX_HOSTS {
+                    return Err(format!(
+                        "topology.fanout to the power of topology.depth must be at most {MAX_HOSTS} hosts, got {fanout}^{depth}"
+                    ));
+                }
+                Ok(Shape::tree(depth, fanout))
+            }
+            Kind::Custom => Shape::custom(&topology.links),
+        }
+    }
+
     fn host(&mut self) -> Name {
-        let (prefix, earlier_hosts) = &self.host_naming;
-        let name: Name = format!("{prefix}h{}", self.hosts.len() - earlier_hosts + 1).into();
+        let number = self.hosts.len() - self.hosts_before_prefix + 1;
+        let name: Name = format!("{}h{number}", self.host_prefix).into();
         self.hosts.push(name.clone());
         name
     }
@@ -120,7 +145,9 @@ impl Shape {
             let host = shape.host();
             let switch = shape.switch();
             shape.ends.push([host, switch.clone()]);
-            shape.ends.extend(last.map(|last| [last, switch]));
+            if let Some(last) = last {
+                shape.ends.push([last, switch]);
+            }
         }
         shape
     }
@@ -180,7 +207,11 @@ fn ends<'a>(key: &str, link: &'a str) -> Result<[&'a str; 2], String> {
             && name.starts_with(char::is_alphanumeric)
             && name.chars().all(|c| c.is_alphanumeric() || "-_.".contains(c))
     };
-    match link.rsplit_once('-').filter(|(_, last)| is_switch(last)).or(link.split_once('-')) {
+    let split = match link.rsplit_once('-') {
+        Some((first, last)) if is_switch(last) => Some((first, last)),
+        _ => link.split_once('-'),
+    };
+    match split {
         Some((a, b)) if is_name(a) && is_name(b) && a != b => Ok([a, b]),
         _ => Err(format!(
             "{key} must be two different names with a `-` between them, each of letters, digits, `-`, `_` and `.`, like h1-s1 or us-east-1-s1; got `{link}`"
@@ -195,28 +226,11 @@ pub(super) fn check_range(key: &str, got: u32, max: u32) -> Result<u32, String> 
 impl Graph {
     pub(super) fn of(topology: &Topology, nodes: usize) -> Result<Self, String> {
         topology.check_keys()?;
-        let one_per_node = u32::try_from(nodes).unwrap_or(u32::MAX).max(1);
-        let hosts = || check_range("topology.hosts", topology.hosts.unwrap_or(one_per_node), MAX_HOSTS);
-        let shape = match topology.kind {
-            Kind::Single if topology.networks.is_some() => topology.networks.unwrap_or_default().shape()?,
-            Kind::Single => Shape::tree(1, hosts()?),
-            Kind::Linear => Shape::linear(hosts()?),
-            Kind::Tree => {
-                let depth = check_range("topology.depth", topology.depth.unwrap_or(1), 8)?;
-                let fanout = check_range("topology.fanout", topology.fanout.unwrap_or(2), 100)?;
-                if fanout.saturating_pow(depth) > MAX_HOSTS {
-                    return Err(format!(
-                        "topology.fanout to the power of topology.depth must be at most {MAX_HOSTS} hosts, got {fanout}^{depth}"
-                    ));
-                }
-                Shape::tree(depth, fanout)
-            }
-            Kind::Custom => Shape::custom(&topology.links)?,
-        };
-        let Shape { hosts, switches, routers, mut subnets, ends, host_naming: _ } = shape;
+        let Shape { hosts, switches, routers, mut subnets, ends, .. } = Shape::of(topology, nodes)?;
         if subnets.is_empty() {
             subnets.push(SubnetAllocator::default().subnet(&switches, hosts.iter().cloned()));
         }
+
         let defaults = topology.quality("topology", topology.default_quality())?;
         let links = ends.into_iter().map(|ends| Link { ends, ..defaults.clone() }).collect();
         let mut graph = Graph {
@@ -231,6 +245,7 @@ impl Graph {
             parent: Vec::new(),
             level: Vec::new(),
         };
+
         for (index, entry) in topology.links.iter().enumerate() {
             let key = format!("topology.links[{index}]");
             let link = if topology.kind == Kind::Custom {
@@ -242,10 +257,12 @@ impl Graph {
             let quality = topology.quality(&key, Quality { delay, jitter, loss, rate })?;
             graph.links[link] = Link { ends: graph.links[link].ends.clone(), ..quality };
         }
+
         for (index, Cut { link, at, lasts }) in topology.cuts.iter().enumerate() {
             let link = graph.find(&format!("topology.cuts[{index}].link"), link)?;
             graph.links[link].down_us.push((at.0, lasts.map(|lasts| at.0.saturating_add(lasts.0))));
         }
+
         graph.build_tree()?;
         Ok(graph)
     }
@@ -269,16 +286,17 @@ impl Graph {
         // Use `extend`, because `collect` would instantiate a sort and increase the compile time.
         let mut vertex_of = BTreeMap::new();
         vertex_of.extend(ends.iter().copied().zip(0_usize..));
-        let mut at: Vec<Vec<(usize, usize)>> = vec![Vec::new(); ends.len()];
+        let mut neighbors: Vec<Vec<(usize, usize)>> = vec![Vec::new(); ends.len()];
         let vertices: Vec<[usize; 2]> =
             self.links.iter().map(|link| [vertex_of[&link.ends[0]], vertex_of[&link.ends[1]]]).collect();
         for (index, [a, b]) in vertices.iter().copied().enumerate() {
-            at[a].push((index, b));
-            at[b].push((index, a));
+            neighbors[a].push((index, b));
+            neighbors[b].push((index, a));
         }
         if self.hosts.is_empty() {
             return Err("topology.links must connect at least one host, got none".into());
         }
+
         let root = self.hosts.len();
         let mut parent = vec![None; ends.len()];
         let mut level = vec![0; ends.len()];
@@ -286,7 +304,7 @@ impl Graph {
         let mut stack = vec![root];
         seen[root] = true;
         while let Some(end) = stack.pop() {
-            for &(link, next) in &at[end] {
+            for &(link, next) in &neighbors[end] {
                 if seen[next] {
                     continue;
                 }
@@ -302,8 +320,9 @@ impl Graph {
                 ends[root], ends[unreachable]
             ));
         }
+
         self.vertices = vertices;
-        self.neighbors = at;
+        self.neighbors = neighbors;
         self.parent = parent;
         self.level = level;
         Ok(())

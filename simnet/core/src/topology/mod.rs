@@ -366,8 +366,12 @@ impl fmt::Display for Quality {
             (None, Some(jitter)) => parts.push(format!("±{jitter}")),
             (None, None) => {}
         }
-        parts.extend(self.loss.map(|loss| format!("loss {loss}")));
-        parts.extend(self.rate.map(|rate| rate.to_string()));
+        if let Some(loss) = self.loss {
+            parts.push(format!("loss {loss}"));
+        }
+        if let Some(rate) = self.rate {
+            parts.push(rate.to_string());
+        }
         f.write_str(&parts.join(" "))
     }
 }
@@ -375,6 +379,9 @@ impl fmt::Display for Quality {
 impl fmt::Display for Cut {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} down at {}", self.link, self.at)?;
-        self.lasts.map_or(Ok(()), |lasts| write!(f, " for {lasts}"))
+        if let Some(lasts) = self.lasts {
+            write!(f, " for {lasts}")?;
+        }
+        Ok(())
     }
 }

@@ -74,9 +74,8 @@ impl Networks {
     /// Returns the total number of hosts, saturating at `u32::MAX`.
     pub fn hosts(&self) -> u32 {
         let Networks { routers, lans, switches, depth, fanout } = *self;
-        [routers, lans, switches]
-            .iter()
-            .fold(fanout.saturating_pow(depth), |all, each| all.saturating_mul(*each))
+        let hosts_per_tree = fanout.saturating_pow(depth);
+        hosts_per_tree.saturating_mul(routers).saturating_mul(lans).saturating_mul(switches)
     }
 
     pub(super) fn shape(&self) -> Result<Shape, String> {
@@ -95,24 +94,21 @@ impl Networks {
                 "topology.networks must have at most {MAX_HOSTS} hosts, got {routers} × {lans} × {switches} × {fanout}^{depth}"
             ));
         }
+
         let mut shape = Shape::default();
         let mut ranges = SubnetAllocator::default();
-        let core = (routers > 1).then(|| shape.switch());
+        let core = if routers > 1 { Some(shape.switch()) } else { None };
         for router in 1..=routers {
             let name: Name = format!("r{router}").into();
             shape.routers.push(name.clone());
-            shape.ends.extend(core.clone().map(|core| [name.clone(), core]));
+            if let Some(core) = &core {
+                shape.ends.push([name.clone(), core.clone()]);
+            }
+
             for lan in 1..=lans {
                 let first_host = shape.hosts.len();
                 let first_switch = shape.switches.len();
-                let mut line: Option<Name> = None;
-                for switch in 1..=switches {
-                    shape.host_naming = (format!("r{router}l{lan}s{switch}"), shape.hosts.len());
-                    let next = shape.grow(depth, fanout);
-                    shape.ends.extend(line.map(|last| [last, next.clone()]));
-                    line = Some(next);
-                }
-                shape.ends.extend(line.map(|last| [name.clone(), last]));
+                self.add_lan(&mut shape, &name, lan);
                 let members = [&name].into_iter().chain(&shape.hosts[first_host..]).cloned();
                 let subnet = ranges.subnet(&shape.switches[first_switch..], members);
                 shape.subnets.push(subnet);
@@ -122,6 +118,23 @@ impl Networks {
             shape.subnets.push(ranges.subnet(&[core], shape.routers.iter().cloned()));
         }
         Ok(shape)
+    }
+
+    /// Adds LAN number `lan` of `router`: a line of switches that ends at the router, each the root of a tree.
+    fn add_lan(&self, shape: &mut Shape, router: &Name, lan: u32) {
+        let mut last_root: Option<Name> = None;
+        for switch in 1..=self.switches {
+            shape.host_prefix = format!("{router}l{lan}s{switch}");
+            shape.hosts_before_prefix = shape.hosts.len();
+            let root = shape.grow(self.depth, self.fanout);
+            if let Some(last) = last_root {
+                shape.ends.push([last, root.clone()]);
+            }
+            last_root = Some(root);
+        }
+        if let Some(last) = last_root {
+            shape.ends.push([router.clone(), last]);
+        }
     }
 }
 

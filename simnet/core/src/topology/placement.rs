@@ -50,6 +50,36 @@ impl Placement {
         self.hosts.entry(host.into()).or_default().extend(nodes.iter().copied().map(Name::from));
         self
     }
+
+    /// Returns, for each of the nodes in `names`, the index of the host to which it is pinned.
+    fn pinned_hosts(&self, graph: &Graph, names: &[Name]) -> Result<Vec<Option<usize>>, String> {
+        let mut host_of: Vec<Option<usize>> = vec![None; names.len()];
+        for (host, patterns) in &self.hosts {
+            let host_index = find_host(graph, "placement.hosts must name hosts", host)?;
+            for pattern in patterns {
+                let matching: Vec<usize> =
+                    (0..names.len()).filter(|node| matches_pattern(&names[*node], pattern)).collect();
+                if matching.is_empty() {
+                    let hint = hint(pattern, names.iter().map(|name| &**name));
+                    return Err(format!(
+                        "placement.hosts.{host} must name nodes of the cluster ({}), got `{pattern}`{hint}",
+                        list_names(names)
+                    ));
+                }
+
+                for node in matching {
+                    if let Some(other) = host_of[node] {
+                        return Err(format!(
+                            "placement.hosts must name each node once, got {} on {} and on {host}",
+                            names[node], graph.hosts[other]
+                        ));
+                    }
+                    host_of[node] = Some(host_index);
+                }
+            }
+        }
+        Ok(host_of)
+    }
 }
 
 /// A network in which every node of a cluster has been assigned to a host.
@@ -71,46 +101,17 @@ impl Placed {
         seed: u64,
     ) -> Result<Self, String> {
         let graph = topology.graph(names.len())?;
-        let mut host_of: Vec<Option<usize>> = vec![None; names.len()];
-        let find_host = |what: &str, host: &Name| {
-            graph.hosts.iter().position(|name| name == host).ok_or_else(|| {
-                let hint = hint(host, graph.hosts.iter().map(|name| &**name));
-                format!("{what} of the topology ({}), got `{host}`{hint}", list_names(&graph.hosts))
-            })
-        };
         let first = match &placement.first {
-            Some(host) => find_host("placement.first must be a host", host)?,
+            Some(host) => find_host(&graph, "placement.first must be a host", host)?,
             None => 0,
         };
-        for (host, nodes) in &placement.hosts {
-            let host_index = find_host("placement.hosts must name hosts", host)?;
-            for pattern in nodes {
-                let matches = |name: &str| match pattern.strip_suffix('*') {
-                    Some(start) => name.starts_with(start),
-                    None => name == &**pattern,
-                };
-                let mut matching = (0..names.len()).filter(|node| matches(&names[*node])).peekable();
-                if matching.peek().is_none() {
-                    let hint = hint(pattern, names.iter().map(|name| &**name));
-                    return Err(format!(
-                        "placement.hosts.{host} must name nodes of the cluster ({}), got `{pattern}`{hint}",
-                        list_names(&names)
-                    ));
-                }
-                for node in matching {
-                    if let Some(other) = host_of[node].replace(host_index) {
-                        return Err(format!(
-                            "placement.hosts must name each node once, got {} on {} and on {host}",
-                            names[node], graph.hosts[other]
-                        ));
-                    }
-                }
-            }
-        }
+        let mut host_of = placement.pinned_hosts(&graph, &names)?;
+
         let mut rest: Vec<usize> = (0..names.len()).filter(|node| host_of[*node].is_none()).collect();
         if placement.order == Order::Random {
             Random::new(seed, Purpose::Placement).shuffle(&mut rest);
         }
+
         let nodes = rest.len();
         let hosts = graph.hosts.len();
         let min_per_host = nodes.div_ceil(hosts).max(1);
@@ -123,6 +124,7 @@ impl Placed {
                 plural(hosts, "host")
             ));
         }
+
         // Without `per_host`, each node goes to the host with the fewest nodes so far.
         let mut load = vec![0_usize; hosts];
         for host in host_of.iter().flatten() {
@@ -204,6 +206,23 @@ impl fmt::Display for Placed {
         let hosts: Vec<String> =
             used.map(|(host, nodes)| format!("{host} has {}", nodes.join(" "))).collect();
         write!(f, "{}; {}", self.description, hosts.join(", "))
+    }
+}
+
+/// Returns the index of `host` in [`Graph::hosts`]. `requirement` is the start of the error message.
+fn find_host(graph: &Graph, requirement: &str, host: &Name) -> Result<usize, String> {
+    if let Some(index) = graph.hosts.iter().position(|name| name == host) {
+        return Ok(index);
+    }
+    let hint = hint(host, graph.hosts.iter().map(|name| &**name));
+    Err(format!("{requirement} of the topology ({}), got `{host}`{hint}", list_names(&graph.hosts)))
+}
+
+/// Returns whether `name` matches `pattern`, in which a trailing `*` stands for any suffix.
+fn matches_pattern(name: &str, pattern: &str) -> bool {
+    match pattern.strip_suffix('*') {
+        Some(start) => name.starts_with(start),
+        None => name == pattern,
     }
 }
 

@@ -37,6 +37,7 @@ impl Queue {
         while self.slots.front().is_some_and(|slot| slot.arrives_us.saturating_add(RETENTION_US) < sent_us) {
             self.slots.pop_front();
         }
+
         let mut index =
             self.slots.iter().rposition(|slot| slot.enters_us <= enters_us).map_or(0, |last| last + 1);
         let mut starts_us = enters_us;
@@ -49,6 +50,7 @@ impl Queue {
             starts_us = starts_us.max(slot.ends_us);
             index += 1;
         }
+
         let ends_us = starts_us.saturating_add(takes_us);
         let mut arrives_us = ends_us.saturating_add(delay_us);
         if let Some(before) = index.checked_sub(1) {

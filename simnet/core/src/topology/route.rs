@@ -84,7 +84,9 @@ impl Routed {
         let current = self.find_path(ends, Some(at_us));
         let usual = self.find_path(ends, None);
         let path = &self.paths[&current];
-        (path.iter().map(|(link, _)| self.graph.links[*link].delay_us).sum(), *path != self.paths[&usual])
+        let delay_us = path.iter().map(|(link, _)| self.graph.links[*link].delay_us).sum();
+        let is_detour = *path != self.paths[&usual];
+        (delay_us, is_detour)
     }
 
     /// Forwards a payload that was sent at `sent_us` and leaves its host at `leaves_us`. Returns its arrival time,
@@ -103,9 +105,10 @@ impl Routed {
         let key = self.find_path(ends, Some(leaves_us));
         for &(index, enters) in &self.paths[&key] {
             let link = &self.graph.links[index];
-            let takes_us = link
-                .bits_per_second
-                .map_or(0, |bits| Rate::bits_per_second(bits).takes_us(*bytes + HEADER_BYTES * packets()));
+            let takes_us = match link.bits_per_second {
+                Some(bits) => Rate::bits_per_second(bits).takes_us(*bytes + HEADER_BYTES * packets()),
+                None => 0,
+            };
             // Sample from 0 to twice the jitter, so that the delay is uniform in `delay ± jitter`.
             let jitter_us = if link.jitter_us == 0 { 0 } else { random.below(2 * link.jitter_us + 1) };
             let delay_us = link.delay_us - link.jitter_us + jitter_us;
@@ -114,12 +117,15 @@ impl Routed {
             } else {
                 self.queues[index][enters].pass(sent_us, at_us, takes_us, delay_us)
             };
+
             if is_down(&link.down_us, at_us, arrives_us) {
                 return Err(CUT);
             }
             let draws = if link.loss_ppm == 0 { 1 } else { packets() };
-            if (0..draws).any(|_| random.happens(Chance::millionths(link.loss_ppm))) {
-                return Err(LOST_ON_LINK);
+            for _ in 0..draws {
+                if random.happens(Chance::millionths(link.loss_ppm)) {
+                    return Err(LOST_ON_LINK);
+                }
             }
             at_us = arrives_us;
         }
@@ -134,11 +140,16 @@ impl Routed {
         leaves_us: u64,
     ) -> Result<u64, &'static str> {
         let key = self.find_path(ends, Some(leaves_us));
-        self.paths[&key].iter().try_fold(leaves_us, |at_us, &(index, _)| {
+        let mut at_us = leaves_us;
+        for &(index, _) in &self.paths[&key] {
             let link = &self.graph.links[index];
             let arrives_us = at_us.saturating_add(link.delay_us);
-            if is_down(&link.down_us, at_us, arrives_us) { Err(CUT) } else { Ok(arrives_us) }
-        })
+            if is_down(&link.down_us, at_us, arrives_us) {
+                return Err(CUT);
+            }
+            at_us = arrives_us;
+        }
+        Ok(at_us)
     }
 }
 
@@ -151,8 +162,11 @@ impl<M: Message> Hub<M> for Routed {
     fn route(&mut self, envelope: &Envelope<'_, M>, random: &mut Random, copies: &mut Copies) {
         let ends = (envelope.from, envelope.to);
         let sent_us = envelope.at.0;
-        if self.can_reroute && self.delay_us(ends, sent_us).1 {
-            copies.count_fault(CUT);
+        if self.can_reroute {
+            let (_, is_detour) = self.delay_us(ends, sent_us);
+            if is_detour {
+                copies.count_fault(CUT);
+            }
         }
         match self.forward(ends, sent_us, sent_us, &|| encoded_len(envelope.message), random) {
             // Take at least 1 µs. Otherwise, two nodes on one host that keep replying to each other would

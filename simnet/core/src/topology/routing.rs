@@ -42,10 +42,12 @@ impl Graph {
         let mut is_settled = vec![false; self.neighbors.len()];
         let mut open = BinaryHeap::from([Reverse(([0_u64; 3], to, None))]);
         while let Some(Reverse(([cuts, major, minor], vertex, link))) = open.pop() {
-            if std::mem::replace(&mut is_settled[vertex], true) {
+            if is_settled[vertex] {
                 continue;
             }
+            is_settled[vertex] = true;
             first[vertex] = link;
+
             for &(link, next) in self.neighbors[vertex].iter().filter(|(_, next)| !is_settled[*next]) {
                 let delay_us = self.links[link].delay_us;
                 let step = if self.routing == Routing::Hops { [1, delay_us] } else { [delay_us, 1] };
@@ -82,7 +84,10 @@ impl Graph {
         let is_usable = host.len() <= 10
             && host.starts_with(|first: char| first.is_ascii_alphabetic())
             && host.bytes().all(|byte| byte.is_ascii_alphanumeric());
-        match self.hosts.iter().position(|name| !is_usable && &**name == host) {
+        if is_usable {
+            return host.to_owned();
+        }
+        match self.hosts.iter().position(|name| &**name == host) {
             Some(index) => format!("_h{}", index + 1),
             None => host.to_owned(),
         }

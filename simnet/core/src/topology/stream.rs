@@ -117,7 +117,8 @@ impl Path<'_> {
     /// `wake_us` is a time at which to retry even if the timeout has not expired.
     fn retransmit(
         &mut self,
-        (mut sent_us, mut timeout_us): (u64, u64),
+        mut sent_us: u64,
+        mut timeout_us: u64,
         wake_us: u64,
         attempt: impl Fn(&mut Self, u64) -> Result<u64, &'static str>,
     ) -> Result<(u64, u64), &'static str> {
@@ -141,18 +142,20 @@ impl Path<'_> {
 
     /// Returns the time at which the handshake completes.
     fn handshake(&mut self) -> Result<u64, &'static str> {
-        let attempt = |path: &mut Self, at_us| {
-            let (from, to) = path.ends;
-            let received_us = path.routed.forward_lossless((from, to), at_us);
-            let result = received_us.and_then(|at_us| path.routed.forward_lossless((to, from), at_us));
-            path.was_cut |= result.is_err();
-            result
-        };
-        if let Ok(answered_us) = attempt(self, self.now_us) {
+        if let Ok(answered_us) = self.try_handshake(self.now_us) {
             return Ok(answered_us);
         }
-        let (_, answered_us) = self.retransmit((self.now_us, HANDSHAKE_TIMEOUT_US), 0, attempt)?;
+        let (_, answered_us) = self.retransmit(self.now_us, HANDSHAKE_TIMEOUT_US, 0, Self::try_handshake)?;
         Ok(answered_us)
+    }
+
+    /// Attempts the handshake once at `at_us`, and returns the time at which the answer arrives.
+    fn try_handshake(&mut self, at_us: u64) -> Result<u64, &'static str> {
+        let (from, to) = self.ends;
+        let received_us = self.routed.forward_lossless((from, to), at_us);
+        let result = received_us.and_then(|at_us| self.routed.forward_lossless((to, from), at_us));
+        self.was_cut |= result.is_err();
+        result
     }
 }
 
@@ -174,14 +177,15 @@ impl Connection {
                 path.handshake()?
             }
         };
+
         let mut received_us = 0;
         loop {
             self.process_acks(at_us, path.one_way_us);
             if self.in_flight() >= self.window {
-                let repairs = self.losses.iter().map(|loss| loss.arrives_us.saturating_add(path.one_way_us));
-                at_us = repairs.chain(self.acks_us.peek().map(|ack| ack.0)).min().unwrap_or(at_us);
+                at_us = self.next_ack_us(path.one_way_us).unwrap_or(at_us);
                 continue;
             }
+
             let length = bytes.min(MAX_SEGMENT_BYTES);
             match path.send(path.ends, at_us, length) {
                 Ok(arrives_us) => {
@@ -196,6 +200,7 @@ impl Connection {
                 }
                 Err(_) => self.lose(path, message, length, at_us)?,
             }
+
             bytes -= length;
             if bytes == 0 {
                 self.last_sent_us = Some(at_us);
@@ -206,6 +211,21 @@ impl Connection {
 
     fn in_flight(&self) -> usize {
         self.acks_us.len() + self.losses.len()
+    }
+
+    /// Returns the earliest time at which a packet in flight is acknowledged, including retransmitted packets.
+    fn next_ack_us(&self, one_way_us: u64) -> Option<u64> {
+        let repairs = self.losses.iter().map(|loss| loss.arrives_us.saturating_add(one_way_us));
+        repairs.chain(self.acks_us.peek().map(|ack| ack.0)).min()
+    }
+
+    /// Resets the connection, so that the next message opens a new one. Scheduled deliveries keep their times.
+    fn reset(&mut self) {
+        let mut messages = std::mem::take(&mut self.messages);
+        for message in &mut messages {
+            message.received_us = message.delivered_us;
+        }
+        *self = Connection { messages, ..Connection::default() };
     }
 
     /// Processes the acknowledgments that have arrived by `at_us`.
@@ -241,13 +261,14 @@ impl Connection {
             self.window = self.threshold;
             self.recovers_us = sent_us.saturating_add(round_trip_us + 1);
         }
+
         // With several packets in flight, the sender probes after 2 round trips (RFC 8985).
         let probe_us = if self.in_flight() > 0 { 2 * round_trip_us + 2_000 } else { u64::MAX };
         // The repair of an earlier loss reveals this one.
         let wake_us = self.losses.last().map_or(0, |loss| loss.arrives_us.saturating_add(path.one_way_us));
-        let timer = (sent_us, path.timeout_us().min(probe_us));
+        let timeout_us = path.timeout_us().min(probe_us);
         let (resent_us, arrives_us) =
-            path.retransmit(timer, wake_us, |path, at_us| path.send(path.ends, at_us, bytes))?;
+            path.retransmit(sent_us, timeout_us, wake_us, |path, at_us| path.send(path.ends, at_us, bytes))?;
         self.losses.push(Loss { message, bytes, sent_us, resent_us, arrives_us, later_acks: 0 });
         Ok(())
     }
@@ -307,7 +328,8 @@ impl Streamed {
         &mut self,
         ends: (NodeId, NodeId),
         now_us: u64,
-        (id, bytes): (u64, u64),
+        id: u64,
+        bytes: u64,
         random: &mut Random,
         copies: &mut Copies,
     ) {
@@ -317,6 +339,7 @@ impl Streamed {
         while connection.messages.front().is_some_and(|message| message.delivered_us <= now_us) {
             connection.messages.pop_front();
         }
+
         let had_losses = !connection.losses.is_empty();
         connection.messages.push_back(Scheduled { id, received_us: 0, delivered_us: 0 });
         let sent = connection.send(&mut path, id, bytes);
@@ -324,20 +347,19 @@ impl Streamed {
         match sent {
             Ok(received_us) => message.received_us = message.received_us.max(received_us),
             Err(why) => {
-                // The connection is reset, and the next message opens a new one.
-                let messages = std::mem::take(&mut connection.messages);
-                let fix = |message: Scheduled| Scheduled { received_us: message.delivered_us, ..message };
-                *connection =
-                    Connection { messages: messages.into_iter().map(fix).collect(), ..Connection::default() };
-                return copies.lose(why);
+                connection.reset();
+                copies.lose(why);
+                return;
             }
         }
+
         if had_losses && self.repairs_earlier_messages {
             connection.reschedule(now_us, copies);
         }
         if path.was_cut || is_detour {
             copies.count_fault(CUT);
         }
+
         let previous_us = connection.messages.back().map_or(0, |previous| previous.delivered_us);
         message.delivered_us =
             connection.completed_us(&message).max(previous_us).max(now_us.saturating_add(1));
@@ -348,7 +370,7 @@ impl Streamed {
 
 impl<M: Message> Hub<M> for Streamed {
     fn route(&mut self, envelope: &Envelope<'_, M>, random: &mut Random, copies: &mut Copies) {
-        let message = (envelope.id, encoded_len(envelope.message));
-        self.send((envelope.from, envelope.to), envelope.at.0, message, random, copies);
+        let bytes = encoded_len(envelope.message);
+        self.send((envelope.from, envelope.to), envelope.at.0, envelope.id, bytes, random, copies);
     }
 }

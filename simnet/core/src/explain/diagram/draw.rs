@@ -68,6 +68,12 @@ impl Drawer<'_> {
         self.layout.columns[node?]
     }
 
+    /// Returns whether a lifeline is drawn at position `x`. A node that is down has none.
+    fn has_lifeline_at(&self, x: usize) -> bool {
+        let node = self.layout.columns.iter().position(|&column| column == Some(x));
+        node.is_some_and(|node| self.statuses[node] != NodeStatus::Down)
+    }
+
     /// Returns a new line that contains only the lifelines (each node's vertical line), drawn as up, paused
     /// or down.
     fn line(&self) -> Line {
@@ -106,6 +112,7 @@ impl Drawer<'_> {
                 LabelDetail::Nothing
             }
         };
+
         let roster = &self.timeline.roster;
         let time_unit = self.layout.time_unit;
         let phrase = if self.layout.is_list() {
@@ -122,17 +129,16 @@ impl Drawer<'_> {
         let right = from < to;
         let low = from.min(to);
         let high = from.max(to);
-        let node_at = |x: usize| self.layout.columns.iter().position(|&column| column == Some(x));
-        let up = |x: usize| node_at(x).is_some_and(|node| self.statuses[node] != NodeStatus::Down);
         for x in low + 1..high {
-            line.put(x, if up(x) { '┼' } else { '─' }, style);
+            line.put(x, if self.has_lifeline_at(x) { '┼' } else { '─' }, style);
         }
-        if up(from) {
+        if self.has_lifeline_at(from) {
             line.put(from, if right { '├' } else { '┤' }, style);
         }
         let (tip, label_start) =
             if right { (to - 1, to + 1 - self.layout.spacing) } else { (to + 1, to + 2) };
         line.put(tip, arrowhead(arrow.outcome, right), style);
+
         // Put the label next to the receiver, so that the labels of a broadcast are in different columns.
         let label = arrow_label(arrow, self.layout.label_detail);
         let max_width = self.layout.spacing.saturating_sub(2);
@@ -198,6 +204,7 @@ impl Drawer<'_> {
         let mut top = edge('╔', '╗', width);
         top.text(3, &label::truncate(&title, width.saturating_sub(label::len(&time) + 8)), Style::Bad);
         top.text(width.saturating_sub(label::len(&time) + 3), &time, Style::Bad);
+
         let mut lines = vec![top];
         let (label_width, values) = violation.lines(width);
         for (name, text) in &values {
@@ -209,6 +216,7 @@ impl Drawer<'_> {
             lines.push(line);
         }
         lines.push(edge('╚', '╝', width));
+
         // The box around a violation covers the time column, so these rows have no time. The top edge of the
         // box shows it instead.
         self.rows.extend(lines.into_iter().map(|line| Row {
@@ -255,8 +263,9 @@ pub(super) fn pack(prefix: &str, phrases: &[(char, Phrase)], width: usize) -> Ve
     let mut lines: Vec<(char, String)> = Vec::new();
     for (marker, phrase) in phrases {
         match lines.last_mut() {
-            Some(line) if label::len(&line.1) + 1 + phrase.len() <= max_width => {
-                *line = (*marker, format!("{} {}", line.1, phrase.fit(max_width)));
+            Some((last_marker, text)) if label::len(text) + 1 + phrase.len() <= max_width => {
+                *last_marker = *marker;
+                *text = format!("{text} {}", phrase.fit(max_width));
             }
             _ => lines.push((*marker, phrase.fit(max_width))),
         }

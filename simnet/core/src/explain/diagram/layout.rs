@@ -78,17 +78,18 @@ impl Layout {
             description_start: left,
             width,
         };
+        if let Some(layout) = list.with_columns(timeline, &all) {
+            return layout;
+        }
+
         // If there is not enough space for all nodes, try again without the idle ones.
         let busy: Vec<Node> = all.iter().copied().filter(|&node| is_busy(timeline, node)).collect();
-        [all, busy].iter().find_map(|nodes| list.with_columns(timeline, nodes)).unwrap_or(list)
+        list.with_columns(timeline, &busy).unwrap_or(list)
     }
 
     /// Returns this layout with a column for each of `nodes`, or `None` if they do not fit.
     fn with_columns(&self, timeline: &Timeline, nodes: &[Node]) -> Option<Self> {
-        let (label_detail, spacing) =
-            [LabelDetail::All, LabelDetail::Name, LabelDetail::Nothing].into_iter().find_map(
-                |label_detail| Some((label_detail, self.spacing_for(timeline, nodes, label_detail)?)),
-            )?;
+        let (label_detail, spacing) = self.most_detailed_labels(timeline, nodes)?;
         let first = self.first_column(&timeline.roster, nodes, spacing);
         let mut columns = vec![None; timeline.roster.names.len()];
         for (index, &node) in nodes.iter().enumerate() {
@@ -98,21 +99,34 @@ impl Layout {
         Some(Layout { columns, spacing, label_detail, description_start, ..*self })
     }
 
+    /// Returns the most detailed arrow labels that fit, and the spacing for them.
+    fn most_detailed_labels(&self, timeline: &Timeline, nodes: &[Node]) -> Option<(LabelDetail, usize)> {
+        for label_detail in [LabelDetail::All, LabelDetail::Name, LabelDetail::Nothing] {
+            if let Some(spacing) = self.spacing_for(timeline, nodes, label_detail) {
+                return Some((label_detail, spacing));
+            }
+        }
+        None
+    }
+
     /// Returns the spacing for arrows with these labels, or `None` if too little is left for the
     /// descriptions.
     fn spacing_for(&self, timeline: &Timeline, nodes: &[Node], label_detail: LabelDetail) -> Option<usize> {
         let gaps = nodes.len().checked_sub(1)?;
-        let labels = timeline.steps.iter().filter_map(|step| match &step.kind {
-            StepKind::Arrow(arrow) => Some(label::len(&arrow_label(arrow, label_detail))),
-            _ => None,
-        });
-        let label = labels.max().unwrap_or(0) + LABEL_PADDING;
-        let longest =
-            timeline.steps.iter().map(|step| description_len(&timeline.roster, step, label_detail)).max();
-        let longest = longest.unwrap_or(0);
-        let essential =
-            timeline.steps.iter().map(|step| essential_len(&timeline.roster, step, label_detail)).max();
-        let essential = essential.unwrap_or(0).min(self.width * MAX_ESSENTIAL_PERCENT / 100);
+
+        let mut longest_label = 0_usize;
+        let mut longest = 0_usize;
+        let mut essential = 0_usize;
+        for step in &timeline.steps {
+            if let StepKind::Arrow(arrow) = &step.kind {
+                longest_label = longest_label.max(label::len(&arrow_label(arrow, label_detail)));
+            }
+            longest = longest.max(description_len(&timeline.roster, step, label_detail));
+            essential = essential.max(essential_len(&timeline.roster, step, label_detail));
+        }
+        let label = longest_label + LABEL_PADDING;
+        let essential = essential.min(self.width * MAX_ESSENTIAL_PERCENT / 100);
+
         // Returns the column spacing if the layout fits. One description can be very long, so reserve at most
         // `percent` of the width for the longest one and let it be truncated.
         let fits = |percent: usize, min_spacing: usize, max_spacing: usize| {
@@ -188,9 +202,10 @@ pub(super) fn arrow_description(
     time_unit: TimeUnit,
 ) -> Phrase {
     let outcome = arrow.outcome_text();
-    let extra = arrow
-        .overtaken
-        .map_or_else(String::new, |sent| format!("(reordered, sent {})", time_unit.format(sent)));
+    let extra = match arrow.overtaken {
+        Some(sent) => format!("(reordered, sent {})", time_unit.format(sent)),
+        None => String::new(),
+    };
     let body = arrow.body.clone();
     match label_detail {
         LabelDetail::All => Phrase { head: outcome, extra, ..Phrase::default() },

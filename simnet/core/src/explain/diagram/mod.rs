@@ -95,11 +95,13 @@ pub fn render(trace: &Trace, options: &Options) -> String {
     let top = title(&trace.header, &timeline, &layout);
     let names = if timeline.steps.is_empty() { Vec::new() } else { draw::header(&timeline, &layout) };
     let bottom = reminder(&timeline, &layout);
+
     let mut rows = draw::draw(&timeline, &layout);
     if let Some(max_lines) = options.max_lines {
         let overhead = top.len() + names.len() + bottom.len() + max_lines / HEADER_INTERVAL * names.len();
         rows = omit_middle(rows, max_lines.saturating_sub(overhead), &layout);
     }
+
     let mut text = String::new();
     for line in &top {
         line.print(options.color, &mut text);
@@ -136,28 +138,32 @@ fn legend(timeline: &Timeline, layout: &Layout) -> Vec<String> {
     if layout.is_list() {
         return vec![format!("{}, listed because columns do not fit", plural(layout.columns.len(), "node"))];
     }
-    let arrow = |outcomes: &[MessageOutcome]| {
-        timeline
-            .steps
-            .iter()
-            .any(|step| matches!(&step.kind, StepKind::Arrow(arrow) if outcomes.contains(&arrow.outcome)))
-    };
-    let marker = |symbol: char| {
-        let phrases = |action: &Action| action.phrases.iter().any(|&(marker, _)| marker == symbol);
-        timeline.steps.iter().any(|step| matches!(&step.kind, StepKind::Action(action) if phrases(action)))
-    };
+
+    let mut outcomes = Vec::new();
+    let mut markers = Vec::new();
+    for step in &timeline.steps {
+        match &step.kind {
+            StepKind::Arrow(arrow) => outcomes.push(arrow.outcome),
+            StepKind::Action(action) => markers.extend(action.phrases.iter().map(|&(marker, _)| marker)),
+            StepKind::Band(_) | StepKind::Violation(_) => {}
+        }
+    }
+
+    let has_delivery =
+        outcomes.contains(&MessageOutcome::Read) || outcomes.contains(&MessageOutcome::ReadAgain);
     let idle = format!("{} not drawn", plural(layout.hidden(), "idle node"));
     let symbols = [
         (layout.hidden() > 0, idle.as_str()),
-        (marker('o'), "o send"),
-        (arrow(&[MessageOutcome::Read, MessageOutcome::ReadAgain]), "──> delivery"),
-        (arrow(&[MessageOutcome::Lost]), "──x loss"),
-        (arrow(&[MessageOutcome::Copied]), "──+ duplicate"),
-        (marker('●'), "● output"),
-        (marker('T'), "T timer"),
-        (marker('w'), "w write"),
-        (marker('s'), "s sync"),
+        (markers.contains(&'o'), "o send"),
+        (has_delivery, "──> delivery"),
+        (outcomes.contains(&MessageOutcome::Lost), "──x loss"),
+        (outcomes.contains(&MessageOutcome::Copied), "──+ duplicate"),
+        (markers.contains(&'●'), "● output"),
+        (markers.contains(&'T'), "T timer"),
+        (markers.contains(&'w'), "w write"),
+        (markers.contains(&'s'), "s sync"),
     ];
+
     let mut lines: Vec<String> = Vec::new();
     for (_, entry) in symbols.into_iter().filter(|(occurs, _)| *occurs) {
         match lines.last_mut() {
@@ -197,13 +203,16 @@ fn omit_middle(rows: Vec<Row>, max_rows: usize, layout: &Layout) -> Vec<Row> {
     if rows.len() <= max_rows {
         return rows;
     }
+
     let kept = rows_to_keep(&rows.iter().map(|row| row.importance).collect::<Vec<_>>(), max_rows);
     let mut short = Vec::new();
     let mut missing = 0;
     let mut faults = 0;
     for (row, kept) in rows.into_iter().zip(kept) {
         if kept {
-            short.extend(omission_marker(missing, faults, layout));
+            if missing > 0 {
+                short.push(omission_marker(missing, faults, layout));
+            }
             missing = 0;
             faults = 0;
             short.push(row);
@@ -212,7 +221,9 @@ fn omit_middle(rows: Vec<Row>, max_rows: usize, layout: &Layout) -> Vec<Row> {
             faults += usize::from(row.importance == Importance::Fault);
         }
     }
-    short.extend(omission_marker(missing, faults, layout));
+    if missing > 0 {
+        short.push(omission_marker(missing, faults, layout));
+    }
     short
 }
 
@@ -220,28 +231,30 @@ fn omit_middle(rows: Vec<Row>, max_rows: usize, layout: &Layout) -> Vec<Row> {
 fn rows_to_keep(importances: &[Importance], max_rows: usize) -> Vec<bool> {
     let mut kept: Vec<bool> =
         importances.iter().map(|&importance| importance == Importance::Violation).collect();
+
     // Reserve one line for each omission marker: one in the middle, and one more for each violation.
     let boxes = kept.chunk_by(|one, other| one == other).filter(|run| run[0]).count();
-    let left = max_rows.saturating_sub(kept.iter().filter(|&&kept| kept).count() + boxes + 1);
-    let head = left / 3;
+    let violation_rows = kept.iter().filter(|&&kept| kept).count();
+    let remaining = max_rows.saturating_sub(violation_rows + boxes + 1);
+
     let events: Vec<usize> = (0..importances.len()).filter(|&row| !kept[row]).collect();
-    let tail = events.len().saturating_sub(left - head);
+    let head = remaining / 3;
+    let tail = events.len().saturating_sub(remaining - head);
     for (number, &row) in events.iter().enumerate() {
         kept[row] = number < head || number >= tail;
     }
     kept
 }
 
-/// Returns the marker that replaces `missing` omitted rows, or `None` if there are none.
-fn omission_marker(missing: usize, faults: usize, layout: &Layout) -> Option<Row> {
-    let text = match (missing, faults) {
-        (0, _) => return None,
-        (_, 0) => format!("… {} omitted …", plural(missing, "line")),
+/// Returns the marker that replaces `missing` omitted rows.
+fn omission_marker(missing: usize, faults: usize, layout: &Layout) -> Row {
+    let text = match faults {
+        0 => format!("… {} omitted …", plural(missing, "line")),
         _ => format!("… {} omitted, including {} …", plural(missing, "line"), plural(faults, "fault")),
     };
     let mut line = Line::new(layout.width);
     line.text(layout.left, &text, Style::Note);
-    Some(Row { at: None, line, importance: Importance::Event })
+    Row { at: None, line, importance: Importance::Event }
 }
 
 /// Prints the rows with their times. The node names are printed first and repeated periodically, but never
@@ -261,6 +274,7 @@ fn print_rows(rows: Vec<Row>, names: &[Line], layout: &Layout, color: bool, to: 
             above = None;
             names_due = false;
         }
+
         if row.at != above
             && let Some(at) = row.at
         {

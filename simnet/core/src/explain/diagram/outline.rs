@@ -94,6 +94,7 @@ impl Outline {
         } else {
             rows_to_keep(&importances, max_entries)
         };
+
         let initial = timeline.initial_statuses();
         let mut statuses = initial.clone();
         let mut entries: Vec<Entry> = Vec::new();

@@ -207,9 +207,10 @@ impl Timeline {
                     let starts = action.status == Some(NodeStatus::Up)
                         && action.phrases.iter().any(|&(marker, _)| marker == '┬');
                     for &node in &action.nodes {
-                        if !std::mem::replace(&mut seen[node], true) && starts {
+                        if starts && !seen[node] {
                             statuses[node] = NodeStatus::Down;
                         }
+                        seen[node] = true;
                     }
                 }
                 StepKind::Arrow(Arrow {
@@ -299,17 +300,17 @@ impl<'a> Builder<'a> {
                     // its index will be the current length of `steps`.
                     let info =
                         MessageInfo { send: Some(event), step: Some(self.steps.len()), delivered: false };
-                    self.messages.extend(event.id.map(|id| (id, info)));
-                    let same = |one: &&Event| {
-                        one.name == event.name && one.body == event.body && one.why == event.why
-                    };
-                    if group.first().is_some_and(|one| !same(one)) {
-                        phrases.extend(self.sends(&std::mem::take(&mut group)));
+                    if let Some(id) = event.id {
+                        self.messages.insert(id, info);
+                    }
+
+                    if group.first().is_some_and(|earlier| !is_same_broadcast(earlier, event)) {
+                        self.flush_sends(&mut group, &mut phrases);
                     }
                     group.push(event);
                 }
                 Kind::Write | Kind::Sync if event.node == first.node => {
-                    phrases.extend(self.sends(&std::mem::take(&mut group)));
+                    self.flush_sends(&mut group, &mut phrases);
                     phrases.push(storage_action(event));
                 }
                 Kind::Drop | Kind::Duplicate => deferred.push(event),
@@ -318,7 +319,8 @@ impl<'a> Builder<'a> {
             }
             consumed += 1;
         }
-        phrases.extend(self.sends(&group));
+
+        self.flush_sends(&mut group, &mut phrases);
         let nodes = self.roster.find(&first.node).into_iter().collect();
         self.push(first, StepKind::Action(Action { nodes, phrases, style: Style::Plain, status: None }));
         for event in deferred {
@@ -349,18 +351,21 @@ impl<'a> Builder<'a> {
         consumed
     }
 
-    /// Describes the sends of one message to one or more receivers. Returns `None` if `group` is empty.
-    fn sends(&self, group: &[&Event]) -> Option<(char, Phrase)> {
-        let first = group.first()?;
+    /// Empties `group`, the sends of one message to one or more receivers, and adds its description to
+    /// `phrases`. Does nothing if `group` is empty.
+    fn flush_sends(&self, group: &mut Vec<&Event>, phrases: &mut Vec<(char, Phrase)>) {
+        let Some(first) = group.first() else { return };
         let name = name(first.name.as_ref(), "message");
         let receivers: Vec<Option<Node>> = group.iter().map(|event| self.roster.find(&event.peer)).collect();
         let sender = self.roster.find(&first.node);
         // In a scripted run, a message may never be delivered. Its send event then has a `why`, such as
         // "never delivered", which is shown in parentheses.
-        let outcome = first.why.as_ref().map(|_| format!(" ({})", why(first))).unwrap_or_default();
+        let outcome = if first.why.is_some() { format!(" ({})", why(first)) } else { String::new() };
         let tail = format!("→ {}{outcome}", self.receivers(sender, &receivers));
         let body = fields(&name, first.body.as_ref());
-        Some(('o', Phrase { head: name, body, tail, extra: String::new() }))
+
+        phrases.push(('o', Phrase { head: name, body, tail, extra: String::new() }));
+        group.clear();
     }
 
     /// Lists the receivers of a broadcast by name, or summarizes them if the list would be long.
@@ -385,6 +390,7 @@ impl<'a> Builder<'a> {
             Some(id) => self.messages.entry(id).or_default(),
             None => &mut unknown,
         };
+
         let send = info.send;
         let sender = send.and_then(|send| self.roster.find(&send.node));
         let receiver = send.and_then(|send| self.roster.find(&send.peer));
@@ -394,6 +400,7 @@ impl<'a> Builder<'a> {
             // the direction. Prefer the nodes of the send event.
             _ => (sender.or(node), receiver.or(peer)),
         };
+
         let name = name(event.name.as_ref().or_else(|| send?.name.as_ref()), "message");
         let body = fields(&name, event.body.as_ref().or_else(|| send?.body.as_ref()));
         let outcome = match event.kind {
@@ -526,6 +533,11 @@ impl<'a> Builder<'a> {
         };
         ViolationDetails { node: self.roster.find(&event.node), rule, values }
     }
+}
+
+/// Returns whether two sends have the same message and outcome, so that one phrase describes both.
+fn is_same_broadcast(one: &Event, other: &Event) -> bool {
+    one.name == other.name && one.body == other.body && one.why == other.why
 }
 
 /// Formats a value of a violation. Line breaks are preserved, and `null` is written as `nothing`.

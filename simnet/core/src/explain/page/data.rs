@@ -20,7 +20,10 @@ const EVENTS_AFTER_VIOLATION: usize = 1_000;
 
 /// Returns the JSON that is embedded in the page: the test, the replay command, and the runs.
 pub fn json(run: &Explained<'_>) -> String {
-    let mut runs = Vec::from_iter(run.shrunk.map(|(trace, removed)| run_json("shortened", trace, removed)));
+    let mut runs = Vec::new();
+    if let Some((trace, removed)) = run.shrunk {
+        runs.push(run_json("shortened", trace, removed));
+    }
     runs.push(run_json("original", run.original, &[]));
     json!({ "test": run.test, "replay": run.replay, "runs": runs }).to_string()
 }
@@ -49,11 +52,11 @@ fn run_json(label: &str, trace: &Trace, removed: &[String]) -> Value {
 /// Returns the range of events to include. A run with too many keeps the events that lead up to its
 /// violation, or its first events if it has none.
 fn included_events(trace: &Trace) -> Range<usize> {
-    let all = trace.events.len();
-    let violation = trace.events.iter().position(|event| event.kind == Kind::Violation);
-    let end = violation
-        .map_or(MAX_EVENTS, |violation| (violation + EVENTS_AFTER_VIOLATION).max(MAX_EVENTS))
-        .min(all);
+    let limit = match trace.events.iter().position(|event| event.kind == Kind::Violation) {
+        Some(violation) => (violation + EVENTS_AFTER_VIOLATION).max(MAX_EVENTS),
+        None => MAX_EVENTS,
+    };
+    let end = limit.min(trace.events.len());
     end.saturating_sub(MAX_EVENTS)..end
 }
 
@@ -68,6 +71,7 @@ fn event_json(event: &Event) -> Value {
         }
     };
     let text = |name: &Option<Name>| name.as_ref().map(|name| Value::from(&**name));
+
     // Clamp times beyond 285 years, which JavaScript cannot represent exactly.
     put("at", Some(event.at.min(MAX_SAFE_INTEGER).into()));
     put("kind", serde_json::to_value(event.kind).ok());
@@ -75,6 +79,7 @@ fn event_json(event: &Event) -> Value {
     put("peer", text(&event.peer));
     put("id", event.id.map(safe_integer));
     put("name", text(&event.name));
+
     match &event.body {
         Some(state) if event.kind == Kind::State => {
             put("summary", Some(compact(state).into()));
@@ -88,7 +93,10 @@ fn event_json(event: &Event) -> Value {
             put("body", body.as_ref().map(with_safe_integers));
         }
     }
-    put("facts", (event.kind == Kind::Violation).then(|| json!(verdict::violation_of(event).facts)));
+
+    if event.kind == Kind::Violation {
+        put("facts", Some(json!(verdict::violation_of(event).facts)));
+    }
     put("why", event.why.as_deref().map(Value::from));
     put(
         "clock",

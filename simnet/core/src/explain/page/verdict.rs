@@ -21,8 +21,11 @@ pub(super) fn first_violation(trace: &Trace) -> Option<ViolationDetails> {
 
 /// Extracts the violation from an event of kind [`Kind::Violation`].
 pub(super) fn violation_of(event: &Event) -> ViolationDetails {
-    let rule = event.why.as_deref().filter(|why| !why.trim().is_empty());
-    let rule = rule.or(event.name.as_deref()).unwrap_or("unnamed invariant").to_owned();
+    let rule = match &event.why {
+        Some(why) if !why.trim().is_empty() => why.clone(),
+        _ => event.name.as_deref().unwrap_or("unnamed invariant").to_owned(),
+    };
+
     let format_value = |value: &Value| match value {
         Value::String(text) => text.clone(),
         Value::Null => "nothing".to_owned(),
@@ -51,8 +54,10 @@ fn value_html(value: &str) -> String {
 /// Returns the escaped title for the browser tab.
 pub(super) fn title(run: &Explained<'_>) -> String {
     let header = &run.original.header;
-    let verdict =
-        first_violation(run.shown()).map_or_else(|| "no violation".to_owned(), |violation| violation.rule);
+    let verdict = match first_violation(run.shown()) {
+        Some(violation) => violation.rule,
+        None => "no violation".to_owned(),
+    };
     escape_html(&format!("{verdict} · {} · seed {}", header.lab, header.seed))
 }
 

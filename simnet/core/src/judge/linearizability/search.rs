@@ -69,6 +69,7 @@ impl<'h, Op: Clone, Ret: Clone> Subhistory<'h, Op, Ret> {
         }
         let completed = sorted(completed, |completion| completion.at.into());
         let pending = sorted(pending, |operation| operation.invoked.into());
+
         let mut spans = Vec::with_capacity(completed.len());
         for Completion { operation, at, observes, .. } in &completed {
             spans.push(Span { invoked: operation.invoked, responded: *at, observes: *observes });
@@ -106,6 +107,7 @@ fn candidates_by_response(completed: &[Span], pending: &[Moment]) -> Vec<Candida
         {
             open.insert(candidate);
         }
+
         let read_only = open.iter().filter(|candidate| completed[**candidate].observes);
         let others = open.iter().filter(|candidate| !completed[**candidate].observes);
         next.push(Candidates {

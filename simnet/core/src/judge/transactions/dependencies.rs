@@ -16,6 +16,7 @@ pub(super) fn infer<K, V>(history: &[Transaction<K, V>], keys: &[Key], model: Mo
     for write in keys.iter().flat_map(|key| &key.reads).flat_map(|read| &read.writes) {
         took_effect[write.transaction] = true;
     }
+
     let mut graph = Graph::new(history.len());
     for key in keys {
         let writers = key.writes.keys().filter(|&&writer| took_effect[writer]);
@@ -37,6 +38,7 @@ pub(super) fn infer<K, V>(history: &[Transaction<K, V>], keys: &[Key], model: Mo
             graph.lost_update = lost_update(key);
         }
     }
+
     if model.respects_real_time() {
         graph.add_real_time(&intervals);
     }
@@ -58,6 +60,7 @@ fn add_list(graph: &mut Graph, key: &Key, versions: &[WriteId]) {
     let observed: BTreeSet<&WriteId> = order.iter().collect();
     let unobserved: Vec<WriteId> =
         versions.iter().filter(|write| !observed.contains(write)).copied().collect();
+
     // The appends that may directly follow the first `length` elements.
     let following = |length: usize| order.get(length..=length).unwrap_or(&unobserved);
     for (index, write) in order.iter().enumerate() {
@@ -86,6 +89,7 @@ fn add_register(graph: &mut Graph, key: &Key, versions: &[WriteId], model: Model
             }
         }
     }
+
     if !model.requires_snapshots() {
         return;
     }

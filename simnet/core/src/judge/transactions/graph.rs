@@ -142,6 +142,7 @@ impl Search<'_> {
         let starts = (0..2 * self.graph.transactions)
             .filter(|&state| sizes[components[state]] > 1)
             .filter(|&state| self.kind != AnomalyKind::GSingle || after_rw(state));
+
         let mut shortest = None::<Vec<Edge>>;
         let mut steps = 0;
         for start in starts {
@@ -204,6 +205,7 @@ impl Search<'_> {
         let mut components = vec![NONE; states];
         let mut unassigned = Vec::new();
         let mut visited = 0;
+
         // Each entry is a state and the index of its next edge. The search starts from every state in turn.
         let mut path = Vec::new();
         for root in 0..states {
@@ -217,6 +219,7 @@ impl Search<'_> {
                     visited += 1;
                     unassigned.push(state);
                 }
+
                 if let Some(edge) = self.graph.edges[state / 2].get(index) {
                     path.push((state, index + 1));
                     match self.follow(state, edge) {

@@ -140,12 +140,17 @@ impl<'h, K: Ord + Display, V: Ord + Display> Checker<'h, K, V> {
         } else {
             self.check_committed(reader, name, &writes)?;
         }
-        let previous = key.reads.last().filter(|read| read.reader == reader);
-        if self.model.requires_snapshots() && previous.is_some_and(|read| read.writes != writes) {
+
+        if self.model.requires_snapshots()
+            && let Some(previous) = key.reads.last()
+            && previous.reader == reader
+            && previous.writes != writes
+        {
             let summary =
                 format!("{reader_name} read two different versions of {name} (non-repeatable read)");
             return self.fail(AnomalyKind::Internal, &[reader], summary);
         }
+
         self.keys.get_mut(name).expect("the key is indexed").reads.push(ExternalRead { reader, writes });
         Ok(())
     }
@@ -204,6 +209,7 @@ impl<'h, K: Ord + Display, V: Ord + Display> Checker<'h, K, V> {
                 return self.fail(AnomalyKind::IncompatibleOrder, &[read.reader, longest.reader], summary);
             }
         }
+
         let mut counts = BTreeMap::<usize, usize>::new();
         for &write in &longest.writes {
             let count = counts.entry(write.transaction).or_default();

@@ -123,9 +123,11 @@ pub async fn remove_dir_all(path: impl AsRef<Path>) -> Result<()> {
             return unlink(current, path);
         }
         remove_contents(current, ino);
-        // The path no longer resolves if it led through the contents.
-        remove_empty(current, path)
-            .or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) })
+        match remove_empty(current, path) {
+            // The path no longer resolves if it led through the contents.
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+            result => result,
+        }
     })
     .await
 }

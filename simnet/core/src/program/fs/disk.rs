@@ -104,8 +104,10 @@ impl Disk {
                 panic!("`with_directories` takes valid paths: {}: {error}", directory.display());
             }
         }
+
         let is_strict = faults.contains(ProgramFault::StrictDurability);
-        let durability = faults.tracks_syncs().then(|| Durability::new(disk.tree.clone(), is_strict));
+        let durability =
+            if faults.tracks_syncs() { Some(Durability::new(disk.tree.clone(), is_strict)) } else { None };
         Disk { tree: disk.tree, durability, has_known_directories: directories.is_some(), ..Disk::default() }
     }
 
@@ -253,6 +255,7 @@ pub(super) fn begin_sync(current: &mut NodeState, ino: Ino) -> Result<u64> {
         log(current, Event::SyncFailed { ino, after: earlier.map_or(0, |sync| sync.last) });
         return Err(error);
     }
+
     let Disk { syncs, durability, .. } = &mut current.disk;
     let last = durability.as_ref().map_or(0, |durability| durability.changes);
     syncs.in_flight.push_back(Sync { ino, last, waker: None });

@@ -137,6 +137,7 @@ impl Durability {
                 }
             }
         }
+
         for unsynced in self.entries.extract_if(.., |unsynced| numbers.contains(&unsynced.number)) {
             self.durable.change_entries(&unsynced.change, unsynced.time);
         }
@@ -152,13 +153,14 @@ impl Durability {
             let first_lost = self.entries.get(kept).map_or(u64::MAX, |unsynced| unsynced.number);
             self.persist_entries(|unsynced| unsynced.number < first_lost);
         }
+
         for (ino, changes) in std::mem::take(&mut self.inodes) {
             // Often the older changes have all been written, and only the most recent ones are at risk.
             let intact = if random.below(2) == 0 { random.below(changes.len() as u64) as usize } else { 0 };
             for (index, Unsynced { change, time, .. }) in changes.into_iter().enumerate() {
-                for part in
-                    if index < intact { vec![change] } else { self.surviving_parts(ino, change, random) }
-                {
+                let parts =
+                    if index < intact { vec![change] } else { self.surviving_parts(ino, change, random) };
+                for part in parts {
                     self.durable.change_inode(ino, &part, time);
                 }
             }
@@ -177,6 +179,7 @@ impl Durability {
             at: start,
             bytes: bytes[start - at..end - at].to_vec(),
         };
+
         let sectors = at / SECTOR_SIZE..end.div_ceil(SECTOR_SIZE);
         let mut parts = Vec::new();
         if sectors.len() > 1 && random.below(2) == 0 {
@@ -190,6 +193,7 @@ impl Durability {
             let prefix_len = random.below(bytes.len() as u64) as usize;
             parts.push(part(at, at + prefix_len));
         }
+
         // The new length can reach the disk without the data, which leaves zeros.
         if end > self.durable.contents(ino).len() && random.below(2) == 0 {
             parts.push(InodeChange::Resize(end));

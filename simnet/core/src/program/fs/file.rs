@@ -351,8 +351,9 @@ impl AsyncSeek for File {
             SeekFrom::End(offset) => length().checked_add_signed(offset),
             SeekFrom::Current(offset) => self.position.load(Relaxed).checked_add_signed(offset),
         };
-        let Some(position) = position.filter(|position| i64::try_from(*position).is_ok()) else {
-            return fail(libc::EINVAL);
+        let position = match position {
+            Some(position) if i64::try_from(position).is_ok() => position,
+            _ => return fail(libc::EINVAL),
         };
         self.position.store(position, Relaxed);
         Ok(())

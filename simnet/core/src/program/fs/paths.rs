@@ -108,19 +108,23 @@ fn walk(tree: &Tree, path: &[u8], follows: bool) -> std::result::Result<Resolved
     fn components(path: &[u8]) -> impl Iterator<Item = &[u8]> {
         path.rsplit(|byte| *byte == b'/').filter(|name| !name.is_empty())
     }
+
     let mut found = Resolved { has_slash: path.ends_with(b"/"), ..Resolved::default() };
     // The remaining components, with the next one last.
     let mut remaining: Vec<&[u8]> = components(path).collect();
     let mut symlinks = 0;
     while let Some(name) = remaining.pop() {
         if let b"." | b".." = name {
-            found.parents.pop_if(|_| name == b"..");
+            if name == b".." {
+                found.parents.pop();
+            }
             found.name = name.to_vec();
             continue;
         }
         if name.len() > MAX_NAME_LEN {
             return Err(Stop::Failed(libc::ENAMETOOLONG));
         }
+
         let directory = found.directory();
         let is_last = remaining.is_empty();
         let ino = tree.entries(directory).and_then(|entries| entries.get(name)).copied();

@@ -50,7 +50,10 @@ pub(super) trait ByteStream: Readiness {
 /// Registers `waker`, if there is one, and returns `Poll::Pending`.
 #[cfg(unix)]
 pub(super) fn wait<T>(waiters: &mut Waiters, waker: Option<&Waker>) -> Poll<T> {
-    waker.map_or(Poll::Pending, |waker| waiters.add(waker))
+    match waker {
+        Some(waker) => waiters.add(waker),
+        None => Poll::Pending,
+    }
 }
 
 /// Returns `ready` if `holds` is true, and otherwise the empty set.

@@ -237,6 +237,7 @@ impl Parser {
         let Some((from, after)) = rest.split_once('→').or_else(|| rest.split_once("->")) else {
             return fail(&format!("a link, as in `{word} p1→a1 …` or `{word} p1->a1 …`"));
         };
+
         let after = after.trim_start();
         // The comma-separated list of receivers ends at the first space that does not follow a comma.
         let mut blanks = after.match_indices(char::is_whitespace).map(|(offset, _)| offset);
@@ -246,6 +247,7 @@ impl Parser {
         if senders.is_empty() || receivers.is_empty() {
             return fail("a node on each side of the arrow");
         }
+
         let words = after[end..].split_whitespace().collect::<Vec<_>>().join(" ");
         if words.is_empty() {
             return fail("a message name after the link, followed by enough fields to identify the message");
@@ -280,6 +282,7 @@ impl Parser {
             after = Some(count);
             how = rest.trim().to_owned();
         }
+
         let disk = match DISK_OUTCOMES.iter().find(|(words, _)| *words == how) {
             Some((_, disk)) => *disk,
             None if how.is_empty() => DiskOutcome::LoseUnsynced,

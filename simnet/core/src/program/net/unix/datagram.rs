@@ -96,7 +96,10 @@ impl UnixDatagram {
 
     /// Returns the address of the peer, or fails with `NotConnected`.
     pub fn peer_addr(&self) -> Result<SocketAddr> {
-        names::address(&lock(&self.mailbox).peer.as_ref().ok_or_else(|| os_error(ErrorKind::NotConnected))?.0)
+        match &lock(&self.mailbox).peer {
+            Some((path, _)) => names::address(path),
+            None => Err(os_error(ErrorKind::NotConnected)),
+        }
     }
 
     /// Returns `None`, because each send reports its own error.
@@ -150,11 +153,13 @@ impl UnixDatagram {
         if let Some(waker) = waker {
             std::task::ready!(crate::program::pacing::poll_pace(waker));
         }
+
         let target = match path {
             Some(path) => mailbox_at(path)?,
-            None => {
-                lock(&self.mailbox).peer.as_ref().ok_or_else(|| os_error(ErrorKind::NotConnected))?.1.clone()
-            }
+            None => match &lock(&self.mailbox).peer {
+                Some((_, peer)) => peer.clone(),
+                None => return Poll::Ready(Err(os_error(ErrorKind::NotConnected))),
+            },
         };
         if bytes.len() > MAX_SIZE {
             return Poll::Ready(Err(message_too_long()));
@@ -166,6 +171,7 @@ impl UnixDatagram {
             lock(&self.mailbox).peer = None;
             return Poll::Ready(Err(os_error(ErrorKind::ConnectionRefused)));
         };
+
         let mut woken = Woken::default();
         let mut target = lock(&target);
         if target.peer.as_ref().is_some_and(|(_, peer)| peer.as_ptr() != Arc::as_ptr(&self.mailbox)) {
@@ -177,6 +183,7 @@ impl UnixDatagram {
         if target.is_full() {
             return byte_stream::wait(&mut target.senders, waker);
         }
+
         target.datagrams.push_back((self.path.clone(), bytes.to_vec()));
         woken.add(&mut target.readers);
         Poll::Ready(Ok(bytes.len()))
@@ -275,6 +282,7 @@ impl Readiness for UnixDatagram {
         {
             _ = byte_stream::wait::<()>(&mut lock(peer).senders, waker);
         }
+
         let mut mailbox = lock(&self.mailbox);
         let all = byte_stream::when(!mailbox.datagrams.is_empty(), Ready::READABLE)
             | byte_stream::when(full_peer.is_none(), Ready::WRITABLE);

@@ -105,9 +105,11 @@ impl Handout {
         let mut ports: Vec<(String, String)> = Vec::new();
         let mut status = 0;
         let mut next_line = first_line + 1;
+
         for step in steps(lines) {
             let location = format!("{file}, line {next_line}");
             next_line += 1 + step.shown.len();
+
             let command_line = step.command_line.map(|command_line| substitute_ports(command_line, &ports));
             let got = match (step.terminal, command_line) {
                 (Some(name), Some(command_line)) => {
@@ -132,6 +134,7 @@ impl Handout {
                 }
                 (None, None) => unreachable!("every step has a command or a terminal"),
             };
+
             if !output_matches(&step.shown.join("\n"), &got.join("\n"), measured) {
                 mismatches.push(format!(
                     "{location}: `{}`\n--- handout\n{}\n--- actual\n{}\n--- end\n",
@@ -173,9 +176,12 @@ impl Handout {
         // `cargo course run` stores the most recent run of each lab, so concurrent calls would overwrite each
         // other's files.
         static TOOL: Mutex<()> = Mutex::new(());
-        let _guard = command_line
-            .starts_with("cargo course")
-            .then(|| TOOL.lock().unwrap_or_else(PoisonError::into_inner));
+        let _guard = if command_line.starts_with("cargo course") {
+            Some(TOOL.lock().unwrap_or_else(PoisonError::into_inner))
+        } else {
+            None
+        };
+
         let mut command = self.command(command_line);
         let mut child =
             command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the command should start");
@@ -205,45 +211,63 @@ impl Handout {
         let manifest =
             fs::read_to_string(self.lab.join("lab.toml")).expect("the lab's lab.toml should be readable");
         for (part, id) in manifest.split("[[part]]").skip(1).zip('A'..) {
-            let of = |key: &str| total(part, key);
-            // A starter (a student's workspace) has no `// solution:` regions, so the size of the solution
-            // cannot be checked there.
-            let lines = match source_lines(&self.lab.join("src"), id) {
-                0 => String::new(),
-                size => format!(" {size} lines"),
-            };
-            let size = if lines.is_empty() { String::new() } else { format!("{lines} |") };
-            let ends = format!("| {} | {} |{size}", of("points"), of("hours"));
-            let row = text
-                .lines()
-                .find(|line| line.starts_with(&format!("| {id} | ")))
-                .expect("the table of parts should have a row for each part");
-            assert!(row.contains(&ends), "README.md: expected `{ends}` in the row `{row}`");
-            // The numbers are repeated under the part's heading, where the text may wrap at any point.
-            let heading = format!("\n### Part {id}: ");
-            let below =
-                text.split(&heading).nth(1).and_then(|below| below.split("\n```").next()).unwrap_or("");
-            let below = below.split_whitespace().collect::<Vec<_>>().join(" ");
-            let output = format!("{} hours · {} points · our solution:{lines}", of("hours"), of("points"));
-            let has_numbers = below.contains(" points · our solution:");
-            assert!(!has_numbers || below.contains(&output), "README.md, Part {id}: expected `{output}`");
+            self.check_part_figures(&text, part, id);
         }
-        let all = format!("| | {} | {} |", total(&manifest, "points"), total(&manifest, "hours"));
-        let row = ["| | total ", "| | all "]
-            .iter()
-            .find_map(|label| text.lines().find_map(|line| line.strip_prefix(label)));
-        assert!(
-            row.is_none_or(|row| row.starts_with(&all)),
-            "README.md: expected the totals `{all}`, got {row:?}"
-        );
-        let count = |what: &str| manifest.lines().filter(|line| *line == what).count();
-        let green = count("starter = \"green\"");
-        let all = count("[[part.test]]");
-        let verb = if green == 1 { "passes" } else { "pass" };
-        let sentence = |fail: &str| format!("**{green} of {all} tests {verb}, and {} {fail}**", all - green);
-        let is_stated = ["fail", "must be red"].iter().any(|fail| text.contains(&sentence(fail)));
-        assert!(is_stated, "README.md: expected the sentence `{}`", sentence("fail"));
+        check_totals(&text, &manifest);
+        check_test_counts(&text, &manifest);
     }
+
+    /// Checks the figures of part `id` in the handout `text`. `part` is its section of `lab.toml`.
+    fn check_part_figures(&self, text: &str, part: &str, id: char) {
+        let points = total(part, "points");
+        let hours = total(part, "hours");
+        // A starter (a student's workspace) has no `// solution:` regions, so the size of the solution
+        // cannot be checked there.
+        let lines = match source_lines(&self.lab.join("src"), id) {
+            0 => String::new(),
+            size => format!(" {size} lines"),
+        };
+
+        let size = if lines.is_empty() { String::new() } else { format!("{lines} |") };
+        let cells = format!("| {points} | {hours} |{size}");
+        let row = text
+            .lines()
+            .find(|line| line.starts_with(&format!("| {id} | ")))
+            .expect("the table of parts should have a row for each part");
+        assert!(row.contains(&cells), "README.md: expected `{cells}` in the row `{row}`");
+
+        // The numbers are repeated under the part's heading, where the text may wrap at any point.
+        let heading = format!("\n### Part {id}: ");
+        let below = text.split(&heading).nth(1).and_then(|below| below.split("\n```").next()).unwrap_or("");
+        let below = below.split_whitespace().collect::<Vec<_>>().join(" ");
+        let expected = format!("{hours} hours · {points} points · our solution:{lines}");
+        let has_numbers = below.contains(" points · our solution:");
+        assert!(!has_numbers || below.contains(&expected), "README.md, Part {id}: expected `{expected}`");
+    }
+}
+
+/// Checks the total points and hours, if the handout `text` has a row for them.
+fn check_totals(text: &str, manifest: &str) {
+    let all = format!("| | {} | {} |", total(manifest, "points"), total(manifest, "hours"));
+    let row = ["| | total ", "| | all "]
+        .iter()
+        .find_map(|label| text.lines().find_map(|line| line.strip_prefix(label)));
+    assert!(
+        row.is_none_or(|row| row.starts_with(&all)),
+        "README.md: expected the totals `{all}`, got {row:?}"
+    );
+}
+
+/// Checks that the handout `text` states how many tests pass and fail in the starter.
+fn check_test_counts(text: &str, manifest: &str) {
+    let count = |what: &str| manifest.lines().filter(|line| *line == what).count();
+    let green = count("starter = \"green\"");
+    let all = count("[[part.test]]");
+
+    let verb = if green == 1 { "passes" } else { "pass" };
+    let sentence = |fail: &str| format!("**{green} of {all} tests {verb}, and {} {fail}**", all - green);
+    let is_stated = ["fail", "must be red"].iter().any(|fail| text.contains(&sentence(fail)));
+    assert!(is_stated, "README.md: expected the sentence `{}`", sentence("fail"));
 }
 
 /// Sums all values of `key` in an excerpt of `lab.toml`.
@@ -283,7 +307,7 @@ fn steps<'a>(lines: &[&'a str]) -> Vec<Step<'a>> {
         let is_name = |name: &str| name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit());
         match (line.split_once("$ "), line.strip_suffix(':')) {
             (Some((name, command_line)), _) if is_name(name) => {
-                let terminal = (!["", "client"].contains(&name)).then_some(name);
+                let terminal = if matches!(name, "" | "client") { None } else { Some(name) };
                 steps.push(Step { terminal, command_line: Some(command_line), shown: Vec::new() });
             }
             (_, Some(name)) if steps.iter().any(|step| step.terminal == Some(name)) => {

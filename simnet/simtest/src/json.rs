@@ -44,15 +44,23 @@ pub(crate) fn canonical(value: &str) -> String {
 }
 
 fn canonical_at(value: &str, depth: usize) -> String {
-    let inner = |value| canonical_at(value, depth + 1);
     match value.bytes().next() {
-        Some(b'[') if depth < MAX_DEPTH => format!("[{}]", Vec::from_iter(parts(value).map(inner)).join(",")),
+        Some(b'[') if depth < MAX_DEPTH => {
+            let items: Vec<String> = parts(value).map(|item| canonical_at(item, depth + 1)).collect();
+            format!("[{}]", items.join(","))
+        }
         Some(b'{') if depth < MAX_DEPTH => {
             let sorted: BTreeMap<_, _> = fields(value).collect();
-            let field = |(name, value): (String, _)| format!("{}:{}", Value::from(name), inner(value));
-            format!("{{{}}}", Vec::from_iter(sorted.into_iter().map(field)).join(","))
+            let mut entries = Vec::with_capacity(sorted.len());
+            for (name, value) in sorted {
+                entries.push(format!("{}:{}", Value::from(name), canonical_at(value, depth + 1)));
+            }
+            format!("{{{}}}", entries.join(","))
         }
-        Some(b'"') => serde_json::from_str(value).map_or(value.to_string(), |text: Value| text.to_string()),
+        Some(b'"') => match serde_json::from_str::<Value>(value) {
+            Ok(text) => text.to_string(),
+            Err(_) => value.to_string(),
+        },
         _ => match value.parse::<f64>() {
             Ok(float) if float.is_finite() && value.contains(['.', 'e', 'E']) => format!("{float:?}"),
             _ => value.to_string(),

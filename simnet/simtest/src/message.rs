@@ -141,8 +141,9 @@ impl<'de> Deserialize<'de> for Message {
         }
         let mut body = Value::deserialize(deserializer)?;
         // When simnet replays a recording, it wraps a body in the message's name, as if it were an enum variant.
-        if let Some((name, inner)) =
-            body.as_object().filter(|outer| outer.len() == 1).and_then(|outer| outer.iter().next())
+        if let Some(outer) = body.as_object()
+            && outer.len() == 1
+            && let Some((name, inner)) = outer.iter().next()
             && inner["type"] == *name
         {
             body = inner.clone();

@@ -150,23 +150,8 @@ impl Options {
     /// # Errors
     /// The message names the flag, its value and its limit.
     pub fn validate(&self) -> Result<(), String> {
-        let count = self.node_count.unwrap_or(self.nodes.len().max(1));
-        if !(1..=MAX_NODES).contains(&count) {
-            return Err(format!("the number of nodes must be from 1 to {MAX_NODES}, got {count}"));
-        }
-        let names = self.node_names();
-        for (index, name) in names.iter().enumerate() {
-            let is_word = !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || "-_.".contains(c));
-            if !is_word || name.starts_with('c') || SERVICES.contains(&name.as_str()) {
-                return Err(format!(
-                    "--nodes: `{name}` is not a valid name; use letters, digits and `-_.`, and neither begin \
-                     with `c`, as clients do, nor use the name of a service"
-                ));
-            }
-            if names[..index].contains(name) {
-                return Err(format!("--nodes lists `{name}` twice"));
-            }
-        }
+        self.validate_nodes()?;
+
         let clients = self.client_count();
         if !(1..=MAX_CLIENTS).contains(&clients) {
             return Err(format!("--concurrency must give from 1 to {MAX_CLIENTS} clients, got {clients}"));
@@ -184,6 +169,35 @@ impl Options {
         if self.time_limit.is_zero() {
             return Err("--time-limit must be more than 0".to_string());
         }
+
+        self.validate_faults()
+    }
+
+    /// Checks the number of nodes and their names.
+    fn validate_nodes(&self) -> Result<(), String> {
+        let count = self.node_count.unwrap_or(self.nodes.len().max(1));
+        if !(1..=MAX_NODES).contains(&count) {
+            return Err(format!("the number of nodes must be from 1 to {MAX_NODES}, got {count}"));
+        }
+
+        let names = self.node_names();
+        for (index, name) in names.iter().enumerate() {
+            let is_word = !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || "-_.".contains(c));
+            if !is_word || name.starts_with('c') || SERVICES.contains(&name.as_str()) {
+                return Err(format!(
+                    "--nodes: `{name}` is not a valid name; use letters, digits and `-_.`, and neither begin \
+                     with `c`, as clients do, nor use the name of a service"
+                ));
+            }
+            if names[..index].contains(name) {
+                return Err(format!("--nodes lists `{name}` twice"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks the options that schedule faults.
+    fn validate_faults(&self) -> Result<(), String> {
         if !self.extend_faults.is_zero() && self.nemesis.iter().all(|nemesis| *nemesis == Nemesis::Duplicate)
         {
             return Err("--extend-faults needs a fault to extend, such as --nemesis partition".to_string());

@@ -85,28 +85,16 @@ pub(crate) fn run<S: Server>(case: &Case, cluster: &Cluster<Node<S>>, pass: Pass
     let start = wall_clock();
     let mut progress = Progress::start(case, pass.is_first);
     let has_page = pass.is_first && case.options.store.is_some();
-    let mut sim = Sim::new(case.seed, cluster)
-        .with_hub(Network::new(&case.options, case.roster.clone()))
-        .with_monitor(Rules)
-        .with_max_message_bytes(usize::MAX)
-        .counting_bytes()
-        .described(case.to_string())
-        .recording(pass.record || has_page);
     let traffic = Rc::new(RefCell::new(Traffic::default()));
-    if pass.record || has_page {
-        sim = sim.with_monitor(TrafficMonitor { roster: case.roster.clone(), traffic: traffic.clone() });
-    }
-    if pass.is_first {
-        sim = sim.with_monitor(NetworkLog {
-            sends: case.options.log_net_send,
-            deliveries: case.options.log_net_recv,
-        });
-    }
+    let mut sim = new_sim(case, cluster, pass, has_page, &traffic);
 
     let is_late = || pass.deadline.is_some_and(|deadline| wall_clock() > deadline);
     // The first output is `Started`, unless a node fails.
     sim.run_until(FOREVER, |sim| !sim.outputs().is_empty() || is_late());
-    let started = sim.outputs().first().filter(|first| first.output == Event::Started).map(|first| first.at);
+    let started = match sim.outputs().first() {
+        Some(first) if first.output == Event::Started => Some(first.at),
+        _ => None,
+    };
 
     let mut opening = None;
     let mut messages_before_audit = None;
@@ -117,23 +105,23 @@ pub(crate) fn run<S: Server>(case: &Case, cluster: &Cluster<Node<S>>, pass: Pass
             sim.schedule(fault);
         }
 
-        let mut seen: usize = 0;
-        let mut bytes = 0;
-        let mut running = case.roster.clients().len();
+        let mut seen_outputs: usize = 0;
+        let mut reply_bytes = 0;
+        let mut running_clients = case.roster.clients().len();
         let mut is_over = |sim: &Sim<Node<S>>| {
             progress.advance(sim.now() - started);
-            for output in &sim.outputs()[seen..] {
+            for output in &sim.outputs()[seen_outputs..] {
                 match &output.output {
-                    Event::Replied(reply) => bytes += reply.json().len(),
-                    Event::Finished => running -= 1,
+                    Event::Replied(reply) => reply_bytes += reply.json().len(),
+                    Event::Finished => running_clients -= 1,
                     _ => {}
                 }
             }
-            seen = sim.outputs().len();
+            seen_outputs = sim.outputs().len();
             if has_audit && messages_before_audit.is_none() && sim.now() > requests_end {
                 messages_before_audit = Some(server_messages(case, sim));
             }
-            running == 0 || bytes > MAX_HISTORY_BYTES || is_late()
+            running_clients == 0 || reply_bytes > MAX_HISTORY_BYTES || is_late()
         };
 
         if has_page {
@@ -177,6 +165,34 @@ pub(crate) fn run<S: Server>(case: &Case, cluster: &Cluster<Node<S>>, pass: Pass
         real_time,
         json,
     }
+}
+
+/// Creates the simulation of `case` with its monitors. A recorded run counts its messages in `traffic`.
+fn new_sim<S: Server>(
+    case: &Case,
+    cluster: &Cluster<Node<S>>,
+    pass: Pass,
+    has_page: bool,
+    traffic: &Rc<RefCell<Traffic>>,
+) -> Sim<Node<S>> {
+    let is_recorded = pass.record || has_page;
+    let mut sim = Sim::new(case.seed, cluster)
+        .with_hub(Network::new(&case.options, case.roster.clone()))
+        .with_monitor(Rules)
+        .with_max_message_bytes(usize::MAX)
+        .counting_bytes()
+        .described(case.to_string())
+        .recording(is_recorded);
+    if is_recorded {
+        sim = sim.with_monitor(TrafficMonitor { roster: case.roster.clone(), traffic: traffic.clone() });
+    }
+    if pass.is_first {
+        sim = sim.with_monitor(NetworkLog {
+            sends: case.options.log_net_send,
+            deliveries: case.options.log_net_recv,
+        });
+    }
+    sim
 }
 
 /// Returns the verdict and the statistics of a run that has ended.

@@ -184,36 +184,21 @@ impl<S: Server> Host<S> {
 
     /// Parses a line that the node `me` has printed, and returns the receiver and the message.
     fn parse(&self, line: &str, me: NodeId) -> Result<(NodeId, Message), Violation> {
-        let printed = |problem: &str| match line.trim() {
-            "" => format!("{} printed {problem}", self.roster.name(me)),
-            _ => format!("{} printed {problem}: {}", self.roster.name(me), excerpt(line)),
-        };
-        let malformed = |problem: &str| {
-            let expected = r#"one JSON object per line, with "src", "dest" and "body"; logs go to stderr"#;
-            Violation::new("a node prints only messages to stdout", expected, printed(problem))
-        };
+        let printed = PrintedLine { line, node: me, roster: &self.roster };
         if line.trim().is_empty() {
-            return Err(malformed("an empty line"));
+            return Err(printed.malformed("an empty line"));
         }
-        serde_json::from_str::<IgnoredAny>(line)
-            .map_err(|error| malformed(&format!("a line that is not JSON ({error})")))?;
-        let field = |key| raw_field(line, key).ok_or_else(|| malformed(&format!("a line without \"{key}\"")));
-        let address = |key| {
-            let name = serde_json::from_str::<String>(field(key)?).unwrap_or_default();
-            self.roster.find(&name).ok_or_else(|| {
-                let known = [self.roster.servers(), self.roster.services()].concat().join(", ");
-                let expected = format!("\"src\" and \"dest\" are each a client or one of {known}");
-                let got = printed(&format!("a message with an unknown \"{key}\""));
-                Violation::new("messages are addressed to nodes that exist", expected, got)
-            })
-        };
-        let to = address("dest")?;
-        let src = address("src")?;
-        let mut message = Message::from_json(field("body")?);
+        if let Err(error) = serde_json::from_str::<IgnoredAny>(line) {
+            return Err(printed.malformed(&format!("a line that is not JSON ({error})")));
+        }
+
+        let to = printed.address("dest")?;
+        let src = printed.address("src")?;
+        let mut message = Message::from_json(printed.field("body")?);
         if !self.options.allow_extra_fields
             && let Some(problem) = envelope_problem(line)
         {
-            return Err(malformed(&problem));
+            return Err(printed.malformed(&problem));
         }
         message.src = if src == me { None } else { Some(src) };
         Ok((to, message))
@@ -244,6 +229,49 @@ impl<S: Server> Host<S> {
                 example.unwrap_or_default()
             ),
         ))
+    }
+}
+
+/// A line that a node has printed to stdout.
+struct PrintedLine<'a> {
+    line: &'a str,
+    node: NodeId,
+    roster: &'a Roster,
+}
+
+impl PrintedLine<'_> {
+    /// Returns the unparsed value of the required field `key`.
+    fn field(&self, key: &str) -> Result<&str, Violation> {
+        raw_field(self.line, key).ok_or_else(|| self.malformed(&format!("a line without \"{key}\"")))
+    }
+
+    /// Returns the node that the field `key` names.
+    fn address(&self, key: &str) -> Result<NodeId, Violation> {
+        let name = serde_json::from_str::<String>(self.field(key)?).unwrap_or_default();
+        if let Some(node) = self.roster.find(&name) {
+            return Ok(node);
+        }
+
+        let known = [self.roster.servers(), self.roster.services()].concat().join(", ");
+        let expected = format!("\"src\" and \"dest\" are each a client or one of {known}");
+        let got = self.describe(&format!("a message with an unknown \"{key}\""));
+        Err(Violation::new("messages are addressed to nodes that exist", expected, got))
+    }
+
+    /// Returns the violation for a line that is not a message.
+    fn malformed(&self, problem: &str) -> Violation {
+        let expected = r#"one JSON object per line, with "src", "dest" and "body"; logs go to stderr"#;
+        Violation::new("a node prints only messages to stdout", expected, self.describe(problem))
+    }
+
+    /// Describes `problem` with the node's name and an excerpt of the line.
+    fn describe(&self, problem: &str) -> String {
+        let name = self.roster.name(self.node);
+        if self.line.trim().is_empty() {
+            format!("{name} printed {problem}")
+        } else {
+            format!("{name} printed {problem}: {}", excerpt(self.line))
+        }
     }
 }
 

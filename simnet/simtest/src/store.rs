@@ -86,7 +86,8 @@ pub(crate) fn reset(directory: &Path) -> io::Result<()> {
 /// Writes a file, and returns whether that worked. A failure is only a warning, because the verdict stands.
 pub(crate) fn write(path: &Path, contents: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> bool {
     let written = text::write(path, |to| contents(to));
-    written
-        .inspect_err(|error| text::warn(format_args!("warning: could not write {}: {error}", path.display())))
-        .is_ok()
+    if let Err(error) = &written {
+        text::warn(format_args!("warning: could not write {}: {error}", path.display()));
+    }
+    written.is_ok()
 }

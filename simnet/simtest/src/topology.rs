@@ -27,20 +27,24 @@ impl Topology {
     /// Returns the JSON object that maps each node to its neighbors.
     pub(crate) fn of(self, nodes: &[Name]) -> Value {
         let side = nodes.len().saturating_sub(1).isqrt() + 1;
-        let is_edge = |low: usize, high: usize| match self {
-            Topology::Grid => high == low + side || high == low + 1 && !high.is_multiple_of(side),
+        let neighbors = |one: usize| {
+            let others = (0..nodes.len())
+                .filter(|&other| other != one && self.is_edge(one.min(other), one.max(other), side));
+            others.map(|other| json!(nodes[other])).collect::<Value>()
+        };
+        nodes.iter().enumerate().map(|(index, name)| (name.to_string(), neighbors(index))).collect()
+    }
+
+    /// Returns whether the nodes at the indexes `low < high` are neighbors. `side` is the width of a grid.
+    fn is_edge(self, low: usize, high: usize, side: usize) -> bool {
+        match self {
+            Topology::Grid => high == low + side || (high == low + 1 && !high.is_multiple_of(side)),
             Topology::Line => high == low + 1,
             Topology::Total => true,
             Topology::Tree2 => (high - 1) / 2 == low,
             Topology::Tree3 => (high - 1) / 3 == low,
             Topology::Tree4 => (high - 1) / 4 == low,
-        };
-        let neighbors = |one: usize| {
-            let others =
-                (0..nodes.len()).filter(|&other| other != one && is_edge(one.min(other), one.max(other)));
-            others.map(|other| json!(nodes[other])).collect::<Value>()
-        };
-        nodes.iter().enumerate().map(|(index, name)| (name.to_string(), neighbors(index))).collect()
+        }
     }
 }
 

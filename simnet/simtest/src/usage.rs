@@ -60,20 +60,27 @@ fn processes() -> Vec<(i32, Usage)> {
     let constant = |name| sysconf(name).ok().flatten().expect("Linux defines this constant") as u64;
     let ticks_per_second = constant(SysconfVar::CLK_TCK);
     let page_size = constant(SysconfVar::PAGE_SIZE);
-    let measure = |entry: std::fs::DirEntry| {
-        entry.file_name().to_str()?.parse::<u32>().ok()?;
-        let stat = std::fs::read_to_string(entry.path().join("stat")).ok()?;
-        // The second field is the name in parentheses, which may contain spaces. proc(5) numbers the fields
-        // from 1.
-        let fields: Vec<&str> = stat.rsplit_once(") ")?.1.split(' ').collect();
-        let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
-        // The user and system times of the process, and of the children that it has waited for.
-        let ticks = (14..=17).map(field).sum::<Option<u64>>()?;
-        let cpu = Duration::from_millis(ticks * 1000 / ticks_per_second);
-        let is_runnable = fields[0] == "R";
-        Some((field(5)? as i32, Usage { memory: field(24)? * page_size, cpu, is_runnable }))
-    };
-    std::fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(measure).collect()
+
+    let Ok(entries) = std::fs::read_dir("/proc") else { return Vec::new() };
+    entries.flatten().filter_map(|entry| measure_process(&entry, ticks_per_second, page_size)).collect()
+}
+
+/// Returns the group and the usage of the process that an entry of `/proc` describes, if it describes one.
+#[cfg(target_os = "linux")]
+fn measure_process(entry: &std::fs::DirEntry, ticks_per_second: u64, page_size: u64) -> Option<(i32, Usage)> {
+    // Only the directories of processes have numeric names.
+    entry.file_name().to_str()?.parse::<u32>().ok()?;
+    let stat = std::fs::read_to_string(entry.path().join("stat")).ok()?;
+    // The second field is the name in parentheses, which may contain spaces. proc(5) numbers the fields
+    // from 1.
+    let fields: Vec<&str> = stat.rsplit_once(") ")?.1.split(' ').collect();
+    let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
+
+    // The user and system times of the process, and of the children that it has waited for.
+    let ticks = (14..=17).map(field).sum::<Option<u64>>()?;
+    let cpu = Duration::from_millis(ticks * 1000 / ticks_per_second);
+    let is_runnable = fields[0] == "R";
+    Some((field(5)? as i32, Usage { memory: field(24)? * page_size, cpu, is_runnable }))
 }
 
 /// Returns the group and the usage of every process.

@@ -1,6 +1,7 @@
 //! The `check` command, which model checks a small cluster within stated bounds.
 
 use super::bounds::in_range;
+use super::roles::Roles;
 use super::shell::{Protocol, Shell};
 use anyhow::bail;
 use clap::ArgMatches;
@@ -61,30 +62,21 @@ pub(super) fn numeric_parameters(protocol: &Protocol) -> Vec<(String, u64)> {
 /// contains the flags generated from [`numeric_parameters`].
 pub(super) fn check(shell: &Shell, arguments: &Arguments, flags: &ArgMatches) -> anyhow::Result<ExitCode> {
     let protocol = shell.find(arguments.protocol.as_deref())?;
-    let given = |name: &str| flags.try_get_one::<u64>(name).ok()?.copied();
-    let small = (protocol.small)();
-    let limits = small.bounds().limits;
-    let mut roles = serde_json::Map::new();
-    for (name, _) in shell.protocols.iter().flat_map(numeric_parameters) {
-        let is_limit = limits.iter().any(|(limit, _)| *limit == name);
-        if !is_limit && let Some(number) = given(&name) {
-            roles.insert(name, number.into());
-        }
-    }
-    let setup = small.with_changes(arguments.roles.as_deref())?;
-    let setup = setup.with_changes(Some(&serde_json::to_string(&roles)?))?;
-    setup.check().map_err(anyhow::Error::msg)?;
+    let setup = small_cluster(shell, protocol, arguments, flags)?;
+
     let mut bounds = setup.bounds();
     for (name, limit) in &mut bounds.limits {
-        *limit = given(name).unwrap_or(*limit);
+        *limit = numeric_flag(flags, name).unwrap_or(*limit);
         in_range(&[(name, *limit, 1..=100)]).map_err(anyhow::Error::msg)?;
     }
+
     let roles_text = setup.description();
     if setup.roster().names.len() as u64 > MAX_NODES {
         bail!(
             "model checking supports at most {MAX_NODES} nodes because the state space grows exponentially, got {roles_text}"
         );
     }
+
     if let Some(crashes @ 1..) = arguments.crashes
         && bounds.may_crash.is_empty()
     {
@@ -98,6 +90,7 @@ pub(super) fn check(shell: &Shell, arguments: &Arguments, flags: &ArgMatches) ->
     if arguments.any_order {
         bounds.order = Order::Any;
     }
+
     let mut question = setup.question(&bounds);
     let search = &mut question.search;
     search.threads = arguments.threads.into();
@@ -111,10 +104,39 @@ pub(super) fn check(shell: &Shell, arguments: &Arguments, flags: &ArgMatches) ->
         search.forgets_spent = false;
     }
     search.most_states = arguments.max_states.or(search.most_states);
+
     let described = format!("{roles_text}; {bounds}");
     print_line(format_args!("model checking {described}"))?;
     let started = wall_clock();
     let answer = question.check(shell.lab, &described);
     let took = wall_clock().saturating_sub(started);
     Ok(ExitCode::from(answer.print(took, arguments.trace.as_deref())?))
+}
+
+/// Returns the protocol's small cluster, with the parameters that the command line overrides.
+fn small_cluster(
+    shell: &Shell,
+    protocol: &Protocol,
+    arguments: &Arguments,
+    flags: &ArgMatches,
+) -> anyhow::Result<Box<dyn Roles>> {
+    let small = (protocol.small)();
+    let limits = small.bounds().limits;
+    let mut roles = serde_json::Map::new();
+    for (name, _) in shell.protocols.iter().flat_map(numeric_parameters) {
+        let is_limit = limits.iter().any(|(limit, _)| *limit == name);
+        if !is_limit && let Some(number) = numeric_flag(flags, &name) {
+            roles.insert(name, number.into());
+        }
+    }
+
+    let setup = small.with_changes(arguments.roles.as_deref())?;
+    let setup = setup.with_changes(Some(&serde_json::to_string(&roles)?))?;
+    setup.check().map_err(anyhow::Error::msg)?;
+    Ok(setup)
+}
+
+/// Returns the value of a flag that was generated from [`numeric_parameters`], if the flag was given.
+fn numeric_flag(flags: &ArgMatches, name: &str) -> Option<u64> {
+    flags.try_get_one::<u64>(name).ok()?.copied()
 }

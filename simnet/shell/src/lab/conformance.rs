@@ -40,7 +40,7 @@ use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU16, Ordering};
-use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
 
 /// How long to wait for the next output of a manually started cluster.
@@ -388,6 +388,7 @@ impl Subject<'_> {
         let list: Vec<String> =
             self.nodes.iter().zip(ports).map(|(name, port)| format!("{name}={host}:{port}")).collect();
         let peers = self.file("peers", &format!("# any order\n{}\n", list.join("\n")));
+
         let (sender, receiver) = channel();
         let (listening_sender, listening) = channel();
         // Start the nodes in reverse order, to check that each one waits for its peers.
@@ -401,14 +402,18 @@ impl Subject<'_> {
                 .stderr(Stdio::piped())
                 .spawn()
                 .expect("the binary should start");
+
             let log = BufReader::new(child.stderr.take().expect("stderr is piped")).split(b'\n');
             let listening_sender = listening_sender.clone();
             let announcement = format!("{name} listens on ");
             std::thread::spawn(move || {
-                for _ in log.map_while(Result::ok).filter(|line| line.starts_with(announcement.as_bytes())) {
-                    let _ = listening_sender.send(());
+                for line in log.map_while(Result::ok) {
+                    if line.starts_with(announcement.as_bytes()) {
+                        let _ = listening_sender.send(());
+                    }
                 }
             });
+
             let lines = BufReader::new(child.stdout.take().expect("stdout is piped")).lines();
             let sender = sender.clone();
             let node = NodeId(node as u32);
@@ -420,23 +425,9 @@ impl Subject<'_> {
             members.push(ChildGuard::new(child));
         }
         drop((sender, listening_sender));
-        let mut received = Vec::new();
-        while !is_done(&received) {
-            match receiver.recv_timeout(OUTPUT_TIMEOUT) {
-                Ok((node, line)) => {
-                    let line: Value = serde_json::from_str(&line).expect("a node should print JSON lines");
-                    if let Some(output) = line.get("output") {
-                        received.push((node, output.clone()));
-                    }
-                }
-                Err(RecvTimeoutError::Timeout) => {
-                    panic!("the cluster made no progress for {OUTPUT_TIMEOUT:?}; outputs: {received:?}")
-                }
-                Err(RecvTimeoutError::Disconnected) => {
-                    panic!("all nodes exited before the workload completed; outputs: {received:?}")
-                }
-            }
-        }
+
+        wait_for_workload(&receiver, is_done);
+
         // The workload may not need every node. A node has installed its signal handlers once it listens.
         for _ in &members {
             listening.recv_timeout(OUTPUT_TIMEOUT).expect("every node should report that it listens");
@@ -455,6 +446,28 @@ impl Subject<'_> {
 fn signal(child: &Child, name: &str) {
     let sent = Command::new("kill").args([name, &child.id().to_string()]).stderr(Stdio::null()).status();
     sent.expect("`kill` should be installed");
+}
+
+/// Reads the lines that the nodes print until their outputs complete the workload.
+#[cfg(unix)]
+fn wait_for_workload(receiver: &Receiver<(NodeId, String)>, is_done: IsDone<'_>) {
+    let mut received = Vec::new();
+    while !is_done(&received) {
+        match receiver.recv_timeout(OUTPUT_TIMEOUT) {
+            Ok((node, line)) => {
+                let line: Value = serde_json::from_str(&line).expect("a node should print JSON lines");
+                if let Some(output) = line.get("output") {
+                    received.push((node, output.clone()));
+                }
+            }
+            Err(RecvTimeoutError::Timeout) => {
+                panic!("the cluster made no progress for {OUTPUT_TIMEOUT:?}; outputs: {received:?}")
+            }
+            Err(RecvTimeoutError::Disconnected) => {
+                panic!("all nodes exited before the workload completed; outputs: {received:?}")
+            }
+        }
+    }
 }
 
 /// Returns a loopback address for this test process. Linux routes all of 127.0.0.0/8 to loopback, so an

@@ -189,7 +189,10 @@ pub fn read_file<R: Default + DeserializeOwned>(path: &Path) -> anyhow::Result<F
 
 /// Reads the keys that all labs share, or returns their defaults if `path` is `None`.
 pub(super) fn shared(path: Option<&Path>) -> anyhow::Result<File<IgnoredAny>> {
-    path.map_or_else(|| Ok(File::default()), read)
+    match path {
+        Some(path) => read(path),
+        None => Ok(File::default()),
+    }
 }
 
 /// Reads only the `[roles]` table of an experiment file.
@@ -211,7 +214,10 @@ pub fn roles<R: Default + DeserializeOwned>(path: &Path) -> anyhow::Result<R> {
 /// # Errors
 /// See [`read`].
 pub fn load<R: Default + DeserializeOwned>(path: Option<&Path>) -> anyhow::Result<Experiment<R>> {
-    let file: File<R> = path.map_or_else(|| Ok(File::default()), read_file)?;
+    let file: File<R> = match path {
+        Some(path) => read_file(path)?,
+        None => File::default(),
+    };
     Ok(file.experiment(NetworkConditions::default()))
 }
 

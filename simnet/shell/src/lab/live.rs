@@ -39,6 +39,7 @@ pub(super) fn run(
             next: reduce the node counts in the experiment's [roles], or use --on sim"
         );
     }
+
     // Message delay is unbounded if datagrams can be lost or a receiver can be killed.
     let may_lose = conditions.transport == TransportKind::Datagram || arguments.kill_after.is_some();
     if may_lose {
@@ -46,6 +47,7 @@ pub(super) fn run(
     } else if let Some(longest) = &mut conditions.longest {
         *longest += Duration::from_millis(arguments.delay);
     }
+
     let program = std::env::current_exe().context("cannot determine the path of this executable")?;
     let json = roles.json()?.to_string();
     let command = |node: &Options| {
@@ -53,16 +55,21 @@ pub(super) fn run(
         command.args(["node", "--protocol", protocol, "--roles", &json, "--options", &node.to_string()]);
         Ok(command)
     };
+
     // With `--kill-after`, kill only the nodes that keep their state on disk (`may_crash`).
-    let ambush = |after| KillTrigger { nodes: roles.bounds().may_crash, after, forget: arguments.wipe };
-    let ambush = arguments.kill_after.clone().map(ambush);
-    if ambush.as_ref().is_some_and(|ambush| ambush.nodes.is_empty()) {
+    let kill_trigger = arguments.kill_after.clone().map(|after| KillTrigger {
+        nodes: roles.bounds().may_crash,
+        after,
+        forget: arguments.wipe,
+    });
+    if kill_trigger.as_ref().is_some_and(|trigger| trigger.nodes.is_empty()) {
         bail!(
             "--kill-after requires nodes with durable state, and `{protocol}` has none; next: remove the flag"
         );
     }
+
     let mut interrupt = Interrupt::listen().context("cannot install signal handlers")?;
-    let mut worst = 0;
+    let mut worst_status = 0;
     for iteration in 0..arguments.iterations {
         let started = wall_clock();
         let run = Description {
@@ -74,11 +81,12 @@ pub(super) fn run(
             transport: conditions.transport,
             wire: WireFaults::from(&conditions.storm.weather),
             delay: delay(arguments.delay),
-            ambush: ambush.as_ref(),
+            ambush: kill_trigger.as_ref(),
             limit: conditions.limit,
         };
         let (played, meter) = play(&run, world, &command, &mut roles.completion_check(nodes))?;
         let real_us = real_us_since(started);
+
         let trace = arguments.trace.as_deref();
         if let Some(path) = trace {
             write_trace(&played.trace, path).with_context(|| format!("cannot write {}", path.display()))?;
@@ -87,18 +95,20 @@ pub(super) fn run(
             simnet_core::text::warn("interrupted: all nodes have been stopped");
             return Ok(ExitCode::from(INTERRUPTED));
         }
+
         let host = meter.map(LoadMeter::finish);
         let check_and_print = || {
             let (replayed, judged, RunSummary { done, outcome, times, waits }) =
                 roles.replay(&conditions, &played.trace).map_err(anyhow::Error::msg)?;
-            let (judged, unknown) = match judged {
+            let (final_violation, unknown) = match judged {
                 Judgement::Held => (None, None),
                 Judgement::Broken(violation) => (Some(violation), None),
                 Judgement::Unknown(what) => (None, Some(what)),
             };
+
             let mut base_report = played.report(shell.lab, run.transport, &replayed, waits);
             base_report.more.insert("host".to_string(), serde_json::json!(host));
-            let violation = base_report.violation.or(judged.as_ref());
+            let violation = base_report.violation.or(final_violation.as_ref());
             let report = times.in_report(RunReport {
                 outcome,
                 done,
@@ -110,7 +120,8 @@ pub(super) fn run(
             });
             anyhow::Ok(result::print_report(shell, arguments, &report, Some(&played.trace)))
         };
-        worst = worst.max(interrupt.exit_during(check_and_print)?);
+        let status = interrupt.exit_during(check_and_print)?;
+        worst_status = worst_status.max(status);
     }
-    Ok(ExitCode::from(worst))
+    Ok(ExitCode::from(worst_status))
 }

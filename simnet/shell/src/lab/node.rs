@@ -89,6 +89,7 @@ pub(super) fn node(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitC
         let played = setup.context("the roles are malformed")?.play(options);
         return status(&options.names[options.me.index()], played.map(|()| Ended::Told), false);
     }
+
     let (Some(name), Some(peers)) = (&arguments.name, &arguments.peers) else {
         bail!("a node name and --peers are required; see --help");
     };
@@ -98,21 +99,27 @@ pub(super) fn node(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitC
         // address as its entry.
         peers.add(name, Host { name: listen.ip().to_string(), port: listen.port() });
     }
+
     // Validate the whole experiment file, although only its `[roles]` table is used.
     experiment::shared(arguments.experiment.as_deref())?;
     let roles = (protocol.read)(arguments.experiment.as_deref())?;
     let setup = roles.with_changes(arguments.roles.as_deref())?.sized(&|kind| peers.count(kind));
     setup.check().map_err(anyhow::Error::msg)?;
+
     let cluster = setup.roster();
     let names: Vec<&str> = cluster.names.iter().map(|name| &**name).collect();
     let hosts = peers.by_id(&names).map_err(anyhow::Error::msg)?;
     let unknown_node = || format!("the node must be one of: {}, got `{name}`", names.join(" "));
     let me = cluster.find(name).with_context(unknown_node)?;
+
     // A host name may resolve to the far side of a tunnel or bridge, which cannot be bound. In that case,
     // listen on all interfaces.
     let own = &hosts[me.index()];
-    let listen = arguments.listen.or_else(|| own.address());
-    let listen = listen.unwrap_or_else(|| SocketAddr::from((Ipv4Addr::UNSPECIFIED, own.port)));
+    let all_interfaces = SocketAddr::from((Ipv4Addr::UNSPECIFIED, own.port));
+    let listen = match arguments.listen {
+        Some(listen) => listen,
+        None => own.address().unwrap_or(all_interfaces),
+    };
     serve((shell.lab, protocol.name, protocol.transport), &*setup, me, (listen, &hosts), &arguments.node_args)
 }
 
@@ -145,6 +152,7 @@ fn serve(
     if arguments.iterations > 1 && !is_client {
         bail!("--iterations applies only to clients, and {name} is not a client; next: remove the flag");
     }
+
     let options = Options {
         lab: lab.to_string(),
         run_text: setup.description(),
@@ -163,6 +171,7 @@ fn serve(
         halt_after: None,
         tell_of: None,
     };
+
     let within = arguments.timeout.map(Duration::from_secs);
     let mut ended = Ok(Ended::Done);
     for _ in 0..arguments.iterations {

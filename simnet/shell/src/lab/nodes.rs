@@ -60,19 +60,24 @@ pub(super) fn nodes(shell: &Shell, arguments: &Arguments) -> anyhow::Result<Exit
     experiment::shared(path)?;
     let setup = (protocol.read)(path)?;
     setup.check().map_err(|error| anyhow!("{}: {error}", shown(path)))?;
+
     let clients = setup.clients();
     let disks = setup.bounds().may_crash;
-    let listed = |(node, name): (NodeId, &Name)| NodeInfo {
-        name: name.clone(),
-        remembers: disks.contains(&node),
-        is_client: clients.contains(&node),
-    };
+    let mut nodes = Vec::new();
+    for (node, name) in (0..).map(NodeId).zip(&setup.roster().names) {
+        nodes.push(NodeInfo {
+            name: name.clone(),
+            remembers: disks.contains(&node),
+            is_client: clients.contains(&node),
+        });
+    }
     let list = NodeList {
-        protocol: (shell.protocols.len() > 1).then(|| protocol.name.to_string()),
+        protocol: if shell.protocols.len() > 1 { Some(protocol.name.to_string()) } else { None },
         transport: protocol.transport.to_string(),
-        nodes: (0..).map(NodeId).zip(&setup.roster().names).map(listed).collect(),
+        nodes,
         roles: setup.json()?,
     };
+
     let text =
         if arguments.json { serde_json::to_string(&list)? } else { serde_json::to_string_pretty(&list)? };
     print_line(text)?;

@@ -76,13 +76,19 @@ pub(super) fn protocol_of<'a>(
     struct ProtocolOnly {
         protocol: Option<serde_json::Value>,
     }
+
     let file = shown(experiment);
-    let from_file = match experiment.map(read::<ProtocolOnly>).transpose()?.and_then(|head| head.protocol) {
+    let value = match experiment {
+        Some(path) => read::<ProtocolOnly>(path)?.protocol,
+        None => None,
+    };
+    let from_file = match value {
         None => None,
         Some(serde_json::Value::String(name)) => Some(shell.find(Some(&name)).context(file.clone())?),
         Some(other) => bail!("{file}: protocol must be a string, got {other}"),
     };
     let from_flag = protocol.map(|name| shell.find(Some(name))).transpose()?;
+
     match (from_flag, from_file) {
         (Some(from_flag), Some(from_file)) if from_flag.name != from_file.name => {
             bail!(
@@ -91,7 +97,8 @@ pub(super) fn protocol_of<'a>(
                 from_file.name
             )
         }
-        (from_flag, from_file) => from_flag.or(from_file).map_or_else(|| shell.find(None), Ok),
+        (Some(protocol), _) | (None, Some(protocol)) => Ok(protocol),
+        (None, None) => shell.find(None),
     }
 }
 
@@ -123,12 +130,14 @@ pub(super) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
     let path = arguments.experiment.as_deref();
     let protocol = protocol_of(shell, arguments.protocol.as_deref(), path)?;
     exit_when_tool_dies();
+
     let mut file = experiment::shared(path)?;
     let roles = &*(protocol.read)(path)?;
     let seed = arguments.seed.or(file.seed).unwrap_or(DEFAULT_SEED);
     let topology = file.topology.take();
     let placement = file.placement.take();
     let experiment = file.experiment((protocol.weather)());
+
     let invalid = |error| anyhow!("{}: {error}", shown(path));
     roles.check().map_err(invalid)?;
     if arguments.on == "sim" {
@@ -137,6 +146,7 @@ pub(super) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
     let roster = roles.roster();
     experiment.faults.check_node_names(&roster).map_err(invalid)?;
     let placed = experiment::place(topology, placement, &roster.names, seed).map_err(invalid)?;
+
     let storm = experiment.storm();
     let locations = NodeLocations {
         names: roster.names.clone(),
@@ -149,6 +159,7 @@ pub(super) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
             arguments.on
         ));
     }
+
     // The links of a simulated or emulated topology can drop and delay messages, so a run that uses them has
     // no maximum message delay.
     let longest = if placed.is_some() && has_links { None } else { longest_delay(&storm) };
@@ -157,6 +168,7 @@ pub(super) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
     let measure = claims.unwrap_or_default().measure;
     let conditions =
         Conditions { storm, limit: experiment.limit.into(), transport, placed, locations, longest, measure };
+
     let live = |world: &mut dyn World, conditions| {
         live::run(shell, arguments, world, (protocol.name, roles), conditions, seed)
     };
@@ -188,16 +200,8 @@ fn simulated(
     mut conditions: Conditions,
     seed: u64,
 ) -> anyhow::Result<ExitCode> {
-    let live_flags = [
-        ("--delay", arguments.delay != 0),
-        ("--iterations", arguments.iterations != 1),
-        ("--kill-after", arguments.kill_after.is_some()),
-    ];
-    for (flag, _) in live_flags.into_iter().filter(|(_, is_given)| *is_given) {
-        warn(format_args!(
-            "ignoring {flag}, because it applies only to worlds with real sockets, such as local"
-        ));
-    }
+    warn_about_live_flags(arguments);
+
     let started = wall_clock();
     if conditions.placed.is_some() {
         // With a topology, message delays come from its links.
@@ -208,12 +212,30 @@ fn simulated(
     let (sim, RunSummary { done, outcome, times, waits }) =
         roles.simulate(&conditions, &Trial::new(seed, is_recorded));
     let real_us = real_us_since(started);
+
     let recorded = sim.trace(shell.lab);
     if let (Some(path), Some(trace)) = (&arguments.trace, &recorded) {
         write_trace(trace, path).with_context(|| format!("cannot write {}", path.display()))?;
     }
+
     let trace = arguments.trace.as_deref();
     let report = RunReport { outcome, done, real_us, trace, ..sim.results().report(shell.lab, waits) };
     let report = times.in_report(report);
     Ok(ExitCode::from(result::print_report(shell, arguments, &report, recorded.as_ref())))
+}
+
+/// Prints a warning for each given flag that has no effect in the simulator.
+fn warn_about_live_flags(arguments: &Arguments) {
+    let live_flags = [
+        ("--delay", arguments.delay != 0),
+        ("--iterations", arguments.iterations != 1),
+        ("--kill-after", arguments.kill_after.is_some()),
+    ];
+    for (flag, is_given) in live_flags {
+        if is_given {
+            warn(format_args!(
+                "ignoring {flag}, because it applies only to worlds with real sockets, such as local"
+            ));
+        }
+    }
 }

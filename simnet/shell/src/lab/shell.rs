@@ -84,7 +84,10 @@ impl Shell {
             storm_test: S::STORM_TEST,
             weather: S::weather,
             small: || erased(S::small()),
-            read: |path| path.map_or_else(|| Ok(S::default()), experiment::roles).map(erased),
+            read: |path| match path {
+                Some(path) => experiment::roles::<S>(path).map(erased),
+                None => Ok(erased(S::default())),
+            },
             from_json: |json| S::deserialize(json).map(erased),
             storm: |trial| Box::new(TestCase::<S>::from_seed(trial.seed).check_safety_and_liveness(trial)),
             searched: None,

@@ -136,37 +136,39 @@ impl Times {
         let with_quantiles = recording.with_quantiles;
         let mut times = Times {
             leaders: recording.led,
-            warmup_us: Some(warmup_us).filter(|us| *us > 0),
+            warmup_us: if warmup_us > 0 { Some(warmup_us) } else { None },
             ..Times::default()
         };
+
         // The kind and timestamp of each node's most recent output.
-        let mut before: Vec<Option<(String, u64)>> = vec![None; locations.names.len()];
+        let mut last_outputs: Vec<Option<(String, u64)>> = vec![None; locations.names.len()];
         let mut samples = Samples::new();
         let mut pairs = Samples::new();
         // The number of pending requests, and the start of the current period without a response.
         let mut waiting = 0;
         let mut silent_since_us = 0;
+
         for (at_us, node, output) in outputs {
             let Some((kind, fields)) = kind(&output) else { continue };
             for (field, latency_us) in fields.into_iter().flatten() {
-                if let (Some(field), Some(latency_us)) =
-                    (field.strip_suffix(LATENCY_SUFFIX), latency_us.as_u64())
+                if let Some(field) = field.strip_suffix(LATENCY_SUFFIX)
+                    && let Some(latency_us) = latency_us.as_u64()
                     && at_us.saturating_sub(latency_us) >= warmup_us
                 {
                     let name = format!("{kind} {}", field.replace('_', " "));
                     samples.entry(name).or_default().push((node, latency_us));
                 }
             }
+
             times.last_us.insert(kind.to_string(), at_us);
-            if let Some((earlier, since_us)) = before[node.index()].replace((kind.to_string(), at_us)) {
+            let previous = last_outputs[node.index()].replace((kind.to_string(), at_us));
+            if let Some((earlier, since_us)) = previous {
                 let pair = format!("{earlier} to {kind}");
                 let took_us = at_us.saturating_sub(since_us);
                 let is_request = REQUESTS.contains(&&*earlier);
                 if since_us >= warmup_us {
-                    if is_request { &mut samples } else { &mut pairs }
-                        .entry(pair)
-                        .or_default()
-                        .push((node, took_us));
+                    let group = if is_request { &mut samples } else { &mut pairs };
+                    group.entry(pair).or_default().push((node, took_us));
                 }
                 if is_request {
                     times.silences_us.push((silent_since_us, at_us));
@@ -174,6 +176,7 @@ impl Times {
                     silent_since_us = at_us;
                 }
             }
+
             if REQUESTS.contains(&kind) {
                 if waiting == 0 {
                     silent_since_us = at_us;
@@ -181,18 +184,15 @@ impl Times {
                 waiting += 1;
             }
         }
+
         if waiting > 0 {
             times.silences_us.push((silent_since_us, end_us.max(silent_since_us)));
         }
-        times.silences_us.retain(|(_, until)| *until >= warmup_us);
-        for (from, _) in times.silences_us.iter_mut() {
-            *from = warmup_us.max(*from);
+        times.keep_longest_silences(warmup_us);
+
+        for (pair, samples) in pairs {
+            times.medians_us.insert(pair, LatencySummary::of(&samples).p50_us);
         }
-        times.silences_us.sort_by_key(|(from, until)| std::cmp::Reverse(until.saturating_sub(*from)));
-        times.silences_us.truncate(MAX_GAPS);
-        times
-            .medians_us
-            .extend(pairs.into_iter().map(|(pair, samples)| (pair, LatencySummary::of(&samples).p50_us)));
         for (name, samples) in samples.into_iter().chain(recording.stopwatch.samples_us) {
             if let Some(sites) = &locations.sites {
                 times.add_per_label(&format!("{name} at"), &samples, sites, with_quantiles);
@@ -201,6 +201,16 @@ impl Times {
             times.add_latency(name, &samples, with_quantiles);
         }
         times
+    }
+
+    /// Removes the warm-up period from the silences, and keeps the [`MAX_GAPS`] longest, longest first.
+    fn keep_longest_silences(&mut self, warmup_us: u64) {
+        self.silences_us.retain(|(_, until)| *until >= warmup_us);
+        for (from, _) in self.silences_us.iter_mut() {
+            *from = warmup_us.max(*from);
+        }
+        self.silences_us.sort_by_key(|(from, until)| std::cmp::Reverse(until.saturating_sub(*from)));
+        self.silences_us.truncate(MAX_GAPS);
     }
 
     fn add_latency(&mut self, name: String, samples: &[(NodeId, u64)], with_quantiles: bool) {

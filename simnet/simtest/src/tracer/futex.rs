@@ -50,6 +50,7 @@ impl Tracer {
         let shared = flags & libc::FUTEX_PRIVATE_FLAG == 0;
         let pid = self.thread(call.tid)?.pid;
         let mut futex = FutexWait { pid, address, value, bitset, shared, in_shared_memory: false };
+
         match operation {
             libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET => {
                 if !holds(call.tid, address, value)? {
@@ -60,7 +61,9 @@ impl Tracer {
                 let deadline = match timeout {
                     0 => None,
                     _ => {
-                        self.clock.deadline(has_bitset.then_some(clock), Unit::Nanos.read(call.tid, timeout)?)
+                        // Only `FUTEX_WAIT_BITSET` takes an absolute time.
+                        let absolute = if has_bitset { Some(clock) } else { None };
+                        self.clock.deadline(absolute, Unit::Nanos.read(call.tid, timeout)?)
                     }
                 };
                 futex.in_shared_memory = shared && is_in_shared_memory(call.tid, address);

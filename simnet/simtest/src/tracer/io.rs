@@ -182,7 +182,11 @@ impl Tracer {
             return Ok(Next::Yield);
         }
         let retry_deadline = self.thread(call.tid)?.retry_deadline;
-        let deadline = duration.and_then(|duration| retry_deadline.or(self.clock.deadline(None, duration)));
+        let deadline = match (duration, retry_deadline) {
+            (None, _) => None,
+            (Some(_), Some(deadline)) => Some(deadline),
+            (Some(duration), None) => self.clock.deadline(None, duration),
+        };
 
         let result = self.execute(&without_timeout)?;
         if (ERESTART_RESTARTBLOCK..=ERESTARTSYS).contains(&result) || result == error(Errno::EINTR) {
@@ -195,6 +199,7 @@ impl Tracer {
                     && has_pending_signal(call.tid);
             return Ok(Next::Park(Wait::Io(self.io_version), deadline));
         }
+
         call.finish(result)?;
         let found_no_child = match call.number() {
             libc::SYS_wait4 => result == 0,
@@ -204,6 +209,7 @@ impl Tracer {
         if result == error(Errno::EAGAIN) || found_no_child {
             return Ok(Next::Yield);
         }
+
         match (timeout, call.number()) {
             (Timeout::None, libc::SYS_splice | libc::SYS_sendfile | libc::SYS_tee) => {
                 self.streams.drain_stdout()?;

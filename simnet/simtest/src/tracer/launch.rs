@@ -44,12 +44,27 @@ pub(super) fn attach(launch: &Launch, stderr: PipeWriter) -> Result<Attached> {
         command.env_remove(name);
     }
     command.stdin(stdin.reader.try_clone()?).stdout(stdout_writer).stderr(stderr);
-    let cannot_start = |reason| Failure::CannotStart(format!("{}: {reason}", launch.launcher.display()));
-    let mut child = command.spawn().map_err(|error| cannot_start(error.to_string()))?;
+    let mut child = command.spawn().map_err(|error| launcher_failure(launch, &error.to_string()))?;
     // The command holds the write end of stdout, which would hide the end of the stream.
     drop(command);
 
     let pid = Pid::from_raw(child.id() as i32);
+    if let Err(error) = handshake(launch, pid, &stdin, &mut stdout) {
+        // Ignore errors: the launcher may have exited already.
+        let _ = child.kill();
+        let _ = child.wait();
+        return Err(error);
+    }
+    Ok(Attached { pid, stdin, stdout })
+}
+
+/// Waits for the launcher's greeting, attaches to it and stops it, and then answers the greeting.
+fn handshake(launch: &Launch, pid: Pid, stdin: &InputPipe, stdout: &mut PipeReader) -> Result<()> {
+    let mut greeting = [0xff];
+    if stdout.read_exact(&mut greeting).is_err() || greeting != [0] {
+        return Err(launcher_failure(launch, "it does not call `run_launcher_if_requested`").into());
+    }
+
     let options = Options::PTRACE_O_EXITKILL
         | Options::PTRACE_O_TRACESECCOMP
         | Options::PTRACE_O_TRACESYSGOOD
@@ -57,24 +72,17 @@ pub(super) fn attach(launch: &Launch, stderr: PipeWriter) -> Result<Attached> {
         | Options::PTRACE_O_TRACEFORK
         | Options::PTRACE_O_TRACEVFORK
         | Options::PTRACE_O_TRACEEXEC;
-    let mut handshake = || -> Result<()> {
-        let mut greeting = [0xff];
-        if stdout.read_exact(&mut greeting).is_err() || greeting != [0] {
-            return Err(cannot_start("it does not call `run_launcher_if_requested`".to_string()).into());
-        }
-        ptrace::seize(pid, options)
-            .map_err(|errno| Failure::CannotStart(format!("ptrace is not permitted ({})", errno.desc())))?;
-        ptrace::interrupt(pid)?;
-        waitpid(pid, None)?;
-        Ok(stdin.writer.as_ref().expect("stdin is open").write_all(&[0])?)
-    };
-    if let Err(error) = handshake() {
-        // Ignore errors: the launcher may have exited already.
-        let _ = child.kill();
-        let _ = child.wait();
-        return Err(error);
-    }
-    Ok(Attached { pid, stdin, stdout })
+    ptrace::seize(pid, options)
+        .map_err(|errno| Failure::CannotStart(format!("ptrace is not permitted ({})", errno.desc())))?;
+    ptrace::interrupt(pid)?;
+    waitpid(pid, None)?;
+
+    stdin.writer.as_ref().expect("stdin is open").write_all(&[0])?;
+    Ok(())
+}
+
+fn launcher_failure(launch: &Launch, reason: &str) -> Failure {
+    Failure::CannotStart(format!("{}: {reason}", launch.launcher.display()))
 }
 
 /// Returns the variables that adapt language runtimes to the tracer. The user's own settings take precedence.

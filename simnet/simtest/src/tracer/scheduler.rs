@@ -295,6 +295,7 @@ impl Tracer {
         if self.streams.stdin.flush() {
             self.io_version += 1;
         }
+
         // These two run immediately, because another thread could otherwise consume their signal or input.
         if let Some(tid) = self.wake_for_signal()? {
             return Ok(Some(tid));
@@ -305,12 +306,20 @@ impl Tracer {
             self.progress += 1;
             return Ok(Some(self.parked.remove(index).call.tid));
         }
+
+        self.wake_due_waiters()?;
+        Ok(self.ready.pop_front())
+    }
+
+    /// Wakes the threads whose I/O may now succeed, and then those whose deadline has passed.
+    fn wake_due_waiters(&mut self) -> Result<()> {
         let now = self.clock.now();
         let version = self.io_version;
         let must_retry = |waiter: &Waiter| matches!(waiter.wait, Wait::Io(seen) if seen != version);
         for waiter in self.wake_if(must_retry) {
             self.thread(waiter.call.tid)?.retry_deadline = waiter.deadline;
         }
+
         for Waiter { call, wait, .. } in self.wake_if(|waiter| waiter.deadline.is_some_and(|at| at <= now)) {
             match wait {
                 Wait::Futex(_) => call.finish(super::tracee::error(Errno::ETIMEDOUT))?,
@@ -324,7 +333,7 @@ impl Tracer {
                 }
             }
         }
-        Ok(self.ready.pop_front())
+        Ok(())
     }
 
     /// Makes the selected parked threads ready, and returns them so that the caller can finish their calls.

@@ -106,6 +106,7 @@ pub(crate) fn spawn(launch: &Launch) -> std::result::Result<Box<dyn Program>, Fa
     let (requests, request_receiver) = mpsc::channel::<Request>();
     let (step_sender, steps) = mpsc::channel();
     let (pid_sender, pid) = mpsc::channel();
+
     let settings = launch.clone();
     let core = assigned_core();
     let trace = move || {
@@ -117,13 +118,17 @@ pub(crate) fn spawn(launch: &Launch) -> std::result::Result<Box<dyn Program>, Fa
             launch::attach(&settings, stderr_writer).and_then(|child| Tracer::new(child, settings.seed));
         let mut tracer = match tracer {
             Ok(tracer) => tracer,
-            Err(error) => return drop(pid_sender.send(Err(error))),
+            Err(error) => {
+                let _ = pid_sender.send(Err(error));
+                return;
+            }
         };
         let _ = pid_sender.send(Ok(tracer.root));
         serve(&mut tracer, &request_receiver, &step_sender);
     };
     let thread = std::thread::Builder::new().name("tracer".to_string()).spawn(trace).map_err(cannot_start)?;
     let pid = pid.recv().expect("the tracer thread reports whether the launcher started")?;
+
     let Launch { step_timeout, max_memory, .. } = *launch;
     let requests = Some(requests);
     let thread = Some(thread);

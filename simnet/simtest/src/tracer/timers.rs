@@ -84,22 +84,31 @@ impl Tracer {
     pub(super) fn fire_timers(&mut self) -> Result<()> {
         let now = self.clock.now();
         for timer in &mut self.timers {
-            let Some(deadline) = timer.deadline.take_if(|deadline| *deadline <= now) else { continue };
-            let missed = (now - deadline).checked_div(timer.interval);
-            let count = missed.unwrap_or(0) + 1;
+            let deadline = match timer.deadline {
+                Some(deadline) if deadline <= now => deadline,
+                _ => continue,
+            };
+            timer.deadline = None;
+
+            let missed_periods = (now - deadline).checked_div(timer.interval).unwrap_or(0);
+            let count = missed_periods + 1;
             match &timer.target {
                 Target::Alarm(pid) => {
                     kill(*pid, Signal::SIGALRM)?;
                     self.signal_sent = true;
                 }
                 Target::File { pipe, .. } => {
+                    let expirations = take_expirations(pipe)? + count;
                     // The write fails if the program has closed the timer, which then stays disarmed.
-                    if (&*pipe).write_all(&(take_expirations(pipe)? + count).to_ne_bytes()).is_err() {
+                    if (&*pipe).write_all(&expirations.to_ne_bytes()).is_err() {
                         continue;
                     }
                 }
             }
-            timer.deadline = missed.and_then(|_| deadline.checked_add(count.saturating_mul(timer.interval)));
+
+            if timer.interval > 0 {
+                timer.deadline = deadline.checked_add(count.saturating_mul(timer.interval));
+            }
             self.io_version += 1;
         }
         Ok(())

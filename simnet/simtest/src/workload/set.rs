@@ -83,7 +83,9 @@ pub(super) fn check(
         observe_present(&mut elements, read, &values)?;
         observe_absent(&mut elements, read, &values);
     }
-    stats.warnings.extend(duplicate);
+    if let Some(warning) = duplicate {
+        stats.warnings.push(warning);
+    }
 
     elements.retain(|_, element| element.witness.is_some());
     for element in elements.values().filter(|element| element.missing_at.is_empty()) {

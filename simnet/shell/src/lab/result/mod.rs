@@ -44,18 +44,23 @@ pub(super) fn print_report(
     trace: Option<&Trace>,
 ) -> u8 {
     let outcome = outcome::parse(&report.to_json().to_string());
-    let (true, Ok(outcome)) = (is_interactive(arguments), outcome) else {
+    if !is_interactive(arguments) {
         return report.print(arguments.json);
-    };
+    }
+    let Ok(outcome) = outcome else { return report.print(arguments.json) };
+
     let status = report.status();
     let mut text = page(shell.about, &outcome, status);
-    if let Some(trace) = trace.filter(|trace| trace.header.nodes.len() <= MAX_DIAGRAM_NODES) {
+    if let Some(trace) = trace
+        && trace.header.nodes.len() <= MAX_DIAGRAM_NODES
+    {
         let width = terminal::width();
         let color = terminal::use_color(&stdout());
         text.push_str(&timeline::timeline(&outcome, Some(trace)));
         text.push('\n');
         text.push_str(&diagram::render(trace, &Options { width, color, max_lines: Some(DIAGRAM_LINES) }));
     }
+
     // Rebuild this command line, so that the suggested commands repeat the same run.
     let flags = std::env::args_os().skip(1);
     let flags: Vec<String> = flags.map(|flag| quoted(&flag).into_owned()).collect();
@@ -65,6 +70,7 @@ pub(super) fn print_report(
         None => format!("\nrecord a trace: {command_line} --trace run.jsonl\n"),
     });
     text.push_str(&format!("print as JSON: {command_line} --json\n"));
+
     match stdout().write_all(text.as_bytes()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
             print_error(format_args!("cannot write to stdout: {error}"));
@@ -86,39 +92,12 @@ pub fn page(title: &str, outcome: &Outcome, status: u8) -> String {
     if outcome.host.is_some_and(|host| host.overloaded) {
         page.push_str(&format!("warning: the host was overloaded, so the times of this run may be too high; {OVERLOAD_REMEDY}\n\n"));
     }
-    let mut facts = table::plain();
-    for (key, value) in &outcome.outcome {
-        facts.add_row([key.replace('_', " "), sanitize(&format_value(value)).into_owned()]);
-    }
-    facts.add_row(["nodes".to_owned(), names(&outcome.nodes)]);
-    let fired = outcome.faults.iter().filter(|(_, count)| **count > 0);
-    let fired: Vec<String> = fired.map(|(kind, count)| format!("{kind} {count}")).collect();
-    let fired = if fired.is_empty() { "none".to_owned() } else { fired.join(", ") };
-    facts.add_row(["faults injected".to_owned(), fired]);
-    let real = format!("{} real", micros(outcome.real_us));
-    // Only the simulator has virtual time.
-    let times = match &*outcome.world {
-        "sim" => format!("{} virtual, {real}", micros(outcome.virtual_us)),
-        _ => real,
-    };
-    facts.add_row(["time".to_owned(), times]);
-    if let Some(host) = outcome.host {
-        facts.add_row(["host".to_owned(), host.to_string()]);
-    }
-    facts.add_row(["trace hash".to_owned(), outcome.trace_hash.clone()]);
-    page.push_str(&table::text(&facts));
 
-    let mut messages = table::with_header(&["message", ">count", ">bytes"]);
-    for (name, count) in &outcome.messages {
-        messages.add_row([name.clone(), count.count.to_string(), count.bytes.to_string()]);
-    }
-    let count: u64 = outcome.messages.values().map(|count| count.count).sum();
-    let bytes: u64 = outcome.messages.values().map(|count| count.bytes).sum();
-    messages.add_row(["total".to_owned(), count.to_string(), bytes.to_string()]);
+    page.push_str(&facts_table(outcome));
     page.push('\n');
-    page.push_str(&table::text(&messages));
-
+    page.push_str(&messages_table(outcome));
     page.push_str(&latencies(outcome));
+
     if let Some(what) = &outcome.unknown {
         page.push_str(&format!("\ncould not be verified: {}\n", sanitize(what)));
     }
@@ -132,6 +111,46 @@ pub fn page(title: &str, outcome: &Outcome, status: u8) -> String {
         page.push_str(&format!("\n{}\n", sanitize(&violation.to_string())));
     }
     page
+}
+
+/// Formats the lab's own results, followed by the facts that every run has.
+fn facts_table(outcome: &Outcome) -> String {
+    let mut facts = table::plain();
+    for (key, value) in &outcome.outcome {
+        facts.add_row([key.replace('_', " "), sanitize(&format_value(value)).into_owned()]);
+    }
+    facts.add_row(["nodes".to_owned(), names(&outcome.nodes)]);
+
+    let fired = outcome.faults.iter().filter(|(_, count)| **count > 0);
+    let fired: Vec<String> = fired.map(|(kind, count)| format!("{kind} {count}")).collect();
+    let fired = if fired.is_empty() { "none".to_owned() } else { fired.join(", ") };
+    facts.add_row(["faults injected".to_owned(), fired]);
+
+    let real = format!("{} real", micros(outcome.real_us));
+    // Only the simulator has virtual time.
+    let times = match &*outcome.world {
+        "sim" => format!("{} virtual, {real}", micros(outcome.virtual_us)),
+        _ => real,
+    };
+    facts.add_row(["time".to_owned(), times]);
+
+    if let Some(host) = outcome.host {
+        facts.add_row(["host".to_owned(), host.to_string()]);
+    }
+    facts.add_row(["trace hash".to_owned(), outcome.trace_hash.clone()]);
+    table::text(&facts)
+}
+
+/// Formats the number and size of the messages of each type, and their totals.
+fn messages_table(outcome: &Outcome) -> String {
+    let mut messages = table::with_header(&["message", ">count", ">bytes"]);
+    for (name, count) in &outcome.messages {
+        messages.add_row([name.clone(), count.count.to_string(), count.bytes.to_string()]);
+    }
+    let count: u64 = outcome.messages.values().map(|count| count.count).sum();
+    let bytes: u64 = outcome.messages.values().map(|count| count.bytes).sum();
+    messages.add_row(["total".to_owned(), count.to_string(), bytes.to_string()]);
+    table::text(&messages)
 }
 
 /// Formats a value from a lab's outcome as plain text. A table of tables gets one line per entry.

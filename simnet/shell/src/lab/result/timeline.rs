@@ -2,7 +2,6 @@
 
 use super::outcome::Outcome;
 use super::table;
-use crate::lab::Leadership;
 use simnet_core::delay::format_us;
 use simnet_core::diagram;
 use simnet_core::trace::Trace;
@@ -13,34 +12,61 @@ const MAX_ROWS: usize = 24;
 /// A period without responses is listed only if it exceeds the median latency by this factor.
 const GAP_FACTOR: u64 = 4;
 
+/// One row of the timeline.
+struct Entry {
+    from_us: u64,
+    /// `None` for a fault, and for a leadership that lasted until the end of the run.
+    until_us: Option<u64>,
+    event: String,
+}
+
 /// Formats the timeline. Returns an empty string if the run had no leaders and no faults, because the
 /// timeline would then add nothing to the diagram.
 pub fn timeline(outcome: &Outcome, trace: Option<&Trace>) -> String {
     let times = &outcome.times;
-    let leads =
-        |led: &Leadership| (led.from_us, led.until_us, format!("{} is leader, {}", led.node, led.term));
-    let mut lines: Vec<(u64, Option<u64>, String)> = times.leaders.iter().map(leads).collect();
-    lines.extend(trace.into_iter().flat_map(diagram::faults).map(|(at, what)| (at, None, what)));
-    if lines.is_empty() {
+    let mut entries = Vec::new();
+    for leader in &times.leaders {
+        let event = format!("{} is leader, {}", leader.node, leader.term);
+        entries.push(Entry { from_us: leader.from_us, until_us: leader.until_us, event });
+    }
+    if let Some(trace) = trace {
+        for (from_us, event) in diagram::faults(trace) {
+            entries.push(Entry { from_us, until_us: None, event });
+        }
+    }
+    if entries.is_empty() {
         return String::new();
     }
+
     // Even in a healthy run, the gap between responses is about as long as one request.
     let min_gap =
         times.latencies.values().map(|span| span.p50_us).max().unwrap_or_default().saturating_mul(GAP_FACTOR);
-    let silences = times.silences_us.iter().filter(|(from, until)| until - from > min_gap);
-    lines.extend(silences.map(|&(from, until)| {
-        (from, Some(until), format!("no request completes for {}", format_us(rounded(until - from))))
-    }));
-    lines.sort_by_key(|(from, ..)| *from);
-    let omitted = lines.len().saturating_sub(MAX_ROWS);
+    for &(from_us, until_us) in &times.silences_us {
+        let gap = until_us - from_us;
+        if gap > min_gap {
+            let event = format!("no request completes for {}", format_us(rounded(gap)));
+            entries.push(Entry { from_us, until_us: Some(until_us), event });
+        }
+    }
+
+    entries.sort_by_key(|entry| entry.from_us);
+    format_entries(entries)
+}
+
+/// Formats `entries` as a table, and omits rows from the middle if there are more than [`MAX_ROWS`].
+fn format_entries(entries: Vec<Entry>) -> String {
+    let omitted = entries.len().saturating_sub(MAX_ROWS);
     let mut rows = table::with_header(&[">from", ">until", "event"]);
-    for (index, (from, until, what)) in lines.into_iter().enumerate() {
+    for (index, entry) in entries.into_iter().enumerate() {
         if omitted > 0 && index == MAX_ROWS / 2 {
             rows.add_row([String::new(), String::new(), format!("… {omitted} more …")]);
         }
         if !(MAX_ROWS / 2..MAX_ROWS / 2 + omitted).contains(&index) {
-            let until = until.map_or_else(String::new, |until| format_us(rounded(until)));
-            rows.add_row([format_us(rounded(from)), until, what]);
+            let until = match entry.until_us {
+                Some(until_us) => format_us(rounded(until_us)),
+                None => String::new(),
+            };
+            rows.add_row([format_us(rounded(entry.from_us)), until, entry.event]);
         }
     }
     format!("\n{}", table::text(&rows))

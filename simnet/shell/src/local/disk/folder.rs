@@ -65,6 +65,7 @@ impl Folder {
             io::Error::new(error.kind(), format!("could not {what} the data directory {shown}: {error}"))
         };
         create_dir_durably(path).map_err(|error| with_context("create", error))?;
+
         let open = |name| {
             OpenOptions::new().create(true).truncate(false).read(true).write(true).open(path.join(name))
         };
@@ -76,6 +77,7 @@ impl Folder {
             ),
             TryLockError::Error(error) => with_context("lock", error),
         })?;
+
         let mark = open("journal.mark").map_err(|error| with_context("write to", error))?;
         let directory = File::open(path).map_err(|error| with_context("read", error))?;
         let mut folder =
@@ -100,7 +102,10 @@ impl Folder {
 
     /// Takes the output file of the next compaction, so that the caller can fill it.
     pub(super) fn take_next(&mut self) -> io::Result<PreallocatedFile> {
-        self.next.take().map_or_else(|| self.open_next(), Ok)
+        match self.next.take() {
+            Some(file) => Ok(file),
+            None => self.open_next(),
+        }
     }
 
     /// Returns the file from [`Folder::take_next`].
@@ -228,10 +233,17 @@ impl Medium for Folder {
 
     fn kept_number(&mut self) -> io::Result<Option<[u8; 8]>> {
         let kept = read_all(&self.lock)?;
-        let number = kept.first_chunk().filter(|number| kept[8..] == crc32c(&[&number[..]]).to_le_bytes());
+        if kept.is_empty() {
+            return Ok(None);
+        }
+        if let Some((id, checksum)) = kept.split_first_chunk::<8>()
+            && *checksum == crc32c(&[&id[..]]).to_le_bytes()
+        {
+            return Ok(Some(*id));
+        }
         // An ID with a bad checksum was torn by a power failure. It still proves that a journal existed,
         // because the journal is created first, so return the all-zero ID instead of `None`.
-        Ok((!kept.is_empty()).then(|| number.copied().unwrap_or_default()))
+        Ok(Some([0; 8]))
     }
 
     #[allow(clippy::disallowed_methods, reason = "directory IDs must be unique")]

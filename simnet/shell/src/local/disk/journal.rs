@@ -229,12 +229,15 @@ const MAX_GENERATIONS_TRIED: u64 = 1_000;
 fn read_mark(mark: &[u8], generation: u64) -> Option<(u64, u64)> {
     let (position, rest) = mark.split_first_chunk()?;
     let position = u64::from_le_bytes(*position);
-    let (synced, named) = rest.split_at_checked(ENTRY_HEADER_LEN)?;
-    let named = named.first_chunk().map(|named| u64::from_le_bytes(*named));
+    let (synced, rest) = rest.split_at_checked(ENTRY_HEADER_LEN)?;
+    let stored_generation = rest.first_chunk().map(|bytes| u64::from_le_bytes(*bytes));
+
     let matches_generation =
         |generation: &u64| entry(*generation, position as usize, Tag::Synced, &[]) == synced;
-    let mut unnamed = generation..generation.saturating_add(MAX_GENERATIONS_TRIED);
-    let found = named.filter(matches_generation).or_else(|| unnamed.find(matches_generation))?;
+    let found = match stored_generation {
+        Some(stored) if matches_generation(&stored) => stored,
+        _ => (generation..generation.saturating_add(MAX_GENERATIONS_TRIED)).find(matches_generation)?,
+    };
     if found >= generation { Some((found, position)) } else { None }
 }
 
@@ -279,8 +282,10 @@ pub fn recover_marked(bytes: &[u8], mark: &[u8]) -> Result<(Recovered, Option<Ga
         Some((newest, _)) if newest > found.generation => {
             return Err(Damage::Older { generation: found.generation, newest });
         }
-        marked => marked.map_or(0, |(_, position)| position),
+        Some((_, position)) => position,
+        None => 0,
     };
+
     let mut entries = Entries::of(bytes, found.generation);
     let mut gap: Option<Gap> = None;
     // Whether a sync after the damaged entry wrote both a log entry and a record. If so, the length of the
@@ -292,9 +297,8 @@ pub fn recover_marked(bytes: &[u8], mark: &[u8]) -> Result<(Recovered, Option<Ga
             Ok((tag, writes)) => {
                 if tag == Tag::Writes {
                     found.written += writes.len() as u64;
-                    let has = |kind: fn(&Write) -> bool| writes.iter().any(kind);
-                    can_repair |= has(|write| matches!(write, Write::Append { .. }))
-                        && has(|write| matches!(write, Write::Record { .. }));
+                    can_repair |= writes.iter().any(|write| matches!(write, Write::Append { .. }))
+                        && writes.iter().any(|write| matches!(write, Write::Record { .. }));
                 }
                 found.writes.extend(writes);
             }
@@ -312,6 +316,7 @@ pub fn recover_marked(bytes: &[u8], mark: &[u8]) -> Result<(Recovered, Option<Ga
             }
         }
     }
+
     found.length = entries.at;
     if (found.length as u64) < synced {
         return Err(Damage::End { offset: found.length, reason, synced });
@@ -403,7 +408,9 @@ fn read_file_header(bytes: &[u8]) -> Result<Recovered, Damage> {
         let found = String::from_utf8_lossy(&bytes[..bytes.len().min(16)]).into_owned();
         return Err(Damage::NotAJournal { found });
     }
-    if let Some(&found) = bytes.get(3).filter(|version| **version != VERSION) {
+    if let Some(&found) = bytes.get(3)
+        && found != VERSION
+    {
         return Err(Damage::Version { found });
     }
     let head = bytes.first_chunk::<HEAD>().ok_or(Damage::Head)?;

@@ -197,11 +197,12 @@ fn with_hole(bytes: &[u8], more: &[u8]) -> Vec<Vec<u8>> {
 impl Memory {
     /// Creates a medium whose durable journal is `journal`.
     pub fn holding(journal: Option<Vec<u8>>) -> Self {
-        let file = journal.map(|durable| File { durable, changes: Vec::new() });
-        Memory {
-            journal: vec![file.is_some().then_some(0)],
-            files: Vec::from_iter(file),
-            ..Memory::default()
+        match journal {
+            Some(durable) => {
+                let file = File { durable, changes: Vec::new() };
+                Memory { journal: vec![Some(0)], files: vec![file], ..Memory::default() }
+            }
+            None => Memory { journal: vec![None], files: Vec::new(), ..Memory::default() },
         }
     }
 

@@ -181,21 +181,27 @@ impl<M: Medium> FileStorage<M> {
             rewrite: None,
             failed: false,
         };
+
         let found = storage.medium.read();
         let found = storage.io("read", found)?;
         let mark = storage.medium.kept_mark();
         let directory_id = storage.medium.kept_number();
         let mark = storage.io("read the sync marker of", mark)?;
         let directory_id = storage.io("read the directory ID of", directory_id)?;
+
         let Some(bytes) = found else {
             if directory_id.is_some() || !mark.is_empty() {
                 return Err(StorageError::Missing { file: storage.medium.name() });
             }
             let directory_id = storage.set_owner(options.owner, None);
-            storage.replace([].into_iter()).inspect_err(|_| storage.failed = true)?;
+            if let Err(error) = storage.replace([].into_iter()) {
+                storage.failed = true;
+                return Err(error);
+            }
             storage.store_directory_id(directory_id)?;
             return Ok((storage, Opened::default()));
         };
+
         let (found, gap) = match journal::recover_marked(&bytes, &mark) {
             Ok((_, Some(gap))) if !options.repairs => return Err(storage.damaged(gap.damage)),
             Ok(found) => found,
@@ -203,26 +209,36 @@ impl<M: Medium> FileStorage<M> {
                 // A mismatch with the sync marker may mean that the journal was swapped for another node's.
                 // In that case, report the wrong owner instead of damage.
                 let is_marked = matches!(damage, Damage::End { .. } | Damage::Older { .. });
-                if is_marked
-                    && let Some(owner) = options.owner
-                    && let Ok((found, _)) = journal::recover_around_damage(&bytes)
-                {
-                    for write in found.writes.iter().filter(|write| is_owner(write)) {
-                        storage.track(write);
-                    }
-                    if storage.owner().is_some() {
-                        storage.check_owner(owner, directory_id)?;
-                    }
+                if is_marked && let Some(owner) = options.owner {
+                    storage.check_owner_of_damaged(&bytes, owner, directory_id)?;
                 }
                 return Err(storage.damaged(damage));
             }
         };
         let length = bytes.len();
         drop(bytes);
+
         let torn = found.torn;
         let contents = storage.restore(found, gap, length, options.owner, directory_id)?;
         let opened = Opened { contents, written: storage.written, torn };
         Ok((storage, opened))
+    }
+
+    /// Checks the owner of the damaged journal `bytes`, if its owner record can still be read.
+    fn check_owner_of_damaged(
+        &mut self,
+        bytes: &[u8],
+        owner: (NodeId, &str),
+        directory_id: Option<[u8; 8]>,
+    ) -> Result<(), StorageError> {
+        let Ok((found, _)) = journal::recover_around_damage(bytes) else { return Ok(()) };
+        for write in found.writes.iter().filter(|write| is_owner(write)) {
+            self.track(write);
+        }
+        if self.owner().is_some() {
+            self.check_owner(owner, directory_id)?;
+        }
+        Ok(())
     }
 
     /// Applies the recovered writes and syncs the journal. An entry that a killed process left unsynced is
@@ -248,12 +264,14 @@ impl<M: Medium> FileStorage<M> {
         self.generation = found.generation;
         self.length = found.length;
         self.written = found.written;
+
         let recorded_owner = self.owner();
         if let Some(owner) = owner
             && (recorded_owner.is_some() || gap.is_none())
         {
             self.check_owner(owner, directory_id)?;
         }
+
         let directory_id = directory_id.filter(|directory_id| *directory_id != UNOWNED_DIRECTORY_ID);
         if let Some(gap) = gap {
             // Leave the journal unchanged until the process has written a checkpoint to replace it.
@@ -265,10 +283,12 @@ impl<M: Medium> FileStorage<M> {
             }
             return Ok(contents);
         }
+
         if found.length < length {
             let cut = self.medium.truncate(found.length as u64);
             self.io("truncate", cut)?;
         }
+
         let directory_id = match recorded_owner {
             Some(recorded_owner) => recorded_owner.folder,
             None => {
@@ -282,6 +302,7 @@ impl<M: Medium> FileStorage<M> {
                 directory_id
             }
         };
+
         self.sync_recovered()?;
         self.is_unmarked = true;
         self.mark()?;
@@ -389,10 +410,12 @@ impl<M: Medium> FileStorage<M> {
         if writes.is_empty() {
             return Ok(());
         }
+
         self.written += writes.len() as u64;
         for write in writes.iter() {
             self.track(write);
         }
+
         let mut compaction_error = None;
         if let Some(last) = writes.iter().rposition(|write| matches!(write, Write::Checkpoint { .. })) {
             // A checkpoint supersedes the old log, so write a new journal that holds only the current
@@ -409,6 +432,7 @@ impl<M: Medium> FileStorage<M> {
                 Err(error) => compaction_error = Some(error),
             }
         }
+
         if let Some(damage) = &self.damage {
             return Err(self.damaged(damage.clone()));
         }
@@ -416,7 +440,12 @@ impl<M: Medium> FileStorage<M> {
         let synced = self.medium.sync();
         self.io("sync", synced)?;
         self.is_unmarked = true;
-        self.rewrite = self.rewrite.take().and_then(|rewrite| rewrite.followed_by(writes));
+
+        match self.rewrite.take() {
+            Some(rewrite) => self.rewrite = rewrite.followed_by(writes),
+            // Free the writes before a compaction needs the memory.
+            None => drop(writes),
+        }
         match compaction_error {
             Some(error) => self.postpone_compaction(&error),
             None if self.length > self.compact_at && self.rewrite.is_none() => self.compact()?,

@@ -188,6 +188,7 @@ fn run_to_completion<'a>(
         let (address_book, addresses) = watch::channel(vec![None; options.names.len()]);
         let parent = if configured.is_none() { Some(listen_to_parent(address_book.clone())?) } else { None };
         let (parent, stdin_closed) = parent.unzip();
+
         let reason = Cell::new(Ended::Told);
         let stop = async {
             tokio::select! {
@@ -198,6 +199,7 @@ fn run_to_completion<'a>(
             }
         };
         tokio::pin!(stop);
+
         let (bound, hosts, membership) = match configured {
             Some(StaticAddresses { listen, fixed, hosts, membership }) => {
                 let bound = Bound::bind(options.transport, listen).await?;
@@ -216,6 +218,7 @@ fn run_to_completion<'a>(
                 bound = or_never(parent.map(|parent| handshake_with_parent(parent, &mut options))) => (bound?, Vec::new(), None),
             },
         };
+
         let mut inner = open.await?;
         let report = run_with_hosts(&mut *inner, options, membership, (bound, addresses, hosts), stop).await?;
         let _ = send_to_parent(&FromNode::Done(report.wire));

@@ -457,7 +457,10 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
 
     fn synced(&mut self) {
         let now_us = self.clock.now_us();
-        self.marker_due_us = (!matches!(self.disk, Disk::None)).then_some(now_us + MARKER_DELAY_US);
+        self.marker_due_us = match self.disk {
+            Disk::None => None,
+            _ => Some(now_us + MARKER_DELAY_US),
+        };
         self.inner.synced(now_us);
     }
 
@@ -501,12 +504,19 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
 
     fn record(&mut self) -> io::Result<()> {
         let events = self.inner.take_events();
-        let is = |event: &Event, kind: Kind, name: &Option<String>| {
-            event.kind == kind && name.is_some() && event.name.as_deref() == name.as_deref()
-        };
-        self.halted |= events.iter().any(|event| is(event, Kind::Send, &self.options.halt_after));
-        let watched = events.iter().filter(|event| is(event, Kind::Deliver, &self.options.tell_of));
-        self.watched_senders.extend(watched.filter_map(|event| event.peer.clone()));
+        for event in &events {
+            let Some(name) = event.name.as_deref() else { continue };
+            if event.kind == Kind::Send && self.options.halt_after.as_deref() == Some(name) {
+                self.halted = true;
+            }
+            if event.kind == Kind::Deliver
+                && self.options.tell_of.as_deref() == Some(name)
+                && let Some(sender) = &event.peer
+            {
+                self.watched_senders.push(sender.clone());
+            }
+        }
+
         match &mut self.recording {
             Some(recording) => recording.add(events),
             None => Ok(()),

@@ -71,8 +71,10 @@ impl Disk {
                     let started = Instant::now();
                     // After an inline commit, the node writes the sync marker when it is idle. On a slow
                     // disk, the commit thread writes it, so that the event loop does not block.
-                    let done = storage.commit_unmarked(writes, checkpoint);
-                    let done = done.and_then(|()| if is_inline { Ok(()) } else { storage.lock().mark() });
+                    let mut done = storage.commit_unmarked(writes, checkpoint);
+                    if done.is_ok() && !is_inline {
+                        done = storage.lock().mark();
+                    }
                     (storage, done, started.elapsed())
                 };
                 if is_inline {
@@ -92,7 +94,8 @@ impl Disk {
     /// another thread uses the storage, because that thread writes the marker.
     pub fn mark(&mut self) -> Result<(), StorageError> {
         let Disk::Idle { storage, .. } = self else { return Ok(()) };
-        storage.try_lock().map_or(Ok(()), |mut storage| storage.mark())
+        let Some(mut storage) = storage.try_lock() else { return Ok(()) };
+        storage.mark()
     }
 
     /// Waits for the commit in progress, or forever if there is none. This method is cancel safe.

@@ -57,8 +57,7 @@ impl FromStr for Host {
             None if name.contains(':') => return Err(wrong("an IPv6 address must be in brackets")),
             None => name,
         };
-        let is_name = |character: char| character.is_alphanumeric() || "-._".contains(character);
-        if name.is_empty() || !name.chars().all(|character| is_name(character) || character == ':') {
+        if name.is_empty() || !name.chars().all(|c| c.is_alphanumeric() || "-._:".contains(c)) {
             return Err(wrong("the host name is invalid"));
         }
         Ok(Host { name: name.to_string(), port })

@@ -69,7 +69,8 @@ fn streams(
         for mut event in incarnation.events {
             let Some(&node) = event.node.as_ref().and_then(|name| node_ids.get(name)) else { continue };
             let stream = &mut streams[node.index()];
-            if seen.insert(node) && !stream.is_empty() {
+            let is_first_event = seen.insert(node);
+            if is_first_event && !stream.is_empty() {
                 add_crash(stream);
                 if event.kind == Kind::Start {
                     event.kind = Kind::Restart;

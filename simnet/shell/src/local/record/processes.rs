@@ -148,6 +148,7 @@ impl<P: Process<Output: DeserializeOwned>> Processes for Typed<'_, P> {
             *incarnation =
                 Some(Incarnation { process, timers: Vec::new(), outputs_before_start: self.outputs.len() });
         }
+
         let Incarnation { process, timers, .. } = incarnation.as_mut()?;
         let mut typed = Vec::new();
         let mut effects = Vec::new();
@@ -159,16 +160,17 @@ impl<P: Process<Output: DeserializeOwned>> Processes for Typed<'_, P> {
             }
             Cause::Timer(position) => process.alarm(timers.remove(position), ctx),
         }
+
         for effect in typed {
             let is_set = matches!(effect, Effect::SetTimer { .. });
-            let timer = |timer| {
+            let track_timer = |timer| {
                 timers.retain(|other| *other != timer);
                 if is_set {
                     timers.push(timer);
                 }
             };
-            let output = |output| serde_json::to_value(&output).unwrap_or_default();
-            effects.push(effect.map(|message| number(&mut self.messages, message), timer, output));
+            let to_json = |output| serde_json::to_value(&output).unwrap_or_default();
+            effects.push(effect.map(|message| number(&mut self.messages, message), track_timer, to_json));
         }
         Some(effects)
     }

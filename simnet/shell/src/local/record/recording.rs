@@ -40,7 +40,9 @@ impl Recording {
         for mut event in events {
             event.seq = self.seq;
             self.seq += 1;
-            event.clock.take_if(|clock| clock.len() > MAX_NODES_WITH_CLOCKS);
+            if event.clock.as_ref().is_some_and(|clock| clock.len() > MAX_NODES_WITH_CLOCKS) {
+                event.clock = None;
+            }
             lines += &line(&event);
         }
         self.file.write_all(lines.as_bytes())

@@ -46,26 +46,17 @@ pub(crate) fn plan_actions(
 ) -> (Vec<Action>, Vec<String>) {
     let mut actions = Vec::new();
     let mut skipped = Vec::new();
-    let find = |name: &Name| find(nodes, name);
     for (fault, scheduled) in plan.faults.iter().enumerate() {
         let is_possible = matches!(scheduled.fault, Fault::Crash { .. }) || can(&scheduled.fault);
-        let both = match &scheduled.fault {
-            _ if !is_possible => None,
-            Fault::Crash { node, .. } => {
-                find(node).map(|node| (ActionKind::Kill(node), ActionKind::Restart(node)))
-            }
-            Fault::Pause { node } => {
-                find(node).map(|node| (ActionKind::Pause(node), ActionKind::Resume(node)))
-            }
-            fault => cuts_of(fault, nodes).map(|cuts| (ActionKind::Cut(cuts), ActionKind::Heal)),
-        };
-        let Some((begins, ends)) = both else {
+        let effects = if is_possible { begin_and_end(&scheduled.fault, nodes) } else { None };
+        let Some((begins, ends)) = effects else {
             let kind = scheduled.fault.kind();
             skipped.push(format!(
                 "skipping faults[{fault}]: the {name} world does not support `{kind}` ({scheduled})"
             ));
             continue;
         };
+
         let at = Duration::from_micros(scheduled.at.0);
         actions.push(Action { at, fault, effect: begins });
         if let Some(lasts) = scheduled.lasts {
@@ -74,6 +65,21 @@ pub(crate) fn plan_actions(
     }
     sort(&mut actions);
     (actions, skipped)
+}
+
+/// Returns the actions that begin and end `fault`, or `None` if it has none or names an unknown node.
+fn begin_and_end(fault: &Fault, nodes: &[Name]) -> Option<(ActionKind, ActionKind)> {
+    match fault {
+        Fault::Crash { node, .. } => {
+            let node = find(nodes, node)?;
+            Some((ActionKind::Kill(node), ActionKind::Restart(node)))
+        }
+        Fault::Pause { node } => {
+            let node = find(nodes, node)?;
+            Some((ActionKind::Pause(node), ActionKind::Resume(node)))
+        }
+        _ => Some((ActionKind::Cut(cuts_of(fault, nodes)?), ActionKind::Heal)),
+    }
 }
 
 /// Sorts actions by time, keeping simultaneous ones in their original order.
@@ -92,18 +98,28 @@ fn cuts_of(fault: &Fault, nodes: &[Name]) -> Option<Cuts> {
     if fault.nodes().into_iter().any(|name| find(nodes, name).is_none()) {
         return None;
     }
-    let is_cut: &dyn Fn(&Name, &Name) -> bool = match fault {
-        Fault::Partition { sides } => &move |from, to| {
-            let side = |name| sides.iter().rposition(|side| side.contains(name));
-            side(from).zip(side(to)).is_some_and(|(mine, other)| mine != other)
-        },
+    match fault {
+        Fault::Partition { sides } => Some(links_where(nodes, |from, to| are_separated(sides, from, to))),
         // An empty list of senders or receivers means all nodes.
-        Fault::OneWay { from: senders, to: receivers } => &move |from, to| {
+        Fault::OneWay { from: senders, to: receivers } => Some(links_where(nodes, |from, to| {
             (senders.is_empty() || senders.contains(from)) && (receivers.is_empty() || receivers.contains(to))
-        },
-        Fault::Isolate { node } => &move |from, to| from == node || to == node,
-        _ => return None,
-    };
+        })),
+        Fault::Isolate { node } => Some(links_where(nodes, |from, to| from == node || to == node)),
+        _ => None,
+    }
+}
+
+/// Returns whether two nodes are on different sides of a partition. A node on no side reaches every node.
+fn are_separated(sides: &[Vec<Name>], from: &Name, to: &Name) -> bool {
+    let side_of = |name: &Name| sides.iter().rposition(|side| side.contains(name));
+    match (side_of(from), side_of(to)) {
+        (Some(from_side), Some(to_side)) => from_side != to_side,
+        _ => false,
+    }
+}
+
+/// Returns the links between different nodes for which `is_cut(sender, receiver)` is true.
+fn links_where(nodes: &[Name], is_cut: impl Fn(&Name, &Name) -> bool) -> Cuts {
     let mut cuts = Cuts::new();
     for (from, sender) in (0..).map(NodeId).zip(nodes) {
         for (to, receiver) in (0..).map(NodeId).zip(nodes) {
@@ -112,7 +128,7 @@ fn cuts_of(fault: &Fault, nodes: &[Name]) -> Option<Cuts> {
             }
         }
     }
-    Some(cuts)
+    cuts
 }
 
 /// Tracks which links are cut, and by which faults.

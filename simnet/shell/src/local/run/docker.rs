@@ -35,6 +35,8 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 const LABEL: &str = "simnet.run";
 /// The number of attempts to create the network, because another run may claim the subnet first.
 const NETWORK_ATTEMPTS: u32 = 5;
+/// The advice that ends an error if Docker is unavailable.
+const ALTERNATIVE: &str = "or run on another world, such as `--on local`";
 
 /// The Docker world. It requires Linux and a local Docker Engine.
 #[derive(Debug)]
@@ -106,7 +108,9 @@ impl Docker {
             let mut routes = String::new();
             for link in wanted.symmetric_difference(&self.blackholed).filter(|(from, _)| *from == sender) {
                 let verb = if wanted.contains(link) { "replace" } else { "delete" };
-                routes += &format!("route {verb} blackhole {}\n", self.nodes[link.1.index()].1);
+                let (_, receiver) = link;
+                let (_, address) = &self.nodes[receiver.index()];
+                routes += &format!("route {verb} blackhole {address}\n");
             }
             if routes.is_empty() {
                 continue;
@@ -124,6 +128,47 @@ impl Docker {
 
     fn container(&self, node: NodeId) -> &str {
         &self.nodes[node.index()].0
+    }
+
+    fn node_ids(&self) -> impl Iterator<Item = NodeId> {
+        (0..self.nodes.len() as u32).map(NodeId)
+    }
+
+    /// Returns whether `cuts` separates `node` from every other node, in both directions.
+    fn is_isolated(&self, node: NodeId, cuts: &Cuts) -> bool {
+        let mut others = self.node_ids().filter(|other| *other != node);
+        !cuts.is_empty() && others.all(|other| cuts.contains(&(node, other)) && cuts.contains(&(other, node)))
+    }
+
+    /// Returns the part of the `docker run` command that all nodes share. `info` is the output of
+    /// `docker info`.
+    fn shared_run_command(
+        &self,
+        run_folder: &Path,
+        label: &str,
+        info: &str,
+        program: &Program,
+    ) -> io::Result<Vec<OsString>> {
+        let folder = path_argument(run_folder)?;
+        let mount = format!("type=bind,src={folder},dst={folder}");
+        let user = owner(run_folder)?;
+        let mut shared = vec!["docker", "run", "--interactive", "--read-only", "--cap-drop", "ALL"];
+        shared.extend(["--log-driver", "none", "--security-opt", "label=disable", "--label", label]);
+        shared.extend(["--network", &self.network, "--mount", &mount]);
+        // The nodes' files should belong to the user who started the run. A rootless engine ensures this by
+        // itself.
+        if !is_rootless(info) {
+            shared.extend(["--user", &user]);
+        }
+        // Only `ip`, which runs as root, uses this capability. The node itself is unprivileged.
+        shared.extend(["--cap-add", "NET_ADMIN"]);
+
+        let mut shared: Vec<OsString> = shared.into_iter().map(Into::into).collect();
+        for path in program.files().chain(self.ip.as_deref()) {
+            let path = path_argument(path)?;
+            shared.extend(["--mount".into(), format!("type=bind,src={path},dst={path},readonly").into()]);
+        }
+        Ok(shared)
     }
 }
 
@@ -161,6 +206,7 @@ impl World for Docker {
         self.nodes.clear();
         self.disconnected.clear();
         self.blackholed.clear();
+
         let archive = run.folder.join("nothing.tar");
         fs::write(&archive, [0; 1024])?;
         let image = docker_command(&[
@@ -171,23 +217,7 @@ impl World for Docker {
         ])?;
         let first = self.make_network(&label, u32::try_from(run.names.len()).unwrap_or(u32::MAX))?;
 
-        let mount = format!("type=bind,src={folder},dst={folder}");
-        let user = owner(run.folder)?;
-        let mut shared = vec!["docker", "run", "--interactive", "--read-only", "--cap-drop", "ALL"];
-        shared.extend(["--log-driver", "none", "--security-opt", "label=disable", "--label", &label]);
-        shared.extend(["--network", &self.network, "--mount", &mount]);
-        // The nodes' files should belong to the user who started the run. A rootless engine ensures this by
-        // itself.
-        if !is_rootless(&info) {
-            shared.extend(["--user", &user]);
-        }
-        // Only `ip`, which runs as root, uses this capability. The node itself is unprivileged.
-        shared.extend(["--cap-add", "NET_ADMIN"]);
-        let mut shared: Vec<OsString> = shared.into_iter().map(Into::into).collect();
-        for path in program.files().chain(self.ip.as_deref()) {
-            let path = path_argument(path)?;
-            shared.extend(["--mount".into(), format!("type=bind,src={path},dst={path},readonly").into()]);
-        }
+        let shared = self.shared_run_command(run.folder, &label, &info, &program)?;
         let mut hosts = Vec::new();
         for (node, address) in run.names.iter().zip(u32::from(first)..) {
             let container = format!("{name}-{node}");
@@ -226,20 +256,22 @@ impl World for Docker {
     }
 
     fn cut(&mut self, cuts: &Cuts) -> io::Result<()> {
-        let nodes = || (0..self.nodes.len()).map(|node| NodeId(node as u32));
-        let both = |one, other| cuts.contains(&(one, other)) && cuts.contains(&(other, one));
-        let is_isolated = |node| !cuts.is_empty() && nodes().all(|other| other == node || both(node, other));
-        let isolated: Vec<NodeId> = nodes().filter(|node| is_isolated(*node)).collect();
+        let isolated: Vec<NodeId> = self.node_ids().filter(|node| self.is_isolated(*node, cuts)).collect();
+
         // Add the new cuts before removing the old ones, so that a link in both sets is never briefly
         // restored.
         for &node in &isolated {
-            let disconnect = ["network", "disconnect", &self.network, self.container(node)];
-            if !self.disconnected.contains(&node) && container_exists(docker_command(&disconnect))? {
+            if self.disconnected.contains(&node) {
+                continue;
+            }
+            let answer = docker_command(&["network", "disconnect", &self.network, self.container(node)]);
+            if container_exists(answer)? {
                 self.disconnected.push(node);
             }
         }
         let links = cuts.iter().filter(|(from, to)| !isolated.contains(from) && !isolated.contains(to));
         self.set_blackhole_routes(links.copied().collect())?;
+
         while let Some(&node) = self.disconnected.iter().find(|node| !isolated.contains(node)) {
             let (container, address) = &self.nodes[node.index()];
             docker_command(&["network", "connect", "--ip", &address.to_string(), &self.network, container])?;
@@ -249,7 +281,8 @@ impl World for Docker {
     }
 
     fn close(&mut self) -> io::Result<()> {
-        self.folder.take().map_or(Ok(()), |folder| remove(path_argument(&folder)?))
+        let Some(folder) = self.folder.take() else { return Ok(()) };
+        remove(path_argument(&folder)?)
     }
 }
 
@@ -335,7 +368,6 @@ fn docker_command(arguments: &[&str]) -> io::Result<String> {
 
 /// Runs a `docker` command with `input` (at most a few lines) on its stdin, and returns its stdout.
 fn docker_command_with_input(arguments: &[&str], input: &str) -> io::Result<String> {
-    const ALTERNATIVE: &str = "or run on another world, such as `--on local`";
     let mut command = Command::new("docker");
     command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     // Use a separate process group, so that Ctrl-C does not interrupt the cleanup.
@@ -352,6 +384,7 @@ fn docker_command_with_input(arguments: &[&str], input: &str) -> io::Result<Stri
         // Ignore errors: a command that reads no input may already have exited.
         let _ = stdin.write_all(input.as_bytes());
     }
+
     let process = child.id();
     let (answer, answered) = mpsc::channel();
     thread::Builder::new().spawn(move || answer.send(child.wait_with_output()))?;
@@ -360,22 +393,29 @@ fn docker_command_with_input(arguments: &[&str], input: &str) -> io::Result<Stri
         let why = format!("`docker {}` timed out after {COMMAND_TIMEOUT:?}", arguments.join(" "));
         return Err(Error::new(ErrorKind::TimedOut, why));
     };
+
     let Output { status, stdout, stderr } = output?;
     if status.success() {
         return Ok(String::from_utf8_lossy(&stdout).into_owned());
     }
-    let message = String::from_utf8_lossy(&stderr);
+    Err(command_error(&stderr))
+}
+
+/// Converts the stderr of a failed `docker` command into an error.
+fn command_error(stderr: &[u8]) -> Error {
+    let message = String::from_utf8_lossy(stderr);
     // Skip Podman's notice that it emulates the Docker CLI.
     let is_reason = |line: &&str| !line.trim().is_empty() && !line.starts_with("Emulate Docker CLI");
     let message = message.lines().find(is_reason).unwrap_or("the command failed without an error message");
+
     let connection_errors =
         ["Cannot connect to the Docker daemon", "permission denied", "error during connect"];
-    Err(Error::other(match connection_errors.iter().any(|pattern| message.contains(pattern)) {
-        true => format!(
+    if connection_errors.iter().any(|pattern| message.contains(pattern)) {
+        return Error::other(format!(
             "cannot connect to the Docker engine ({message}); next: start it (`sudo systemctl start docker`) and check your permissions, {ALTERNATIVE}"
-        ),
-        false => format!("docker: {message}"),
-    }))
+        ));
+    }
+    Error::other(format!("docker: {message}"))
 }
 
 /// Converts a path to a string that is safe in a comma-separated Docker option.
@@ -436,7 +476,9 @@ impl Program {
             let Some((folder, name)) = file.rsplit_once('/') else { continue };
             if name.ends_with(".so") || name.contains(".so.") {
                 libraries.push(folder.to_string());
-                loader = loader.or(name.starts_with("ld-").then(|| file.to_string()));
+                if loader.is_none() && name.starts_with("ld-") {
+                    loader = Some(file.to_string());
+                }
             }
         }
         libraries.sort();

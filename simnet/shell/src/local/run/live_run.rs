@@ -393,7 +393,10 @@ fn insert(trace: &mut Trace, fault_events: Vec<Event>) {
             event = Event { at: event.at, ..events.remove(position) };
         }
         let later = events[from..].iter().position(|other| other.at > event.at);
-        events.insert(later.map_or(events.len(), |later| from + later), event);
+        match later {
+            Some(later) => events.insert(from + later, event),
+            None => events.push(event),
+        }
     }
     for (event, seq) in trace.events.iter_mut().zip(0..) {
         event.seq = seq;

@@ -105,8 +105,12 @@ async fn outside(placed: &Placed) -> io::Result<u8> {
 
 fn code(status: ExitStatus) -> u8 {
     use std::os::unix::process::ExitStatusExt;
-    let code = status.code().or_else(|| status.signal().map(|signal| 128 + signal));
-    code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1)
+    let code = match (status.code(), status.signal()) {
+        (Some(code), _) => code,
+        (None, Some(signal)) => 128 + signal,
+        (None, None) => 1,
+    };
+    u8::try_from(code).unwrap_or(1)
 }
 
 /// Builds the input for `run.py`: the topology, and the host of each node.
@@ -165,7 +169,10 @@ impl Mininet {
         let driver = self.driver.as_mut().ok_or(io::ErrorKind::NotConnected)?;
         writeln!(driver.get_mut(), "{request}")?;
         let reply: Reply = read(driver)?;
-        reply.error.map_or(Ok(()), |error| Err(io::Error::other(error)))
+        match reply.error {
+            Some(error) => Err(io::Error::other(error)),
+            None => Ok(()),
+        }
     }
 }
 

@@ -92,7 +92,10 @@ async fn read(
                 time::timeout(HELLO_TIMEOUT, reads).await.map_err(|_| Rejection::Silent(HELLO_TIMEOUT))?
             }
         };
-        let Some(read) = read.ok().filter(|read| *read > 0) else { return Ok(()) };
+        let read = match read {
+            Ok(0) | Err(_) => return Ok(()),
+            Ok(read) => read,
+        };
         counts.received(read);
         let mut bytes = &buffer[..read];
         while let Some(frame) = frames.read(&mut bytes)? {

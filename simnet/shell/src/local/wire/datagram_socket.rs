@@ -94,7 +94,13 @@ impl DatagramSocket {
         counts.injected(self.injector.injected());
         let mut result = Ok(());
         for datagram in datagrams {
-            result = result.and(self.socket.send_to(&datagram, to).await.map(drop));
+            let sent = self.socket.send_to(&datagram, to).await;
+            // Send the remaining datagrams after an error too, and return the first error.
+            if result.is_ok()
+                && let Err(error) = sent
+            {
+                result = Err(error);
+            }
         }
         result
     }

@@ -91,7 +91,12 @@ impl Dialer {
                 self.framing.write(&more, &mut batch);
                 messages += 1;
             }
-            batch.extend(connection.zmtp.as_mut().and_then(Reader::pong).unwrap_or_default());
+            if let Some(reader) = &mut connection.zmtp
+                && let Some(pong) = reader.pong()
+            {
+                batch.extend(pong);
+            }
+
             let written = tokio::select! {
                 biased;
                 written = connection.stream.write_all(&batch) => written,
@@ -99,7 +104,10 @@ impl Dialer {
                     Err(ErrorKind::ConnectionAborted.into())
                 }
             };
-            written.inspect_err(|_| self.counts.dropped(messages))?;
+            if let Err(error) = written {
+                self.counts.dropped(messages);
+                return Err(error);
+            }
             self.counts.sent(batch.len());
             batch = Vec::new();
             messages = 0;

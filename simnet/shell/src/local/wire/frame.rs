@@ -213,6 +213,7 @@ fn take(bytes: &[u8]) -> Result<Option<(Frame, usize)>, FrameError> {
     {
         return Err(FrameError::Version { found });
     }
+
     let Some(head) = bytes.first_chunk::<HEAD>() else { return Ok(None) };
     let word = |at: usize| u32::from_le_bytes([head[at], head[at + 1], head[at + 2], head[at + 3]]);
     let length = word(4);
@@ -220,12 +221,14 @@ fn take(bytes: &[u8]) -> Result<Option<(Frame, usize)>, FrameError> {
     if length as usize > MAX_BODY {
         return Err(FrameError::Oversized { length });
     }
+
     let end = HEAD + length as usize;
     let Some(body) = bytes.get(HEAD..end) else { return Ok(None) };
     let computed = crc32c(&[&head[4..8], body]);
     if found != computed {
         return Err(FrameError::Checksum { found, computed });
     }
+
     let malformed = |reason: String| FrameError::Body { length: body.len(), reason };
     match postcard::take_from_bytes(body) {
         Ok((frame, [])) => Ok(Some((frame, end))),

@@ -154,22 +154,30 @@ impl Segment {
         if head[4..8] != crc32c(&[&bytes[8..]]).to_le_bytes() {
             return Err(PacketError::Checksum);
         }
-        let long =
+
+        let u64_at =
             |at: usize| head[at..at + 8].iter().rev().fold(0, |number, byte| number << 8 | u64::from(*byte));
-        let word = |at: usize| u32::from_le_bytes([head[at], head[at + 1], head[at + 2], head[at + 3]]);
+        let u32_at = |at: usize| u32::from_le_bytes([head[at], head[at + 1], head[at + 2], head[at + 3]]);
         let flags = head[52];
         let rest = &bytes[HEAD..];
         let fragment = match flags & !ASKS {
             0 if rest.is_empty() => None,
             flags if flags & !MORE == FRAGMENT => {
-                Some(Fragment { seq: word(53), more: flags & MORE != 0, bytes: rest.to_vec() })
+                Some(Fragment { seq: u32_at(53), more: flags & MORE != 0, bytes: rest.to_vec() })
             }
             _ => return Err(PacketError::Flags { found: flags, length: rest.len() }),
         };
-        let route = Route { run: long(8), from: NodeId(word(16)), to: NodeId(word(20)) };
+
+        let route = Route { run: u64_at(8), from: NodeId(u32_at(16)), to: NodeId(u32_at(20)) };
         let asks = flags & ASKS != 0;
-        let segment =
-            Segment { life: long(24), to_life: long(32), ack: word(40), sack: long(44), asks, fragment };
+        let segment = Segment {
+            life: u64_at(24),
+            to_life: u64_at(32),
+            ack: u32_at(40),
+            sack: u64_at(44),
+            asks,
+            fragment,
+        };
         Ok((route, segment))
     }
 }

@@ -249,6 +249,7 @@ impl Link {
         {
             return;
         }
+
         for _ in 0..count {
             let fragment = self.in_flight.pop_front().expect("counted above");
             if !fragment.acknowledged {
@@ -261,12 +262,18 @@ impl Link {
                 fragment.attempts = fragment.attempts.min(UNREACHABLE_AFTER_ATTEMPTS - 1);
             }
         }
-        // Fragment `ack` itself is missing, and bit i represents fragment `ack + 1 + i`.
+
+        self.acknowledged_selectively(sack, now_us);
+    }
+
+    /// Marks the fragments in the bitmap `sack` as acknowledged.
+    fn acknowledged_selectively(&mut self, sack: u64, now_us: u64) {
+        // The oldest fragment in flight is missing, and bit i represents the fragment at index i + 1.
         for index in (0..64).filter(|bit| sack >> bit & 1 == 1).map(|bit| bit + 1) {
-            let Some(fragment) = self.in_flight.get_mut(index).filter(|fragment| fragment.attempts > 0)
-            else {
+            let Some(fragment) = self.in_flight.get_mut(index) else { break };
+            if fragment.attempts == 0 {
                 break;
-            };
+            }
             if !fragment.acknowledged {
                 fragment.acknowledged = true;
                 let attempts = fragment.attempts;
@@ -351,14 +358,15 @@ impl Link {
 
     /// Requests the peer's incarnation: once at startup, and then repeatedly while messages are queued.
     fn ask(&mut self, now_us: u64) -> Option<Segment> {
-        let wants =
-            std::mem::take(&mut self.must_announce) || (!self.waiting.is_empty() && now_us >= self.ask_at_us);
-        wants.then(|| {
-            self.ask_at_us =
-                now_us.saturating_add(self.backed_off(self.settings.first_timeout_us, self.asked));
-            self.asked += 1;
-            Segment { asks: true, ..self.segment(None) }
-        })
+        let must_announce = std::mem::take(&mut self.must_announce);
+        let is_due = !self.waiting.is_empty() && now_us >= self.ask_at_us;
+        if !must_announce && !is_due {
+            return None;
+        }
+
+        self.ask_at_us = now_us.saturating_add(self.backed_off(self.settings.first_timeout_us, self.asked));
+        self.asked += 1;
+        Some(Segment { asks: true, ..self.segment(None) })
     }
 
     /// Returns when the fragment at window index `index` must be sent, in microseconds; `u64::MAX` means
@@ -436,12 +444,15 @@ impl Link {
     /// nothing is pending.
     pub fn wakes_at(&self) -> Option<u64> {
         if self.peer_incarnation.is_none() {
-            return if self.must_announce {
-                Some(0)
-            } else {
-                (!self.waiting.is_empty()).then_some(self.ask_at_us)
-            };
+            if self.must_announce {
+                return Some(0);
+            }
+            if self.waiting.is_empty() {
+                return None;
+            }
+            return Some(self.ask_at_us);
         }
+
         let has_capacity =
             self.in_flight.len() < WINDOW && (self.fragmenting.is_some() || !self.waiting.is_empty());
         if self.owes_ack || has_capacity {

@@ -93,7 +93,10 @@ async fn deliver(task: &TransportTask, from: NodeId, link: &mut Link) -> bool {
             }
             Err(why) => {
                 let remote = task.addresses.borrow()[from.index()];
-                let remote = remote.map_or_else(|| task.counts.node(from), |address| address.to_string());
+                let remote = match remote {
+                    Some(address) => address.to_string(),
+                    None => task.counts.node(from),
+                };
                 task.counts.refuse(task.identity.me, &remote, &why);
             }
         }

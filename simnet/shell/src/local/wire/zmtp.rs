@@ -347,6 +347,7 @@ impl Reader {
         if head.length > most as u64 {
             return Err(ZmtpError::TooLong { bytes: head.length, most });
         }
+
         if !is_command {
             if !self.ready {
                 return Err(ZmtpError::Ready { reason: "it is a message" });
@@ -356,13 +357,17 @@ impl Reader {
             self.more = head.flags & MORE != 0;
             return Ok(Some(Part::Head(head)));
         }
+
         if (body.len() as u64) < head.length {
             return Ok(None);
         }
         if self.ready {
-            self.pong = pong(body).or(self.pong.take());
+            if let Some(pong) = pong(body) {
+                self.pong = Some(pong);
+            }
             return Ok(Some(Part::Command(take(&mut self.piece))));
         }
+
         let types = socket_types(&self.piece).map_err(|reason| ZmtpError::Ready { reason })?;
         let is_known = |found: &&[u8]| SOCKET_TYPES.iter().any(|known| known.as_bytes() == *found);
         if let Some(found) = types.into_iter().find(|found| !is_known(found)) {

@@ -36,7 +36,7 @@ impl Rewrite {
     pub(super) fn followed_by(mut self, writes: Vec<Write>) -> Option<Self> {
         self.later_bytes += writes.iter().map(Write::size).sum::<usize>();
         self.later.extend(writes);
-        (self.later_bytes <= MAX_LATER_BYTES).then_some(self)
+        if self.later_bytes <= MAX_LATER_BYTES { Some(self) } else { None }
     }
 }
 
@@ -90,11 +90,13 @@ impl SharedStorage {
         writes.retain(|write| !is_marker(write));
         let mut storage = self.lock();
         storage.commit_unmarked(writes)?;
+
         let (Some(checkpoint), Some(later)) = (checkpoint, later) else { return Ok(None) };
         let is_superseded = later.iter().any(|write| matches!(write, Write::Checkpoint { .. }));
         if is_superseded || !storage.should_compact_to(checkpoint.size() + storage.records.size()) {
             return Ok(None);
         }
+
         let file = match storage.medium.take_next() {
             Ok(file) => file,
             Err(error) => {
@@ -129,8 +131,13 @@ impl FileStorage<Folder> {
 
     /// Prints a warning if the compacted copy could not be written. Returns the value otherwise.
     fn report(&mut self, written: io::Result<usize>) -> Option<usize> {
-        let written = self.with_context("write a compacted copy of", written);
-        written.inspect_err(|error| self.postpone_compaction(error)).ok()
+        match self.with_context("write a compacted copy of", written) {
+            Ok(length) => Some(length),
+            Err(error) => {
+                self.postpone_compaction(&error);
+                None
+            }
+        }
     }
 }
 
@@ -163,12 +170,14 @@ impl Job {
                 return;
             }
         };
+
         let length = length.and_then(|length| self.write_later(length, &rewrite.later));
         if length.is_err() {
             // Free the disk space, which the journal may need.
             let _ = self.file.truncate(0);
         }
         storage.medium.put_next(self.file);
+
         let Some(length) = storage.report(length) else { return };
         match storage.switch_to_next(self.generation, length) {
             Ok(()) => storage.log_bytes = self.checkpoint.size() + rewrite.later_bytes,

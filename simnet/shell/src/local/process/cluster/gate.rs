@@ -111,11 +111,11 @@ impl Gate {
     pub fn new(membership: Option<Membership>, me: NodeId, names: &[Name]) -> Self {
         let members = membership.iter().flat_map(|membership| &membership.members);
         let listed: Vec<String> = members.clone().map(|node| names[node.index()].to_string()).collect();
+        let initial_count = membership.as_ref().map_or(0, |membership| membership.initial);
         let claim = Claim {
             program: membership.as_ref().map(|membership| membership.program.clone()).unwrap_or_default(),
             member: names[me.index()].to_string(),
-            initial_members: listed[..membership.as_ref().map_or(0, |membership| membership.initial)]
-                .to_vec(),
+            initial_members: listed[..initial_count].to_vec(),
             identity: Identity::default(),
             has_log: false,
         };
@@ -143,13 +143,17 @@ impl Gate {
             |why: String| io::Error::other(format!("the data directory {} {why}", directory.display()));
         let is_forced = (membership.forces_new_cluster)(contents);
         let member = self.claim.member.clone();
-        if let Some(owner) = owner.filter(|owner| *owner != member) {
+        if let Some(owner) = owner
+            && owner != member
+        {
             return Err(refuse(format!("belongs to {owner}, not to {member}; next: use another directory")));
         }
+
         // A directory in which the process has never stored anything is as good as new.
         self.saved = if contents.is_empty() { None } else { Record::read(directory)? };
         self.is_unidentified = self.saved.is_none() && !contents.is_empty();
         self.claim.has_log = contents.has_log();
+
         let all_members = self.listed.clone();
         let voters = self.claim.initial_members.clone();
         self.claim.identity = match &self.saved {
@@ -183,7 +187,10 @@ impl Gate {
     ) -> Result<(), NodeError> {
         let first_id = life.saturating_mul(IDS_PER_MICROSECOND);
         self.ids = first_id..first_id;
-        let Some(directory) = &self.directory else { return Ok(start_process().map(drop)?) };
+        let Some(directory) = &self.directory else {
+            start_process()?;
+            return Ok(());
+        };
         let current = if self.is_unidentified {
             let started = quietly(start_process).unwrap_or_else(|panic| resume_unwind(panic));
             started.map_err(|violation| {
@@ -196,23 +203,27 @@ impl Gate {
         } else {
             start_process()?
         };
-        let identity = &mut self.claim.identity;
-        if identity.is_migrated && identity.tokens.len() == 1 {
-            identity.voters = match current {
+
+        if self.claim.identity.is_migrated && self.claim.identity.tokens.len() == 1 {
+            self.claim.identity.voters = match current {
                 None => self.claim.initial_members.clone(),
                 // A removed member knows only an outdated configuration.
                 Some(current) if !current.contains(&self.me) => Vec::new(),
-                Some(current) => {
-                    let name = |node: &NodeId| {
-                        self.names.get(node.index()).map_or_else(|| node.to_string(), Name::to_string)
-                    };
-                    current.iter().map(name).collect()
-                }
+                Some(current) => current.iter().map(|node| self.name_or_id(*node)).collect(),
             };
         }
+
         self.save()?;
         self.announce_to(|_| true, true);
         Ok(())
+    }
+
+    /// Returns the name of `node`, or its ID as text if it has no name.
+    fn name_or_id(&self, node: NodeId) -> String {
+        match self.names.get(node.index()) {
+            Some(name) => name.to_string(),
+            None => node.to_string(),
+        }
     }
 
     /// Takes an envelope from the transport at time `now_us`.

@@ -96,23 +96,31 @@ pub fn cdf(groups: &Groups, measure: &Measure) -> Result<String, ChartError> {
         || groups.samples.values().take(MAX_LINES).flatten().map(|sample| sample.value * measure.scale);
     check(values())?;
     let axis = Axis::of_values(values().collect(), measure.axis());
-    let lines = labeled_groups(groups).map(|(name, samples)| {
-        let mut values: Vec<f64> = samples.iter().map(|sample| sample.value * measure.scale).collect();
-        values.sort_unstable_by(f64::total_cmp);
-        let count = values.len().min(MAX_POINTS);
-        let at = |step: usize| {
-            let hundredths = (step * 10_000 / count.max(1)) as u32;
-            let rank = nearest_rank(values.len(), hundredths).unwrap_or_default();
-            (values[rank], (rank + 1) as f64 * 100.0 / values.len() as f64)
-        };
+
+    let mut lines = Vec::new();
+    for (name, samples) in labeled_groups(groups) {
         // Extend the line across the whole axis: the CDF is 0% below the minimum and 100% above the maximum.
-        let strokes = vec![steps((1..=count).map(at), axis.from, axis.to)];
-        Line { name, strokes, ..Line::default() }
-    });
-    let lines = lines.collect();
+        let strokes = vec![steps(cdf_points(samples, measure.scale), axis.from, axis.to)];
+        lines.push(Line { name, strokes, ..Line::default() });
+    }
+
     let what = if measure.unit.is_some() { "messages" } else { "points" };
     let title = format!("{}: cumulative distribution", measure.title());
     draw(&title, axis, Axis::linear(0.0, 100.0, format!("% of {what}")), lines, groups)
+}
+
+/// Returns up to [`MAX_POINTS`] points of the CDF, each a scaled value and its rank as a percentage.
+fn cdf_points(samples: &[Sample], scale: f64) -> impl Iterator<Item = Point> {
+    let mut values: Vec<f64> = samples.iter().map(|sample| sample.value * scale).collect();
+    values.sort_unstable_by(f64::total_cmp);
+
+    let count = values.len().min(MAX_POINTS);
+    (1..=count).map(move |step| {
+        let hundredths = (step * 10_000 / count) as u32;
+        let rank = nearest_rank(values.len(), hundredths).unwrap_or_default();
+        let percent = (rank + 1) as f64 * 100.0 / values.len() as f64;
+        (values[rank], percent)
+    })
 }
 
 /// Returns the corners of a step function that rises at each of `points`.
@@ -132,40 +140,58 @@ fn steps(points: impl Iterator<Item = Point>, from: f64, to: f64) -> Vec<Point> 
 /// # Errors
 /// Fails if there are no samples, or if a value is too large for an axis.
 pub fn time_series(groups: &Groups, measure: &Measure) -> Result<String, ChartError> {
-    let all = || groups.samples.values().flatten().map(|sample| sample.time_ns);
-    let first = all().min().ok_or(ChartError::Nothing)?;
-    let last = all().max().ok_or(ChartError::Nothing)?;
-    let samples = groups.samples.values().take(MAX_LINES).map(Vec::len).max().unwrap_or_default();
-    let windows = (samples / 4).max(samples.min(MAX_SPARSE_WINDOWS)).clamp(1, MAX_WINDOWS);
-    let every_ns = round_up((last.saturating_sub(first) / windows as i64).max(MIN_WINDOW_NS));
+    let times = || groups.samples.values().flatten().map(|sample| sample.time_ns);
+    let first = times().min().ok_or(ChartError::Nothing)?;
+    let last = times().max().ok_or(ChartError::Nothing)?;
+    let every_ns = window_length(groups, last.saturating_sub(first));
     let begin = first.saturating_sub(first.rem_euclid(every_ns));
-    let lines = labeled_groups(groups).map(|(name, samples)| {
-        let windows: Vec<(i64, Figures)> = downsample(samples, every_ns).into_iter().collect();
-        let point = |(window, of): &(i64, Figures)| {
-            (window.saturating_sub(begin) as f64 / 1e9, of.values.p99 * measure.scale)
-        };
-        // A window without a sample interrupts the line.
-        let strokes = windows.chunk_by(|(one, _), (next, _)| one.saturating_add(every_ns) >= *next);
-        let strokes = strokes.map(|stroke| stroke.iter().map(point).collect()).collect();
-        Line { name, strokes, ..Line::default() }
-    });
-    let lines: Vec<Line> = lines.collect();
+
+    let mut lines = Vec::new();
+    for (name, samples) in labeled_groups(groups) {
+        let strokes = p99_strokes(samples, begin, every_ns, measure.scale);
+        lines.push(Line { name, strokes, ..Line::default() });
+    }
+
     let points = || lines.iter().flat_map(|line| line.strokes.iter().flatten().copied());
     check(points().flat_map(|(x, y)| [x, y]))?;
-    let max_of = |of: fn(Point) -> f64| points().map(of).fold(0.0, f64::max);
-    let mut across = Axis::linear(0.0, max_of(|point| point.0), "seconds since the first window".to_string());
+    let max_seconds = points().map(|(seconds, _)| seconds).fold(0.0, f64::max);
+    let mut across = Axis::linear(0.0, max_seconds, "seconds since the first window".to_string());
     // Add a margin, so that an isolated point at time 0 is not drawn on top of the y-axis.
     across.from -= (across.to - across.from) * 0.02;
-    let up = Axis::of_values(points().map(|point| point.1).collect(), format!("p99 of {}", measure.axis()));
+    let up = Axis::of_values(points().map(|(_, p99)| p99).collect(), format!("p99 of {}", measure.axis()));
+
     let title = format!("{} over time: p99 per {}", measure.title(), format_duration(every_ns));
     draw(&title, across, up, lines, groups)
+}
+
+/// Chooses the window length, in nanoseconds, for a time series that covers `span_ns`.
+fn window_length(groups: &Groups, span_ns: i64) -> i64 {
+    let samples = groups.samples.values().take(MAX_LINES).map(Vec::len).max().unwrap_or_default();
+    let windows = (samples / 4).max(samples.min(MAX_SPARSE_WINDOWS)).clamp(1, MAX_WINDOWS);
+    round_up((span_ns / windows as i64).max(MIN_WINDOW_NS))
+}
+
+/// Returns one point per window: the seconds since `begin_ns`, and the scaled p99. Consecutive windows form a
+/// stroke, so a window without samples interrupts the line.
+fn p99_strokes(samples: &[Sample], begin_ns: i64, every_ns: i64, scale: f64) -> Vec<Vec<Point>> {
+    let windows: Vec<(i64, Figures)> = downsample(samples, every_ns).into_iter().collect();
+    let mut strokes = Vec::new();
+    for consecutive in windows.chunk_by(|(start, _), (next, _)| start.saturating_add(every_ns) >= *next) {
+        let mut stroke = Vec::new();
+        for (start, figures) in consecutive {
+            let seconds = start.saturating_sub(begin_ns) as f64 / 1e9;
+            stroke.push((seconds, figures.values.p99 * scale));
+        }
+        strokes.push(stroke);
+    }
+    strokes
 }
 
 /// Rounds a duration up to 1, 2 or 5 times a power of ten.
 fn round_up(ns: i64) -> i64 {
     let powers = (0..=18).map(|power| 10_i64.pow(power));
-    let lengths = powers.flat_map(|power| [1, 2, 5].map(|digit| power.saturating_mul(digit)));
-    lengths.into_iter().find(|format_duration| *format_duration >= ns).unwrap_or(i64::MAX)
+    let mut lengths = powers.flat_map(|power| [1, 2, 5].map(|digit| power.saturating_mul(digit)));
+    lengths.find(|length| *length >= ns).unwrap_or(i64::MAX)
 }
 
 /// Formats a duration in the largest unit that divides it, such as `10 ms`.
@@ -180,7 +206,9 @@ fn format_duration(ns: i64) -> String {
 /// Checks that there is a value, and that an axis can hold all of them.
 fn check(values: impl Iterator<Item = f64>) -> Result<(), ChartError> {
     let mut values = values.peekable();
-    values.peek().ok_or(ChartError::Nothing)?;
+    if values.peek().is_none() {
+        return Err(ChartError::Nothing);
+    }
     match values.find(|value| !(-MAX_MAGNITUDE..=MAX_MAGNITUDE).contains(value)) {
         Some(far) => Err(ChartError::TooFar(format!("{far:.1e}"))),
         None => Ok(()),
@@ -188,20 +216,28 @@ fn check(values: impl Iterator<Item = f64>) -> Result<(), ChartError> {
 }
 
 /// Returns the groups to plot, with their legend labels. Labels that collide after abbreviation are numbered.
-fn labeled_groups(groups: &Groups) -> impl Iterator<Item = (String, &Vec<Sample>)> {
+fn labeled_groups(groups: &Groups) -> Vec<(String, &[Sample])> {
     let mut names: Vec<String> = Vec::new();
-    groups.samples.iter().take(MAX_LINES).map(move |(group, samples)| {
-        // A group without tags holds all points; an empty tag value means that the points do not have the
-        // tag.
-        let tags = group.iter().map(|value| if value.is_empty() { "(none)" } else { value });
-        let name = match group.is_empty() {
-            true => "all".to_string(),
-            false => abbreviate(&tags.collect::<Vec<_>>().join(", ")),
-        };
-        let alike = names.iter().filter(|other| **other == name).count();
+    let mut labeled = Vec::new();
+    for (tags, samples) in groups.samples.iter().take(MAX_LINES) {
+        let name = group_name(tags);
+        let collisions = names.iter().filter(|other| **other == name).count();
         names.push(name.clone());
-        (if alike == 0 { name } else { format!("{name} ({})", alike + 1) }, samples)
-    })
+        let label = if collisions == 0 { name } else { format!("{name} ({})", collisions + 1) };
+        labeled.push((label, samples.as_slice()));
+    }
+    labeled
+}
+
+/// Names a group after its tag values. A group without tags holds all points, and an empty value means that
+/// the points do not have the tag.
+fn group_name(tags: &[String]) -> String {
+    if tags.is_empty() {
+        return "all".to_string();
+    }
+    let values: Vec<&str> =
+        tags.iter().map(|value| if value.is_empty() { "(none)" } else { value.as_str() }).collect();
+    abbreviate(&values.join(", "))
 }
 
 fn draw(

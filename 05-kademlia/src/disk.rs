@@ -238,23 +238,8 @@ impl Peer {
         self.neighbours.retain(|address| !self.seeds.contains(address));
 
         let clock_jump_us = self.disk.clock_jump_us(now, before);
-        for (key, kept) in values {
-            let expires_us = kept.expires.0.saturating_add_signed(clock_jump_us);
-            let lives = Duration::from_micros(expires_us.saturating_sub(now.0)).min(self.settings.lifetime);
-            if lives > Duration::ZERO && self.values.store(key, kept.value, now + lives) {
-                ctx.set_timer(Timer::Expire(key), lives);
-                self.replicate_later(key, ctx);
-            }
-        }
-
-        for key in published.keys() {
-            // The values may have expired while the node was down, so republish them soon. Spread them out,
-            // because a burst of datagrams would be dropped.
-            let soon = self.settings.patience + Duration::from_millis(10) * published.len() as u32;
-            let after = ctx.random_duration(self.settings.patience..soon);
-            ctx.set_timer(Timer::Publish(*key), after);
-        }
-        self.published = published;
+        self.restore_values(values, now, clock_jump_us, ctx);
+        self.restore_published(published, ctx);
         self.disk.checkpoint_bytes = self.checkpoint_size();
 
         let boot_changed = self.disk.has_saved_id && self.disk.boot != before;
@@ -271,5 +256,30 @@ impl Peer {
             storage.write(MACHINE, boot);
         }
         storage.sync();
+    }
+
+    /// Stores the saved values that have not expired, and starts their timers. Each expiration time is first
+    /// shifted by `clock_jump_us`.
+    fn restore_values(&mut self, values: Saved, now: Time, clock_jump_us: i64, ctx: &mut Ctx<'_>) {
+        for (key, kept) in values {
+            let expires_us = kept.expires.0.saturating_add_signed(clock_jump_us);
+            let lives = Duration::from_micros(expires_us.saturating_sub(now.0)).min(self.settings.lifetime);
+            if lives > Duration::ZERO && self.values.store(key, kept.value, now + lives) {
+                ctx.set_timer(Timer::Expire(key), lives);
+                self.replicate_later(key, ctx);
+            }
+        }
+    }
+
+    /// Makes this node the original publisher of the saved values again, and schedules their renewal.
+    fn restore_published(&mut self, published: BTreeMap<Id, Value>, ctx: &mut Ctx<'_>) {
+        for key in published.keys() {
+            // The values may have expired while the node was down, so republish them soon. Spread them out,
+            // because a burst of datagrams would be dropped.
+            let soon = self.settings.patience + Duration::from_millis(10) * published.len() as u32;
+            let after = ctx.random_duration(self.settings.patience..soon);
+            ctx.set_timer(Timer::Publish(*key), after);
+        }
+        self.published = published;
     }
 }

@@ -219,7 +219,7 @@ impl Rules {
 
     /// Checks bucket number `bits` of `peer`. If `new` is given, only that id is checked for duplicates,
     /// because no other can have been added.
-    fn bucket(
+    fn check_bucket(
         &self,
         peer: &Peer,
         bits: usize,
@@ -279,7 +279,7 @@ impl Rules {
     }
 
     /// Checks that a completed lookup did not stop early.
-    fn lookup(&self, lookup: &Lookup, coverage: &mut Coverage) -> Result<(), Violation> {
+    fn check_lookup(&self, lookup: &Lookup, coverage: &mut Coverage) -> Result<(), Violation> {
         let mut alive: Vec<_> =
             lookup.candidates().filter(|candidate| candidate.standing != Standing::Failed).collect();
         alive.sort_by_key(|candidate| distance(candidate.contact.id, lookup.target));
@@ -318,16 +318,16 @@ impl Rules {
         if let Some(sender) = self.sender.take() {
             let bits = shared(peer.id(), sender);
             if let Some(bucket) = buckets.get(bits) {
-                self.bucket(peer, bits, bucket, Some(sender), coverage)?;
+                self.check_bucket(peer, bits, bucket, Some(sender), coverage)?;
             }
         } else {
             for (bits, bucket) in buckets.iter().enumerate() {
-                self.bucket(peer, bits, bucket, None, coverage)?;
+                self.check_bucket(peer, bits, bucket, None, coverage)?;
             }
         }
 
         for lookup in peer.ended() {
-            self.lookup(lookup, coverage)?;
+            self.check_lookup(lookup, coverage)?;
         }
         Ok(())
     }

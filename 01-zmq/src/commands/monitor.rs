@@ -93,7 +93,10 @@ async fn show<S: Socket>(receive: impl AsyncFn(&mut S), arguments: &Arguments) -
             | Event::Connected(_, address)
             | Event::Disconnected(_, address) = &mut event
             {
-                *address = inbound.as_ref().map_or_else(|| at.clone(), |inbound| inbound.outside(address));
+                *address = match &inbound {
+                    Some(inbound) => inbound.outside(address),
+                    None => at.clone(),
+                };
             }
             let open = if connected == 1 { "connection" } else { "connections" };
             print_line(&format!("{event} ({connected} {open} open)"));

@@ -175,6 +175,7 @@ async fn run_worker(worker: &Worker) -> Result<ExitCode> {
     if !(1..=MAX_NAME_BYTES).contains(&worker.name.len()) || worker.name.contains(char::is_whitespace) {
         bail!("invalid name `{}`: expected 1 to {MAX_NAME_BYTES} bytes without spaces", worker.name);
     }
+
     let timeout = worker.timeout.into();
     let source = endpoint::endpoint(&worker.source, SOURCE_PORT)?;
     let sink = endpoint::endpoint(&worker.sink, SINK_PORT)?;
@@ -185,6 +186,7 @@ async fn run_worker(worker: &Worker) -> Result<ExitCode> {
     let mut outbound = outbound::connect(&mut results, &sink, timeout).await?;
     outbound::connect(&mut tasks, &source, timeout).await?;
     print_line(&format!("{} is ready", worker.name));
+
     let mut batches = 0;
     while worker.batches.is_none_or(|all| batches < all) {
         let on_ignored = |why| print_line(&format!("ignored: {why}"));
@@ -210,6 +212,7 @@ async fn run_worker(worker: &Worker) -> Result<ExitCode> {
             }
         }
     }
+
     if linger::close(results, LINGER).await.is_err() || outbound.finish(LINGER).await.is_err() {
         bail!("some results could not be sent within {LINGER:?}; has the sink stopped reading?");
     }
@@ -221,6 +224,7 @@ async fn run_sink(sink: &Sink) -> Result<ExitCode> {
     let at = endpoint::endpoint(sink.bind.as_deref().unwrap_or("127.0.0.1"), sink.port)?;
     let inbound = Inbound::open(&at, &mut socket).await?;
     print_line(&format!("listening on {} (PULL)", inbound.address));
+
     let mut results = 0;
     let observe = |step: &Step| {
         if matches!(step, Step::Result | Step::Complete) {
@@ -232,6 +236,7 @@ async fn run_sink(sink: &Sink) -> Result<ExitCode> {
     let on_ignored = |why| print_line(&format!("ignored: {why}"));
     let report = collect(&mut socket, sink.timeout.into(), observe, on_ignored).await;
     print_line("");
+
     let report = report?;
     for (worker, tasks) in &report.by_worker {
         print_line(&format!("{worker}: {tasks} results"));

@@ -30,13 +30,18 @@ pub async fn start_up(count: u64, timeout: Duration) -> Result<Vec<u64>> {
     for number in 1..=count {
         publisher.send(number.to_string().into()).await.context(SOCKET_ERROR)?;
     }
+
     let receive = async {
         let mut got = Vec::new();
         loop {
             let frames = attach::frames(subscriber.recv().await.context(SOCKET_ERROR)?);
-            match frames.first().and_then(|text| str::from_utf8(text).ok()) {
-                Some(END) => return Ok(got),
-                text => got.extend(text.and_then(|text| text.parse::<u64>().ok())),
+            let Some(frame) = frames.first() else { continue };
+            let Ok(text) = str::from_utf8(frame) else { continue };
+            if text == END {
+                return Ok(got);
+            }
+            if let Ok(number) = text.parse::<u64>() {
+                got.push(number);
             }
         }
     };

@@ -100,6 +100,7 @@ impl Server {
         let mut tier = Tier::new(&settings.name, next.len());
         let start = Instant::now();
         let mut flight = InFlight::new(next.len(), REQUEST_TIMEOUT);
+
         // Dropping the `JoinSet` aborts its tasks, so none outlives this future.
         let mut tasks = JoinSet::new();
         let (events, mut downstream) = channel(MAX_IN_FLIGHT);
@@ -109,6 +110,7 @@ impl Server {
             tasks.spawn(link(number, dealer, requests, events.clone()));
             queues.push(queue);
         }
+
         let mut working = FuturesUnordered::new();
         loop {
             let has_room = flight.count(start.elapsed()) + working.len() < MAX_IN_FLIGHT;
@@ -151,6 +153,7 @@ impl Server {
                     }
                 },
             };
+
             match step {
                 Ok(Step::Reply(frames)) => {
                     let text = last_frame_text(&frames);

@@ -68,8 +68,13 @@ impl Database {
 
     /// Returns the bucket name. The flag takes precedence over the environment.
     fn bucket(&self) -> String {
-        let variables = || env_var("INFLUX_BUCKET_NAME").or_else(|| env_var("INFLUX_BUCKET"));
-        self.bucket.clone().or_else(variables).unwrap_or_else(|| DEFAULT_BUCKET.to_string())
+        if let Some(bucket) = &self.bucket {
+            return bucket.clone();
+        }
+        ["INFLUX_BUCKET_NAME", "INFLUX_BUCKET"]
+            .into_iter()
+            .find_map(env_var)
+            .unwrap_or_else(|| DEFAULT_BUCKET.to_string())
     }
 
     /// Returns the flags that select this database, for a suggested command. They never contain the token

@@ -94,6 +94,7 @@ pub fn report(arguments: &Arguments) -> Result<ExitCode> {
     if arguments.every.is_some_and(|every| every.0 == 0) {
         bail!("--every must be longer than 0, such as 1s");
     }
+
     let found = collect(arguments, &query)?;
     let groups = &found.groups;
     let untimed = found.untimed;
@@ -105,24 +106,21 @@ pub fn report(arguments: &Arguments) -> Result<ExitCode> {
     if groups.samples.is_empty() {
         bail!(explain_no_samples(&found, &query, &arguments.measurement));
     }
+
     let every_ns =
         arguments.every.map(|every| i64::try_from(every.0.saturating_mul(1000)).unwrap_or(i64::MAX));
     if let Some(every_ns) = every_ns {
-        let windows = windows(groups, every_ns);
+        let windows = count_windows(groups, every_ns);
         if windows > MAX_WINDOWS {
             bail!(
                 "--every gives {windows} windows, and the limit is {MAX_WINDOWS}; next: use longer windows, or narrow the range with --from and --until"
             );
         }
     }
+
     let without_number = groups.without.saturating_sub(untimed);
-    for (count, what) in
-        [(untimed, "without a timestamp"), (without_number, "without a numeric value in the field")]
-    {
-        if count > 0 {
-            warn(format_args!("skipped {} {what}", counted(count, "point")));
-        }
-    }
+    warn_skipped(untimed, "without a timestamp");
+    warn_skipped(without_number, "without a numeric value in the field");
     if !found.readings.is_empty()
         && let Some(guess) = precision_of(groups, arguments.precision)
     {
@@ -130,28 +128,41 @@ pub fn report(arguments: &Arguments) -> Result<ExitCode> {
             "all timestamps are in early 1970, so their unit is probably wrong; next: pass --precision {guess}"
         ));
     }
+
     if arguments.json {
         let mut report = as_json(&found, &query, every_ns);
         report["without_time"] = json!(untimed);
         report["without_number"] = json!(without_number);
         print_line(report);
     } else {
-        print_line(table(&found, &query, every_ns));
-        print_line(format_args!(
-            "exact nearest-rank percentiles; rate = (count - 1) / time span{}",
-            if query.field.ends_with("_ns") { "; times in ms" } else { "" }
-        ));
-        if let Some(note) = found.clocks() {
-            print_line(note);
-        }
-        if let Some(note) = found.inexact {
-            print_line(note);
-        }
+        print_table(&found, &query, every_ns);
     }
     if let Some(folder) = &arguments.svg {
         draw(arguments, &found, folder)?;
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Warns that `count` points were skipped, unless `count` is 0.
+fn warn_skipped(count: u64, reason: &str) {
+    if count > 0 {
+        warn(format_args!("skipped {} {reason}", counted(count, "point")));
+    }
+}
+
+/// Prints the table, followed by the notes that explain it.
+fn print_table(found: &Collected, query: &Query, every_ns: Option<i64>) {
+    print_line(table(found, query, every_ns));
+    print_line(format_args!(
+        "exact nearest-rank percentiles; rate = (count - 1) / time span{}",
+        if query.field.ends_with("_ns") { "; times in ms" } else { "" }
+    ));
+    if let Some(note) = found.clocks() {
+        print_line(note);
+    }
+    if let Some(note) = found.inexact {
+        print_line(note);
+    }
 }
 
 /// Explains why the query found no samples, and suggests what to try.
@@ -174,6 +185,24 @@ fn explain_no_samples(found: &Collected, query: &Query, measurement: &str) -> St
     } else {
         let scope = if is_none_selected { "" } else { "the selected points of " };
         format!("no numeric field `{field}` in {scope}`{measurement}`; next: check --measurement and --field")
+    }
+}
+
+/// The statistics of a group, or of one of its time windows.
+struct Statistics {
+    figures: Figures,
+    /// The largest clock error bound, or `None` unless every point has one.
+    error_ns: Option<f64>,
+}
+
+impl Statistics {
+    /// Combines the figures of some points with the figures of their error bounds.
+    fn new(figures: Figures, errors: Option<&Figures>) -> Self {
+        let error_ns = match errors {
+            Some(errors) if errors.values.count == figures.values.count => Some(errors.values.max),
+            _ => None,
+        };
+        Statistics { figures, error_ns }
     }
 }
 
@@ -207,19 +236,18 @@ impl Collected {
         }
     }
 
-    /// Returns the statistics of a group, and their error bound.
-    fn group_figures(&self, tags: &[String]) -> (Figures, Option<f64>) {
-        let of = figures(&self.groups.samples[tags]).expect("a group has samples");
-        (of, figures(self.errors_of(tags)).and_then(|errors| max_error_bound(&errors, &of)))
+    /// Returns the statistics of a whole group.
+    fn group_statistics(&self, tags: &[String]) -> Statistics {
+        let values = figures(&self.groups.samples[tags]).expect("a group has samples");
+        let errors = figures(self.errors_of(tags));
+        Statistics::new(values, errors.as_ref())
     }
 
-    /// Returns the start time, the statistics and the error bound of each window of a group.
-    fn windows(&self, tags: &[String], every_ns: i64) -> impl Iterator<Item = (i64, Figures, Option<f64>)> {
+    /// Returns the start time and the statistics of each window of a group.
+    fn windows(&self, tags: &[String], every_ns: i64) -> impl Iterator<Item = (i64, Statistics)> {
         let errors = downsample(self.errors_of(tags), every_ns);
-        let windows = downsample(&self.groups.samples[tags], every_ns).into_iter();
-        windows.map(move |(begin, of)| {
-            (begin, of, errors.get(&begin).and_then(|errors| max_error_bound(errors, &of)))
-        })
+        let windows = downsample(&self.groups.samples[tags], every_ns);
+        windows.into_iter().map(move |(begin, values)| (begin, Statistics::new(values, errors.get(&begin))))
     }
 
     fn errors_of(&self, tags: &[String]) -> &[Sample] {
@@ -247,8 +275,12 @@ fn collect(arguments: &Arguments, query: &Query) -> Result<Collected> {
     let mut collected = Collected::default();
     let unbounded = Query { from_ns: None, until_ns: None, ..query.clone() };
     // Only one-way latencies have bounds on their error.
-    let errors =
-        (query.field == "latency_ns").then(|| Query { field: "error_ns".to_string(), ..query.clone() });
+    let errors = if query.field == "latency_ns" {
+        Some(Query { field: "error_ns".to_string(), ..query.clone() })
+    } else {
+        None
+    };
+
     for path in &arguments.files {
         let name = path.display().to_string();
         let failed = || format!("could not read {name}");
@@ -264,6 +296,7 @@ fn collect(arguments: &Arguments, query: &Query) -> Result<Collected> {
         bar.finish_and_clear();
         collected.readings.push((name, reading));
     }
+
     if arguments.files.is_empty() {
         if arguments.database.url().is_none() {
             bail!("no input given; next: pass a file, or a database with --url");
@@ -275,18 +308,15 @@ fn collect(arguments: &Arguments, query: &Query) -> Result<Collected> {
             bar.inc(1);
             collected.add(point, query, &unbounded);
         })?;
-        collected.inexact = (!exact).then_some(MILLISECOND_WARNING);
+        if !exact {
+            collected.inexact = Some(MILLISECOND_WARNING);
+        }
         if let Some(errors) = errors {
             query_database(&target, &errors, timeout, &mut |point| errors.add(point, &mut collected.errors))?;
         }
         bar.finish_and_clear();
     }
     Ok(collected)
-}
-
-/// Returns the largest error bound, or `None` unless every point has one.
-fn max_error_bound(bounds: &Figures, points: &Figures) -> Option<f64> {
-    (bounds.values.count == points.values.count).then_some(bounds.values.max)
 }
 
 /// Returns the start of the window that contains `time_ns`.
@@ -304,22 +334,20 @@ fn query_database(
 ) -> Result<bool> {
     let request = request::get(target, &export::path(query));
     let mut is_export = true;
-    let head =
-        Connection::new(target.address.clone()).lines(
-            &request,
-            timeout,
-            &mut |line| match export::points(line, query) {
-                Some(points) => {
-                    for point in &points {
-                        each(point);
-                    }
-                }
-                None => is_export = false,
-            },
-        )?;
+    let connection = Connection::new(target.address.clone());
+    let head = connection.lines(&request, timeout, &mut |line| {
+        let Some(points) = export::points(line, query) else {
+            is_export = false;
+            return;
+        };
+        for point in &points {
+            each(point);
+        }
+    })?;
     if head.status == 200 && is_export {
         return Ok(false);
     }
+
     for point in &query_with_flux(target, query, timeout)? {
         each(point);
     }
@@ -342,30 +370,39 @@ fn precision_of(groups: &Groups, read_as: Precision) -> Option<Precision> {
 }
 
 /// Counts the non-empty windows of all groups.
-fn windows(groups: &Groups, every_ns: i64) -> usize {
-    let count = |samples: &Vec<Sample>| {
+fn count_windows(groups: &Groups, every_ns: i64) -> usize {
+    let mut count = 0;
+    for samples in groups.samples.values() {
         let mut begins: Vec<i64> = samples.iter().map(|sample| window_of(sample.time_ns, every_ns)).collect();
         begins.sort_unstable();
         begins.dedup();
-        begins.len()
-    };
-    groups.samples.values().map(count).sum()
+        count += begins.len();
+    }
+    count
+}
+
+/// Describes the group with the tag values `tags`, including its windows if `every_ns` is given.
+fn group_as_json(found: &Collected, query: &Query, tags: &[String], every_ns: Option<i64>) -> Value {
+    let mut named_tags = serde_json::Map::new();
+    for (key, value) in query.by.iter().zip(tags) {
+        named_tags.insert(key.clone(), json!(value));
+    }
+    let Statistics { figures, error_ns } = found.group_statistics(tags);
+    let mut group = json!({"tags": named_tags, "figures": figures, "error_ns": error_ns});
+
+    if let Some(every_ns) = every_ns {
+        let mut windows = Vec::new();
+        for (begin, Statistics { figures, error_ns }) in found.windows(tags, every_ns) {
+            windows.push(json!({"from_ns": begin, "figures": figures, "error_ns": error_ns}));
+        }
+        group["windows"] = Value::Array(windows);
+    }
+    group
 }
 
 fn as_json(found: &Collected, query: &Query, every_ns: Option<i64>) -> Value {
-    let group = |tags: &Vec<String>| {
-        let named: serde_json::Map<String, Value> =
-            query.by.iter().cloned().zip(tags.iter().map(|value| json!(value))).collect();
-        let (of, error_ns) = found.group_figures(tags);
-        let mut group = json!({"tags": named, "figures": of, "error_ns": error_ns});
-        if let Some(every_ns) = every_ns {
-            let window =
-                |(begin, of, error_ns)| json!({"from_ns": begin, "figures": of, "error_ns": error_ns});
-            group["windows"] = found.windows(tags, every_ns).map(window).collect();
-        }
-        group
-    };
-    let groups: Vec<Value> = found.groups.samples.keys().map(group).collect();
+    let groups: Vec<Value> =
+        found.groups.samples.keys().map(|tags| group_as_json(found, query, tags, every_ns)).collect();
     let readings = &found.readings;
     let bad: u64 = readings.iter().map(|(_, reading)| reading.bad).sum();
     let torn = readings.iter().filter(|(_, reading)| reading.torn.is_some()).count();
@@ -385,47 +422,81 @@ pub(super) fn left_out(name: &str, reading: &Reading) -> impl Iterator<Item = Va
         .map(move |bad| json!({"file": name, "line": bad.line, "text": bad.text, "why": bad.why}))
 }
 
+/// The format of the table's rows.
+struct Columns {
+    /// Whether the values are nanoseconds, which are shown as milliseconds.
+    is_duration: bool,
+    /// Whether there is a column for the clock error bound.
+    has_error: bool,
+}
+
 #[allow(clippy::float_arithmetic, clippy::cast_precision_loss, reason = "only for display")]
+impl Columns {
+    /// Returns the cells of a row. For a time window, `since_ns` is its start relative to the first window.
+    fn row(&self, tags: &[String], since_ns: Option<i64>, statistics: &Statistics) -> Vec<String> {
+        let mut cells: Vec<String> = tags.iter().map(|tag| truncate(tag, MAX_TAG_WIDTH)).collect();
+        if let Some(since_ns) = since_ns {
+            cells.push(format!("{:.3}", since_ns as f64 / 1e9));
+        }
+
+        let Percentiles { count, mean, p50, p90, p95, p99, max, .. } = statistics.figures.values;
+        cells.push(count.to_string());
+        match statistics.figures.rate {
+            Some(rate) => cells.push(format!("{rate:.1}")),
+            None => cells.push("-".to_string()),
+        }
+        for value in [mean, p50, p90, p95, p99, max] {
+            cells.push(self.format_value(value));
+        }
+
+        if self.has_error {
+            match statistics.error_ns {
+                Some(error_ns) => cells.push(self.format_value(error_ns)),
+                None => cells.push("-".to_string()),
+            }
+        }
+        cells
+    }
+
+    fn format_value(&self, value: f64) -> String {
+        if self.is_duration { format!("{:.3}", value / 1e6) } else { format!("{value:.3}") }
+    }
+}
+
 fn table(found: &Collected, query: &Query, every_ns: Option<i64>) -> String {
-    let times = query.field.ends_with("_ns");
-    let number = |value: f64| if times { format!("{:.3}", value / 1e6) } else { format!("{value:.3}") };
-    let with_error = found.largest_error().is_some_and(|largest| largest > 0.0);
+    let columns = Columns {
+        is_duration: query.field.ends_with("_ns"),
+        has_error: found.largest_error().is_some_and(|largest| largest > 0.0),
+    };
+
+    let mut header = query.by.clone();
+    if every_ns.is_some() {
+        header.push("from s".to_string());
+    }
+    header.extend(["count", "per s", "mean", "p50", "p90", "p95", "p99", "max"].map(String::from));
+    if columns.has_error {
+        header.push("error ≤".to_string());
+    }
     let mut table = Table::new();
     table.load_style(TableStyle::new());
-    let mut head = query.by.clone();
-    if every_ns.is_some() {
-        head.push("from s".to_string());
-    }
-    head.extend(["count", "per s", "mean", "p50", "p90", "p95", "p99", "max"].map(String::from));
-    if with_error {
-        head.push("error ≤".to_string());
-    }
-    let left = query.by.len();
-    table.set_header(head);
-    let mut add = |tags: &[String], window: Option<String>, of: &Figures, error: Option<f64>| {
-        let rate = of.rate.map_or("-".to_string(), |rate| format!("{rate:.1}"));
-        let Percentiles { count, mean, p50, p90, p95, p99, max, .. } = of.values;
-        let figures = [mean, p50, p90, p95, p99, max].map(number);
-        let error = with_error.then(|| error.map_or("-".to_string(), number));
-        let cells = [count.to_string(), rate].into_iter().chain(figures).chain(error);
-        let names = tags.iter().map(|name| truncate(name, MAX_TAG_WIDTH));
-        table.add_row(names.chain(window).chain(cells));
-    };
-    let first =
+    table.set_header(header);
+
+    let first_ns =
         found.groups.samples.values().flatten().map(|sample| sample.time_ns).min().unwrap_or_default();
     for tags in found.groups.samples.keys() {
-        let Some(every_ns) = every_ns else {
-            let (of, error) = found.group_figures(tags);
-            add(tags, None, &of, error);
-            continue;
-        };
-        for (begin, of, error) in found.windows(tags, every_ns) {
-            let since = begin.saturating_sub(window_of(first, every_ns));
-            add(tags, Some(format!("{:.3}", since as f64 / 1e9)), &of, error);
+        if let Some(every_ns) = every_ns {
+            for (begin, statistics) in found.windows(tags, every_ns) {
+                let since_ns = begin.saturating_sub(window_of(first_ns, every_ns));
+                table.add_row(columns.row(tags, Some(since_ns), &statistics));
+            }
+        } else {
+            table.add_row(columns.row(tags, None, &found.group_statistics(tags)));
         }
     }
+
+    let tag_columns = query.by.len();
     for (at, column) in table.column_iter_mut().enumerate() {
-        column.set_cell_alignment(if at < left { CellAlignment::Left } else { CellAlignment::Right });
+        column.set_cell_alignment(if at < tag_columns { CellAlignment::Left } else { CellAlignment::Right });
     }
     table.trim_fmt()
 }

@@ -45,23 +45,32 @@ impl FromStr for Address {
         if text.starts_with("https://") {
             return Err(AddressError::Tls(text.to_string()));
         }
+
         let rest = text.strip_prefix("http://").ok_or_else(malformed)?;
         if rest.bytes().any(|byte| !(0x21..0x7f).contains(&byte) || byte == b'?' || byte == b'#') {
             return Err(malformed());
         }
+
         let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-        let (host, port) = match authority.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
-            Some((host, port)) => (host, port.strip_prefix(':').or_else(|| port.is_empty().then_some("80"))),
-            None => {
-                authority.split_once(':').map_or((authority, Some("80")), |(host, port)| (host, Some(port)))
-            }
-        };
-        let port = port.and_then(|port| port.parse().ok()).filter(|port| *port != 0).ok_or_else(malformed)?;
-        if host.is_empty() || host.contains(['[', ']']) {
+        let (host, port) = split_authority(authority).ok_or_else(malformed)?;
+        let port: u16 = port.parse().map_err(|_| malformed())?;
+        if port == 0 || host.is_empty() || host.contains(['[', ']']) {
             return Err(malformed());
         }
         Ok(Address { host: host.to_string(), port, prefix: path.trim_end_matches('/').to_string() })
     }
+}
+
+/// Splits `HOST:PORT` or `[IPV6]:PORT` into the host and the port, which defaults to 80. Returns `None` if
+/// the closing bracket is followed by a character other than a colon.
+fn split_authority(authority: &str) -> Option<(&str, &str)> {
+    if let Some(bracketed) = authority.strip_prefix('[')
+        && let Some((host, rest)) = bracketed.split_once(']')
+    {
+        let port = if rest.is_empty() { "80" } else { rest.strip_prefix(':')? };
+        return Some((host, port));
+    }
+    Some(authority.split_once(':').unwrap_or((authority, "80")))
 }
 
 impl fmt::Display for Address {

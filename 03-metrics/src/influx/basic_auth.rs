@@ -25,14 +25,22 @@ pub(super) struct Converted {
 /// Replaces the token in `request` with basic authentication. Returns `None` unless the token has the form
 /// `USER:PASSWORD`.
 pub(super) fn convert(request: &[u8]) -> Option<Converted> {
-    let find = |bytes: &[u8], wanted: &[u8]| bytes.windows(wanted.len()).position(|window| window == wanted);
     let head = &request[..find(request, b"\r\n\r\n")?];
     let (before, header) = request.split_at(find(head, TOKEN_HEADER)?);
     let value = &header[TOKEN_HEADER.len()..];
     let (token, after) = value.split_at(find(value, b"\r\n")?);
-    let secret = token.contains(&b':').then(|| BASE64_STANDARD.encode(token))?;
+    if !token.contains(&b':') {
+        return None;
+    }
+
+    let secret = BASE64_STANDARD.encode(token);
     Some(Converted {
         request: [before, b"\r\nAuthorization: Basic ", secret.as_bytes(), after].concat(),
         secret,
     })
+}
+
+/// Returns the position of the first occurrence of `wanted` in `bytes`.
+fn find(bytes: &[u8], wanted: &[u8]) -> Option<usize> {
+    bytes.windows(wanted.len()).position(|window| window == wanted)
 }

@@ -24,6 +24,7 @@ pub fn check(target: &Target, timeout: Duration) -> Vec<Finding> {
         org: if target.org.is_empty() { "(none)".to_string() } else { target.org.clone() },
         ..Observed::default()
     };
+
     // Use a new connection for each request, because the server may close one in between.
     let mut wants_password = false;
     let mut ask = |request: &[u8]| {
@@ -32,6 +33,7 @@ pub fn check(target: &Target, timeout: Duration) -> Vec<Finding> {
         wants_password = connection.wants_password();
         answer
     };
+
     let before_ns = wall::now_ns();
     let ping = ask(&request::get(target, "/ping"));
     let after_ns = wall::now_ns();
@@ -43,6 +45,7 @@ pub fn check(target: &Target, timeout: Duration) -> Vec<Finding> {
         }
         Err(error) => Err(hide(error.to_string())),
     });
+
     if let Some(Ok(_)) = observed.ping {
         let answer = ask(&request::write(target, MALFORMED_LINE, false));
         observed.write = Some(match answer {
@@ -53,14 +56,16 @@ pub fn check(target: &Target, timeout: Duration) -> Vec<Finding> {
             Err(error) => Err(hide(error.to_string())),
         });
     }
+
     if wants_password && matches!(observed.write, Some(Ok((401, _)))) {
         // `diagnose` would advise creating a token, which this server does not have.
         let problem = if target.token.reveal().contains(':') { "rejects the" } else { "requires a" };
         let says = format!(
             "the server {problem} user and password (401); next: pass USER:PASSWORD as the token, in INFLUX_TOKEN or --token-file"
         );
-        let findings = diagnose(&Observed { write: None, ..observed }).into_iter();
-        return findings.chain([Finding { what: "token", wrong: true, says }]).collect();
+        let mut findings = diagnose(&Observed { write: None, ..observed });
+        findings.push(Finding { what: "token", wrong: true, says });
+        return findings;
     }
     diagnose(&observed)
 }

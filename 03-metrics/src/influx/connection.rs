@@ -89,6 +89,7 @@ impl Connection {
         };
         let mut exchange = Exchange::new(stream, until);
         let (head, is_sent) = self.request(&mut exchange, request, timeout)?;
+
         let mut body = Vec::new();
         match exchange.body(head.body).take(MAX_BODY_BYTES).read_to_end(&mut body) {
             // Keep the part of the body that was read before a truncated or malformed chunk.
@@ -97,6 +98,7 @@ impl Connection {
             Ok(_) => {}
         }
         let is_complete = head.body == Body::Length(body.len() as u64) && exchange.bytes.is_empty();
+
         let mut body = String::from_utf8_lossy(&body).into_owned();
         if let Some(secret) = &exchange.secret {
             body = body.replace(secret, "…");
@@ -104,6 +106,7 @@ impl Connection {
         if speaks_tls(head.status, &body) {
             return Err(NoAnswer::NotHttp(self.name(), NotHttp::Tls));
         }
+
         if head.keep && is_sent && is_complete {
             self.stream = Some(exchange.stream);
         }
@@ -190,18 +193,26 @@ impl Connection {
         request: &[u8],
         timeout: Duration,
     ) -> Result<(Head, bool), NoAnswer> {
-        let with_password = || self.wants_password().then(|| basic_auth::convert(request)).flatten();
-        let converted = match with_password() {
+        let converted = match self.with_password(request) {
             Some(converted) => converted,
             None => {
                 let response = self.request_once(exchange, request, timeout)?;
-                let Some(converted) = with_password() else { return Ok(response) };
+                // If this response asks for a password, repeat the request on a new connection.
+                let Some(converted) = self.with_password(request) else { return Ok(response) };
                 *exchange = Exchange::new(self.connect(exchange.until, timeout)?, exchange.until);
                 converted
             }
         };
         exchange.secret = Some(converted.secret);
         self.request_once(exchange, &converted.request, timeout)
+    }
+
+    /// Converts `request` to basic authentication, if the server has asked for that and the token allows it.
+    fn with_password(&self, request: &[u8]) -> Option<basic_auth::Converted> {
+        if !self.wants_password() {
+            return None;
+        }
+        basic_auth::convert(request)
     }
 
     fn request_once(
@@ -213,7 +224,7 @@ impl Connection {
         let failed = |why| self.failed(why, timeout);
         // Read even if sending fails: a server that rejects a body may respond and close before reading it
         // all.
-        let broken = exchange.send(request).err();
+        let send_error = exchange.send(request).err();
         loop {
             match head(&exchange.bytes).map_err(|not| NoAnswer::NotHttp(self.name(), not))? {
                 Some(head) => {
@@ -222,17 +233,20 @@ impl Connection {
                     }
                     exchange.bytes.drain(..head.length);
                     if head.status >= 200 {
-                        return Ok((head, broken.is_none()));
+                        return Ok((head, send_error.is_none()));
                     }
                 }
                 None => match exchange.fill_buffer() {
                     Ok(0) if exchange.bytes.is_empty() => {
-                        return Err(broken.map_or_else(|| NoAnswer::Silent(self.name()), failed));
+                        return match send_error {
+                            Some(why) => Err(failed(why)),
+                            None => Err(NoAnswer::Silent(self.name())),
+                        };
                     }
                     // The connection closed in the middle of the head.
                     Ok(0) => return Err(failed(ErrorKind::UnexpectedEof.into())),
                     Ok(_) => {}
-                    Err(why) => return Err(failed(broken.unwrap_or(why))),
+                    Err(why) => return Err(failed(send_error.unwrap_or(why))),
                 },
             }
         }
@@ -269,7 +283,10 @@ struct Exchange {
 /// Takes the result of setting a timeout, and ignores the error that macOS returns once the connection has been
 /// reset or closed. Such a stream cannot block, and it may still hold the response.
 fn unless_closed(result: io::Result<()>) -> io::Result<()> {
-    result.or_else(|error| if error.kind() == ErrorKind::InvalidInput { Ok(()) } else { Err(error) })
+    match result {
+        Err(error) if error.kind() == ErrorKind::InvalidInput => Ok(()),
+        other => other,
+    }
 }
 
 impl Exchange {
@@ -351,8 +368,9 @@ impl Read for Chunks<'_> {
             }
             let digits = line.split(';').next().unwrap_or_default().trim();
             let length = usize::from_str_radix(digits, 16).map_err(|_| ErrorKind::InvalidData)?;
-            self.left = Some(length).filter(|length| *length > 0);
+            self.left = if length == 0 { None } else { Some(length) };
         }
+
         let Some(left) = self.left else { return Ok(0) };
         let length = left.min(to.len());
         self.from.read_exact(&mut to[..length])?;

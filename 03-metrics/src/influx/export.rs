@@ -41,11 +41,18 @@ struct Series {
 /// Parses one line of the export into points that have the queried field. Returns `None` if it is malformed.
 pub fn points(line: &[u8], query: &Query) -> Option<Vec<Point>> {
     let Series { metric, values, timestamps } = serde_json::from_slice(line).ok()?;
-    let tags = metric.into_iter().filter(|(key, _)| key != "__name__");
-    let measurement = query.measurement.as_deref().unwrap_or_default();
-    let series = tags.fold(Point::new(measurement), |point, (key, value)| point.tag(key, value));
-    let point = |(value, time_ms): (Option<f64>, i64)| {
-        Some(series.clone().field(query.field.as_str(), value?).at(time_ms.saturating_mul(1_000_000)))
-    };
-    Some(values.into_iter().zip(timestamps).filter_map(point).collect())
+    let mut series = Point::new(query.measurement.as_deref().unwrap_or_default());
+    for (key, value) in metric {
+        if key != "__name__" {
+            series = series.tag(key, value);
+        }
+    }
+
+    let mut points = Vec::new();
+    for (value, time_ms) in values.into_iter().zip(timestamps) {
+        let Some(value) = value else { continue };
+        let time_ns = time_ms.saturating_mul(1_000_000);
+        points.push(series.clone().field(query.field.as_str(), value).at(time_ns));
+    }
+    Some(points)
 }

@@ -32,7 +32,10 @@ async fn forward(listener: TcpListener, to: Address) -> io::Result<()> {
 
 /// Rewrites the request line `POST http://HOST/PATH HTTP/1.1` to `POST /PREFIX/PATH HTTP/1.1`.
 fn prefixed(line: &str, prefix: &str) -> String {
-    let parts =
-        line.split_once(" http://").and_then(|(method, rest)| Some((method, rest.split_once('/')?.1)));
-    parts.map_or_else(|| line.to_string(), |(method, path)| format!("{method} {prefix}/{path}"))
+    if let Some((method, url)) = line.split_once(" http://")
+        && let Some((_host, path)) = url.split_once('/')
+    {
+        return format!("{method} {prefix}/{path}");
+    }
+    line.to_string()
 }

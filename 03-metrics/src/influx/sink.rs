@@ -95,7 +95,10 @@ struct State {
 impl State {
     /// Limits `wait` to the time remaining before the shutdown deadline.
     fn limit_to_deadline(&self, wait: Duration) -> Duration {
-        self.until.map_or(wait, |until| wait.min(until.saturating_duration_since(Instant::now())))
+        match self.until {
+            Some(until) => wait.min(until.saturating_duration_since(Instant::now())),
+            None => wait,
+        }
     }
 
     /// Releases from the spool the lines that have settled by `now_us`: they were acknowledged so long ago
@@ -400,6 +403,7 @@ impl Sender {
             if state.broken {
                 return None;
             }
+
             // Check the connection first, so that acknowledged lines are not released from the spool after
             // the server has crashed and lost them.
             if self.connection.broke() {
@@ -413,6 +417,7 @@ impl Sender {
                     state.delivery.away(now_us);
                 }
             }
+
             let now_us = self.now_us();
             state.settle(now_us);
             let closing = state.until.is_some();
@@ -421,9 +426,10 @@ impl Sender {
             if late || (closing && over) {
                 return None;
             }
+
             let mut wait = match state.delivery.next(now_us) {
                 Step::Send { from, most_lines } => match state.spool.read(from, most_lines) {
-                    Ok((none, to)) if none.is_empty() => {
+                    Ok((lines, to)) if lines.is_empty() => {
                         let why = format!("the line exceeds the batch limit of {MOST_BYTES} bytes");
                         let batch = Batch { from, to, lines: 1 };
                         state.answered(now_us, batch, Verdict::TooLarge, Some(why));
@@ -442,6 +448,7 @@ impl Sender {
                 Step::Wait { until_us } => Duration::from_micros(until_us.saturating_sub(now_us)),
                 Step::Idle => Duration::from_secs(3600),
             };
+
             if let Some(at_us) = state.delivery.settles_at_us() {
                 wait = wait
                     .min(Duration::from_micros(at_us.saturating_sub(now_us)))
@@ -471,7 +478,8 @@ impl Sender {
                 let description =
                     format!("{} responded with {}: {message}", self.target.address, answer.head.status);
                 let too_old = too_old(answer.head.status, &answer.body);
-                (verdict, (verdict != Verdict::Taken).then_some(description), too_old)
+                let error = if verdict == Verdict::Taken { None } else { Some(description) };
+                (verdict, error, too_old)
             }
             Err(error @ NoAnswer::NotHttp(..)) => (Verdict::Refused, Some(error.to_string()), None),
             Err(error) => (Verdict::Away, Some(error.to_string()), None),

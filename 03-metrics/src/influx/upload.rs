@@ -40,10 +40,15 @@ impl Upload {
         let now_ns = wall::now_ns();
         let mut untimed = 0;
         let mut times_ns = None::<(i64, i64)>;
-        let failed = |doing| move |why| SinkError::File { doing, path: path.display().to_string(), why };
-        let mut lines = Lines::of(path).map_err(failed("read"))?;
+        let mut lines = Lines::of(path).map_err(|why| SinkError::File {
+            doing: "read",
+            path: path.display().to_string(),
+            why,
+        })?;
+
+        // The callback cannot return an error, so it stores the first one here.
         let mut write_result = Ok(());
-        let each = |line: &[u8], point: Point| {
+        let add_line = |line: &[u8], point: Point| {
             let time_ns = if let Some(time_ns) = point.time_ns() {
                 let (first, last) = times_ns.unwrap_or((time_ns, time_ns));
                 times_ns = Some((first.min(time_ns), last.max(time_ns)));
@@ -57,14 +62,18 @@ impl Upload {
             }
         };
         let reading = File::open(path)
-            .and_then(|file| read_lines(file, precision, each))
+            .and_then(|file| read_lines(file, precision, add_line))
             .map_err(|why| SinkError::Other(format!("could not read {}: {why}", path.display())))?;
+
         let copy = write_result.and_then(|()| lines.end(original.length())).map_err(|why| {
             SinkError::Other(format!(
                 "could not write a temporary copy of the lines: {why}; next: set TMPDIR to a directory with free space"
             ))
         })?;
-        let lines = copy.map_or(Ok(original), |copy| FileSink::read(copy.path()))?;
+        let lines = match copy {
+            Some(copy) => FileSink::read(copy.path())?,
+            None => original,
+        };
         Ok(Upload { lines, file: path.to_path_buf(), reading, untimed, times_ns })
     }
 

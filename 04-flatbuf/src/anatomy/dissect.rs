@@ -316,9 +316,10 @@ impl Walk<'_> {
     fn size(&self, of: &Type) -> usize {
         match of {
             Type::Scalar(scalar, _) => scalar.size(),
-            Type::Object(name) => {
-                self.schema.objects.get(name).filter(|of| of.is_struct).map_or(4, |of| of.size.max(1))
-            }
+            Type::Object(name) => match self.schema.objects.get(name) {
+                Some(object) if object.is_struct => object.size.max(1),
+                _ => 4,
+            },
             Type::Array(of, length) => self.size(of) * length,
             Type::Text | Type::Union(_) | Type::Vector(_) => 4,
         }

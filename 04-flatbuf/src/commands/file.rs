@@ -42,7 +42,10 @@ fn bytes(path: &Path, max_bytes: usize) -> Result<Option<Vec<u8>>> {
     file.take(read_limit)
         .read_to_end(&mut bytes)
         .with_context(|| format!("could not read {}", path.display()))?;
-    Ok((bytes.len() <= max_bytes).then_some(bytes))
+    if bytes.len() > max_bytes {
+        return Ok(None);
+    }
+    Ok(Some(bytes))
 }
 
 /// Returns whether a buffer has the file identifier of the station schema.

@@ -168,17 +168,14 @@ fn is_complete(stream: &Stream, roles: &Roles) -> bool {
 }
 
 fn report(arguments: &Arguments, roles: &Roles, results: &[SubscriberResult], real_us: u64) -> Value {
-    let latency = Latencies::percentiles(results.iter().map(|(_, latencies)| latencies));
-    let micros = |pick: fn(&Percentiles) -> f64| latency.as_ref().map(|of| pick(of) as i64 / 1000);
+    let latency_ns = Latencies::percentiles(results.iter().map(|(_, latencies)| latencies));
     let samples = u64::from(roles.samples);
     let subscribers = roles.subscribers as u64;
-    let sum = |of: fn(&Stream) -> u64| -> u64 { results.iter().map(|(stream, _)| of(stream)).sum() };
-    let length = |sample: &Sample| Writer::default().write(sample).len() as u64;
-    // The buffers of all samples have the same size, except that of sample 0: FlatBuffers omits its `seq_no`,
-    // because 0 is the field's default.
-    let sample = |seq_no| Sample { ts: 1.0, ..Sample::numbered(seq_no, "DATA", roles.length) };
-    let bytes = if samples == 0 { 0 } else { length(&sample(0)) + (samples - 1) * length(&sample(1)) };
+    let received: u64 = results.iter().map(|(stream, _)| stream.received).sum();
+    let missed: u64 = results.iter().map(|(stream, _)| stream.missed).sum();
+    let bytes = total_sample_bytes(roles);
     let end = Sample { ts: 1.0, ..Sample::end(roles.samples) };
+
     let violations: Vec<Value> = results
         .iter()
         .filter(|(stream, _)| !is_complete(stream, roles))
@@ -190,6 +187,7 @@ fn report(arguments: &Arguments, roles: &Roles, results: &[SubscriberResult], re
             })
         })
         .collect();
+
     let mut nodes = vec!["publisher".to_string()];
     nodes.extend((1..=subscribers).map(|number| format!("s{number}")));
     json!({
@@ -199,17 +197,17 @@ fn report(arguments: &Arguments, roles: &Roles, results: &[SubscriberResult], re
         "nodes": nodes,
         "outcome": {
             "samples": samples,
-            "received": sum(|stream| stream.received),
-            "missed": sum(|stream| stream.missed),
-            "latency_p50_us": micros(|of| of.p50),
-            "latency_p90_us": micros(|of| of.p90),
-            "latency_p99_us": micros(|of| of.p99),
-            "latency_max_us": micros(|of| of.max),
+            "received": received,
+            "missed": missed,
+            "latency_p50_us": latency_ns.map(|ns| ns.p50 as i64 / 1000),
+            "latency_p90_us": latency_ns.map(|ns| ns.p90 as i64 / 1000),
+            "latency_p99_us": latency_ns.map(|ns| ns.p99 as i64 / 1000),
+            "latency_max_us": latency_ns.map(|ns| ns.max as i64 / 1000),
         },
         "violations": violations,
         "messages": {
             "Topic": { "count": samples * subscribers, "bytes": bytes * subscribers },
-            "END": { "count": subscribers, "bytes": length(&end) * subscribers },
+            "END": { "count": subscribers, "bytes": encoded_len(&end) * subscribers },
         },
         "faults": {},
         "trace_hash": "none: real sockets",
@@ -217,4 +215,20 @@ fn report(arguments: &Arguments, roles: &Roles, results: &[SubscriberResult], re
         "real_us": real_us,
         "trace": Value::Null,
     })
+}
+
+/// Returns the number of bytes in all the samples that one subscriber is sent, excluding END.
+fn total_sample_bytes(roles: &Roles) -> u64 {
+    if roles.samples == 0 {
+        return 0;
+    }
+    // The buffers of all samples have the same size, except that of sample 0: FlatBuffers omits its `seq_no`,
+    // because 0 is the field's default.
+    let first = Sample { ts: 1.0, ..Sample::numbered(0, "DATA", roles.length) };
+    let later = Sample { ts: 1.0, ..Sample::numbered(1, "DATA", roles.length) };
+    encoded_len(&first) + u64::from(roles.samples - 1) * encoded_len(&later)
+}
+
+fn encoded_len(sample: &Sample) -> u64 {
+    Writer::default().write(sample).len() as u64
 }

@@ -22,20 +22,24 @@ pub fn renames(old: &Schema, new: &Schema) -> BTreeMap<String, String> {
 pub fn with_old_names(new: &Schema, renames: &BTreeMap<String, String>) -> Schema {
     let old_names: BTreeMap<&str, &str> =
         renames.iter().map(|(old_item, new_item)| (new_item.as_str(), old_item.as_str())).collect();
-    let name = |new_item: &String| {
-        old_names.get(new_item.as_str()).map_or_else(|| new_item.clone(), |old_item| old_item.to_string())
+    let name = |new_item: &String| match old_names.get(new_item.as_str()) {
+        Some(old_item) => old_item.to_string(),
+        None => new_item.clone(),
     };
+
     let mut objects: BTreeMap<String, Object> =
         new.objects.iter().map(|(new_item, definition)| (name(new_item), definition.clone())).collect();
     for field in objects.values_mut().flat_map(|definition| definition.fields.values_mut()) {
         field.kind = map_names(&field.kind, &name);
         field.nested = field.nested.as_ref().map(name);
     }
+
     let mut enums: BTreeMap<String, Enum> =
         new.enums.iter().map(|(new_item, definition)| (name(new_item), definition.clone())).collect();
     for value in enums.values_mut().flat_map(|definition| definition.values.values_mut()) {
         value.member = value.member.as_ref().map(|member| map_names(member, &name));
     }
+
     Schema { objects, enums, root: new.root.as_ref().map(name), identifier: new.identifier.clone() }
 }
 

@@ -164,16 +164,10 @@ fn kind(schema: &flat::Schema<'_>, definition: flat::Type<'_>) -> Result<Type, R
 }
 
 fn element_type(schema: &flat::Schema<'_>, base: flat::BaseType, index: i32) -> Result<Type, Refusal> {
-    let position = usize::try_from(index).unwrap_or(usize::MAX);
-    let enumeration = (position < schema.enums().len()).then(|| schema.enums().get(position).name());
-    let object = (position < schema.objects().len()).then(|| schema.objects().get(position).name());
-    let existing = |found: Option<&str>, what| {
-        name(found.ok_or_else(|| Refusal::value(what, index, "the index of a type in this schema"))?)
-    };
     let scalar = match base {
         flat::BaseType::String => return Ok(Type::Text),
-        flat::BaseType::Obj => return existing(object, "table index").map(Type::Object),
-        flat::BaseType::Union => return existing(enumeration, "union index").map(Type::Union),
+        flat::BaseType::Obj => return object_name(schema, index).map(Type::Object),
+        flat::BaseType::Union => return enum_name(schema, index, "union index").map(Type::Union),
         flat::BaseType::Bool => Scalar::Bool,
         flat::BaseType::Byte => Scalar::I8,
         flat::BaseType::UType | flat::BaseType::UByte => Scalar::U8,
@@ -187,6 +181,26 @@ fn element_type(schema: &flat::Schema<'_>, base: flat::BaseType, index: i32) -> 
         flat::BaseType::Double => Scalar::F64,
         other => return Err(Refusal::value("base type", other.0, "a type that this program supports")),
     };
-    let definition = (index != -1).then(|| existing(enumeration, "enum index"));
-    Ok(Type::Scalar(scalar, definition.transpose()?))
+    let enumeration = if index == -1 { None } else { Some(enum_name(schema, index, "enum index")?) };
+    Ok(Type::Scalar(scalar, enumeration))
+}
+
+/// Returns the name of the table or struct at `index`.
+fn object_name(schema: &flat::Schema<'_>, index: i32) -> Result<String, Refusal> {
+    let position = checked_index(index, schema.objects().len(), "table index")?;
+    name(schema.objects().get(position).name())
+}
+
+/// Returns the name of the enum or union at `index`. `what` describes the index in an error.
+fn enum_name(schema: &flat::Schema<'_>, index: i32, what: &'static str) -> Result<String, Refusal> {
+    let position = checked_index(index, schema.enums().len(), what)?;
+    name(schema.enums().get(position).name())
+}
+
+/// Converts `index` to a position in a list of `count` types, or fails if it is out of range.
+fn checked_index(index: i32, count: usize, what: &'static str) -> Result<usize, Refusal> {
+    match usize::try_from(index) {
+        Ok(position) if position < count => Ok(position),
+        _ => Err(Refusal::value(what, index, "the index of a type in this schema")),
+    }
 }

@@ -155,27 +155,40 @@ impl Type {
 /// Parses a Python bytes literal such as `b'\x00'`, which is the format that `get` prints. Any other text is
 /// taken as its UTF-8 bytes. Returns `None` for an invalid escape sequence.
 fn bytes(text: &str) -> Option<Vec<u8>> {
-    let quoted = |quote| text.strip_prefix('b')?.strip_prefix(quote)?.strip_suffix(quote);
-    let Some(inner) = quoted('\'').or_else(|| quoted('"')) else { return Some(text.as_bytes().to_vec()) };
+    let Some(inner) = strip_bytes_quotes(text) else { return Some(text.as_bytes().to_vec()) };
     let mut bytes = Vec::new();
     let mut rest = inner.bytes();
     while let Some(byte) = rest.next() {
-        bytes.push(match byte {
-            b'\\' => match rest.next()? {
-                b'n' => b'\n',
-                b'r' => b'\r',
-                b't' => b'\t',
-                b'x' => {
-                    let digits = [rest.next()?, rest.next()?];
-                    u8::from_str_radix(std::str::from_utf8(&digits).ok()?, 16).ok()?
-                }
-                escaped @ (b'\\' | b'\'' | b'"') => escaped,
-                _ => return None,
-            },
-            byte => byte,
-        });
+        if byte == b'\\' {
+            bytes.push(read_escape(&mut rest)?);
+        } else {
+            bytes.push(byte);
+        }
     }
     Some(bytes)
+}
+
+/// Returns the text between the quotes of `b'…'` or `b"…"`, or `None` if `text` has neither form.
+fn strip_bytes_quotes(text: &str) -> Option<&str> {
+    if let Some(rest) = text.strip_prefix("b'") {
+        return rest.strip_suffix('\'');
+    }
+    text.strip_prefix("b\"")?.strip_suffix('"')
+}
+
+/// Decodes the escape sequence that follows a backslash. Returns `None` if it is invalid.
+fn read_escape(rest: &mut impl Iterator<Item = u8>) -> Option<u8> {
+    match rest.next()? {
+        b'n' => Some(b'\n'),
+        b'r' => Some(b'\r'),
+        b't' => Some(b'\t'),
+        b'x' => {
+            let digits = [rest.next()?, rest.next()?];
+            u8::from_str_radix(std::str::from_utf8(&digits).ok()?, 16).ok()
+        }
+        escaped @ (b'\\' | b'\'' | b'"') => Some(escaped),
+        _ => None,
+    }
 }
 
 /// How long to wait for the bootstrap node. This allows for about three attempts.
@@ -236,31 +249,9 @@ async fn run(command: Command) -> anyhow::Result<ExitCode> {
         }
         Command::Set { key, value, r#type, network_args } => {
             let value = r#type.read(&value)?;
-            let Some(mut dht) = network_args.join().await? else { return Ok(ExitCode::from(UNDECIDED)) };
-            let copies = dht.put(Id::of(&key), value).await?;
-            dht.stop().await?;
-            if copies == 0 {
-                print_error(format_args!(
-                    "no node stored {key}: the closest nodes are unreachable or full ({MOST} values each); next: try again later"
-                ));
-                return Ok(ExitCode::from(UNDECIDED));
-            }
-            print_line(format_args!("{key} is stored by {copies} nodes"))?;
-            Ok(ExitCode::SUCCESS)
+            run_set(&key, value, &network_args).await
         }
-        Command::Get { key, network_args } => {
-            let Some(mut dht) = network_args.join().await? else { return Ok(ExitCode::from(UNDECIDED)) };
-            let (value, steps) = dht.get(Id::of(&key)).await?;
-            dht.stop().await?;
-            if value.is_none() && steps.iter().all(|step| step.failed) {
-                print_error(format_args!(
-                    "no node answered the lookup of {key}, so it is unknown whether it has a value; next: try again later"
-                ));
-                return Ok(ExitCode::from(UNDECIDED));
-            }
-            print_line(value.map_or_else(|| "None".to_string(), |value| value.to_string()))?;
-            Ok(ExitCode::SUCCESS)
-        }
+        Command::Get { key, network_args } => run_get(&key, &network_args).await,
         Command::Publish { topic, name, address, subscribers, samples, frequency, network_args } => {
             let Some(mut dht) = network_args.join().await? else { return Ok(ExitCode::from(UNDECIDED)) };
             let endpoint = Endpoint { address, port: 0 };
@@ -272,36 +263,83 @@ async fn run(command: Command) -> anyhow::Result<ExitCode> {
             Ok(ExitCode::SUCCESS)
         }
         Command::Subscribe { topics, timeout, network_args } => {
-            let Some(mut dht) = network_args.join().await? else { return Ok(ExitCode::from(UNDECIDED)) };
-            let counts =
-                discovery::subscribe(&mut dht, &topics, Duration::from_secs(timeout), print_sample).await;
-            dht.stop().await?;
-            match counts {
-                Ok((received, missed)) => {
-                    print_line(format_args!("{received} samples received, {missed} missed"))?;
-                    Ok(if missed == 0 { ExitCode::SUCCESS } else { ExitCode::from(UNDECIDED) })
-                }
-                Err(error) => {
-                    print_error(format_args!("{error:#}"));
-                    Ok(ExitCode::from(UNDECIDED))
-                }
-            }
+            run_subscribe(&topics, Duration::from_secs(timeout), &network_args).await
         }
-        Command::Crawl { network_args } => {
-            let seed = network_args.seed().await?;
-            let listen = network_args.listen(network_args.override_port.unwrap_or(0), Some(seed));
-            let network = crawl::crawl(listen, seed).await?;
-            print_line(&network)?;
-            if network.is_truncated() {
-                print_error(format_args!(
-                    "the crawler stopped at its limit of {} nodes, so the list is incomplete",
-                    network.0.len()
-                ));
-            }
-            let is_complete = !network.0.is_empty() && !network.is_truncated();
-            Ok(if is_complete { ExitCode::SUCCESS } else { ExitCode::from(UNDECIDED) })
+        Command::Crawl { network_args } => run_crawl(&network_args).await,
+    }
+}
+
+/// Stores `value` under `key`, and prints the number of copies.
+async fn run_set(key: &str, value: Value, network_args: &NetworkArgs) -> anyhow::Result<ExitCode> {
+    let Some(mut dht) = network_args.join().await? else { return Ok(ExitCode::from(UNDECIDED)) };
+    let copies = dht.put(Id::of(key), value).await?;
+    dht.stop().await?;
+
+    if copies == 0 {
+        print_error(format_args!(
+            "no node stored {key}: the closest nodes are unreachable or full ({MOST} values each); next: try again later"
+        ));
+        return Ok(ExitCode::from(UNDECIDED));
+    }
+    print_line(format_args!("{key} is stored by {copies} nodes"))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Looks up `key`, and prints its value or `None`.
+async fn run_get(key: &str, network_args: &NetworkArgs) -> anyhow::Result<ExitCode> {
+    let Some(mut dht) = network_args.join().await? else { return Ok(ExitCode::from(UNDECIDED)) };
+    let (value, steps) = dht.get(Id::of(key)).await?;
+    dht.stop().await?;
+
+    if value.is_none() && steps.iter().all(|step| step.failed) {
+        print_error(format_args!(
+            "no node answered the lookup of {key}, so it is unknown whether it has a value; next: try again later"
+        ));
+        return Ok(ExitCode::from(UNDECIDED));
+    }
+    match value {
+        Some(value) => print_line(&value)?,
+        None => print_line("None")?,
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Prints the samples of `topics` until their publishers have finished.
+async fn run_subscribe(
+    topics: &[Topic],
+    timeout: Duration,
+    network_args: &NetworkArgs,
+) -> anyhow::Result<ExitCode> {
+    let Some(mut dht) = network_args.join().await? else { return Ok(ExitCode::from(UNDECIDED)) };
+    let counts = discovery::subscribe(&mut dht, topics, timeout, print_sample).await;
+    dht.stop().await?;
+
+    match counts {
+        Ok((received, missed)) => {
+            print_line(format_args!("{received} samples received, {missed} missed"))?;
+            Ok(if missed == 0 { ExitCode::SUCCESS } else { ExitCode::from(UNDECIDED) })
+        }
+        Err(error) => {
+            print_error(format_args!("{error:#}"));
+            Ok(ExitCode::from(UNDECIDED))
         }
     }
+}
+
+/// Lists the nodes of the network.
+async fn run_crawl(network_args: &NetworkArgs) -> anyhow::Result<ExitCode> {
+    let seed = network_args.seed().await?;
+    let listen = network_args.listen(network_args.override_port.unwrap_or(0), Some(seed));
+    let network = crawl::crawl(listen, seed).await?;
+    print_line(&network)?;
+    if network.is_truncated() {
+        print_error(format_args!(
+            "the crawler stopped at its limit of {} nodes, so the list is incomplete",
+            network.0.len()
+        ));
+    }
+    let is_complete = !network.0.is_empty() && !network.is_truncated();
+    Ok(if is_complete { ExitCode::SUCCESS } else { ExitCode::from(UNDECIDED) })
 }
 
 /// Prints a published or received sample. Write errors are ignored, so that a publisher keeps serving its

@@ -137,8 +137,11 @@ impl Dht {
     /// # Errors
     /// Fails if the address is in use, or the data directory cannot be used.
     pub async fn start(mut plan: Plan) -> anyhow::Result<Dht> {
-        plan.machine = plan.machine.or_else(|| plan.data.as_ref().and_then(|_| machine()));
         let keeps_data = plan.data.is_some();
+        if keeps_data && plan.machine.is_none() {
+            plan.machine = machine();
+        }
+
         let socket = UdpSocket::bind(plan.listen).await.with_context(|| {
             format!("cannot listen on {}; next: choose another port with -o", plan.listen)
         })?;
@@ -148,6 +151,7 @@ impl Dht {
         let traffic = Arc::new(Traffic::default());
         let (gateway, requests) =
             gateway::open(socket.into(), NodeId(1), replies, traffic.clone(), plan.debug);
+
         let standalone = Standalone {
             lab: LAB.to_string(),
             described: format!("a node on {address}"),
@@ -170,6 +174,7 @@ impl Dht {
             let ended = run_standalone(&cluster, standalone, gateway, on_notification, until).await;
             ended.map(drop).map_err(|error| error.to_string())
         });
+
         let stop = Some(stop);
         let node = Some(node);
         let mut dht = Dht { address, requests, answers, joined, traffic, keeps_data, count: 0, stop, node };

@@ -150,8 +150,9 @@ pub async fn subscribe(
         let provider = timeout(within, find(dht, topic, &mut socket)).await.with_context(timed_out)??;
         streams.insert(topic, Stream::new(provider));
     }
+
     let mut random = Random::new(0, Purpose::Node(0));
-    let mut replaced = Vec::new();
+    let mut replaced_counts = Vec::new();
     let mut last_message = Instant::now();
     loop {
         let open = streams.iter_mut().filter(|(_, stream)| !stream.incoming.is_over());
@@ -162,6 +163,7 @@ pub async fn subscribe(
             () = sleep_until(stream.recheck_at) => None,
             message = socket.recv() => Some(message),
         };
+
         let Some(message) = message else {
             anyhow::ensure!(
                 last_message.elapsed() < within,
@@ -174,23 +176,22 @@ pub async fn subscribe(
                     "the publisher of {topic} has been replaced by {} at {}; its last samples may be missing",
                     provider.publisher, provider.endpoint
                 ));
-                replaced.push(std::mem::replace(stream, Stream::new(provider)).incoming.counts());
+                let old_stream = std::mem::replace(stream, Stream::new(provider));
+                replaced_counts.push(old_stream.incoming.counts());
             }
             stream.recheck_at = Instant::now() + RECHECK_INTERVAL;
             continue;
         };
+
         // Ignore broken connections, and messages that are not in lab 01's format.
-        let Some(publication) =
-            message.ok().and_then(|message| Publication::from_frames(&message.into_vec()).ok())
-        else {
-            continue;
-        };
+        let Ok(message) = message else { continue };
+        let Ok(publication) = Publication::from_frames(&message.into_vec()) else { continue };
         let Some(stream) = streams.get_mut(&publication.topic) else { continue };
+
         let mut effects = Vec::new();
-        if stream
-            .incoming
-            .heard(&publication, &mut Turn { now_us: unix_us(), random: &mut random, effects: &mut effects })
-        {
+        let mut turn = Turn { now_us: unix_us(), random: &mut random, effects: &mut effects };
+        let is_valid = stream.incoming.heard(&publication, &mut turn);
+        if is_valid {
             last_message = Instant::now();
             stream.recheck_at = last_message + RECHECK_INTERVAL;
         }
@@ -198,11 +199,8 @@ pub async fn subscribe(
             // The end marker has arrived over TCP, so the missing samples will never come. The publisher sent
             // them before this subscriber connected, or dropped them because it was too slow.
             stream.incoming.begin_to_wait();
-            stream.incoming.give_up(&mut Turn {
-                now_us: unix_us(),
-                random: &mut random,
-                effects: &mut effects,
-            });
+            turn.now_us = unix_us();
+            stream.incoming.give_up(&mut turn);
         }
         for effect in effects {
             if let Effect::Tell(output) = effect {
@@ -210,10 +208,15 @@ pub async fn subscribe(
             }
         }
     }
-    let counts = streams.values().map(|stream| stream.incoming.counts()).chain(replaced);
-    Ok(counts.fold((0, 0), |(received, missed): (u64, u64), more| {
-        (received + more.0, missed.saturating_add(more.1))
-    }))
+
+    let mut total_received: u64 = 0;
+    let mut total_missed: u64 = 0;
+    let current_counts = streams.values().map(|stream| stream.incoming.counts());
+    for (received, missed) in current_counts.chain(replaced_counts) {
+        total_received += received;
+        total_missed = total_missed.saturating_add(missed);
+    }
+    Ok((total_received, total_missed))
 }
 
 /// A subscriber's state for the current publisher of one topic.

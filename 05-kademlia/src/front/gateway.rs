@@ -52,6 +52,7 @@ pub fn open(
             let _ = writer.send_to(&datagram, reachable(peer, &writer)).await;
         }
     });
+
     let reply = send.clone();
     let dropped = AtomicU64::new(0);
     let (gateway, requests) = Gateway::new(outside, move |message: Message| match message {
@@ -62,47 +63,62 @@ pub fn open(
             if let Some(datagram) = write(&message)
                 && send.try_send((peer, datagram)).is_err()
             {
-                // Warn at the first, second, fourth, … drop, so that an overload does not flood the log.
-                let count = dropped.fetch_add(1, Ordering::Relaxed) + 1;
-                if count.is_power_of_two() {
-                    warn(format_args!(
-                        "the send queue is full ({SEND_QUEUE_CAPACITY} datagrams); dropped so far: {count}"
-                    ));
-                }
+                count_drop(&dropped);
             }
         }
         answer => _ = answers.send(answer),
     });
-    let to_process = requests.clone();
-    tokio::spawn(async move {
-        let mut buffer = vec![0; RECEIVE_BUFFER_BYTES];
-        loop {
-            // Some systems report here that an earlier datagram was undeliverable. Ignore that.
-            let Ok((length, peer)) = socket.recv_from(&mut buffer).await else { continue };
-            match read(&buffer[..length]) {
-                Ok(Datagram::Message(message)) => {
-                    traffic.understood.fetch_add(1, Ordering::Relaxed);
-                    if debug {
-                        warn(format_args!("from {peer}: {message:?}"));
-                    }
-                    if to_process.send(Message::Outside { peer, message: Box::new(message) }).await.is_err() {
-                        break; // The node has stopped.
-                    }
+
+    tokio::spawn(receive_datagrams(socket, requests.clone(), reply, traffic, debug));
+    (gateway, requests)
+}
+
+/// Counts a datagram that did not fit into the send queue.
+fn count_drop(dropped: &AtomicU64) {
+    // Warn at the first, second, fourth, … drop, so that an overload does not flood the log.
+    let count = dropped.fetch_add(1, Ordering::Relaxed) + 1;
+    if count.is_power_of_two() {
+        warn(format_args!(
+            "the send queue is full ({SEND_QUEUE_CAPACITY} datagrams); dropped so far: {count}"
+        ));
+    }
+}
+
+/// Decodes the datagrams that arrive on `socket` and passes them to the node, until the node has stopped.
+/// `stun` requests are answered directly, through `reply`.
+async fn receive_datagrams(
+    socket: Arc<UdpSocket>,
+    to_process: mpsc::Sender<Message>,
+    reply: mpsc::Sender<(SocketAddr, Vec<u8>)>,
+    traffic: Arc<Traffic>,
+    debug: bool,
+) {
+    let mut buffer = vec![0; RECEIVE_BUFFER_BYTES];
+    loop {
+        // Some systems report here that an earlier datagram was undeliverable. Ignore that.
+        let Ok((length, peer)) = socket.recv_from(&mut buffer).await else { continue };
+        match read(&buffer[..length]) {
+            Ok(Datagram::Message(message)) => {
+                traffic.understood.fetch_add(1, Ordering::Relaxed);
+                if debug {
+                    warn(format_args!("from {peer}: {message:?}"));
                 }
-                Ok(Datagram::Stun(rpc)) => {
-                    traffic.understood.fetch_add(1, Ordering::Relaxed);
-                    let _ = reply.try_send((peer, stunned(rpc, peer)));
+                if to_process.send(Message::Outside { peer, message: Box::new(message) }).await.is_err() {
+                    break; // The node has stopped.
                 }
-                Err(error) => {
-                    traffic.malformed.fetch_add(1, Ordering::Relaxed);
-                    if debug {
-                        warn(format_args!("ignored a datagram of {length} bytes from {peer}: {error}"));
-                    }
+            }
+            Ok(Datagram::Stun(rpc)) => {
+                traffic.understood.fetch_add(1, Ordering::Relaxed);
+                let _ = reply.try_send((peer, stunned(rpc, peer)));
+            }
+            Err(error) => {
+                traffic.malformed.fetch_add(1, Ordering::Relaxed);
+                if debug {
+                    warn(format_args!("ignored a datagram of {length} bytes from {peer}: {error}"));
                 }
             }
         }
-    });
-    (gateway, requests)
+    }
 }
 
 /// Converts `peer` to the socket's address family: an IPv6 socket needs IPv4-mapped addresses for IPv4 peers.

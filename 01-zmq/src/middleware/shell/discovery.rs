@@ -77,7 +77,10 @@ impl DiscoveryServer {
             self.log_progress(&mut log);
         }
         self.wait_for_disconnects(&mut log).await;
-        self.discovery.failure().map_or(Ok(()), |why| Err(ShellError::Failed(why.to_string())))
+        match self.discovery.failure() {
+            Some(why) => Err(ShellError::Failed(why.to_string())),
+            None => Ok(()),
+        }
     }
 
     /// Handles a message, which consists of the client's envelope and a request.
@@ -140,9 +143,13 @@ impl DiscoveryServer {
     }
 
     fn registration_counts(&self) -> String {
-        let of = |(role, here, all): (Role, u32, u32)| (all > 0).then(|| format!("{role}s {here} of {all}"));
-        let all: Vec<String> = self.discovery.standing().into_iter().filter_map(of).collect();
-        all.join(", ")
+        let mut counts = Vec::new();
+        for (role, registered, expected) in self.discovery.standing() {
+            if expected > 0 {
+                counts.push(format!("{role}s {registered} of {expected}"));
+            }
+        }
+        counts.join(", ")
     }
 
     fn waits_for(&self) -> String {

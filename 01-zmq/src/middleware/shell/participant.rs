@@ -162,7 +162,7 @@ pub async fn run_participant(
     let mut event = Event::Start;
     // The timer that caused the current event, with its deadline. If it is set again, it counts from that
     // deadline, so that a periodic timer does not drift.
-    let mut fired = None;
+    let mut fired: Option<(Timer, Instant)> = None;
     loop {
         let mut effects = Vec::new();
         // Latencies are accurate only if the clocks of the publisher and the subscriber agree.
@@ -173,9 +173,10 @@ pub async fn run_participant(
                 Effect::Subscribe(endpoint, topic) => sockets.subscribe(endpoint, topic).await?,
                 Effect::Publish(publication) => sockets.publish(&publication).await?,
                 Effect::SetTimer(timer, after) => {
-                    let from = fired
-                        .filter(|(fired_timer, _)| *fired_timer == timer)
-                        .map_or_else(Instant::now, |(_, at)| at);
+                    let from = match fired {
+                        Some((fired_timer, deadline)) if fired_timer == timer => deadline,
+                        _ => Instant::now(),
+                    };
                     due.insert(timer, from + after);
                 }
                 Effect::CancelTimer(timer) => drop(due.remove(&timer)),

@@ -15,14 +15,20 @@ pub struct Function {
     pub ends: usize,
 }
 
+/// A function whose closing brace has not been reached yet. The fields are those of [`Function`].
+struct OpenFunction<'a> {
+    name: &'a str,
+    begins: usize,
+    opens: usize,
+}
+
 /// Returns all functions, each nested function before the one that contains it. Stops at the first unmatched
 /// closing brace.
 pub fn all(text: &str) -> Vec<Function> {
     let tokens = tokens::read(text);
     let mut found = Vec::new();
-    // One entry per open brace. If the brace starts a function body, the entry holds the function's name, the
-    // line of its `fn` and the line of the brace.
-    let mut open: Vec<Option<(&str, usize, usize)>> = Vec::new();
+    // One entry per open brace, which is `None` unless the brace starts a function body.
+    let mut open: Vec<Option<OpenFunction>> = Vec::new();
     let mut pending_signature = None;
     // A `;` ends a declaration without a body, except inside brackets, as in `fn a(b: [u8; 4]) {`.
     let mut brackets = 0_usize;
@@ -33,18 +39,21 @@ pub fn all(text: &str) -> Vec<Function> {
             ")" | "]" => brackets = brackets.saturating_sub(1),
             ";" if brackets == 0 => pending_signature = None,
             "fn" => {
-                let name = tokens.get(index + 1).map(|next| next.text.as_str());
-                let name =
-                    name.filter(|name| name.starts_with(|first: char| first.is_alphabetic() || first == '_'));
-                pending_signature = name.map(|name| (name, token.line));
+                pending_signature = match tokens.get(index + 1) {
+                    Some(name) if is_identifier(&name.text) => Some((name.text.as_str(), token.line)),
+                    _ => None,
+                };
                 signature_brackets = brackets;
             }
             // A brace among the parameters belongs to a pattern, as in `fn a(Point { x, y }: Point) {`.
             "{" if brackets > signature_brackets => open.push(None),
-            "{" => open.push(pending_signature.take().map(|(name, line)| (name, line, token.line))),
+            "{" => match pending_signature.take() {
+                Some((name, begins)) => open.push(Some(OpenFunction { name, begins, opens: token.line })),
+                None => open.push(None),
+            },
             "}" => {
                 let Some(closed) = open.pop() else { return found };
-                if let Some((name, begins, opens)) = closed {
+                if let Some(OpenFunction { name, begins, opens }) = closed {
                     found.push(Function { name: name.to_owned(), begins, opens, ends: token.line });
                 }
             }
@@ -52,6 +61,10 @@ pub fn all(text: &str) -> Vec<Function> {
         }
     }
     found
+}
+
+fn is_identifier(token: &str) -> bool {
+    token.starts_with(|first: char| first.is_alphabetic() || first == '_')
 }
 
 /// Returns the source of a function, dedented and without comments, which could give away an exam answer.

@@ -11,10 +11,13 @@ pub fn code(text: &str) -> Vec<(usize, char)> {
     let mut rest = text;
     while let Some(character) = rest.chars().next() {
         let before = text[..text.len() - rest.len()].chars().next_back().unwrap_or(' ');
-        let after = skip_comment_or_literal(rest, before).unwrap_or_else(|| {
-            found.push((line, character));
-            skip(rest, 1)
-        });
+        let after = match skip_comment_or_literal(rest, before) {
+            Some(after) => after,
+            None => {
+                found.push((line, character));
+                skip(rest, 1)
+            }
+        };
         line += rest[..rest.len() - after.len()].matches('\n').count();
         rest = after;
     }
@@ -42,39 +45,63 @@ pub fn without_comments(text: &str) -> String {
 /// If `text` starts with a comment or a string or character literal, returns the text after it. `before` is
 /// the character that precedes `text`.
 fn skip_comment_or_literal(text: &str, before: char) -> Option<&str> {
-    let after = |from: usize, end: &str| skip(text, from).split_once(end).map_or("", |(_, rest)| rest);
     // An `r` at the end of an identifier does not start a raw string, but an `r` after a `b` or `c` prefix
     // does.
     let ends_name = (before.is_alphanumeric() || before == '_') && !matches!(before, 'b' | 'c');
     match text.as_bytes() {
         [b'/', b'/', ..] => Some(text.trim_start_matches(|c| c != '\n')),
-        [b'/', b'*', ..] => {
-            let mut depth = 1;
-            let mut rest = skip(text, 2);
-            while depth > 0 && !rest.is_empty() {
-                (depth, rest) = match rest.split_at_checked(2) {
-                    Some(("/*", rest)) => (depth + 1, rest),
-                    Some(("*/", rest)) => (depth - 1, rest),
-                    _ => (depth, skip(rest, 1)),
-                };
-            }
-            Some(rest)
-        }
-        [b'r', rest @ ..] if !ends_name => {
-            let hashes = rest.iter().take_while(|byte| **byte == b'#').count();
-            (rest.get(hashes) == Some(&b'"')).then(|| after(hashes + 2, &format!("\"{}", "#".repeat(hashes))))
-        }
-        [b'"', ..] => {
-            let mut rest = skip(text, 1);
-            while !rest.is_empty() && !rest.starts_with('"') {
-                rest = skip(rest, if rest.starts_with('\\') { 2 } else { 1 });
-            }
-            Some(skip(rest, 1))
-        }
+        [b'/', b'*', ..] => Some(skip_block_comment(text)),
+        [b'r', ..] if !ends_name => skip_raw_string(text),
+        [b'"', ..] => Some(skip_string(text)),
         // An escaped character literal, such as '\'' or '\u{1F600}'.
-        [b'\'', b'\\', ..] => Some(after(3, "'")),
+        [b'\'', b'\\', ..] => Some(skip_past(skip(text, 3), "'")),
         [b'\'', ..] => skip(text, 2).strip_prefix('\''),
         _ => None,
+    }
+}
+
+/// Returns the text after the block comment that `text` starts with. Block comments may be nested.
+fn skip_block_comment(text: &str) -> &str {
+    let mut depth = 1;
+    let mut rest = skip(text, 2);
+    while depth > 0 && !rest.is_empty() {
+        if let Some(after) = rest.strip_prefix("/*") {
+            depth += 1;
+            rest = after;
+        } else if let Some(after) = rest.strip_prefix("*/") {
+            depth -= 1;
+            rest = after;
+        } else {
+            rest = skip(rest, 1);
+        }
+    }
+    rest
+}
+
+/// If `text` starts with a raw string literal, returns the text after it.
+fn skip_raw_string(text: &str) -> Option<&str> {
+    let rest = text.strip_prefix('r')?;
+    let hashes = rest.bytes().take_while(|byte| *byte == b'#').count();
+    let contents = rest[hashes..].strip_prefix('"')?;
+    let closing = format!("\"{}", "#".repeat(hashes));
+    Some(skip_past(contents, &closing))
+}
+
+/// Returns the text after the string literal that `text` starts with.
+fn skip_string(text: &str) -> &str {
+    let mut rest = skip(text, 1);
+    while !rest.is_empty() && !rest.starts_with('"') {
+        let length = if rest.starts_with('\\') { 2 } else { 1 };
+        rest = skip(rest, length);
+    }
+    skip(rest, 1)
+}
+
+/// Returns the text after the first `delimiter`, or an empty string if there is none.
+fn skip_past<'a>(text: &'a str, delimiter: &str) -> &'a str {
+    match text.split_once(delimiter) {
+        Some((_, rest)) => rest,
+        None => "",
     }
 }
 

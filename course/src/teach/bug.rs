@@ -88,7 +88,12 @@ impl Bug {
         }
         self.apply(scratch.path(), false)
             .with_context(|| format!("{} does not apply", self.path.display()))?;
-        self.files.iter().map(|file| Ok((&**file, fs::read_to_string(scratch.path().join(file))?))).collect()
+
+        let mut patched = BTreeMap::new();
+        for file in &self.files {
+            patched.insert(file.as_str(), fs::read_to_string(scratch.path().join(file))?);
+        }
+        Ok(patched)
     }
 
     /// Returns the nested package that the patch changes, such as `05-kademlia/libp2p`, or `None` if it

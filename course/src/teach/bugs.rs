@@ -117,27 +117,29 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         return generated::run(args, workspace, &lab);
     }
     let (bugs, variants) = selected(&lab, &args.only)?;
+
     let mut tree = subset::read(workspace, std::slice::from_ref(&lab.folder), false)?;
     manifest::edit(&mut tree, "Cargo.toml", manifest::disable_debug_info)?;
     let uses_program = uses_program(&tree, &lab);
     let mut tree_without_binary = tree.clone();
     manifest::edit(&mut tree_without_binary, &lab.file("Cargo.toml"), manifest::remove_binaries)?;
+
     let base = workspace.target().join("bugs");
-    let copy = |index: usize| {
-        let numbered = |name: &str| if index == 0 { name.to_owned() } else { format!("{name}-{index}") };
-        ScratchCopy {
-            root: base.join(&lab.folder.name).join(numbered("ws")),
-            target: base.join(numbered("target")),
+    let copy_count = (bugs.len() + variants.len()).min(args.jobs as usize);
+    let mut copies = Vec::new();
+    for index in 0..copy_count {
+        let suffix = if index == 0 { String::new() } else { format!("-{index}") };
+        copies.push(ScratchCopy {
+            root: base.join(&lab.folder.name).join(format!("ws{suffix}")),
+            target: base.join(format!("target{suffix}")),
             lab: &lab,
             tree: &tree,
             tree_without_binary: &tree_without_binary,
             uses_program: &uses_program,
             named: args.named,
             limit: Duration::from_secs(args.limit),
-        }
-    };
-    let copies: Vec<ScratchCopy> =
-        (0..(bugs.len() + variants.len()).min(args.jobs as usize)).map(copy).collect();
+        });
+    }
 
     let _lock = lock(&base, "bugs")?;
     for copy in copies.iter() {
@@ -151,8 +153,9 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     if args.check {
         return model_check::run(&lab, &copies, &bugs, args.json);
     }
+
     let mut packages: BTreeSet<_> = bugs.iter().map(Bug::inner_package).collect();
-    let mut needed = copies[0].order(&bugs.iter().collect::<Vec<_>>());
+    let mut needed = copies[0].tests_for(&bugs.iter().collect::<Vec<_>>());
     if !variants.is_empty() {
         packages.insert(None);
         needed = copies[0].all_tests();
@@ -176,29 +179,44 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         if args.only.is_empty() && !args.named {
             output.push_str(&tests_without_kills(&lab, wrong));
         }
-        let total = |trials: &[Trial], noun, result| {
-            let ok = trials.iter().filter(|trial| trial.ok).count();
-            (!trials.is_empty()).then(|| format!("{ok} of {} {result}, ", show::count(trials.len(), noun)))
-        };
         output.push('\n');
-        output.extend(total(wrong, "wrong solution", "caught as expected"));
-        output.extend(total(correct, "correct variant", "accepted"));
+        output.push_str(&total(wrong, "wrong solution", "caught as expected"));
+        output.push_str(&total(correct, "correct variant", "accepted"));
         output.push_str(&format!("in {}\n", limits::format_duration(clock.elapsed())));
         show::out(&output);
     }
     Ok(u8::from(trials.iter().any(|trial| !trial.ok)))
 }
 
+/// Formats a part of the summary line, such as `2 of 3 correct variants accepted, `. It is empty without trials.
+fn total(trials: &[Trial], noun: &str, result: &str) -> String {
+    if trials.is_empty() {
+        return String::new();
+    }
+    let ok = trials.iter().filter(|trial| trial.ok).count();
+    format!("{ok} of {} {result}, ", show::count(trials.len(), noun))
+}
+
 /// Returns the graded test files that run the lab's binary.
 pub fn uses_program<'a>(tree: &Tree, lab: &'a Lab) -> BTreeSet<&'a str> {
-    let text = |file: &str| tree::text(tree, &lab.file(&format!("tests/{file}.rs"))).unwrap_or_default();
-    let runs_binary = |file: &str| text(file).contains("CARGO_BIN_EXE_");
-    // If a helper module runs the binary, so does every test file that declares that module.
-    let modules =
-        |file: &str| text(file).lines().filter_map(|line| line.strip_prefix("mod ")?.strip_suffix(';'));
-    let uses =
-        |file: &&str| runs_binary(file) || modules(file).any(|module| runs_binary(&format!("{module}/mod")));
-    lab.test_files().into_iter().filter(uses).collect()
+    lab.test_files().into_iter().filter(|file| runs_binary(tree, lab, file)).collect()
+}
+
+/// Returns whether a test file, or a helper module that it declares, runs the lab's binary.
+fn runs_binary(tree: &Tree, lab: &Lab, file: &str) -> bool {
+    const BINARY_VARIABLE: &str = "CARGO_BIN_EXE_";
+
+    let source = test_source(tree, lab, file);
+    if source.contains(BINARY_VARIABLE) {
+        return true;
+    }
+    let mut modules = source.lines().filter_map(|line| line.strip_prefix("mod ")?.strip_suffix(';'));
+    modules.any(|module| test_source(tree, lab, &format!("{module}/mod")).contains(BINARY_VARIABLE))
+}
+
+/// Returns the text of the lab's `tests/{file}.rs`. A missing file counts as empty.
+fn test_source<'a>(tree: &'a Tree, lab: &Lab, file: &str) -> &'a str {
+    tree::text(tree, &lab.file(&format!("tests/{file}.rs"))).unwrap_or_default()
 }
 
 /// Locks a scratch directory against concurrent runs. The lock is released when the returned file is dropped
@@ -257,7 +275,7 @@ impl ScratchCopy<'_> {
     }
 
     /// Selects the tests to run against `bugs`.
-    fn order(&self, bugs: &[&Bug]) -> TestRun<'_> {
+    fn tests_for(&self, bugs: &[&Bug]) -> TestRun<'_> {
         let names: BTreeSet<&str> = bugs.iter().flat_map(|bug| &bug.caught_by).map(String::as_str).collect();
         let is_selected = |test: &&Test| !self.named || names.contains(test.name.as_str());
         let files: BTreeSet<&str> = self.lab.graded().filter(is_selected).map(|test| &*test.file).collect();
@@ -266,8 +284,8 @@ impl ScratchCopy<'_> {
     }
 
     /// Restores the unpatched files, including the lab's binary only if the selected tests need it.
-    fn write(&self, order: &TestRun) -> Result<()> {
-        let program = order.selected().any(|test| self.uses_program.contains(&*test.file));
+    fn write(&self, test_run: &TestRun) -> Result<()> {
+        let program = test_run.selected().any(|test| self.uses_program.contains(&*test.file));
         tree::write(&self.root, if program { self.tree } else { self.tree_without_binary })
     }
 
@@ -278,19 +296,19 @@ impl ScratchCopy<'_> {
     }
 
     /// Runs the tests of a [nested package](Bug::inner_package) or, if `package` is `None`, the graded tests.
-    fn test(&self, order: &TestRun, package: Option<&str>) -> Result<Report> {
+    fn test(&self, test_run: &TestRun, package: Option<&str>) -> Result<Report> {
         match package {
             Some(package) => inner_package::test(&self.root.join(package), &self.target, self.limit),
-            None => order.run(),
+            None => test_run.run(),
         }
     }
 
     /// Checks that the reference solution passes. Otherwise, a failing test would not be evidence of a bug.
-    fn check_solution(&self, order: &TestRun, package: Option<&str>) -> Result<()> {
+    fn check_solution(&self, test_run: &TestRun, package: Option<&str>) -> Result<()> {
         let limit = self.limit.max(Duration::from_secs(DEFAULT_LIMIT_SECONDS));
-        let order = TestRun { limit: Some(limit), ..order.clone() };
-        self.write(&order)?;
-        let tests = match self.test(&order, package)? {
+        let test_run = TestRun { limit: Some(limit), ..test_run.clone() };
+        self.write(&test_run)?;
+        let tests = match self.test(&test_run, package)? {
             Report::NotBuilt(errors) => bail!("the reference solution does not compile:\n{errors}"),
             Report::Ran { tests, .. } => tests,
         };
@@ -309,7 +327,7 @@ impl ScratchCopy<'_> {
 
     fn try_bug(&self, bug: &Bug) -> Result<Trial> {
         let trial = Trial { bug: bug.id.clone(), title: bug.title.clone(), ..Trial::default() };
-        self.try_patch(trial, &bug.path, &self.order(&[bug]), bug.inner_package(), |tests, trial| {
+        self.try_patch(trial, &bug.path, &self.tests_for(&[bug]), bug.inner_package(), |tests, trial| {
             judge(bug, tests, trial, self.limit)
         })
     }
@@ -318,7 +336,10 @@ impl ScratchCopy<'_> {
         let trial = Trial { bug: id.clone(), title: title.clone(), variant: true, ..Trial::default() };
         self.try_patch(trial, path, &self.all_tests(), None, |tests, _| {
             let failing = failures(tests, self.limit);
-            (!failing.is_empty()).then(|| format!("a correct variant loses points:{failing}"))
+            if failing.is_empty() {
+                return None;
+            }
+            Some(format!("a correct variant loses points:{failing}"))
         })
     }
 
@@ -327,15 +348,15 @@ impl ScratchCopy<'_> {
         &self,
         mut trial: Trial,
         path: &Path,
-        order: &TestRun,
+        test_run: &TestRun,
         package: Option<&str>,
         judge: impl FnOnce(&[Graded], &mut Trial) -> Option<String>,
     ) -> Result<Trial> {
         let clock = Clock::start();
-        self.write(order)?;
+        self.write(test_run)?;
         trial.problem = match patch::apply(path, &self.root, false) {
             Err(error) => Some(format!("the patch does not apply: {error:#}")),
-            Ok(()) => match self.test(order, package).with_context(|| format!("patch {}", trial.bug))? {
+            Ok(()) => match self.test(test_run, package).with_context(|| format!("patch {}", trial.bug))? {
                 Report::NotBuilt(errors) => Some(format!("does not compile:\n{errors}")),
                 Report::Ran { tests, .. } => judge(&tests, &mut trial),
             },
@@ -348,14 +369,16 @@ impl ScratchCopy<'_> {
 
 /// Describes each test that earned no points. Every description starts a new line.
 fn failures(tests: &[Graded], limit: Duration) -> String {
-    let line = |Graded { name, verdict, .. }: &Graded| match verdict {
-        Verdict::Passed | Verdict::Skipped(_) => String::new(),
-        Verdict::Failed(failure) => format!("\n  {name}: {}", failure.headline()),
-        Verdict::Hung | Verdict::NotRun => {
-            format!("\n  {name}: timed out after {}", limits::format_duration(limit))
-        }
-    };
-    tests.iter().map(line).collect()
+    let mut lines = String::new();
+    for Graded { name, verdict, .. } in tests {
+        let reason = match verdict {
+            Verdict::Passed | Verdict::Skipped(_) => continue,
+            Verdict::Failed(failure) => failure.headline().to_owned(),
+            Verdict::Hung | Verdict::NotRun => format!("timed out after {}", limits::format_duration(limit)),
+        };
+        lines.push_str(&format!("\n  {name}: {reason}"));
+    }
+    lines
 }
 
 /// Records in `trial` the tests that caught `bug`. Returns a description of the problem if the result differs
@@ -375,7 +398,12 @@ fn judge(bug: &Bug, tests: &[Graded], trial: &mut Trial, limit: Duration) -> Opt
             crashed: failure.crashed,
         });
         passed_unexpectedly.retain(|test| test != name);
-        missing_rule.take_if(|rule| named && failure.text.contains(*rule));
+        if named
+            && let Some(expected) = missing_rule
+            && failure.text.contains(expected)
+        {
+            missing_rule = None;
+        }
     }
     // List the tests that the patch's header names first, then the tests that run with random seeds.
     trial.caught_by.sort_by_key(|catch| (!catch.named, catch.seeds.is_none()));
@@ -458,20 +486,28 @@ fn matrix(lab: &Lab, trials: &[Trial]) -> String {
 /// Tests that pass in the starter are listed separately, because they cover provided code and need no wrong
 /// solution.
 fn tests_without_kills(lab: &Lab, trials: &[Trial]) -> String {
-    let caught =
-        |name: &str| trials.iter().flat_map(|trial| &trial.caught_by).any(|catch| catch.test == name);
-    let idle = |light: StarterResult| -> Vec<&str> {
-        let tests = lab.graded().filter(|test| test.starter == light);
-        tests.map(|test| test.name.as_str()).filter(|name| !caught(name)).collect()
-    };
-    let list = |title: &str, tests: Vec<&str>| {
-        if tests.is_empty() { String::new() } else { format!("\n{title}:\n  {}\n", tests.join("\n  ")) }
-    };
-    list("tests that caught no wrong solution", idle(StarterResult::Red))
-        + &list(
+    let catches = trials.iter().flat_map(|trial| &trial.caught_by);
+    let with_kills: BTreeSet<&str> = catches.map(|catch| catch.test.as_str()).collect();
+
+    let mut output = String::new();
+    for (starter_result, title) in [
+        (StarterResult::Red, "tests that caught no wrong solution"),
+        (
+            StarterResult::Green,
             "tests of provided code, which pass in the starter and need no wrong solution",
-            idle(StarterResult::Green),
-        )
+        ),
+    ] {
+        let names: Vec<&str> = lab
+            .graded()
+            .filter(|test| test.starter == starter_result)
+            .map(|test| test.name.as_str())
+            .filter(|name| !with_kills.contains(name))
+            .collect();
+        if !names.is_empty() {
+            output.push_str(&format!("\n{title}:\n  {}\n", names.join("\n  ")));
+        }
+    }
+    output
 }
 
 #[cfg(test)]

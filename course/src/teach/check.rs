@@ -95,6 +95,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let mut linter = Linter { workspace, findings: Vec::new() };
     let mut labs = Vec::new();
     let mut questions = 0;
+
     packages::check(&mut linter, &folders)?;
     lab_table::check_stale_rows(&mut linter, &folders);
     for folder in ["simnet", "course"] {
@@ -113,10 +114,12 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         questions += exam::check(&mut linter, &lab);
         labs.push(lab);
     }
+
     // An invalid `lab.toml` has been reported, and would cause further findings in every path that has its lab.
     if labs.len() == folders.len() {
         paths::check(&mut linter, &labs);
     }
+
     if args.starter {
         if labs.is_empty() {
             bail!("{} contains no labs to generate a starter from", workspace.root.display());
@@ -127,6 +130,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         let requested = requested.iter().map(|lab| lab::find(workspace, lab)).collect::<Result<Vec<_>>>()?;
         parts::check(&mut linter, if requested.is_empty() { &labs } else { &requested }, args.times)?;
     }
+
     let mut findings = linter.findings;
     findings.sort();
     findings.dedup();
@@ -162,8 +166,12 @@ fn load(linter: &mut Linter, folder: &Folder) -> Option<Lab> {
         );
         return None;
     }
-    let report_parse_error = |error: anyhow::Error| {
-        file.report_parse_error(&error.root_cause().to_string(), "docs/file-formats.md, \"lab.toml\"")
-    };
-    Lab::load(folder.clone()).map_err(report_parse_error).ok()
+
+    match Lab::load(folder.clone()) {
+        Ok(lab) => Some(lab),
+        Err(error) => {
+            file.report_parse_error(&error.root_cause().to_string(), "docs/file-formats.md, \"lab.toml\"");
+            None
+        }
+    }
 }

@@ -7,12 +7,15 @@ use std::ops::Range;
 
 /// Replaces each link to a file or heading that `tree` lacks with the text of the link.
 pub fn remove(tree: &mut Tree) {
-    let pages = tree.iter().filter(|(path, _)| path.ends_with(".md"));
-    let pages = pages.filter_map(|(path, file)| {
-        let text = unlink(file.text()?, |target| is_dead(tree, path, target));
-        Some((path.clone(), File::from(text)))
-    });
-    let pages: Tree = pages.collect();
+    let mut pages = Tree::new();
+    for (path, file) in tree.iter() {
+        if path.ends_with(".md")
+            && let Some(text) = file.text()
+        {
+            let unlinked = unlink(text, |target| is_dead(tree, path, target));
+            pages.insert(path.clone(), File::from(unlinked));
+        }
+    }
     tree.extend(pages);
 }
 
@@ -39,7 +42,9 @@ fn resolve(page: &str, relative: &str) -> Option<String> {
     for component in relative.split('/') {
         match component {
             "" | "." => {}
-            ".." => _ = components.pop()?,
+            ".." => {
+                components.pop()?;
+            }
             name => components.push(name),
         }
     }

@@ -8,11 +8,12 @@ use crate::teach::{bug, regions, whole_file};
 
 /// Returns the tasks of `lab`, in the order of its student files.
 pub fn tasks(lab: &Lab) -> Vec<Task> {
-    let read = |file: &String| {
-        let stub = || whole_file::stub(lab, file).unwrap_or_default();
-        Some(tasks_in_file(file, &lab.read(file)?, stub))
-    };
-    lab.sheet.student_files.iter().filter_map(read).flatten().collect()
+    let mut found = Vec::new();
+    for file in &lab.sheet.student_files {
+        let Some(text) = lab.read(file) else { continue };
+        found.extend(tasks_in_file(file, &text, || whole_file::stub(lab, file).unwrap_or_default()));
+    }
+    found
 }
 
 /// Returns the tasks in one file of the reference solution. A whole-file task is located at the first `todo!` of
@@ -55,11 +56,19 @@ pub fn mistakes(lab: &Lab) -> Vec<Mistake> {
     let designed: Vec<String> = whole_file::files(lab).keys().map(|file| lab.file(file)).collect();
     let mut bugs = bug::all(&lab.folder.path).unwrap_or_default();
     bugs.retain(|bug| !designed.iter().any(|file| bug.files.contains(file)));
-    let mistake = |bug: bug::Bug| {
+
+    let mut mistakes = Vec::new();
+    for bug in bugs {
         let tasks = tasks_of(lab, &bug);
-        Mistake { title: bug.title, wrong: bug.wrong, tests: bug.caught_by, rule: bug.rule, tasks }
-    };
-    bugs.into_iter().map(mistake).collect()
+        mistakes.push(Mistake {
+            title: bug.title,
+            wrong: bug.wrong,
+            tests: bug.caught_by,
+            rule: bug.rule,
+            tasks,
+        });
+    }
+    mistakes
 }
 
 /// Returns the titles of the tasks that `bug` changes.
@@ -87,6 +96,7 @@ fn changed(patch: &str, text: impl Fn(&str) -> Option<String>) -> Vec<String> {
         let Some(header) = line.strip_prefix("@@ -") else { continue };
         let stated =
             header.split([',', ' ']).next().and_then(|number| number.parse().ok()).unwrap_or(1_usize);
+
         // The hunk's original lines, and the indices of the changed ones among them.
         let mut old = Vec::new();
         let mut changed = Vec::new();
@@ -106,12 +116,8 @@ fn changed(patch: &str, text: impl Fn(&str) -> Option<String>) -> Vec<String> {
                 None => old.push(""),
             }
         }
-        // The file may have changed since the diff was made, so use the match that is closest to the stated
-        // line.
-        let current_lines: Vec<&str> = source.lines().collect();
-        let matches =
-            current_lines.windows(old.len().max(1)).enumerate().filter(|(_, window)| *window == old);
-        let begin = matches.map(|(at, _)| at).min_by_key(|at| at.abs_diff(stated - 1)).unwrap_or(stated - 1);
+
+        let begin = locate_hunk(&source, &old, stated - 1);
         for region in regions::read(&source).unwrap_or_default() {
             let inside = |at: &usize| (region.begin..=region.end).contains(&(begin + at + 1));
             if changed.iter().any(inside) && !found.contains(&region.task) {
@@ -120,6 +126,16 @@ fn changed(patch: &str, text: impl Fn(&str) -> Option<String>) -> Vec<String> {
         }
     }
     found
+}
+
+/// Returns the 0-based line of `source` at which a hunk's original lines, `old`, begin.
+///
+/// The file may have changed since the diff was made, so this is the match that is closest to the `stated` line.
+fn locate_hunk(source: &str, old: &[&str], stated: usize) -> usize {
+    let lines: Vec<&str> = source.lines().collect();
+    let matches = lines.windows(old.len().max(1)).enumerate().filter(|(_, window)| *window == old);
+    let closest = matches.map(|(start, _)| start).min_by_key(|start| start.abs_diff(stated));
+    closest.unwrap_or(stated)
 }
 
 #[cfg(test)]

@@ -17,6 +17,7 @@ pub fn test(root: &Path, target: &Path, limit: Duration) -> Result<Report> {
     if !built.ok {
         return Ok(Report::NotBuilt(built.errors));
     }
+
     let clock = Clock::start();
     let mut tests = Vec::new();
     for ((_, file), program) in built.programs.iter().filter(|((kind, _), _)| kind == "test") {
@@ -24,22 +25,25 @@ pub fn test(root: &Path, target: &Path, limit: Duration) -> Result<Report> {
         command.current_dir(root).env("RUST_BACKTRACE", "0").args(["--color", "never"]);
         let done = limits::run(&mut command, Some(limit))
             .with_context(|| format!("cannot start the test binary {}", program.display()))?;
-        let mut add = |name, verdict| tests.push(Graded { name, verdict, took: done.took });
+
         for (name, ended) in libtest::read(&done.stdout) {
-            match ended {
-                Ended::Passed => add(name, Verdict::Passed),
-                Ended::Failed(text) => add(name, Verdict::Failed(Failure::read(&text))),
-                Ended::Ignored(_) => {}
-            }
-        }
-        if !libtest::is_complete(&done.stdout) {
-            let crashed = |status| {
-                Verdict::Failed(Failure::of_early_exit(
-                    status,
-                    &format!("the test binary exited early ({status})"),
-                ))
+            let verdict = match ended {
+                Ended::Passed => Verdict::Passed,
+                Ended::Failed(text) => Verdict::Failed(Failure::read(&text)),
+                Ended::Ignored(_) => continue,
             };
-            add(format!("tests/{file}.rs"), done.status.map_or(Verdict::Hung, crashed));
+            tests.push(Graded { name, verdict, took: done.took });
+        }
+
+        if !libtest::is_complete(&done.stdout) {
+            let verdict = match done.status {
+                Some(status) => {
+                    let message = format!("the test binary exited early ({status})");
+                    Verdict::Failed(Failure::of_early_exit(status, &message))
+                }
+                None => Verdict::Hung,
+            };
+            tests.push(Graded { name: format!("tests/{file}.rs"), verdict, took: done.took });
         }
     }
     Ok(Report::Ran { tests, took: clock.elapsed(), warnings: Vec::new() })

@@ -27,13 +27,20 @@ pub fn members(manifest: &toml::Table) -> Vec<&str> {
 
 /// Returns the 1-based line that sets `key` or, failing that, quotes it. Returns 1 if no line does.
 pub fn line_of(text: &str, key: &str) -> usize {
-    let sets_key = |line: &str| {
-        let rest = line.trim_start().strip_prefix(key);
-        rest.is_some_and(|rest| rest.is_empty() || rest.trim_start().starts_with(['=', '.']))
-    };
+    if let Some(index) = text.lines().position(|line| sets_key(line, key)) {
+        return index + 1;
+    }
     let quoted = format!("\"{key}\"");
-    let index = text.lines().position(sets_key);
-    index.or_else(|| text.lines().position(|line| line.contains(&quoted))).map_or(1, |index| index + 1)
+    match text.lines().position(|line| line.contains(&quoted)) {
+        Some(index) => index + 1,
+        None => 1,
+    }
+}
+
+/// Returns whether `line` assigns to `key` or one of its subkeys, or consists only of `key`, as a table header does.
+fn sets_key(line: &str, key: &str) -> bool {
+    let Some(rest) = line.trim_start().strip_prefix(key) else { return false };
+    rest.is_empty() || rest.trim_start().starts_with(['=', '.'])
 }
 
 /// Applies `change` to the TOML file at `path`. Fails if the tree has no such file.
@@ -119,11 +126,13 @@ pub fn set_members(manifest: &mut DocumentMut, members: &[String]) -> Result<()>
             workspace.insert(key, value(Array::from_iter(paths)));
         }
     }
+
     if let Some(dependencies) = workspace.get_mut("dependencies").and_then(Item::as_table_like_mut) {
         remove_matching(dependencies, |_, dependency| {
             dependency.get("path").and_then(Item::as_str).is_some_and(|path| !is_kept(path))
         });
     }
+
     // Cargo warns about a profile override that matches no package. Overrides for third-party crates stay,
     // because every subset of the course depends on those crates.
     if let Some(profiles) = manifest.get_mut("profile").and_then(Item::as_table_like_mut) {
@@ -139,7 +148,10 @@ pub fn set_members(manifest: &mut DocumentMut, members: &[String]) -> Result<()>
 
 /// Returns the package name of a member: `lab-paxos` for `07-paxos`, and `course-run` for `course/run`.
 fn package_name(member: &str) -> String {
-    Folder::read(Path::new(member)).map_or_else(|| member.replace('/', "-"), |lab| lab.package())
+    match Folder::read(Path::new(member)) {
+        Some(lab) => lab.package(),
+        None => member.replace('/', "-"),
+    }
 }
 
 /// Removes the binary targets of a package, leaving its library and tests.

@@ -40,7 +40,9 @@ pub fn run(lab: &Lab, copies: &[ScratchCopy<'_>], bugs: &[Bug], json: bool) -> R
     let clock = Clock::start();
     // All workers check the reference solution with the binary from the first scratch workspace, so no patch
     // may be applied until they have finished.
-    copies.iter().try_for_each(|copy| tree::write(&copy.root, copy.tree))?;
+    for copy in copies {
+        tree::write(&copy.root, copy.tree)?;
+    }
     let program = copies[0].build()?;
     let mut searches = parallel_map(copies, &bounds, |copy, arguments| {
         let search = search(copy, &program, arguments, 0)?;
@@ -92,14 +94,18 @@ fn search(copy: &ScratchCopy<'_>, program: &Path, arguments: &[String], expected
     let mut command = limits::with_memory_limit(program, limits::DEFAULT_MEMORY_MB);
     let finished =
         limits::run(command.current_dir(&copy.root).arg("check").args(arguments), Some(copy.limit))?;
-    let problem = match finished.status.map(|status| status.code()) {
-        Some(Some(status)) if status == expected => None,
+
+    let problem = match finished.status {
         None => Some(format!("timed out after {}", limits::format_duration(copy.limit))),
-        Some(status) => Some(format!(
-            "exit status {}, expected {expected}; last line of output: {}",
-            status.map_or("none (killed by a signal)".to_owned(), |code| code.to_string()),
-            finished.stdout.lines().chain(finished.stderr.lines()).last().unwrap_or_default()
-        )),
+        Some(status) if status.code() == Some(expected) => None,
+        Some(status) => {
+            let code = match status.code() {
+                Some(code) => code.to_string(),
+                None => "none (killed by a signal)".to_owned(),
+            };
+            let last_line = finished.stdout.lines().chain(finished.stderr.lines()).last().unwrap_or_default();
+            Some(format!("exit status {code}, expected {expected}; last line of output: {last_line}"))
+        }
     };
     let millis = finished.took.as_millis() as u64;
     Ok(Search { ok: problem.is_none(), problem, arguments: arguments.to_vec(), millis, ..Search::default() })

@@ -4,7 +4,7 @@
 use crate::teach::regions::SyntaxError;
 use crate::teach::tree;
 use crate::workspace::files;
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;
@@ -21,16 +21,19 @@ impl<'a> Header<'a> {
     /// previous line.
     pub fn parse(text: &'a str, keys: &[&str]) -> Result<Self, SyntaxError> {
         let mut values: BTreeMap<&str, String> = BTreeMap::new();
-        let mut last: Option<&str> = None;
+        let mut last_key: Option<&str> = None;
         let diff_at = text.lines().position(|line| line.starts_with("diff --git "));
         for (number, line) in (1..).zip(text.lines().take(diff_at.unwrap_or(usize::MAX))) {
             if line.trim().is_empty() {
-                last = None;
+                last_key = None;
             } else if line.starts_with([' ', '\t']) {
-                let orphan_line = || {
-                    SyntaxError::new(number, format!("`{}`", line.trim()), "a `Key: value` line before it")
+                let Some(key) = last_key else {
+                    let found = format!("`{}`", line.trim());
+                    return Err(SyntaxError::new(number, found, "a `Key: value` line before it"));
                 };
-                values.entry(last.ok_or_else(orphan_line)?).or_default().extend([" ", line.trim()]);
+                let value = values.entry(key).or_default();
+                value.push(' ');
+                value.push_str(line.trim());
             } else {
                 let Some((key, value)) = line.split_once(':').filter(|(key, _)| keys.contains(key)) else {
                     let keys: Vec<String> = keys.iter().map(|key| format!("`{key}: …`")).collect();
@@ -44,9 +47,10 @@ impl<'a> Header<'a> {
                         "each key at most once",
                     ));
                 }
-                last = Some(key);
+                last_key = Some(key);
             }
         }
+
         let Some(diff_at) = diff_at else {
             let expected = "the output of `git diff` after the header";
             return Err(SyntaxError::new(text.lines().count().max(1), "no `diff --git` line", expected));
@@ -85,12 +89,16 @@ pub fn changed_files(text: &str) -> Vec<String> {
 
 /// Parses every patch in `dir`. A missing directory counts as empty.
 pub fn read_all<T>(dir: &Path, parse: fn(&str, &Path) -> Result<T, SyntaxError>) -> Result<Vec<T>> {
-    let read = |path: &Path| {
-        parse(&files::read(path)?, path).map_err(|SyntaxError { line, found, expected }| {
-            anyhow!("{}:{line}: found {found}, expected {expected}", path.display())
-        })
-    };
-    tree::listed(dir, "patch")?.iter().map(|path| read(path)).collect()
+    let mut patches = Vec::new();
+    for path in tree::listed(dir, "patch")? {
+        match parse(&files::read(&path)?, &path) {
+            Ok(patch) => patches.push(patch),
+            Err(SyntaxError { line, found, expected }) => {
+                bail!("{}:{line}: found {found}, expected {expected}", path.display());
+            }
+        }
+    }
+    Ok(patches)
 }
 
 /// Returns a key that sorts identifiers in natural order, so that `S10` follows `S9`.
@@ -103,13 +111,21 @@ pub fn natural_order(id: &str) -> (String, u64, String) {
 /// Applies the patch at `path` to the workspace at `root`. With `dry_run`, only checks that it would apply.
 pub fn apply(path: &Path, root: &Path, dry_run: bool) -> Result<()> {
     let mut git = Command::new("git");
-    git.current_dir(root).args(["apply", "--whitespace=nowarn"]).args(dry_run.then_some("--check")).arg(path);
+    git.current_dir(root).args(["apply", "--whitespace=nowarn"]);
+    if dry_run {
+        git.arg("--check");
+    }
+    git.arg(path);
+
     // Inside a repository, `git apply` silently skips files outside the current directory. A scratch copy
     // under `target/` is not part of the enclosing repository, so git must not discover that repository.
     for variable in ["GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_PREFIX"] {
         git.env_remove(variable);
     }
-    git.envs(root.parent().map(|parent| ("GIT_CEILING_DIRECTORIES", parent)));
+    if let Some(parent) = root.parent() {
+        git.env("GIT_CEILING_DIRECTORIES", parent);
+    }
+
     let output =
         git.output().context("cannot run `git`, which is needed to apply patches; next: install git")?;
     ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr).trim());

@@ -31,7 +31,11 @@ pub fn fill_with_own_packages(workspace: &Workspace, root: &Path, target: &Path)
 fn fill_with(workspace: &Workspace, target: &Path, filter: fn(&toml::Value) -> bool) {
     let from = workspace.target().join("debug");
     let to = target.join("debug");
-    if from.is_dir() && !to.exists() && copy(workspace, &from, &to, filter).is_err() {
+    if !from.is_dir() || to.exists() {
+        return;
+    }
+
+    if copy(workspace, &from, &to, filter).is_err() {
         // The copy is only an optimization, so discard it if it is incomplete.
         let _ = fs::remove_dir_all(&to);
     }
@@ -50,10 +54,14 @@ fn copy(workspace: &Workspace, from: &Path, to: &Path, filter: fn(&toml::Value) 
             }
             copy_dir(&entry.path(), &to.join(kind).join(&name))?;
             for file in fs::read_dir(entry.path())? {
-                crates.extend(file?.file_name().to_string_lossy().strip_prefix("lib-").map(str::to_owned));
+                let file_name = file?.file_name();
+                if let Some(crate_name) = file_name.to_string_lossy().strip_prefix("lib-") {
+                    crates.insert(crate_name.to_owned());
+                }
             }
         }
     }
+
     fs::create_dir_all(to.join("deps"))?;
     for entry in fs::read_dir(from.join("deps"))? {
         let entry = entry?;

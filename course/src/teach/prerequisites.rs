@@ -154,8 +154,10 @@ impl Graph {
         }
 
         let mut needed = self.related(part, Relation::Code);
-        if !self.independent.contains(part) {
-            needed.extend(part.previous());
+        if !self.independent.contains(part)
+            && let Some(previous) = part.previous()
+        {
+            needed.push(previous);
         }
         let missing = needed.iter().find(|other| !assigned.contains(other) && !other.is_solved(solved))?;
         Some(format!(

@@ -83,23 +83,33 @@ fn marker(line: &str) -> Option<Result<Marker, String>> {
     if rest == "omit" {
         return Some(if line.trim() == OMIT { Ok(Marker::Omit) } else { Err(format!("`{OMIT}`")) });
     }
+
     // Other comments may also start with "solution:", so only these keywords count as markers.
     let is_file = rest.strip_prefix("file").is_some_and(|rest| rest.is_empty() || rest.contains("Part"));
     let (keyword, format) = if is_file { ("file", FILE_FORMAT) } else { ("begin", BEGIN_FORMAT) };
     let rest = rest.strip_prefix(keyword)?;
-    let task = line.trim().strip_prefix(&format!("// solution: {keyword} — "));
-    let parsed = task.and_then(|task| {
-        let (part, what) = task.strip_prefix("Part ")?.split_once(": ")?;
-        let letter = part.len() == 1 && part.bytes().all(|b| b.is_ascii_uppercase());
-        let part = part.to_lowercase();
+    if let Some(task) = line.trim().strip_prefix(&format!("// solution: {keyword} — "))
+        && let Some(part) = part_of_task(task)
+    {
         let task = task.to_owned();
         let marker = if is_file { Marker::File { part, task } } else { Marker::Begin { part, task } };
-        (letter && !what.trim().is_empty()).then_some(marker)
-    });
-    Some(parsed.ok_or_else(|| match rest.trim_start().chars().next() {
-        Some('-' | '–' | ':') => format!("{format}, with an em dash (—)"),
-        _ => format.to_owned(),
-    }))
+        return Some(Ok(marker));
+    }
+
+    let has_wrong_dash = rest.trim_start().starts_with(['-', '–', ':']);
+    let expected =
+        if has_wrong_dash { format!("{format}, with an em dash (—)") } else { format.to_owned() };
+    Some(Err(expected))
+}
+
+/// Returns `b` for a title such as `Part B: answer a Prepare`, or `None` if the title has another form.
+fn part_of_task(title: &str) -> Option<String> {
+    let (part, description) = title.strip_prefix("Part ")?.split_once(": ")?;
+    let is_letter = part.len() == 1 && part.bytes().all(|byte| byte.is_ascii_uppercase());
+    if !is_letter || description.trim().is_empty() {
+        return None;
+    }
+    Some(part.to_lowercase())
 }
 
 /// Whether `text` is a file that exists only in the reference solution.
@@ -117,12 +127,19 @@ pub fn any(text: &str) -> bool {
     text.lines().any(|line| marker(line).is_some())
 }
 
+/// A region whose end marker has not been reached yet. The fields are those of [`Region`].
+struct OpenRegion {
+    begin: usize,
+    part: String,
+    task: String,
+}
+
 /// Parses the regions of a file, or returns all errors in its markers. The region of a whole file comes first,
 /// followed by those of its subtasks.
 pub fn read(text: &str) -> Result<Vec<Region>, Vec<SyntaxError>> {
     let mut regions = Vec::new();
     let mut syntax_errors = Vec::new();
-    let mut open: Option<(usize, String, String)> = None;
+    let mut open: Option<OpenRegion> = None;
     let is_omitted = is_omitted(text);
     for (number, line) in (1..).zip(text.lines()) {
         let syntax_error = |found: String, expected: &str| SyntaxError::new(number, found, expected);
@@ -141,30 +158,33 @@ pub fn read(text: &str) -> Result<Vec<Region>, Vec<SyntaxError>> {
                 syntax_errors.push(syntax_error(format!("`{}`", line.trim()), expected));
             }
             Some(Ok(Marker::Begin { part, task })) => {
-                if let Some((open_line, ..)) = &open {
+                if let Some(OpenRegion { begin: open_line, .. }) = &open {
                     syntax_errors.push(syntax_error(
                         format!("a begin marker inside the region that starts at line {open_line}"),
                         "`// solution: end` before it: regions do not nest",
                     ));
                 }
-                open = Some((number, part, task));
+                open = Some(OpenRegion { begin: number, part, task });
             }
             Some(Ok(Marker::End)) => match open.take() {
                 None => syntax_errors.push(syntax_error(
                     "an end marker without a begin marker".to_owned(),
                     &format!("{BEGIN_FORMAT} on an earlier line"),
                 )),
-                Some((begin, part, task)) => {
+                Some(OpenRegion { begin, part, task }) => {
                     let region = Region { begin, end: number, part, task };
-                    syntax_errors.extend(unbalanced(text, &region));
+                    if let Some(error) = unbalanced(text, &region) {
+                        syntax_errors.push(error);
+                    }
                     regions.push(region);
                 }
             },
         }
     }
-    if let Some((line, ..)) = open {
+
+    if let Some(unclosed) = open {
         syntax_errors.push(SyntaxError::new(
-            line,
+            unclosed.begin,
             "a begin marker without an end marker",
             "`// solution: end` on a later line",
         ));
@@ -176,8 +196,8 @@ pub fn read(text: &str) -> Result<Vec<Region>, Vec<SyntaxError>> {
 fn unbalanced(text: &str, region: &Region) -> Option<SyntaxError> {
     let syntax_error =
         |line, found: &str| Some(SyntaxError::new(line, found, "whole statements within one function body"));
-    let mut depth = 0_i64;
-    let mut inside = 0_i64;
+    let mut depth_before = 0_i64;
+    let mut depth_inside = 0_i64;
     for (line, c) in code(text) {
         let step = match c {
             '{' | '(' | '[' => 1,
@@ -185,10 +205,10 @@ fn unbalanced(text: &str, region: &Region) -> Option<SyntaxError> {
             _ => continue,
         };
         if line < region.begin {
-            depth += step;
+            depth_before += step;
         } else if line < region.end {
-            inside += step;
-            if inside < 0 {
+            depth_inside += step;
+            if depth_inside < 0 {
                 return syntax_error(
                     line,
                     &format!("a `{c}` that closes a bracket opened before the region"),
@@ -196,10 +216,11 @@ fn unbalanced(text: &str, region: &Region) -> Option<SyntaxError> {
             }
         }
     }
-    if depth < 1 {
+
+    if depth_before < 1 {
         return syntax_error(region.begin, "a region outside any function");
     }
-    if inside > 0 {
+    if depth_inside > 0 {
         return syntax_error(region.end, "an end marker inside a bracket that the region opened");
     }
     None
@@ -235,6 +256,7 @@ pub fn starter_with_placeholders(
             push_lines(&mut out, &lines[region.begin..region.end - 1]);
             continue;
         }
+
         let begin = lines[region.begin - 1];
         let indent = &begin[..begin.len() - begin.trim_start().len()];
         if let Some(placeholder) = placeholders.get(&region.task) {
@@ -243,6 +265,7 @@ pub fn starter_with_placeholders(
             out.extend(placeholder.lines().map(|line| format!("{indent}{line}\n")));
             continue;
         }
+
         // At the end of a block, the `todo!` may be the block's value, so it must not get a semicolon.
         let after = code_chars.iter().find(|(line, c)| *line > region.end && !c.is_whitespace());
         let end = if after.is_some_and(|(_, c)| *c == '}') { "" } else { ";" };
@@ -254,7 +277,10 @@ pub fn starter_with_placeholders(
 
 /// Appends `lines` to `text`, each followed by a newline.
 fn push_lines(text: &mut String, lines: &[&str]) {
-    text.extend(lines.iter().flat_map(|line| [line, "\n"]));
+    for line in lines {
+        text.push_str(line);
+        text.push('\n');
+    }
 }
 
 /// Returns the `todo!` call that replaces a region.

@@ -106,10 +106,12 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
             workspace.root.display()
         );
     }
+
     check_output_dir(&args.out, workspace)?;
     let (labs, mut tree) = derive_on_route(workspace, &requested, &solved, route.as_ref())?;
     ensure_solved_labs_included(&solved, &labs)?;
     warn_about_unsolved_dependencies(workspace, &solved, &labs, route.as_ref())?;
+
     let count = tree.len();
     let pristine_copies = pristine_copies(&tree);
     let missing = match &args.submission {
@@ -124,9 +126,22 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     }
     prune_lock(&args.out);
 
-    let out = args.out.display();
-    let mut page = format!("\nwrote {} in {out}:\n", show::count(count, "file"));
-    for lab in &labs {
+    let page = summary(&args.out, count, &labs, &requested, &missing, route.as_ref());
+    show::out(&page);
+    Ok(0)
+}
+
+/// Describes a new starter, and the commands to run next. `missing` lists the files that were not submitted.
+fn summary(
+    out: &Path,
+    file_count: usize,
+    labs: &[Lab],
+    requested: &[Folder],
+    missing: &[String],
+    route: Option<&Route>,
+) -> String {
+    let mut page = format!("\nwrote {} in {}:\n", show::count(file_count, "file"), out.display());
+    for lab in labs {
         page.push_str(&format!("  {}  {}\n", lab.folder.name, lab.sheet.title));
     }
     for file in missing {
@@ -134,22 +149,21 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     }
     page.push_str("  simnet, course, the reference pages and Cargo's files\n");
 
-    let commands = match &route {
+    let commands = match route {
         Some(route) => {
             page.push_str(&format!("\n{}:\n{}", route.heading(), list_steps(route)));
             "cargo course watch".to_owned()
         }
         None => {
-            let lab = first_requested(&labs, &requested).short();
+            let lab = first_requested(labs, requested).short();
             format!("cargo course test {lab}\n  cargo course watch {lab}")
         }
     };
     page.push_str(&format!(
         "\nnext (the first build takes a few minutes):\n  cd {}\n  cargo course labs\n  {commands}\n",
-        quoted(&args.out)
+        quoted(out)
     ));
-    show::out(&page);
-    Ok(0)
+    page
 }
 
 /// What a starter contains in one stage of a path.
@@ -244,7 +258,9 @@ pub fn solved(workspace: &Workspace, specs: &[String]) -> Result<Solved> {
 /// Marks the parts of `lab` up to `last` as solved. Later parts that are already solved stay solved.
 fn add_solved(solved: &mut Solved, lab: String, last: String) {
     let known = solved.entry(lab).or_default();
-    *known = last.max(std::mem::take(known));
+    if last > *known {
+        *known = last;
+    }
 }
 
 /// Marks the parts in `more` as solved too.
@@ -284,13 +300,13 @@ pub fn warn_about_unsolved_dependencies(
 /// Returns whether `path`, relative to the workspace root, is a lab's file that reveals solutions or exam
 /// questions.
 pub fn is_for_instructors(path: &str) -> bool {
-    path.split_once('/').is_some_and(|(folder, file)| {
-        Folder::read(Path::new(folder)).is_some()
-            && (file == exam::FILE
-                || file
-                    .split_once('/')
-                    .is_some_and(|(dir, _)| ["bugs", variant::DIR, whole_file::STUB_DIR].contains(&dir)))
-    })
+    let Some((folder, file)) = path.split_once('/') else { return false };
+    let is_in_lab = Folder::read(Path::new(folder)).is_some();
+    let is_private = match file.split_once('/') {
+        Some((dir, _)) => ["bugs", variant::DIR, whole_file::STUB_DIR].contains(&dir),
+        None => file == exam::FILE,
+    };
+    is_in_lab && is_private
 }
 
 /// Returns the text of the file at `path` with a `todo!` in place of each solution region.
@@ -331,6 +347,7 @@ pub fn derive_on_route(
     for lab in &labs {
         remove_solution(lab, solved.get(&lab.folder.name), &mut tree)?;
     }
+
     let first_lab = match route {
         Some(route) => route.assignments[0].lab(),
         None => first_requested(&labs, requested),
@@ -338,6 +355,7 @@ pub fn derive_on_route(
     let readme = readme(&labs, &first_lab.short(), route, &tree);
     tree.insert("README.md".to_owned(), readme.into());
     dead_links::remove(&mut tree);
+
     manifest::edit(&mut tree, manifest::ROOT, manifest::mark_as_starter)?;
     if let Some(route) = route {
         tree.extend(tree::read_existing(&workspace.root, [paths::FILE])?);
@@ -359,7 +377,10 @@ pub fn derive_on_route(
 fn remove_instructor_files(tree: &mut Tree) -> Result<()> {
     let stub = tree.remove("course/src/teach/stub.rs");
     tree.retain(|path, _| !INSTRUCTOR_DIRS.iter().any(|dir| path.starts_with(dir)));
-    tree.extend(stub.map(|file| ("course/src/teach.rs".to_owned(), file)));
+    if let Some(stub) = stub {
+        tree.insert("course/src/teach.rs".to_owned(), stub);
+    }
+
     manifest::remove_keys(tree, manifest::ROOT, &["workspace.metadata.course-check"])?;
     manifest::remove_keys(tree, "simnet/Cargo.toml", &["dev-dependencies", "bench", "test"])?;
     manifest::edit(tree, "course/Cargo.toml", manifest::remove_instructor_dependencies)?;
@@ -391,12 +412,14 @@ fn remove_solution(lab: &Lab, solved: Option<&String>, tree: &mut Tree) -> Resul
         }
         tree.insert(lab.file(&file), unfinished::silence_warnings(&text).into());
     }
+
     // Store the task list and the known mistakes for the hints, because neither can be derived once the
     // solutions are removed.
     let tasks = serde_json::to_string_pretty(&hint_data::tasks(lab))?;
     let mistakes = mistakes::rot13(&serde_json::to_string_pretty(&hint_data::mistakes(lab))?);
     tree.insert(format!("{name}/{}", tasks::FILE), (tasks + "\n").into());
     tree.insert(format!("{name}/{}", mistakes::FILE), (mistakes + "\n").into());
+
     for root in crate_roots {
         let path = format!("{name}/{root}");
         if let Some(text) = tree.get(&path).and_then(tree::File::text) {
@@ -404,6 +427,7 @@ fn remove_solution(lab: &Lab, solved: Option<&String>, tree: &mut Tree) -> Resul
             tree.insert(path, allowed.into());
         }
     }
+
     // Solution markers are only processed in student files, so a marked solution in any other file would be
     // handed out.
     let leaked =
@@ -453,6 +477,7 @@ fn check_output_dir(out: &Path, workspace: &Workspace) -> Result<()> {
         }
         _ => {}
     }
+
     let absolute = std::path::absolute(out)?;
     // A path that does not exist yet cannot be canonicalized, so use its closest existing ancestor.
     let existing_ancestor =

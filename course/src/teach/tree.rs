@@ -70,8 +70,13 @@ pub fn read_existing<'a>(root: &Path, paths: impl IntoIterator<Item = &'a str>) 
 /// Recursively reads the directory `name` in `root`, except build output and editor backups. The returned
 /// paths start with `name`.
 pub fn read_dir(root: &Path, name: &str) -> Result<Tree> {
-    let paths = files::list_recursive(&root.join(name))?.into_iter().map(|file| format!("{name}/{file}"));
-    paths.map(|path| Ok((path.clone(), read_file(&root.join(path))?))).collect()
+    let mut tree = Tree::new();
+    for relative_path in files::list_recursive(&root.join(name))? {
+        let path = format!("{name}/{relative_path}");
+        let file = read_file(&root.join(&path))?;
+        tree.insert(path, file);
+    }
+    Ok(tree)
 }
 
 /// Makes `root` contain exactly the files in `tree`, apart from its `target` directory.

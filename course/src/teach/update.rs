@@ -48,6 +48,7 @@ pub fn run(out: &Path, changes: Changes, workspace: &Workspace) -> Result<u8> {
             "{out_name} is not a starter; next: create one by running this command without --add and --update, and with --path if it has --stage"
         )
     })?;
+
     let existing_labs: Vec<String> = lab::folders(&existing)?.into_iter().map(|folder| folder.name).collect();
     let mut added: Vec<Folder> =
         changes.add.iter().map(|name| lab::find_folder(workspace, name)).collect::<Result<_>>()?;
@@ -136,6 +137,19 @@ fn path_handout(
     Ok(Some(PathHandout::new(workspace, &name, stage, solved)?))
 }
 
+/// Reads the files as they were handed out. The result is empty if the workspace has no `.given/` directory.
+fn read_merge_base(existing: &Workspace) -> Result<Tree> {
+    let base_dir = existing.root.join(given::FOLDER);
+    let mut base = Tree::new();
+    if base_dir.is_dir() {
+        for path in files::list_recursive(&base_dir)? {
+            let file = tree::read_file(&base_dir.join(&path))?;
+            base.insert(path, file);
+        }
+    }
+    Ok(base)
+}
+
 /// Returns the paths of the files that are whole-file tasks in `lab`, but were not when `base` was handed out.
 fn new_whole_file_tasks(lab: &Lab, base: &Tree) -> Vec<String> {
     let list = tree::text(base, &lab.file(tasks::FILE)).unwrap_or_default();
@@ -180,13 +194,10 @@ impl Merge {
     /// Plans a three-way merge of the files as they were handed out, the student's files, and the current
     /// files in `tree`.
     fn of(existing: &Workspace, labs: &[Lab], tree: &Tree) -> Result<Self> {
-        let base_dir = existing.root.join(given::FOLDER);
-        let mut base = Tree::new();
-        for path in if base_dir.is_dir() { files::list_recursive(&base_dir)? } else { Vec::new() } {
-            base.insert(path.clone(), tree::read_file(&base_dir.join(path))?);
-        }
+        let base = read_merge_base(existing)?;
         let student_files: BTreeSet<String> = labs.iter().flat_map(Lab::student_paths).collect();
         let redesigned: Vec<String> = labs.iter().flat_map(|lab| new_whole_file_tasks(lab, &base)).collect();
+
         let mut merge = Merge::default();
         for path in base.keys().chain(tree.keys()).collect::<BTreeSet<_>>() {
             let local_path = existing.root.join(path);
@@ -239,32 +250,33 @@ impl Merge {
         lab: Option<&Lab>,
     ) -> Result<()> {
         let is_student_file = kind != FileKind::Provided;
-        let same =
-            |a: Option<&File>, b: Option<&File>| a.map(|file| &file.bytes) == b.map(|file| &file.bytes);
-        if same(local.as_ref(), new) || base.is_some() && same(base, new) {
+        let is_up_to_date = same_contents(local.as_ref(), new);
+        let is_unchanged_in_course = base.is_some() && same_contents(base, new);
+        if is_up_to_date || is_unchanged_in_course {
             return Ok(());
         }
-        let is_untouched = same(base, local.as_ref());
+
+        let is_untouched = same_contents(base, local.as_ref());
         let Some(new) = new else {
             if is_untouched {
                 self.remove.push(path.to_owned());
             }
             return Ok(());
         };
-        let mut write = |path: &str, file: &File| drop(self.write.insert(path.to_owned(), file.clone()));
+
         let modified = if is_untouched || path == LOCK_FILE { None } else { local };
         match (modified, base) {
             // The file is unmodified or was deleted by the student. Either way, write the new version.
-            (None, _) => write(path, new),
+            (None, _) => self.plan_write(path, new),
             // Leave the student's file unchanged. Without the version that was handed out, the student's
             // lines cannot be distinguished from lines that the course removed.
             (Some(_), None) if is_student_file => {}
             (Some(local), None) => {
-                write(path, new);
+                self.plan_write(path, new);
                 self.replaced.insert(path.to_owned(), local);
             }
             (Some(_), Some(_)) if kind == FileKind::NewWholeFileTask => {
-                write(&format!("{path}.new"), new);
+                self.plan_write(&format!("{path}.new"), new);
                 self.conflicts.push(format!(
                     "  {path}: now a whole-file task; your file is unchanged and still valid, and the new version is {path}.new\n"
                 ));
@@ -277,16 +289,16 @@ impl Merge {
                 }
                 match merge_file(&own, &base, new, &[])? {
                     Some(bytes) => {
-                        write(path, &File { bytes, executable: new.executable });
+                        self.plan_write(path, &File { bytes, executable: new.executable });
                         self.merged_cleanly.push(path.to_owned());
                     }
                     None if is_student_file => {
-                        write(&format!("{path}.new"), new);
+                        self.plan_write(&format!("{path}.new"), new);
                         self.conflicts.push(format!("  {path}: conflict; your file is unchanged, and the updated version is {path}.new\n"));
                     }
                     None => {
-                        write(&format!("{path}.mine"), &local);
-                        write(path, new);
+                        self.plan_write(&format!("{path}.mine"), &local);
+                        self.plan_write(path, new);
                         self.conflicts.push(format!(
                             "  {path}: conflict; the file was updated, and your version is {path}.mine\n"
                         ));
@@ -295,6 +307,11 @@ impl Merge {
             }
         }
         Ok(())
+    }
+
+    /// Plans to create or overwrite the file at `path`.
+    fn plan_write(&mut self, path: &str, file: &File) {
+        self.write.insert(path.to_owned(), file.clone());
     }
 
     /// Applies the planned changes, and returns a summary for the user.
@@ -308,18 +325,19 @@ impl Merge {
                 fs::remove_file(&path).with_context(|| format!("cannot remove {}", path.display()))?;
             }
         }
-        self.write.iter().try_for_each(|(path, file)| tree::write_file(&existing.root.join(path), file))?;
+        for (path, file) in &self.write {
+            tree::write_file(&existing.root.join(path), file)?;
+        }
+
         let written = self.write.keys().filter(|path| *path != LOCK_FILE).count();
         let changed = written + self.remove.len() - self.conflicts.len();
         let mut summary = match changed {
             0 => "\nall provided files are up to date\n".to_owned(),
             _ => format!("\nupdated {}\n", show::count(changed, "file")),
         };
-        summary.extend(
-            self.merged_cleanly
-                .iter()
-                .map(|path| format!("  {path}: updated and merged with your changes\n")),
-        );
+        for path in &self.merged_cleanly {
+            summary.push_str(&format!("  {path}: updated and merged with your changes\n"));
+        }
         if !self.replaced.is_empty() {
             let files = show::count(self.replaced.len(), "file");
             summary.push_str(&format!(
@@ -328,6 +346,11 @@ impl Merge {
         }
         Ok(summary + &self.conflicts.concat())
     }
+}
+
+/// Returns whether two files have the same bytes, or are both missing.
+fn same_contents(a: Option<&File>, b: Option<&File>) -> bool {
+    a.map(|file| &file.bytes) == b.map(|file| &file.bytes)
 }
 
 /// Returns `file` with the current titles in the `todo!` calls of renamed tasks. Without this, a new title would
@@ -368,6 +391,8 @@ fn merge_file(local: &File, base: &File, new: &File, flags: &[&str]) -> Result<O
         .args(["merge-file", "--stdout", "--quiet"])
         .args(flags)
         .args(["own", "kept", "new"]);
-    let done = git.output().ok();
-    Ok(done.filter(|done| done.status.success()).map(|done| done.stdout))
+    match git.output() {
+        Ok(output) if output.status.success() => Ok(Some(output.stdout)),
+        _ => Ok(None),
+    }
 }

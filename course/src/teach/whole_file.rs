@@ -21,21 +21,29 @@ pub const STUB_DIR: &str = "starter";
 ///
 /// An omitted file belongs to the task whose module contains it. If there is none, it is not in the result.
 pub fn files(lab: &Lab) -> BTreeMap<String, Region> {
-    let whole = |file: &String| {
-        let text = lab.read(file).filter(|text| regions::is_all_solution(text))?;
-        Some((file.clone(), regions::read(&text).ok()?.into_iter().next()?))
-    };
-    let tasks: BTreeMap<String, Region> = lab.sheet.student_files.iter().filter_map(whole).collect();
+    let mut tasks: BTreeMap<String, Region> = BTreeMap::new();
+    for file in &lab.sheet.student_files {
+        if let Some(text) = lab.read(file)
+            && regions::is_all_solution(&text)
+            && let Ok(regions) = regions::read(&text)
+            && let Some(whole_file) = regions.first()
+        {
+            tasks.insert(file.clone(), whole_file.clone());
+        }
+    }
     if tasks.is_empty() {
         return tasks;
     }
+
     let sources = tree::read_dir(&lab.folder.path, "src").unwrap_or_default();
     let mut files = tasks.clone();
     for (path, _) in tree::sources(&sources).filter(|(_, text)| regions::is_omitted(text)) {
         // Of nested modules, the innermost one has the longest directory.
         let owners = tasks.iter().filter(|(file, _)| path.starts_with(&module_dir(file)));
         let owner = owners.max_by_key(|(file, _)| module_dir(file).len());
-        files.extend(owner.map(|(_, region)| (path.clone(), region.clone())));
+        if let Some((_, region)) = owner {
+            files.insert(path.clone(), region.clone());
+        }
     }
     files
 }
@@ -74,11 +82,16 @@ pub fn student_code(
         let text = lab.read(&file).with_context(|| {
             format!("{} lists `{file}`, which is missing or is not a text file", lab.file("lab.toml"))
         })?;
-        let text = match whole.get(&file).filter(|region| !solved(region)) {
-            Some(_) if regions::is_omitted(&text) => continue,
-            Some(_) => stub(lab, &file)?,
-            None => regions::starter_with_placeholders(&text, &solved, placeholders)
-                .map_err(|errors| anyhow!("{}: {}; next: cargo course check", lab.file(&file), errors[0]))?,
+        let is_unsolved_whole_file = whole.get(&file).is_some_and(|region| !solved(region));
+        if is_unsolved_whole_file && regions::is_omitted(&text) {
+            continue;
+        }
+
+        let text = if is_unsolved_whole_file {
+            stub(lab, &file)?
+        } else {
+            regions::starter_with_placeholders(&text, &solved, placeholders)
+                .map_err(|errors| anyhow!("{}: {}; next: cargo course check", lab.file(&file), errors[0]))?
         };
         code.insert(file, text);
     }

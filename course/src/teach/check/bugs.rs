@@ -20,25 +20,37 @@ use std::path::Path;
 ///
 /// A student with such a bug would pass its part, and then look for the bug in the wrong place.
 pub fn caught_late(labs: &[Lab]) -> String {
-    let report_for = |lab: &Lab| {
+    let mut report = String::new();
+    for lab in labs {
         let tasks = hint_data::tasks(lab);
-        let is_late = |bug: &Bug| {
-            let changed = hint_data::tasks_of(lab, bug);
-            let task_part =
-                tasks.iter().filter(|task| changed.contains(&task.task)).map(|task| &task.part).max();
-            let named = lab.tests().filter(|(_, test)| bug.caught_by.contains(&test.name));
-            bug.later.is_none() && task_part.is_some() && named.map(|(part, _)| &part.id).min() > task_part
-        };
+        let Ok(bugs) = bug::all(&lab.folder.path) else { continue };
         let late: Vec<String> =
-            bug::all(&lab.folder.path).ok()?.into_iter().filter(is_late).map(|bug| bug.id).collect();
+            bugs.into_iter().filter(|bug| is_caught_late(lab, &tasks, bug)).map(|bug| bug.id).collect();
+        if late.is_empty() {
+            continue;
+        }
+
         let text = format!(
             "{}: caught only in a later part: {}; next: name a test of the task's own part in `Caught-by:`, or give the reason in `Later:`",
             lab.folder.name,
             late.join(", ")
         );
-        (!late.is_empty()).then(|| show::wrap(&text, 2, table::width()))
-    };
-    labs.iter().filter_map(report_for).collect()
+        report.push_str(&show::wrap(&text, 2, table::width()));
+    }
+    report
+}
+
+/// Returns whether `bug` has no `Later:` line, although all its tests are in later parts than the tasks that it
+/// changes.
+fn is_caught_late(lab: &Lab, tasks: &[Task], bug: &Bug) -> bool {
+    let changed_titles = hint_data::tasks_of(lab, bug);
+    let changed_tasks = tasks.iter().filter(|task| changed_titles.contains(&task.task));
+    let Some(last_task_part) = changed_tasks.map(|task| &task.part).max() else { return false };
+
+    let named_tests = lab.tests().filter(|(_, test)| bug.caught_by.contains(&test.name));
+    let Some(first_test_part) = named_tests.map(|(part, _)| &part.id).min() else { return false };
+
+    bug.later.is_none() && first_test_part > last_task_part
 }
 
 /// Checks that at least one wrong solution plants a bug in each task, which shows that the tests would notice
@@ -81,63 +93,75 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
     if exempt.is_some_and(|labs| !labs.contains(&lab.folder.name)) {
         check_tasks(linter, lab);
     }
+
     let mut seen: BTreeMap<String, String> = BTreeMap::new();
     for path in bug::paths(&lab.folder.path)? {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         let mut file = linter.file(lab.file(&format!("bugs/{name}")));
         let Some(bug) = parsed(Bug::parse(&file.text, &path), &mut file) else { continue };
-        let [caught_by, diff] =
-            ["Caught-by:", "diff --git"].map(|key| file.line(|line| line.starts_with(key)));
         check_id(&mut file, "Bug", &bug.id, &mut seen);
-        let package = bug.inner_package().filter(|package| package.starts_with(&lab.file("")));
-        let (tests, expected) = match package {
-            Some(package) => (
-                super::graded::names_in(&workspace.root.join(package))?,
-                format!("a test in {package}/tests"),
-            ),
-            None => {
-                (lab.graded().map(|test| test.name.clone()).collect(), "a graded test of the lab".to_owned())
-            }
-        };
-        for test in bug.caught_by.iter().filter(|test| !tests.contains(test)) {
-            let suggestion = nearest::hint(test, tests.iter().map(String::as_str));
-            file.at_line(caught_by, &format!("`{test}`{suggestion}"), &expected, "correct the name");
-        }
-        let source_dir = format!("{}/src/", package.unwrap_or(&lab.folder.name));
-        for changed in bug.files.iter().filter(|changed| !changed.starts_with(&source_dir)) {
-            let expected = "changes only under the lab's src/ directory";
-            let next = "regenerate the diff with `git diff`, and keep the header";
-            file.at_line(diff, &format!("a change to {changed}"), expected, next);
-        }
+        check_bug(&mut file, lab, &bug, &workspace.root)?;
         check_applies(&mut file, &path, &workspace.root);
     }
+
     for path in tree::listed(&lab.folder.path.join(variant::DIR), "patch")? {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         let mut file = linter.file(lab.file(&format!("{}/{name}", variant::DIR)));
         let Some(variant) = parsed(Variant::parse(&file.text, &path), &mut file) else { continue };
         check_id(&mut file, "Variant", &variant.id, &mut seen);
-        let diff = file.line(|line| line.starts_with("diff --git"));
-        let solution: Vec<String> =
-            whole_file::solution_files(lab).iter().map(|file| lab.file(file)).collect();
-        for changed in variant.files.iter().filter(|changed| !solution.contains(changed)) {
-            let expected = "changes only to the files in `student_files`";
-            file.at_line(
-                diff,
-                &format!("a change to {changed}"),
-                expected,
-                "remove this change from the diff",
-            );
-        }
+        check_variant(&mut file, lab, &variant);
         check_applies(&mut file, &path, &workspace.root);
     }
+
     check_equivalent_mutants(linter, lab);
     Ok(())
+}
+
+/// Checks that a wrong solution names existing tests, and changes only the sources of its package.
+fn check_bug(file: &mut Checked, lab: &Lab, bug: &Bug, root: &Path) -> Result<()> {
+    let package = bug.inner_package().filter(|package| package.starts_with(&lab.file("")));
+    let (tests, expected) = match package {
+        Some(package) => {
+            (super::graded::names_in(&root.join(package))?, format!("a test in {package}/tests"))
+        }
+        None => (lab.graded().map(|test| test.name.clone()).collect(), "a graded test of the lab".to_owned()),
+    };
+    let caught_by = file.line(|line| line.starts_with("Caught-by:"));
+    for test in bug.caught_by.iter().filter(|test| !tests.contains(test)) {
+        let suggestion = nearest::hint(test, tests.iter().map(String::as_str));
+        file.at_line(caught_by, &format!("`{test}`{suggestion}"), &expected, "correct the name");
+    }
+
+    let diff = file.line(|line| line.starts_with("diff --git"));
+    let source_dir = format!("{}/src/", package.unwrap_or(&lab.folder.name));
+    for changed in bug.files.iter().filter(|changed| !changed.starts_with(&source_dir)) {
+        let expected = "changes only under the lab's src/ directory";
+        let next = "regenerate the diff with `git diff`, and keep the header";
+        file.at_line(diff, &format!("a change to {changed}"), expected, next);
+    }
+    Ok(())
+}
+
+/// Checks that a variant changes only the files of the reference solution.
+fn check_variant(file: &mut Checked, lab: &Lab, variant: &Variant) {
+    let diff = file.line(|line| line.starts_with("diff --git"));
+    let solution: Vec<String> = whole_file::solution_files(lab).iter().map(|file| lab.file(file)).collect();
+    for changed in variant.files.iter().filter(|changed| !solution.contains(changed)) {
+        let expected = "changes only to the files in `student_files`";
+        file.at_line(diff, &format!("a change to {changed}"), expected, "remove this change from the diff");
+    }
 }
 
 /// Returns a parsed patch, or reports the error in its header.
 fn parsed<T>(result: Result<T, SyntaxError>, file: &mut Checked) -> Option<T> {
     let next = "correct it (see docs/teaching/authoring.md, \"Wrong solutions\")";
-    result.map_err(|SyntaxError { line, found, expected }| file.at_line(line, &found, &expected, next)).ok()
+    match result {
+        Ok(patch) => Some(patch),
+        Err(SyntaxError { line, found, expected }) => {
+            file.at_line(line, &found, &expected, next);
+            None
+        }
+    }
 }
 
 /// Checks that `id`, the value of `key`, is not in `seen`, which maps identifiers to their files.

@@ -9,17 +9,22 @@ use std::collections::BTreeSet;
 pub fn check(linter: &mut Linter, lab: &Lab) -> usize {
     let workspace = linter.workspace;
     let mut file = linter.file(lab.file(FILE));
-    let questions = exam::questions(lab).unwrap_or_else(|error| {
-        let message = format!("{error:#}");
-        let error = message.strip_prefix(&format!("{}: ", file.name)).unwrap_or(&message);
-        file.report_parse_error(error, "docs/teaching/exams.md, \"Exam questions\"");
-        Vec::new()
-    });
+    let questions = match exam::questions(lab) {
+        Ok(questions) => questions,
+        Err(error) => {
+            let message = format!("{error:#}");
+            let error = message.strip_prefix(&format!("{}: ", file.name)).unwrap_or(&message);
+            file.report_parse_error(error, "docs/teaching/exams.md, \"Exam questions\"");
+            return 0;
+        }
+    };
+
     let mut ids = BTreeSet::new();
     for question in &questions {
         let Question { id, part, points, ask, answer, bug, code, pseudocode, run, experiment, .. } = question;
         let line = file.line(|line| line.trim() == format!("id = \"{id}\""));
         let mut report = |found: &str, expected: &str, next: &str| file.at_line(line, found, expected, next);
+
         if !ids.insert(id) {
             report(&format!("the id `{id}` twice"), "a unique id for each question", "rename one of them");
         }
@@ -39,13 +44,16 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> usize {
                 "add `run`, `code`, `pseudocode` or `bug`",
             );
         }
-        if experiment.as_ref().is_some_and(|path| run.is_none() || !lab.folder.path.join(path).is_file()) {
+        if let Some(path) = experiment
+            && (run.is_none() || !lab.folder.path.join(path).is_file())
+        {
             report(
                 &format!("experiment = {experiment:?}"),
                 "an experiment file in the lab, and a `run` that quotes its output",
                 "correct it",
             );
         }
+
         match Material::of(workspace, lab, question) {
             Ok(material) => {
                 for leftover in material.leftovers {

@@ -22,6 +22,7 @@ struct Function {
 pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
     let mut files = functions_in(&lab.folder.path)?;
     files.retain(|file, _| file.starts_with("part_"));
+
     let mut config_file = linter.file(lab.file("lab.toml"));
     for test @ Test { name, file, .. } in lab.graded() {
         let path = lab.file_of(test);
@@ -41,6 +42,7 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
             );
         }
     }
+
     for (stem, functions) in &files {
         let mut file = linter.file(lab.file(&format!("tests/{stem}.rs")));
         for Function { name, line, ignored } in functions {
@@ -74,9 +76,13 @@ pub fn names_in(package: &Path) -> Result<Vec<String>> {
 
 /// Returns the test functions in a package's `tests/` directory, keyed by file stem.
 fn functions_in(package: &Path) -> Result<BTreeMap<String, Vec<Function>>> {
-    let stem = |path: &Path| path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-    let paths = tree::listed(&package.join("tests"), "rs")?;
-    Ok(paths.iter().map(|path| (stem(path), functions(&files::read(path).unwrap_or_default()))).collect())
+    let mut by_file = BTreeMap::new();
+    for path in tree::listed(&package.join("tests"), "rs")? {
+        let stem = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+        let text = files::read(&path).unwrap_or_default();
+        by_file.insert(stem, functions(&text));
+    }
+    Ok(by_file)
 }
 
 /// Finds the test functions in the text of a source file.

@@ -25,20 +25,24 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
         }
     };
     hints.update_titles(lab);
+
     let tasks: BTreeSet<String> = tasks::all(lab).into_iter().map(|task| task.task).collect();
     for task in tasks.iter().filter(|task| hints.of_name(task).is_none()) {
         let expected = "three steps for each task: the idea, where to look, and almost the answer";
         let next = "add a [[hint]] with `for` and `steps` (see docs/file-formats.md, \"hints.toml\")";
         file.at_line(1, &format!("no hint for \"{task}\""), expected, next);
     }
+
     let mut seen = BTreeSet::new();
     for hint in &hints.all {
         for key in &hint.keys {
             let is_task = key.strip_prefix("Part ").is_some_and(|rest| rest.get(1..3) == Some(": "));
-            let (known, expected) = match key {
-                _ if is_task => (tasks.contains(key), "the title of one of this lab's tasks"),
-                _ if key.starts_with("part_") => (lab.test(key).is_ok(), "a graded test of this lab"),
-                _ => (appears_in_sources(key), "the first words of an invariant in the lab's sources"),
+            let (known, expected) = if is_task {
+                (tasks.contains(key), "the title of one of this lab's tasks")
+            } else if key.starts_with("part_") {
+                (lab.test(key).is_ok(), "a graded test of this lab")
+            } else {
+                (appears_in_sources(key), "the first words of an invariant in the lab's sources")
             };
             if !known {
                 let suggestion = nearest::hint(key, tasks.iter().map(String::as_str));
@@ -63,7 +67,9 @@ fn check_steps(file: &mut Checked, hint: &Hint, tasks: &BTreeSet<String>) {
             "a task, a test, or the first words of an invariant",
         );
     }
-    if let Some(task) = hint.task.as_ref().filter(|task| !tasks.contains(*task)) {
+    if let Some(task) = &hint.task
+        && !tasks.contains(task)
+    {
         report(task, format!("task = \"{task}\""), "the title of one of this lab's tasks");
     }
     for step in &hint.steps {

@@ -12,6 +12,15 @@ const MININET_TOPOLOGY: &str = "mininet/topo.py";
 /// Checks the metadata, files, parts and tests that `lab.toml` declares.
 pub fn check(linter: &mut Linter, lab: &Lab) {
     let mut file = linter.file(lab.file("lab.toml"));
+    check_metadata(&mut file, lab);
+    check_worlds(&mut file, lab);
+    check_files(&mut file, lab);
+    check_parts(&mut file, lab);
+    check_tests(&mut file, lab);
+}
+
+/// Checks the number, topic, title and summary.
+fn check_metadata(file: &mut Checked, lab: &Lab) {
     let Lab { sheet, folder } = lab;
     for (key, found, expected) in [
         ("number", sheet.number.to_string(), folder.number.to_string()),
@@ -32,6 +41,11 @@ pub fn check(linter: &mut Linter, lab: &Lab) {
             file.at(key, &format!("an empty {key}"), &format!("a {key} for the lab"), "write one");
         }
     }
+}
+
+/// Checks that the worlds are known, and that Mininet has a topology.
+fn check_worlds(file: &mut Checked, lab: &Lab) {
+    let Lab { sheet, folder } = lab;
     let worlds = WORLDS.join(", ");
     if sheet.worlds.is_empty() {
         file.at(
@@ -49,6 +63,11 @@ pub fn check(linter: &mut Linter, lab: &Lab) {
         let next = "create the topology, or remove \"mininet\" from `worlds`";
         file.at("worlds", "the world \"mininet\" without a topology", &expected, next);
     }
+}
+
+/// Checks that the listed files exist, and that every student file belongs to a part.
+fn check_files(file: &mut Checked, lab: &Lab) {
+    let Lab { sheet, folder } = lab;
     for path in sheet.student_files.iter().chain(&sheet.picture) {
         if !folder.path.join(path).is_file() {
             let found = format!("\"{path}\", which does not exist");
@@ -68,8 +87,6 @@ pub fn check(linter: &mut Linter, lab: &Lab) {
             file.at(student_file, &found, expected, "add it to `files` of a [[part]]");
         }
     }
-    check_parts(&mut file, lab);
-    check_tests(&mut file, lab);
 }
 
 fn check_parts(file: &mut Checked, lab: &Lab) {
@@ -98,14 +115,19 @@ fn check_parts(file: &mut Checked, lab: &Lab) {
 fn check_tests(file: &mut Checked, lab: &Lab) {
     let mut names = BTreeSet::new();
     for (part, test @ Test { name, .. }) in lab.tests() {
-        let is_earlier =
-            |with: &String| *with < part.id && lab.sheet.parts.iter().any(|other| other.id == *with);
-        if let Some(with) =
-            test.with.as_ref().filter(|with| !is_earlier(with) || test.starter == StarterResult::Green)
-        {
-            let expected = format!("a part before {}, on a test with starter = \"red\"", part.id);
-            file.at("with", &format!("with = \"{with}\" on {name}"), &expected, "correct or remove `with`");
+        if let Some(with) = &test.with {
+            let is_earlier_part = *with < part.id && lab.sheet.parts.iter().any(|other| other.id == *with);
+            if !is_earlier_part || test.starter == StarterResult::Green {
+                let expected = format!("a part before {}, on a test with starter = \"red\"", part.id);
+                file.at(
+                    "with",
+                    &format!("with = \"{with}\" on {name}"),
+                    &expected,
+                    "correct or remove `with`",
+                );
+            }
         }
+
         let prefix = format!("part_{}_", part.id);
         for (what, name) in [("test", name), ("test file", &test.file)] {
             if !name.starts_with(&prefix) {
@@ -115,6 +137,7 @@ fn check_tests(file: &mut Checked, lab: &Lab) {
                 file.at(name, &found, &expected, "rename it, here and in tests/");
             }
         }
+
         let mut report =
             |what: &str, expected, next| file.at(name, &format!("`{name}` {what}"), expected, next);
         if !names.insert(name) {
@@ -127,6 +150,7 @@ fn check_tests(file: &mut Checked, lab: &Lab) {
             report("with an empty `proves`", "one sentence that states what a pass proves", "write one");
         }
     }
+
     if !lab.graded().any(|test| test.starter == StarterResult::Green) {
         let expected =
             "at least one test that passes in a fresh starter, so that students can verify their setup";

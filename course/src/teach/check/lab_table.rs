@@ -16,11 +16,16 @@ struct Row {
 }
 
 fn rows(readme: &str) -> Vec<Row> {
-    let parse = |(line, text): (usize, &str)| {
-        let (link_text, _) = text.strip_prefix("| [")?.split_once("](")?;
-        Some(Row { line, lab: Folder::read(Path::new(link_text))?.name, text: text.to_owned() })
-    };
-    (1..).zip(readme.lines()).filter_map(parse).collect()
+    let mut rows = Vec::new();
+    for (line, text) in (1..).zip(readme.lines()) {
+        if let Some(link) = text.strip_prefix("| [")
+            && let Some((link_text, _)) = link.split_once("](")
+            && let Some(folder) = Folder::read(Path::new(link_text))
+        {
+            rows.push(Row { line, lab: folder.name, text: text.to_owned() });
+        }
+    }
+    rows
 }
 
 /// Formats hours with at most two decimals, and without trailing zeros.

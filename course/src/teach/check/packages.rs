@@ -11,6 +11,7 @@ use crate::teach::subset::WORKSPACE_HACK;
 use crate::workspace::files;
 use anyhow::Result;
 use std::collections::BTreeSet;
+use std::path::Path;
 use toml::{Table, Value};
 
 /// Checks the manifests of the framework, the tool and the labs in `folders`.
@@ -18,21 +19,18 @@ pub fn check(linter: &mut Linter, folders: &[Folder]) -> Result<()> {
     let workspace = linter.workspace;
     let root = manifest::parse(&files::read(&workspace.root.join("Cargo.toml"))?, "Cargo.toml")?;
     let members = manifest::members(&root);
-    let package = |folder: &&str| {
-        let manifest: Table =
-            files::read(&workspace.root.join(folder).join("Cargo.toml")).ok()?.parse().ok()?;
-        name(manifest.get("package")).map(str::to_owned)
-    };
-    let workspace_packages: BTreeSet<String> = members.iter().filter_map(package).collect();
-    let simnet = || BTreeSet::from(["simnet".to_owned()]);
+    let workspace_packages: BTreeSet<String> =
+        members.iter().filter_map(|member| read_package_name(&workspace.root.join(member))).collect();
+
+    let only_simnet = BTreeSet::from(["simnet".to_owned()]);
     check_dependencies(linter, "simnet", &BTreeSet::new(), &workspace_packages)?;
-    check_dependencies(linter, "course", &simnet(), &workspace_packages)?;
+    check_dependencies(linter, "course", &only_simnet, &workspace_packages)?;
     let framework = workspace_packages.iter().filter(|name| name.starts_with("simnet")).cloned().collect();
     for part in members.iter().filter(|member| member.starts_with("simnet/") || member.starts_with("course/"))
     {
         check_dependencies(linter, part, &framework, &workspace_packages)?;
     }
-    let simtest = workspace_packages.get("simtest").cloned();
+
     for folder in folders {
         if !members.contains(&folder.name.as_str()) {
             let found = format!("members without \"{}\"", folder.name);
@@ -43,17 +41,25 @@ pub fn check(linter: &mut Linter, folders: &[Folder]) -> Result<()> {
                 "add it to members and default-members",
             );
         }
-        let lower = folders.iter().filter(|other| other.number < folder.number).map(Folder::package);
-        check_dependencies(
-            linter,
-            &folder.name,
-            &simnet().into_iter().chain(simtest.clone()).chain(lower).collect(),
-            &workspace_packages,
-        )?;
+
+        let mut allowed = only_simnet.clone();
+        if workspace_packages.contains("simtest") {
+            allowed.insert("simtest".to_owned());
+        }
+        let earlier_labs = folders.iter().filter(|other| other.number < folder.number);
+        allowed.extend(earlier_labs.map(Folder::package));
+        check_dependencies(linter, &folder.name, &allowed, &workspace_packages)?;
         check_names(linter, folder)?;
         check_docker_image(linter, folder);
     }
     Ok(())
+}
+
+/// Returns the name of the package in `dir`, or `None` if its manifest is missing or invalid.
+fn read_package_name(dir: &Path) -> Option<String> {
+    let text = files::read(&dir.join("Cargo.toml")).ok()?;
+    let manifest: Table = text.parse().ok()?;
+    name(manifest.get("package")).map(str::to_owned)
 }
 
 /// Checks that the Docker image includes the lab's program.
@@ -99,9 +105,11 @@ fn check_dependencies(
             && !is_same_family
             && name != WORKSPACE_HACK
         {
-            let expected = match allowed.iter().map(String::as_str).collect::<Vec<_>>().join(", ") {
-                none if none.is_empty() => "no dependencies on workspace packages".to_owned(),
-                some => format!("only these workspace packages: {some}"),
+            let allowed_names = allowed.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+            let expected = if allowed_names.is_empty() {
+                "no dependencies on workspace packages".to_owned()
+            } else {
+                format!("only these workspace packages: {allowed_names}")
             };
             let next = "remove it; move shared code into simnet or a lower-numbered lab";
             file.at(&name, &format!("the dependency `{name}`"), &expected, next);

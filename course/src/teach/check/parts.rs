@@ -35,6 +35,7 @@ pub fn check(linter: &mut Linter, labs: &[Lab], writes_times: bool) -> Result<()
     for lab in labs {
         switch(lab, &mut tree)?;
     }
+
     let base = workspace.target().join("parts");
     let root = base.join("ws");
     let target = base.join("target");
@@ -46,13 +47,18 @@ pub fn check(linter: &mut Linter, labs: &[Lab], writes_times: bool) -> Result<()
         "Building",
         show::count(labs.len(), "lab")
     ));
+
     let programs: Vec<_> = labs.iter().map(|lab| (lab.package(), test_binary_name(lab))).collect();
     let mut arguments = vec!["build", "--keep-going"];
-    arguments
-        .extend(programs.iter().flat_map(|(package, program)| ["--package", package, "--test", program]));
+    for (package, program) in &programs {
+        arguments.extend(["--package", package.as_str(), "--test", program.as_str()]);
+    }
     let built = Build { root: &root, target: Some(&target), verbose: false }.run(&arguments)?;
-    labs.iter()
-        .try_for_each(|lab| check_lab(linter.file(lab.file("lab.toml")), lab, &root, &built, writes_times))
+
+    for lab in labs {
+        check_lab(linter.file(lab.file("lab.toml")), lab, &root, &built, writes_times)?;
+    }
+    Ok(())
 }
 
 /// Rewrites `lab` so that environment variables can turn each part's solutions into `todo!`s at run time, and
@@ -67,11 +73,13 @@ fn switch(lab: &Lab, tree: &mut Tree) -> Result<()> {
     if bugs::uses_program(tree, lab).is_empty() {
         manifest::edit(tree, &format!("{name}/Cargo.toml"), manifest::remove_binaries)?;
     }
+
     let mut program = String::new();
     for file in lab.test_files() {
         let path = format!("{name}/tests/{file}.rs");
         let text = tree::text(tree, &path)?;
-        // The test file becomes a module, so its `crate::` paths must point into that module.
+        // The test file becomes a module, so its `crate::` paths must point into that module. A control
+        // character temporarily protects `$crate::` from this replacement.
         let text = text.replace("$crate::", "$\u{1}::").replace("crate::", &format!("crate::{file}::"));
         tree.insert(path, text.replace('\u{1}', "crate").into());
         program.push_str(&format!("#[path = \"{file}.rs\"]\nmod {file};\n"));
@@ -93,6 +101,7 @@ fn check_lab(mut sheet: Checked, lab: &Lab, root: &Path, built: &Built, writes_t
         );
         return Ok(());
     };
+
     let mut times = Times::new();
     let mut all_pass = true;
     for part in &lab.sheet.parts {
@@ -102,7 +111,7 @@ fn check_lab(mut sheet: Checked, lab: &Lab, root: &Path, built: &Built, writes_t
         let should_run = |other: &Part| other.id == part.id || (replaces_placeholder && other.id < part.id);
         let later = lab.sheet.parts.iter().filter(|other| other.id > part.id);
         let switches: Vec<String> = later.map(|other| regions::switch(name, &other.id)).collect();
-        let order = TestRun {
+        let test_run = TestRun {
             tests: lab.tests().filter(|(part, _)| should_run(part)).map(|(_, test)| &*test.name).collect(),
             variables: switches.iter().map(|switch| (&**switch, "1".to_owned())).collect(),
             isolated: true,
@@ -110,8 +119,9 @@ fn check_lab(mut sheet: Checked, lab: &Lab, root: &Path, built: &Built, writes_t
             verbose: false,
             ..TestRun::all(root, lab)
         };
+
         let clock = limits::Clock::start();
-        let tests = order.run_modules(&program)?;
+        let tests = test_run.run_modules(&program)?;
         let failed: Vec<&Graded> = tests.iter().filter(|test| !test.verdict.earns_points()).collect();
         for test in failed.iter() {
             report(&mut sheet, part, test);
@@ -127,6 +137,7 @@ fn check_lab(mut sheet: Checked, lab: &Lab, root: &Path, built: &Built, writes_t
         ));
         times.extend(tests.into_iter().map(|test| (test.name, test.took.as_secs() + 1)));
     }
+
     // A failing test ends early, so its duration is not representative.
     if writes_times && all_pass {
         fs::write(lab.folder.path.join(times::FILE), serde_json::to_string_pretty(&times)? + "\n")?;

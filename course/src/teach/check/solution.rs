@@ -1,7 +1,7 @@
 //! Checks the solution regions of a lab: they must be well formed, appear only in student files, and belong
 //! to existing parts. Tasks that `lab.toml` refers to must exist.
 
-use super::Linter;
+use super::{Checked, Linter};
 use crate::lab::{Lab, Part, Test};
 use crate::teach::regions::{self, Region, SyntaxError};
 use crate::teach::{tree, whole_file};
@@ -32,6 +32,7 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
                 continue;
             }
         };
+
         if is_listed_in(&lab.sheet.student_files) && regions.is_empty() {
             let expected = "at least one `// solution: begin — Part …` … `// solution: end`";
             let next = format!(
@@ -44,19 +45,9 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
             file.at_line(1, "an omitted file outside any whole-file task", expected, "move the file");
         }
         for region in regions.iter().filter(|region| region.is_whole_file()) {
-            let todo = regions::todo_call(region);
-            if !whole_file::stub(lab, relative_path).is_ok_and(|stub| stub.contains(&todo)) {
-                let stub = lab.file(&format!("{}/{relative_path}", whole_file::STUB_DIR));
-                let found = "a whole-file task without a valid stub";
-                let expected = format!("`{todo}` in {stub}");
-                file.at_line(
-                    1,
-                    found,
-                    &expected,
-                    "write the stub (see docs/teaching/authoring.md, \"Whole-file tasks\")",
-                );
-            }
+            check_stub(&mut file, lab, relative_path, region);
         }
+
         for Region { begin, part, task, .. } in regions {
             if !is_listed_in(&lab.sheet.student_files) {
                 let found = "a region in a file that a student may not change";
@@ -75,7 +66,29 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
             tasks.insert(task);
         }
     }
-    let mut sheet = linter.file(sheet);
+
+    check_task_references(&mut linter.file(sheet), lab, &tasks);
+    Ok(())
+}
+
+/// Checks that the whole-file task `region` has a stub that contains its `todo!`.
+fn check_stub(file: &mut Checked, lab: &Lab, relative_path: &str, region: &Region) {
+    let todo = regions::todo_call(region);
+    if !whole_file::stub(lab, relative_path).is_ok_and(|stub| stub.contains(&todo)) {
+        let stub = lab.file(&format!("{}/{relative_path}", whole_file::STUB_DIR));
+        let found = "a whole-file task without a valid stub";
+        let expected = format!("`{todo}` in {stub}");
+        file.at_line(
+            1,
+            found,
+            &expected,
+            "write the stub (see docs/teaching/authoring.md, \"Whole-file tasks\")",
+        );
+    }
+}
+
+/// Checks the task titles in `lab.toml` against `tasks`, the titles of the lab's regions.
+fn check_task_references(sheet: &mut Checked, lab: &Lab, tasks: &BTreeSet<String>) {
     let next = "correct or remove the line";
     for task in lab.sheet.until.keys().filter(|task| !tasks.contains(*task)) {
         sheet.at_line(
@@ -85,6 +98,7 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
             next,
         );
     }
+
     for (former, current) in &lab.sheet.former_titles {
         if tasks.contains(former) {
             let found = format!("\"{former}\" in [former_titles], although a region still has that title");
@@ -96,15 +110,17 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
             sheet.at(former, &found, "a task title, exactly as in the region's begin marker", next);
         }
     }
+
     for (part, Test { name, task, .. }) in lab.tests() {
-        if let Some(task) = task.as_ref().filter(|task| !is_task_up_to(part, task, &tasks)) {
+        if let Some(task) = task
+            && !is_task_up_to(part, task, tasks)
+        {
             let suggestion = nearest::hint(task, tasks.iter().map(String::as_str));
             let expected =
                 "a task of the test's part or an earlier part, exactly as in the region's begin marker";
             sheet.at(name, &format!("task = \"{task}\" on {name}{suggestion}"), expected, next);
         }
     }
-    Ok(())
 }
 
 /// Whether `task` exists and belongs to `part` or an earlier part.

@@ -32,9 +32,11 @@ pub fn check(linter: &mut Linter, folder: &str) -> Result<()> {
                 "rename it after the one concept that it holds, or split it",
             );
         }
-        for (pattern, description, standard_file) in
-            STANDARD_FILES.into_iter().filter(|(_, _, standard_file)| !path.ends_with(standard_file))
-        {
+
+        for (pattern, description, standard_file) in STANDARD_FILES {
+            if path.ends_with(standard_file) {
+                continue;
+            }
             let defines_item = |line: &str| {
                 (line.starts_with("impl") || line.starts_with("pub struct")) && line.contains(pattern)
             };
@@ -43,7 +45,9 @@ pub fn check(linter: &mut Linter, folder: &str) -> Result<()> {
                 file.at_line(number, &format!("`{line}`"), &expected, "move it there");
             }
         }
-        let first = text.lines().nth(usize::from(regions::is_all_solution(text))).unwrap_or_default();
+
+        let marker_lines = if regions::is_all_solution(text) { 1 } else { 0 };
+        let first = text.lines().nth(marker_lines).unwrap_or_default();
         let in_source = path.contains("/src/");
         if in_source && !first.starts_with("//!") && !first.contains("@generated") {
             file.at_line(

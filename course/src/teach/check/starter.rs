@@ -33,6 +33,7 @@ pub fn check(linter: &mut Linter, labs: &[Lab]) -> Result<()> {
             return Ok(());
         }
     };
+
     let base = workspace.target().join("starter-check");
     let root = base.join("ws");
     let target = base.join("target");
@@ -72,14 +73,15 @@ fn check_lab(mut sheet: Checked, lab: &Lab, root: &Path, target: &Path) -> Resul
     if !builds(&mut sheet, &lab.package(), root, target)? {
         return Ok(());
     }
-    let order = TestRun {
+
+    let test_run = TestRun {
         target: Some(target),
         isolated: true,
         limit: Some(TIMEOUT),
         verbose: false,
         ..TestRun::all(root, lab)
     };
-    let tests = match order.run()? {
+    let tests = match test_run.run()? {
         Report::Ran { tests, .. } => tests,
         Report::NotBuilt(errors) => {
             let found = format!("the starter's tests do not build:\n{errors}");
@@ -88,6 +90,7 @@ fn check_lab(mut sheet: Checked, lab: &Lab, root: &Path, target: &Path) -> Resul
             return Ok(());
         }
     };
+
     for graded in tests {
         let declared = lab.test(&graded.name)?.starter;
         let (found, expected, next) = match (declared, &graded.verdict) {

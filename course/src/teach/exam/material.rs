@@ -90,24 +90,31 @@ pub fn function(lab: &Lab, reference: &str) -> Result<String> {
 /// Returns each function that differs between two versions of a file, as a pair of its correct and its wrong
 /// source.
 fn changed(right: &str, wrong: &str) -> Vec<(String, String)> {
-    // A nested function is shown as part of the function that contains it.
-    let outer = |text: &str| {
-        let all = functions::all(text);
-        let is_nested = |function_span: &Function| {
-            all.iter().any(|other| other.begins < function_span.begins && function_span.ends <= other.ends)
-        };
-        let named =
-            |function_span: &Function| (function_span.name.clone(), functions::code(text, function_span));
-        all.iter()
-            .filter(|function_span| !is_nested(function_span))
-            .map(named)
-            .collect::<Vec<_>>()
-            .into_iter()
-    };
     // A patch does not reorder functions, so both versions can be matched in one pass.
-    let mut before = outer(right);
-    let pairs = outer(wrong).map_while(|(name, code)| Some((before.find(|(old, _)| *old == name)?.1, code)));
-    pairs.filter(|(old, code)| old != code).collect()
+    let mut originals = outer_functions(right).into_iter();
+    let mut pairs = Vec::new();
+    for patched in outer_functions(wrong) {
+        let Some(original) = originals.find(|original| original.name == patched.name) else { break };
+        let right_code = functions::code(right, &original);
+        let wrong_code = functions::code(wrong, &patched);
+        if right_code != wrong_code {
+            pairs.push((right_code, wrong_code));
+        }
+    }
+    pairs
+}
+
+/// Returns the functions that are not nested. A nested function is shown as part of the one that contains it.
+fn outer_functions(text: &str) -> Vec<Function> {
+    let all = functions::all(text);
+    let mut outer = Vec::new();
+    for function in &all {
+        let is_nested = all.iter().any(|other| other.begins < function.begins && function.ends <= other.ends);
+        if !is_nested {
+            outer.push(function.clone());
+        }
+    }
+    outer
 }
 
 /// Returns the lines of the function `wrong` that only silence the compiler, or that declare an unused variable.
@@ -137,7 +144,9 @@ fn declares_unused(line: &str, function: &str) -> bool {
 
 /// Returns the diff from `wrong` to `right`, with 1 line of context.
 fn difference(right: &str, wrong: &str) -> String {
-    let (right, wrong): (Vec<&str>, Vec<&str>) = (right.lines().collect(), wrong.lines().collect());
+    let right: Vec<&str> = right.lines().collect();
+    let wrong: Vec<&str> = wrong.lines().collect();
+
     let mut all: Vec<(char, &str)> = Vec::new();
     let mut done = 0;
     for hunk in given::hunks(&wrong, &right) {
@@ -147,10 +156,16 @@ fn difference(right: &str, wrong: &str) -> String {
         done = hunk.given.end;
     }
     all.extend(wrong[done..].iter().map(|line| (' ', *line)));
-    let is_near =
-        |at: usize| all[at.saturating_sub(1)..(at + 2).min(all.len())].iter().any(|(sign, _)| *sign != ' ');
-    let near = all.iter().enumerate().filter(|(at, _)| is_near(*at));
-    near.map(|(_, (sign, line))| format!("{sign}{line}\n")).collect()
+
+    let mut diff = String::new();
+    for (index, (sign, line)) in all.iter().enumerate() {
+        let nearby = &all[index.saturating_sub(1)..(index + 2).min(all.len())];
+        let is_near_change = nearby.iter().any(|(sign, _)| *sign != ' ');
+        if is_near_change {
+            diff.push_str(&format!("{sign}{line}\n"));
+        }
+    }
+    diff
 }
 
 #[cfg(test)]

@@ -125,9 +125,11 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
             None => labs.push((lab.clone(), questions)),
         }
     }
+
     if args.verify {
         return verify::run(workspace, &labs);
     }
+
     let available: usize = labs.iter().map(|(_, questions)| questions.len()).sum();
     let number = args.number.map_or(available, |number| number as usize);
     if number > available || available == 0 {
@@ -142,6 +144,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
             args.seed
         ));
     }
+
     let Some(out) = &args.out else {
         show::out(&markdown(header, &questions));
         return Ok(0);
@@ -166,16 +169,24 @@ fn select_questions(labs: Vec<(Lab, Vec<Question>)>, number: usize, seed: u64) -
         if counts.iter().sum::<usize>() == number {
             break;
         }
-        counts[lab] += usize::from(counts[lab] < labs[lab].1.len());
+        let (_, questions) = &labs[lab];
+        if counts[lab] < questions.len() {
+            counts[lab] += 1;
+        }
     }
-    let choose = |((lab, questions), count): ((Lab, Vec<Question>), usize)| {
+
+    let mut selected = Vec::new();
+    for ((lab, questions), count) in labs.into_iter().zip(counts) {
         let mut indices: Vec<usize> = (0..questions.len()).collect();
         random.shuffle(&mut indices);
         indices.truncate(count);
         indices.sort_unstable();
-        (lab, indices.into_iter().map(|index| questions[index].clone()).collect::<Vec<_>>())
-    };
-    labs.into_iter().zip(counts).map(choose).filter(|(_, questions)| !questions.is_empty()).collect()
+        let chosen: Vec<Question> = indices.into_iter().map(|index| questions[index].clone()).collect();
+        if !chosen.is_empty() {
+            selected.push((lab, chosen));
+        }
+    }
+    selected
 }
 
 /// Returns the header of the exam in Markdown, and its numbered questions.
@@ -184,37 +195,57 @@ fn paper(
     labs: &[(Lab, Vec<Question>)],
     solutions: bool,
 ) -> Result<(String, Vec<PrintedQuestion>)> {
-    let all =
-        || labs.iter().flat_map(|(lab, questions)| questions.iter().map(move |question| (lab, question)));
-    let count = all().count();
-    let points = all().map(|(_, question)| question.points).sum::<u32>();
+    let mut printed = Vec::new();
+    for (lab, questions) in labs {
+        for question in questions {
+            let number = printed.len() + 1;
+            printed.push(format_question(workspace, lab, question, number, solutions)?);
+        }
+    }
+
+    let count = printed.len();
+    let points: u32 = printed.iter().map(|question| question.points).sum();
     let titles: Vec<&str> = labs.iter().map(|(lab, _)| &*lab.sheet.title).collect();
     let mut header = format!("# {}{}\n\n", if solutions { "Solutions: " } else { "" }, titles.join(", "));
     if !solutions {
         header.push_str("Name: ________________________________ Student ID: ________________\n\n");
     }
     header.push_str(&format!("{}, {points} points. Justify each answer.\n", show::count(count, "question")));
-    let print = |(number, (lab, question)): (usize, (&Lab, &Question))| {
-        let points = show::count(question.points as usize, "point");
-        let material = Material::of(workspace, lab, question)?;
-        let title = &lab.sheet.title;
-        let ask = question.ask.trim();
-        let answer = question.answer.trim();
-        Ok(PrintedQuestion {
-            question: format!("\n## {number}. {title} ({points})\n\n{ask}\n{}", material.shown),
-            solution: solutions.then(|| format!("\n**Answer.** {answer}\n{}", material.solution)),
-            points: question.points,
-        })
-    };
-    Ok((header, (1..).zip(all()).map(print).collect::<Result<_>>()?))
+    Ok((header, printed))
+}
+
+/// Formats a question with its material and, if `solutions` is set, its answer.
+fn format_question(
+    workspace: &Workspace,
+    lab: &Lab,
+    question: &Question,
+    number: usize,
+    solutions: bool,
+) -> Result<PrintedQuestion> {
+    let points = show::count(question.points as usize, "point");
+    let material = Material::of(workspace, lab, question)?;
+    let title = &lab.sheet.title;
+    let ask = question.ask.trim();
+    let answer = question.answer.trim();
+    let solution =
+        if solutions { Some(format!("\n**Answer.** {answer}\n{}", material.solution)) } else { None };
+    Ok(PrintedQuestion {
+        question: format!("\n## {number}. {title} ({points})\n\n{ask}\n{}", material.shown),
+        solution,
+        points: question.points,
+    })
 }
 
 /// Formats the exam as one Markdown document.
-fn markdown(mut header: String, questions: &[PrintedQuestion]) -> String {
-    header.extend(
-        questions.iter().flat_map(|printed| [&*printed.question, printed.solution.as_deref().unwrap_or("")]),
-    );
-    header
+fn markdown(header: String, questions: &[PrintedQuestion]) -> String {
+    let mut document = header;
+    for printed in questions {
+        document.push_str(&printed.question);
+        if let Some(solution) = &printed.solution {
+            document.push_str(solution);
+        }
+    }
+    document
 }
 
 #[cfg(test)]

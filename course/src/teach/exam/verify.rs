@@ -29,6 +29,7 @@ pub fn run(workspace: &Workspace, labs: &[(Lab, Vec<Question>)]) -> Result<u8> {
                 Some(built) => built,
                 None => program.insert(program::build(workspace, lab, Profile::Dev)?),
             };
+
             let file = lab.folder.path.join(experiment_path);
             let seed = question.seed.or(experiment::seed(&file)?).unwrap_or(crate::run::SEED);
             let trace = PathBuf::from(format!("target/course/runs/{}-exam.jsonl", lab.folder.name));
@@ -41,6 +42,7 @@ pub fn run(workspace: &Workspace, labs: &[(Lab, Vec<Question>)]) -> Result<u8> {
                 trace: Some(&trace),
                 quiet: false,
             };
+
             checked += 1;
             let drawn = match run.of(workspace, lab, program)? {
                 Ended::Reported { .. } => {
@@ -50,22 +52,7 @@ pub fn run(workspace: &Workspace, labs: &[(Lab, Vec<Question>)]) -> Result<u8> {
             };
             if let Some(line) = first_missing_line(quoted, &drawn) {
                 stale += 1;
-                let next = format!(
-                    "cargo course run {} --experiment {} --seed {seed}, and update the quotation",
-                    lab.short(),
-                    lab.file(experiment_path)
-                );
-                let at = lab
-                    .read(FILE)
-                    .and_then(|text| text.lines().position(|candidate| candidate == line))
-                    .map_or(1, |at| at + 1);
-                let finding = Finding::new(
-                    lab.file(FILE),
-                    at,
-                    line,
-                    "a line from the run of the question's experiment",
-                    next,
-                );
+                let finding = outdated_quotation(lab, line, experiment_path, seed);
                 show::out(&finding.to_string());
             }
         }
@@ -74,13 +61,28 @@ pub fn run(workspace: &Workspace, labs: &[(Lab, Vec<Question>)]) -> Result<u8> {
     Ok(u8::from(stale > 0))
 }
 
+/// Returns the finding for a quoted `line` that the experiment no longer produces.
+fn outdated_quotation(lab: &Lab, line: &str, experiment_path: &str, seed: u64) -> Finding {
+    let next = format!(
+        "cargo course run {} --experiment {} --seed {seed}, and update the quotation",
+        lab.short(),
+        lab.file(experiment_path)
+    );
+    let at = lab
+        .read(FILE)
+        .and_then(|text| text.lines().position(|candidate| candidate == line))
+        .map_or(1, |at| at + 1);
+    Finding::new(lab.file(FILE), at, line, "a line from the run of the question's experiment", next)
+}
+
 /// Returns the first line of `quoted` that does not appear, in order, in `drawn`. A line `…` marks an
 /// omission.
 fn first_missing_line<'a>(quoted: &'a str, drawn: &str) -> Option<&'a str> {
     let mut lines = drawn.lines().map(str::trim_end);
-    let quoted_lines =
+    let mut quoted_lines =
         quoted.lines().map(str::trim_end).filter(|line| !line.is_empty() && line.trim() != "…");
-    quoted_lines.into_iter().find(|line| !lines.any(|drawn| drawn == *line))
+    // `any` consumes the drawn lines up to its match, so each search continues where the previous one ended.
+    quoted_lines.find(|line| !lines.any(|drawn| drawn == *line))
 }
 
 #[cfg(test)]

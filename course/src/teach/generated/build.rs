@@ -31,6 +31,7 @@ pub fn tests(
         tree::write(root, &original)?;
         prebuilt::fill_with_own_packages(workspace, root, target);
     }
+
     let mut invalid = BTreeSet::new();
     // The compiler checks borrows only in functions without type errors, so this takes a few rounds.
     loop {
@@ -43,9 +44,12 @@ pub fn tests(
         if built.ok {
             return Ok((built, invalid));
         }
+
         let known = invalid.len();
         for (file, line) in switch::error_locations(&built.errors) {
-            invalid.extend(switch::mutant_at(&locations, &file, line));
+            if let Some(index) = switch::mutant_at(&locations, &file, line) {
+                invalid.insert(index);
+            }
         }
         ensure!(
             invalid.len() > known,

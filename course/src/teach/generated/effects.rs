@@ -33,14 +33,23 @@ impl Effects {
 
     /// Returns whether two adjacent statements have the same result in either order.
     pub fn commutes_with(&self, other: &Effects) -> bool {
-        let affects = |a: &Effects, b: &Effects| {
-            let is_used = |written: &Place| {
-                b.reads.union(&b.writes).any(|used| used.starts_with(written) || written.starts_with(used))
-            };
-            let skips_b = !a.exits.is_empty() && !b.is_pure() && (!b.writes.is_empty() || a.exits != b.exits);
-            skips_b || a.writes.iter().any(is_used)
-        };
-        !affects(self, other) && !affects(other, self)
+        !self.affects(other) && !other.affects(self)
+    }
+
+    /// Returns whether running this statement first can change what `other` does.
+    fn affects(&self, other: &Effects) -> bool {
+        // An early exit skips `other`. That is harmless if `other` does nothing, or only takes the same exits.
+        let has_only_same_exits = other.writes.is_empty() && self.exits == other.exits;
+        let is_safe_to_skip = other.is_pure() || has_only_same_exits;
+        if !self.exits.is_empty() && !is_safe_to_skip {
+            return true;
+        }
+        self.writes.iter().any(|written| other.uses(written))
+    }
+
+    /// Returns whether `place` overlaps a place that is read or written.
+    fn uses(&self, place: &[String]) -> bool {
+        self.reads.union(&self.writes).any(|used| used.starts_with(place) || place.starts_with(used))
     }
 }
 
@@ -121,7 +130,7 @@ fn place(expression: &Expr) -> Option<Place> {
     match expression {
         Expr::Path(path) => {
             let name = path.path.get_ident()?.to_string();
-            (!name.starts_with(char::is_uppercase)).then(|| vec![name])
+            if name.starts_with(char::is_uppercase) { None } else { Some(vec![name]) }
         }
         Expr::Field(field) => {
             let name = match &field.member {
@@ -140,6 +149,11 @@ fn source(node: &impl Spanned) -> String {
     node.span().source_text().unwrap_or_default()
 }
 
+/// Returns whether `op` is an operator such as `+=`.
+fn is_compound_assignment(op: &BinOp) -> bool {
+    source(op).ends_with('=') && !matches!(op, BinOp::Eq(_) | BinOp::Ne(_) | BinOp::Le(_) | BinOp::Ge(_))
+}
+
 struct Visitor<'a> {
     methods: &'a Methods,
     effects: Effects,
@@ -155,7 +169,11 @@ impl Visitor<'_> {
             }
             Expr::Index(index) => self.write(&index.expr),
             Expr::Field(field) if place(target).is_none() => self.write(&field.base),
-            _ => self.effects.writes.extend(place(target)),
+            _ => {
+                if let Some(written) = place(target) {
+                    self.effects.writes.insert(written);
+                }
+            }
         }
         self.visit_expr(target);
     }
@@ -174,9 +192,15 @@ impl Visitor<'_> {
             "send" | "broadcast" => Some(part("network")),
             "output" | "storage" => Some(part(&name)),
             "set_timer" | "cancel_timer" => {
-                let timer = call.args.first().filter(|timer| matches!(timer, Expr::Path(_)));
-                let variant = timer.filter(|timer| place(timer).is_none()).map(source);
-                Some(part("timers").into_iter().chain(variant).collect())
+                let mut timers = part("timers");
+                // A timer that is named by an enum variant or a constant is independent of the others.
+                if let Some(timer) = call.args.first()
+                    && matches!(timer, Expr::Path(_))
+                    && place(timer).is_none()
+                {
+                    timers.push(source(timer));
+                }
+                Some(timers)
             }
             _ if name.starts_with("random") => Some(part("random")),
             _ => Some(vec!["ctx".to_owned()]),
@@ -185,7 +209,9 @@ impl Visitor<'_> {
         if matches!(&*name, "send" | "broadcast" | "output") {
             self.effects.reads.insert(part("storage"));
         }
-        self.effects.writes.extend(written);
+        if let Some(written) = written {
+            self.effects.writes.insert(written);
+        }
         for argument in call.args.iter() {
             self.visit_expr(argument);
         }
@@ -196,7 +222,8 @@ impl Visitor<'_> {
         let receiver = place(&call.receiver).unwrap_or_default();
         let own = self.methods.0.get(&name);
         if receiver == ["ctx"] {
-            return self.call_context(call);
+            self.call_context(call);
+            return;
         }
         if receiver == ["self"]
             && let Some(own) = own
@@ -210,10 +237,11 @@ impl Visitor<'_> {
             }
             return;
         }
-        let is_read_only = own.map_or_else(
-            || READ_ONLY_METHODS.split(' ').any(|known| known == name),
-            |own| own.writes.is_empty(),
-        );
+
+        let is_read_only = match own {
+            Some(own) => own.writes.is_empty(),
+            None => READ_ONLY_METHODS.split(' ').any(|known| known == name),
+        };
         if is_read_only {
             visit::visit_expr_method_call(self, call);
         } else {
@@ -231,14 +259,11 @@ impl Visit<'_> for Visitor<'_> {
             self.effects.reads.insert(place);
             return;
         }
-        let is_assignment = |op: &BinOp| {
-            source(op).ends_with('=')
-                && !matches!(op, BinOp::Eq(_) | BinOp::Ne(_) | BinOp::Le(_) | BinOp::Ge(_))
-        };
+
         match expression {
             Expr::MethodCall(call) => return self.call_method(call),
             Expr::Assign(assign) => self.write(&assign.left),
-            Expr::Binary(binary) if is_assignment(&binary.op) => self.write(&binary.left),
+            Expr::Binary(binary) if is_compound_assignment(&binary.op) => self.write(&binary.left),
             Expr::Reference(reference) if reference.mutability.is_some() => self.write(&reference.expr),
             Expr::Call(call) => {
                 let function = source(&call.func);

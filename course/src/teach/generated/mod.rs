@@ -72,13 +72,16 @@ pub fn run(args: &Args, workspace: &Workspace, lab: &Lab) -> Result<u8> {
         } else {
             survivors.remove(&trial.id);
         }
-        match trial.outcome {
-            _ if !reasons.contains_key(&trial.name) => {}
-            Outcome::Survived => trial.outcome = Outcome::Equivalent,
-            _ => stale.push(trial.name.clone()),
+        if reasons.contains_key(&trial.name) {
+            if trial.outcome == Outcome::Survived {
+                trial.outcome = Outcome::Equivalent;
+            } else {
+                stale.push(trial.name.clone());
+            }
         }
     }
     files::write(&survivors_file, serde_json::to_string(&survivors)?)?;
+
     let report = Report { mutants: trials, stale };
     show::out(&if args.json { serde_json::to_string(&report)? + "\n" } else { report.text(lab) });
     Ok(u8::from(!report.is_ok()))
@@ -111,7 +114,10 @@ fn try_all(
 ) -> Result<Vec<Trial>> {
     let root = base.join("ws");
     let (built, invalid) = build::tests(workspace, lab, mutants, &root, &base.join("target"))?;
-    let variables = args.seeds.iter().map(|seeds| ("SIMNET_SEEDS", seeds.to_string())).collect();
+    let mut variables = Vec::new();
+    if let Some(seeds) = args.seeds {
+        variables.push(("SIMNET_SEEDS", seeds.to_string()));
+    }
     let runner =
         Runner { settings: TestRun { variables, isolated: true, ..TestRun::all(&root, lab) }, built };
     let workers = vec![(); args.jobs as usize];

@@ -79,15 +79,18 @@ impl Mutant {
 /// Returns the mutants in the tasks of a lab's source files, which are given as pairs of a path and its text.
 /// The mutants of one function are adjacent.
 pub fn in_tasks(sources: &[(&str, &str)]) -> Result<Vec<Mutant>> {
-    let mut tasks = BTreeMap::new();
+    let mut task_regions = BTreeMap::new();
     for &(file, text) in sources {
         let regions = regions::read(text).map_err(|errors| anyhow!("{file}, {}", errors[0]))?;
-        tasks.insert(file, (!regions::is_all_solution(text)).then_some(regions));
+        if !regions::is_all_solution(text) {
+            task_regions.insert(file, regions);
+        }
     }
 
     let mut mutants = Vec::new();
     for mut mutant in in_files(sources)? {
-        match &tasks[mutant.file.as_str()] {
+        match task_regions.get(mutant.file.as_str()) {
+            // The whole file is a solution.
             None => mutant.is_open_design = true,
             Some(regions) if regions.iter().any(|region| mutant.is_inside(region)) => {}
             Some(_) => continue,

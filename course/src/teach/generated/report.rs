@@ -63,17 +63,6 @@ impl Report {
 
     /// Lists the mutants that need attention, followed by the totals.
     pub fn text(&self, lab: &Lab) -> String {
-        let describe = |trial: &Trial| {
-            let tests = match (&trial.test, trial.reached_by) {
-                (Some(test), _) => format!("in {test}"),
-                (None, 0) => "reached by no test".to_owned(),
-                (None, tests) => format!("reached by {}", show::count(tests, "test")),
-            };
-            format!("  {} {}:{}, {tests}\n    {}\n", trial.id, trial.file, trial.line, trial.name)
-        };
-        let section = |title: &str, lines: String| {
-            if lines.is_empty() { lines } else { format!("{title}:\n{lines}\n") }
-        };
         let file = lab.file(equivalent::FILE);
         let count = |outcome| self.with(outcome).count();
         [
@@ -106,4 +95,19 @@ impl Report {
         ]
         .concat()
     }
+}
+
+/// Formats a mutant with its location and the tests that ran it.
+fn describe(trial: &Trial) -> String {
+    let tests = match (&trial.test, trial.reached_by) {
+        (Some(test), _) => format!("in {test}"),
+        (None, 0) => "reached by no test".to_owned(),
+        (None, tests) => format!("reached by {}", show::count(tests, "test")),
+    };
+    format!("  {} {}:{}, {tests}\n    {}\n", trial.id, trial.file, trial.line, trial.name)
+}
+
+/// Puts `title` above `lines`. A section without lines is empty.
+fn section(title: &str, lines: String) -> String {
+    if lines.is_empty() { lines } else { format!("{title}:\n{lines}\n") }
 }

@@ -30,6 +30,12 @@ pub struct Location {
     pub lines: Range<usize>,
 }
 
+/// A mutant, and the index that selects it at run time.
+struct IndexedMutant<'a> {
+    index: usize,
+    mutant: &'a Mutant,
+}
+
 /// Adds `mutants` to the sources of `lab` in `tree`, except those whose index is in `invalid`.
 pub fn insert(
     tree: &mut Tree,
@@ -37,16 +43,23 @@ pub fn insert(
     mutants: &[Mutant],
     invalid: &BTreeSet<usize>,
 ) -> Result<Vec<Location>> {
-    let valid: Vec<_> = mutants.iter().enumerate().filter(|(index, _)| !invalid.contains(index)).collect();
+    let mut valid = Vec::new();
+    for (index, mutant) in mutants.iter().enumerate() {
+        if !invalid.contains(&index) {
+            valid.push(IndexedMutant { index, mutant });
+        }
+    }
+
     let mut locations = Vec::new();
-    for of_file in valid.chunk_by(|a, b| a.1.file == b.1.file) {
-        let path = lab.file(&format!("src/{}", of_file[0].1.file));
+    for of_file in valid.chunk_by(|a, b| a.mutant.file == b.mutant.file) {
+        let path = lab.file(&format!("src/{}", of_file[0].mutant.file));
         let (text, lines) = rewrite(tree::text(tree, &path)?, of_file);
         for (index, lines) in lines {
             locations.push(Location { index, path: path.clone(), lines });
         }
         tree.insert(path, text.into());
     }
+
     for crate_root in ["src/lib.rs", "src/main.rs"] {
         if let Some(file) = tree.get_mut(&lab.file(crate_root)) {
             file.bytes.extend(module(mutants.len()).bytes());
@@ -95,15 +108,15 @@ mod course_mutant {{
 
 /// Adds mutants, each with its index, to the text of their file. Returns the new text, and for each index the
 /// 1-based lines that hold the mutant.
-fn rewrite(text: &str, mutants: &[(usize, &Mutant)]) -> (String, Vec<(usize, Range<usize>)>) {
+fn rewrite(text: &str, mutants: &[IndexedMutant]) -> (String, Vec<(usize, Range<usize>)>) {
     let mut output = String::new();
     let mut lines = Vec::new();
     let mut copied = 0;
     let line_at_end = |output: &str| output.matches('\n').count() + 1;
-    for function in mutants.chunk_by(|a, b| a.1.body == b.1.body) {
-        let body = &function[0].1.body;
-        let first = function[0].0;
-        let last = function[function.len() - 1].0;
+    for function in mutants.chunk_by(|a, b| a.mutant.body == b.mutant.body) {
+        let body = &function[0].mutant.body;
+        let first = function[0].index;
+        let last = function[function.len() - 1].index;
         output += &text[copied..body.start];
         // The original comes first, so that it determines the type behind an `impl Trait`.
         output += &format!(
@@ -111,8 +124,10 @@ fn rewrite(text: &str, mutants: &[(usize, &Mutant)]) -> (String, Vec<(usize, Ran
              course_mutant if !matches!(course_mutant, {first}..={last}) => {}\n",
             with_probes(text, function)
         );
+
         let mut line = line_at_end(&output);
-        for (index, Mutant { range, replacement, .. }) in function {
+        for IndexedMutant { index, mutant } in function {
+            let Mutant { range, replacement, .. } = mutant;
             let before = &text[body.start..range.start];
             let after = &text[range.end..body.end];
             let arm = format!("{index} => {before}{replacement}{after}\n");
@@ -128,12 +143,20 @@ fn rewrite(text: &str, mutants: &[(usize, &Mutant)]) -> (String, Vec<(usize, Ran
 }
 
 /// Returns the original body of a function, with the probe of each of its mutants.
-fn with_probes(text: &str, mutants: &[(usize, &Mutant)]) -> String {
-    let starts = mutants.iter().map(|(index, mutant)| (mutant.range.start, mutant.probe.0, index));
-    let ends = mutants.iter().rev().map(|(index, mutant)| (mutant.range.end, mutant.probe.1, index));
-    let mut insertions: Vec<_> = ends.chain(starts).collect();
+fn with_probes(text: &str, mutants: &[IndexedMutant]) -> String {
+    // The sort is stable, so probes at the same offset nest: inner ones close first, and outer ones open first.
+    let mut insertions = Vec::new();
+    for IndexedMutant { index, mutant } in mutants.iter().rev() {
+        let (_, closing) = mutant.probe;
+        insertions.push((mutant.range.end, closing, index));
+    }
+    for IndexedMutant { index, mutant } in mutants {
+        let (opening, _) = mutant.probe;
+        insertions.push((mutant.range.start, opening, index));
+    }
     insertions.sort_by_key(|(offset, ..)| *offset);
-    let body = &mutants[0].1.body;
+
+    let body = &mutants[0].mutant.body;
     let mut output = String::new();
     let mut copied = body.start;
     for (offset, code, index) in insertions {

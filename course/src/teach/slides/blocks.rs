@@ -68,12 +68,7 @@ pub fn read<'a>(events: Vec<Event<'a>>, sections: &[Section]) -> Vec<Block<'a>> 
                 let markup = html_of(inside(&mut events));
                 if let Some((_, rest)) = markup.split_once("<summary>") {
                     let summary = rest.split("</summary>").next().unwrap_or_default().to_owned();
-                    let is_end =
-                        |event: &Event| matches!(event, Event::Html(markup) if markup.contains("</details>"));
-                    let mut folded: Vec<Event> = events.by_ref().take_while(|event| !is_end(event)).collect();
-                    // The closing `</details>` is an HTML block of its own, whose start event has been
-                    // collected.
-                    folded.retain(|event| !matches!(event, Event::Start(Tag::HtmlBlock)));
+                    let folded = inside_details(&mut events);
                     blocks.push(Block::Folded { summary, inside: folded });
                 }
             }
@@ -116,10 +111,28 @@ fn inside<'a>(events: &mut impl Iterator<Item = Event<'a>>) -> Vec<Event<'a>> {
     found
 }
 
+/// Consumes the rest of a `<details>` element, and returns the events before its closing tag.
+fn inside_details<'a>(events: &mut impl Iterator<Item = Event<'a>>) -> Vec<Event<'a>> {
+    let mut found = Vec::new();
+    for event in events {
+        match &event {
+            Event::Html(markup) if markup.contains("</details>") => break,
+            // The closing tag is an HTML block of its own, whose start event is not part of the content.
+            Event::Start(Tag::HtmlBlock) => {}
+            _ => found.push(event),
+        }
+    }
+    found
+}
+
 /// Returns the content of each element in `events`, such as the items of a list or the cells of a row.
 fn children(events: Vec<Event<'_>>) -> Vec<Vec<Event<'_>>> {
     let mut events = events.into_iter();
-    std::iter::from_fn(|| events.next().map(|_| inside(&mut events))).collect()
+    let mut children = Vec::new();
+    while let Some(_start_event) = events.next() {
+        children.push(inside(&mut events));
+    }
+    children
 }
 
 /// Renders `events` as HTML, without trailing whitespace.
@@ -134,7 +147,6 @@ pub fn sentences<'a>(text: &[Event<'a>]) -> Vec<Vec<Event<'a>>> {
     let mut found = Vec::new();
     let mut current = Vec::new();
     let mut depth = 0_usize;
-    let is_end = |text: &str| text.ends_with(['.', '?', '!']) && !ends_with_abbreviation(text);
     for event in text {
         match event {
             Event::Start(_) => depth += 1,
@@ -153,7 +165,8 @@ pub fn sentences<'a>(text: &[Event<'a>]) -> Vec<Vec<Event<'a>>> {
                 current.push(Event::Text(rest.to_owned().into()));
             }
             Event::SoftBreak
-                if depth == 0 && matches!(current.last(), Some(Event::Text(content)) if is_end(content)) =>
+                if depth == 0
+                    && matches!(current.last(), Some(Event::Text(content)) if ends_sentence(content)) =>
             {
                 found.push(std::mem::take(&mut current));
             }
@@ -169,8 +182,11 @@ pub fn sentences<'a>(text: &[Event<'a>]) -> Vec<Vec<Event<'a>>> {
 
 /// Returns the offset at which the first sentence of `text` ends, if another sentence follows.
 fn sentence_end(text: &str) -> Option<usize> {
-    let mut ends = text.match_indices(' ').map(|(at, _)| at);
-    ends.find(|at| text[..*at].ends_with(['.', '?', '!']) && !ends_with_abbreviation(&text[..*at]))
+    text.match_indices(' ').map(|(at, _)| at).find(|at| ends_sentence(&text[..*at]))
+}
+
+fn ends_sentence(text: &str) -> bool {
+    text.ends_with(['.', '?', '!']) && !ends_with_abbreviation(text)
 }
 
 fn ends_with_abbreviation(text: &str) -> bool {
@@ -200,11 +216,16 @@ pub fn plain_text(events: &[Event<'_>]) -> String {
 
 /// Splits a table into the HTML of its header and its rows. Each row is returned as HTML and as events.
 pub fn table_rows(table: Vec<Event<'_>>) -> (String, Vec<(String, Vec<Event<'_>>)>) {
-    let render = |row: &[Event], tag: &str| {
-        let cell = |cell| format!("<{tag}>{}</{tag}>", html_of(cell));
-        format!("<tr>{}</tr>", children(row.to_vec()).into_iter().map(cell).collect::<String>())
-    };
     let mut rows = children(table).into_iter();
-    let header = render(&rows.next().unwrap_or_default(), "th");
-    (header, rows.map(|row| (render(&row, "td"), row)).collect())
+    let header = row_html(&rows.next().unwrap_or_default(), "th");
+    (header, rows.map(|row| (row_html(&row, "td"), row)).collect())
+}
+
+/// Renders a row of a table, with each cell in a `tag` element.
+fn row_html(row: &[Event<'_>], tag: &str) -> String {
+    let mut cells = String::new();
+    for cell in children(row.to_vec()) {
+        cells.push_str(&format!("<{tag}>{}</{tag}>", html_of(cell)));
+    }
+    format!("<tr>{cells}</tr>")
 }

@@ -204,11 +204,13 @@ impl Deck {
 
     /// Adds speaker notes to the most recent content.
     fn note(&mut self, html: &str) {
-        let of_item = self.items.last_mut().map(|item| &mut item.notes);
-        if let Some(notes) = of_item.or(self.slides.last_mut().map(|slide| &mut slide.notes)) {
-            notes.push_str(html);
-            notes.push('\n');
-        }
+        let notes = match (self.items.last_mut(), self.slides.last_mut()) {
+            (Some(item), _) => &mut item.notes,
+            (None, Some(slide)) => &mut slide.notes,
+            (None, None) => return,
+        };
+        notes.push_str(html);
+        notes.push('\n');
     }
 
     /// Returns an empty slide with the titles of the current section and subsection.
@@ -242,12 +244,17 @@ impl Deck {
 
     fn title(&mut self, text: Vec<Event<'_>>) {
         let mut words = 0;
-        let opening = sentences(&text).into_iter().take_while(|sentence| {
-            let fits = words < TITLE_WORDS;
-            words += measure(sentence).0;
-            fits
-        });
-        let body = format!("<p>{}</p>\n", opening.map(html_of).collect::<Vec<_>>().join(" "));
+        let mut opening = Vec::new();
+        for sentence in sentences(&text) {
+            if words >= TITLE_WORDS {
+                break;
+            }
+            let (sentence_words, _) = measure(&sentence);
+            words += sentence_words;
+            opening.push(html_of(sentence));
+        }
+
+        let body = format!("<p>{}</p>\n", opening.join(" "));
         let notes = format!("<p>{}</p>\n", html_of(text));
         self.slides.push(Slide { class: "title", body, notes, ..self.empty_slide() });
     }

@@ -19,12 +19,22 @@ fn starts_with_timestamp(line: &str) -> bool {
 pub fn split(text: &str) -> Vec<String> {
     let lines: Vec<&str> = text.lines().collect();
     let header = lines.iter().position(|line| line.trim_start().starts_with("ms "));
-    let height = lines.len().div_ceil(lines.len().div_ceil(MAX_LINES).max(1)).max(1);
-    let part = |(index, part): (usize, &[&str])| {
-        let repeated = header.filter(|header| *header < index * height).map(|header| &lines[header]);
-        repeated.into_iter().chain(part).flat_map(|line| [line, "\n"]).collect()
-    };
-    lines.chunks(height).enumerate().map(part).collect()
+    let part_count = lines.len().div_ceil(MAX_LINES).max(1);
+    let height = lines.len().div_ceil(part_count).max(1);
+
+    let mut parts = Vec::new();
+    for (index, chunk) in lines.chunks(height).enumerate() {
+        let first_line = index * height;
+        let mut part = Vec::new();
+        if let Some(header) = header
+            && header < first_line
+        {
+            part.push(lines[header]);
+        }
+        part.extend_from_slice(chunk);
+        parts.push(part.join("\n") + "\n");
+    }
+    parts
 }
 
 /// Renders a text diagram as HTML. A space-time diagram is revealed one timestamp at a time, and any other
@@ -54,15 +64,13 @@ pub fn diagram(text: &str) -> String {
 /// `data-cuts` lists the y coordinate at which each timestamp starts, and `slides.js` reveals the image up to
 /// each one in turn. An image without timestamps, such as a plot, is shown at once.
 pub fn picture(svg: &str, page: Option<&str>) -> Option<String> {
-    let number = |text: &str, name: &str| -> Option<usize> {
-        text.split(&format!(" {name}=\"")).nth(1)?.split('"').next()?.parse().ok()
-    };
-    let width = number(svg, "width")?;
-    let height = number(svg, "height")?;
+    let width = integer_attribute(svg, "width")?;
+    let height = integer_attribute(svg, "height")?;
     // Skip the first `time` element, which is the column's header and not a timestamp.
     let times = svg.lines().filter(|line| line.starts_with("<text class=\"time\"")).skip(1);
-    let mut cuts: Vec<usize> = times.filter_map(|line| Some(number(line, "y")? - 14)).collect();
+    let mut cuts: Vec<usize> = times.filter_map(|line| Some(integer_attribute(line, "y")? - 14)).collect();
     cuts.push(height);
+
     let title =
         svg.split("<title>").nth(1).and_then(|rest| rest.split("</title>").next()).unwrap_or_default();
     let encoded: String = svg.bytes().map(percent_encode).collect();
@@ -70,14 +78,26 @@ pub fn picture(svg: &str, page: Option<&str>) -> Option<String> {
     if cuts.len() == 1 {
         return Some(format!("<img class=\"whole\" {image}>\n"));
     }
+
     let cuts: Vec<String> = cuts.iter().map(usize::to_string).collect();
-    let explore = page.map_or_else(String::new, |page| {
-        format!("<p class=\"explore\"><a href=\"{0}\" target=\"_blank\">inspect the state of each node at each step</a></p>\n", escape_html(page))
-    });
+    let explore = match page {
+        Some(page) => format!(
+            "<p class=\"explore\"><a href=\"{0}\" target=\"_blank\">inspect the state of each node at each step</a></p>\n",
+            escape_html(page)
+        ),
+        None => String::new(),
+    };
     let cuts = cuts.join(" ");
     Some(format!(
         "<div class=\"run\" data-width=\"{width}\" data-cuts=\"{cuts}\"><img {image}></div>\n{explore}"
     ))
+}
+
+/// Returns the value of the first attribute `name` in `markup`, if it is an integer.
+fn integer_attribute(markup: &str, name: &str) -> Option<usize> {
+    let rest = markup.split(&format!(" {name}=\"")).nth(1)?;
+    let value = rest.split('"').next()?;
+    value.parse().ok()
 }
 
 /// Percent-encodes a byte, if necessary, for a data URL in a quoted attribute.

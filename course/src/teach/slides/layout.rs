@@ -69,20 +69,34 @@ pub enum Bond {
     Dependent = 200,
 }
 
+/// One way to distribute items over slides. Layouts are ordered by their penalty first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Layout {
+    total_penalty: usize,
+    /// The index of the first item on the last slide.
+    last_slide_start: usize,
+}
+
 /// Returns the items of each slide, as consecutive ranges that cover `items`.
 pub fn paginate(items: &[Item]) -> Vec<Range<usize>> {
-    // `best[end]` is the lowest penalty for `items[..end]`, and the start of the last slide in that layout.
-    let mut best = vec![(0, 0)];
+    // `best[end]` is the layout of `items[..end]` with the lowest penalty.
+    let mut best = vec![Layout { total_penalty: 0, last_slide_start: 0 }];
     for end in 1..=items.len() {
-        let starts = (0..end).rev().map_while(|start| Some((start, penalty(&items[start..end])?)));
-        let layouts = starts.map(|(start, penalty)| (best[start].0 + penalty, start));
-        best.push(layouts.min().expect("a single item always fits on a slide"));
+        let mut candidates = Vec::new();
+        for start in (0..end).rev() {
+            let Some(slide_penalty) = penalty(&items[start..end]) else { break };
+            let total_penalty = best[start].total_penalty + slide_penalty;
+            candidates.push(Layout { total_penalty, last_slide_start: start });
+        }
+        best.push(candidates.into_iter().min().expect("a single item always fits on a slide"));
     }
+
     let mut slides = Vec::new();
     let mut end = items.len();
     while end > 0 {
-        slides.push(best[end].1..end);
-        end = best[end].1;
+        let start = best[end].last_slide_start;
+        slides.push(start..end);
+        end = start;
     }
     slides.reverse();
     slides
@@ -93,7 +107,7 @@ fn penalty(items: &[Item]) -> Option<usize> {
     let first = items.first()?;
     let last = items.last()?;
     // A heading at the top becomes the slide's title, and takes no space in the body.
-    let body = &items[usize::from(first.kind == Kind::Heading)..];
+    let body = if first.kind == Kind::Heading { &items[1..] } else { items };
     let count = |kind: Kind| body.iter().filter(|item| item.kind == kind).count();
     let words: usize = body.iter().map(|item| item.words).sum();
     let height: usize = body.iter().map(|item| item.height).sum();
@@ -101,6 +115,7 @@ fn penalty(items: &[Item]) -> Option<usize> {
     if body.len() > 1 && (words > MAX_WORDS || height > BODY_HEIGHT || figures > 1) {
         return None;
     }
+
     let missing_words = if figures == 0 { SPARSE_WORDS.saturating_sub(words) } else { 0 };
     let stranded_heading = if last.kind == Kind::Heading { 10_000 } else { 0 };
     Some(

@@ -42,25 +42,27 @@ impl Slide {
 pub fn body(items: &[Item]) -> String {
     let is_prose = items.iter().all(|item| matches!(item.kind, Kind::Sentence | Kind::Heading));
     let groups = items.chunk_by(|item, next| item.kind == next.kind);
-    let render = |group: &[Item]| {
-        let each = |open: &str, close: &str| -> String {
-            group.iter().map(|item| format!("{open}{}{close}", item.html)).collect()
-        };
-        match &group[0].kind {
-            Kind::Heading => {
-                group.iter().map(|item| format!("<h3>{}</h3>\n", escape_html(&item.html))).collect()
-            }
-            Kind::Sentence if !is_prose => format!("<p>{}</p>\n", each("", " ").trim_end()),
-            Kind::Sentence => bullet_points(group),
-            Kind::ListItem(None) => format!("<ul>{}</ul>\n", each("<li>", "</li>")),
-            Kind::ListItem(Some(number)) => {
-                format!("<ol start=\"{number}\">{}</ol>\n", each("<li>", "</li>"))
-            }
-            Kind::Row(header) => format!("<table>{header}{}</table>\n", each("", "")),
-            Kind::Command | Kind::Figure => each("", ""),
+    groups.map(|group| render_group(group, is_prose)).collect()
+}
+
+/// Renders adjacent items of the same kind. `is_prose` is set if their slide has only sentences and headings.
+fn render_group(group: &[Item], is_prose: bool) -> String {
+    match &group[0].kind {
+        Kind::Heading => group.iter().map(|item| format!("<h3>{}</h3>\n", escape_html(&item.html))).collect(),
+        Kind::Sentence if !is_prose => format!("<p>{}</p>\n", wrap_each(group, "", " ").trim_end()),
+        Kind::Sentence => bullet_points(group),
+        Kind::ListItem(None) => format!("<ul>{}</ul>\n", wrap_each(group, "<li>", "</li>")),
+        Kind::ListItem(Some(number)) => {
+            format!("<ol start=\"{number}\">{}</ol>\n", wrap_each(group, "<li>", "</li>"))
         }
-    };
-    groups.map(render).collect()
+        Kind::Row(header) => format!("<table>{header}{}</table>\n", wrap_each(group, "", "")),
+        Kind::Command | Kind::Figure => wrap_each(group, "", ""),
+    }
+}
+
+/// Concatenates the HTML of `items`, with each one between `open` and `close`.
+fn wrap_each(items: &[Item], open: &str, close: &str) -> String {
+    items.iter().map(|item| format!("{open}{}{close}", item.html)).collect()
 }
 
 /// Renders sentences as a list. A sentence that depends on the previous one shares its bullet point.

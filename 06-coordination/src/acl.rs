@@ -146,7 +146,10 @@ impl Network {
         let address: IpAddr = address.parse().ok()?;
         let max_bits = if address.is_ipv4() { 32 } else { 128 };
         let bits = bits.unwrap_or(max_bits);
-        (bits <= max_bits).then_some(Network { address, bits })
+        if bits > max_bits {
+            return None;
+        }
+        Some(Network { address, bits })
     }
 
     fn contains(&self, address: IpAddr) -> bool {

@@ -37,17 +37,17 @@ impl Links {
             in_range(&[("receivers", receivers.into(), 1..=200)]).map_err(anyhow::Error::msg)?;
             let roles = Roles { receivers, messages: self.messages, length: self.length, ..Roles::default() };
             roles.check().map_err(anyhow::Error::msg)?;
-            let [own, all] = Links::measure(roles)?;
+            let Comparison { multicast, unicast } = Links::measure(roles)?;
             print_line(format_args!(
                 "{receivers:>9} {:>19} {:>12} {:>13} {:>12}",
-                own.0, own.1, all.0, all.1
+                multicast.source_link, unicast.source_link, multicast.all_links, unicast.all_links
             ))?;
         }
         Ok(ExitCode::SUCCESS)
     }
 
-    /// Returns the bytes on the source's link and the bytes on all links, each as (multicast, unicast).
-    fn measure(roles: Roles) -> anyhow::Result<[(u64, u64); 2]> {
+    /// Simulates `roles`, and returns the traffic with multicast and with unicast.
+    fn measure(roles: Roles) -> anyhow::Result<Comparison> {
         // Use the smallest two-level tree that has a host for each node.
         let fanout =
             (1..).find(|fanout| fanout * fanout > roles.receivers).expect("some number is large enough");
@@ -56,6 +56,7 @@ impl Links {
         let placed = placed.map_err(|error| anyhow!(error))?;
         let source = roles.sources().next().expect("the roles have a source");
         let receivers: Vec<NodeId> = roles.receivers().collect();
+
         let mut case = TestCase::fault_free(roles);
         case.length = Setup::patience(&case.setup);
         let counted = Counter::default();
@@ -74,20 +75,32 @@ impl Links {
         // A multicast packet crosses each link that leads to a receiver exactly once. The source sent the
         // same packets to all receivers, so the bytes sent to the first receiver are the bytes on each such
         // link.
-        let multicast = sent(receivers[0], true) + sent(receivers[0], false);
-        let mut to_group = BTreeSet::new();
-        let mut on_own = 0;
-        let mut on_all = 0;
+        let per_link = sent(receivers[0], true) + sent(receivers[0], false);
+        let mut group_links = BTreeSet::new();
+        let mut unicast = Traffic { source_link: 0, all_links: 0 };
         for receiver in receivers {
             // With unicast, each receiver's copy of the data crosses every link of its path, starting with
             // the source's own link.
             let path = placed.graph().path(placed.host_of(source), placed.host_of(receiver));
-            on_own += sent(receiver, true);
-            on_all += sent(receiver, true) * path.len() as u64;
-            to_group.extend(path.into_iter().map(|(link, _)| link));
+            unicast.source_link += sent(receiver, true);
+            unicast.all_links += sent(receiver, true) * path.len() as u64;
+            group_links.extend(path.into_iter().map(|(link, _)| link));
         }
-        Ok([(multicast, on_own), (multicast * to_group.len() as u64, on_all)])
+        let multicast = Traffic { source_link: per_link, all_links: per_link * group_links.len() as u64 };
+        Ok(Comparison { multicast, unicast })
     }
+}
+
+/// The traffic that the same messages cause with multicast and with unicast.
+struct Comparison {
+    multicast: Traffic,
+    unicast: Traffic,
+}
+
+/// The bytes on the source's own link, and the sum of the bytes on all links.
+struct Traffic {
+    source_link: u64,
+    all_links: u64,
 }
 
 /// A monitor that counts the encoded size of every packet sent.

@@ -149,6 +149,7 @@ impl Publish {
             length <= MAX_MESSAGE_BYTES,
             "--length must be at most {MAX_MESSAGE_BYTES}, got {length}"
         );
+
         let endpoint = &self.common.endpoint;
         let interface = self.common.endpoint.address()?;
         let pace = Pace {
@@ -158,20 +159,25 @@ impl Publish {
         };
         let tsi = session();
         let source = Box::new(Source::new(tsi, interface, vec![NETWORK], pace).announced(ANNOUNCEMENTS));
+
         let mut signals = Signals::listen()?;
         let (counter, transmitted) = watch::channel(Transmitted::default());
         let opened = socket::open_counting(Role::Source, interface, endpoint.group, NETWORK, counter);
         let (gateway, program, _) = opened.with_context(|| format!("{endpoint} cannot be opened"))?;
         warn(format_args!("publishing to {endpoint} from {interface}, session {tsi}"));
+
         let (sent, sent_rx) = watch::channel(0_u64);
         let mut notify = |notification: Notification<'_, Output>| {
             if let Notification::Output(Output::Published { messages, .. }) = notification {
                 sent.send_modify(|sent| *sent += u64::from(*messages));
             }
         };
-        let fed = Cell::new(None);
+
+        // The result remains `None` if a signal interrupts the feed.
+        let feed_result = Cell::new(None);
         let feed = async {
-            fed.set(Some(self.feed(&program, sent_rx, transmitted.clone()).await));
+            let result = self.feed(&program, sent_rx, transmitted.clone()).await;
+            feed_result.set(Some(result));
             tokio::time::sleep(Duration::from_millis(self.linger)).await;
             // Give the node time to send the source path messages (SPMs) that announce the end of the
             // session.
@@ -186,10 +192,12 @@ impl Publish {
         };
         let node = Node::Source { source, work: Work::default(), sent: 0 };
         self.common.run(node, gateway, &mut notify, pin!(stop)).await?;
-        if fed.take().transpose()?.is_none() {
+
+        let Some(result) = feed_result.take() else {
             warn("interrupted before all messages were sent");
             return Ok(ExitCode::from(INTERRUPTED));
-        }
+        };
+        result?;
         let Transmitted { failures, last_error, .. } = transmitted.borrow().clone();
         let Some(error) = last_error else { return Ok(ExitCode::SUCCESS) };
         let packets = simnet::text::plural(failures, "packet");
@@ -207,36 +215,15 @@ impl Publish {
         mut begun: watch::Receiver<u64>,
         mut transmitted: watch::Receiver<Transmitted>,
     ) -> anyhow::Result<()> {
-        let (fill, mut batches) = mpsc::channel::<Vec<Parts>>(4);
+        let (batches_tx, mut batches) = mpsc::channel::<Vec<Parts>>(4);
         let topic: Option<Data> = self.topic.clone().map(|topic| topic.into_bytes().into());
-        let message = move |body: Vec<u8>| topic.iter().cloned().chain([body.into()]).collect::<Parts>();
         let messages = self.messages;
         let length = self.length;
         // Standard input is read in a thread, since such a read cannot be interrupted.
-        let reader =
-            std::thread::Builder::new().name("messages".to_string()).spawn(move || -> io::Result<()> {
-                let body = move |number: u32| {
-                    let mut body = Vec::with_capacity(length.max(10));
-                    write!(body, "{number}")?;
-                    body.resize(body.len().max(length), b'.');
-                    Ok(body)
-                };
-                let bodies: Box<dyn Iterator<Item = io::Result<Vec<u8>>>> = match messages {
-                    Some(count) => Box::new((0..count).map(body)),
-                    None => Box::new(std::iter::from_fn(|| read_line().transpose())),
-                };
-                let size =
-                    messages.map_or(1, |_| (MAX_QUEUED_BYTES as usize / 4 / length.max(1)).clamp(1, BATCH));
-                let mut batch = Vec::with_capacity(size);
-                for body in bodies {
-                    batch.push(message(body?));
-                    if batch.len() == size && fill.blocking_send(std::mem::take(&mut batch)).is_err() {
-                        return Ok(());
-                    }
-                }
-                let _ = fill.blocking_send(batch);
-                Ok(())
-            })?;
+        let reader = std::thread::Builder::new()
+            .name("messages".to_string())
+            .spawn(move || produce_batches(topic, messages, length, &batches_tx))?;
+
         let mut queued = 0;
         let mut queued_bytes = 0;
         while let Some(batch) = batches.recv().await {
@@ -247,12 +234,57 @@ impl Publish {
             transmitted.wait_for(|sent| queued_bytes < sent.stream_bytes + MAX_QUEUED_BYTES).await?;
         }
         transmitted.wait_for(|sent| sent.stream_bytes >= queued_bytes).await?;
+
         let read =
             reader.join().map_err(|_| anyhow::anyhow!("the thread that reads the messages has panicked"))?;
         read.with_context(|| {
             format!("cannot read line {} of the input; the earlier lines were sent", queued + 1)
         })
     }
+}
+
+/// Sends batches of messages to `batches`, until the input ends or the channel closes. The input is `count`
+/// numbered messages of `length` bytes or, without a count, the lines of standard input.
+fn produce_batches(
+    topic: Option<Data>,
+    count: Option<u32>,
+    length: usize,
+    batches: &mpsc::Sender<Vec<Parts>>,
+) -> io::Result<()> {
+    let bodies: Box<dyn Iterator<Item = io::Result<Vec<u8>>>> = match count {
+        Some(count) => Box::new((0..count).map(move |number| numbered_body(number, length))),
+        None => Box::new(std::iter::from_fn(|| read_line().transpose())),
+    };
+    let batch_size = match count {
+        Some(_) => (MAX_QUEUED_BYTES as usize / 4 / length.max(1)).clamp(1, BATCH),
+        None => 1,
+    };
+
+    let mut batch = Vec::with_capacity(batch_size);
+    for body in bodies {
+        let body = Data::from(body?);
+        let message = match &topic {
+            Some(topic) => vec![topic.clone(), body],
+            None => vec![body],
+        };
+        batch.push(message);
+        if batch.len() == batch_size {
+            let sent = batches.blocking_send(std::mem::take(&mut batch));
+            if sent.is_err() {
+                return Ok(());
+            }
+        }
+    }
+    let _ = batches.blocking_send(batch);
+    Ok(())
+}
+
+/// Returns `number` in decimal, padded with dots to `length` bytes.
+fn numbered_body(number: u32, length: usize) -> io::Result<Vec<u8>> {
+    let mut body = Vec::with_capacity(length.max(10));
+    write!(body, "{number}")?;
+    body.resize(body.len().max(length), b'.');
+    Ok(body)
 }
 
 /// Reads one line of standard input, without its line feed. Returns `None` at the end of the input.
@@ -284,21 +316,24 @@ impl Subscribe {
         let opened = socket::open(Role::Receiver, interface, endpoint.group, NETWORK);
         let (gateway, _program, refused) = opened.with_context(|| format!("{endpoint} cannot be opened"))?;
         warn(format_args!("subscribed to {endpoint} on {interface}"));
-        let (progress_tx, progress) = watch::channel((0_u64, None::<String>));
-        let first = Cell::new(None);
+
+        let (progress_tx, progress) = watch::channel(Progress::default());
+        let first_delivery = Cell::new(None::<Duration>);
         let mut out = std::io::BufWriter::new(std::io::stdout());
         let timeout = self.timeout.map(Duration::from_secs);
         let wanted = self.messages.unwrap_or(u64::MAX);
         let mut losses = Losses::default();
         let mut notify = |notification: Notification<'_, Output>| match notification {
             // The node can deliver more messages before it stops.
-            _ if is_done(&progress_tx.borrow(), wanted) => {}
+            _ if progress_tx.borrow().is_done(wanted) => {}
             Notification::Output(Output::Delivered { message, .. }) if self.matches_topic(message) => {
-                first.set(first.get().or_else(|| Some(wall_clock())));
+                if first_delivery.get().is_none() {
+                    first_delivery.set(Some(wall_clock()));
+                }
                 let written = if self.count { Ok(()) } else { print(&mut out, message) };
-                progress_tx.send_modify(|(count, error)| {
-                    *count += 1;
-                    *error = written.err().map(|error| error.to_string());
+                progress_tx.send_modify(|progress| {
+                    progress.count += 1;
+                    progress.error = written.err().map(|error| error.to_string());
                 });
             }
             Notification::Output(output) => {
@@ -308,19 +343,24 @@ impl Subscribe {
             }
             _ => {}
         };
+
         let mut watched = progress.clone();
         let stop = async {
             tokio::select! {
-                _ = watched.wait_for(|progress| is_done(progress, wanted)) => {}
+                _ = watched.wait_for(|progress| progress.is_done(wanted)) => {}
                 () = signals.arrive() => {}
                 () = tokio::time::sleep(timeout.unwrap_or_default()), if timeout.is_some() => {}
             }
         };
         let node = Node::Receiver(Receiver::new(vec![NETWORK], patience));
         self.common.run(node, gateway, &mut notify, pin!(stop)).await?;
-        let (count, error) = progress.borrow().clone();
+
+        let Progress { count, error } = progress.borrow().clone();
         if self.count {
-            let elapsed_us = first.get().map_or(0, |first| (wall_clock() - first).as_micros() as u64);
+            let elapsed_us = match first_delivery.get() {
+                Some(start) => (wall_clock() - start).as_micros() as u64,
+                None => 0,
+            };
             let rate = count.saturating_mul(1_000_000) / elapsed_us.max(1);
             print_line(format_args!("{count} messages, {rate} per second"))?;
         }
@@ -331,7 +371,9 @@ impl Subscribe {
                 simnet::text::plural(refused, "datagram")
             ));
         }
-        if let Some(error) = error.filter(|error| !error.contains("Broken pipe")) {
+        if let Some(error) = error
+            && !error.contains("Broken pipe")
+        {
             anyhow::bail!("the output cannot be written: {error}");
         }
         let is_short = self.messages.is_some_and(|wanted| count < wanted);
@@ -345,9 +387,20 @@ impl Subscribe {
     }
 }
 
-/// Returns whether a subscriber has printed the `wanted` number of messages, or has failed to print one.
-fn is_done((count, error): &(u64, Option<String>), wanted: u64) -> bool {
-    *count >= wanted || error.is_some()
+/// What a subscriber has delivered so far.
+#[derive(Clone, Default)]
+struct Progress {
+    /// The number of messages that matched a subscription.
+    count: u64,
+    /// The reason why the last message could not be printed.
+    error: Option<String>,
+}
+
+impl Progress {
+    /// Returns whether the subscriber has printed `wanted` messages, or has failed to print one.
+    fn is_done(&self, wanted: u64) -> bool {
+        self.count >= wanted || self.error.is_some()
+    }
 }
 
 fn print(out: &mut impl Write, message: &Parts) -> std::io::Result<()> {

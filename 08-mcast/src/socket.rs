@@ -91,16 +91,7 @@ pub fn open_counting(
     sender.set_multicast_if_v4(&interface)?;
     sender.set_multicast_loop_v4(true)?;
     sender.set_multicast_ttl_v4(1)?;
-    let listener = match role {
-        Role::Source => udp(SocketAddrV4::new(interface, group.port()))?,
-        Role::Receiver => {
-            let socket = udp(group)?;
-            socket.join_multicast_v4(group.ip(), &interface)?;
-            socket
-        }
-    };
-    listener.set_nonblocking(true)?;
-    let listener = UdpSocket::from_std(listener.into())?;
+    let listener = listen(role, interface, group)?;
 
     // Remember the address from which each source's data arrives, because a request for a source path message
     // (SPM) is also sent to the source by unicast.
@@ -110,15 +101,7 @@ pub fn open_counting(
     let port = group.port();
     let (gateway, requests) = Gateway::new(network, move |packet: Packet| {
         let Some(bytes) = wire::encode(&packet, *group.ip(), port) else { return };
-        let mut to = vec![*group.ip()];
-        match &packet {
-            Packet::Nak { source, .. } => to = vec![*source],
-            Packet::Spmr { tsi } => {
-                to.extend(known.lock().unwrap_or_else(PoisonError::into_inner).get(tsi).copied());
-            }
-            _ => {}
-        }
-        for address in to {
+        for address in destinations(&packet, *group.ip(), &known) {
             // To the protocol, a datagram that the kernel rejects is an ordinary loss.
             let sent = sender.send_to(&bytes, (address, port));
             if let Packet::Odata { tsdu, .. } = &packet {
@@ -132,6 +115,7 @@ pub fn open_counting(
             }
         }
     });
+
     let refused = Arc::new(AtomicU64::new(0));
     let sends = requests.clone();
     let counts = refused.clone();
@@ -145,12 +129,7 @@ pub fn open_counting(
                 continue;
             };
             if let (Some(tsi), SocketAddr::V4(from), Packet::Odata { .. }) = (packet.tsi(), from, &packet) {
-                let mut sources = sources.lock().unwrap_or_else(PoisonError::into_inner);
-                if sources.len() == MAX_SOURCE_ADDRESSES && !sources.contains_key(&tsi) {
-                    // The sources that are still active add themselves again with their next packet.
-                    sources.clear();
-                }
-                sources.entry(tsi).or_insert(*from.ip());
+                remember_source(&sources, tsi, *from.ip());
             }
             if requests.send(packet).await.is_err() {
                 return;
@@ -158,4 +137,43 @@ pub fn open_counting(
         }
     });
     Ok((gateway, sends, refused))
+}
+
+/// Opens the socket on which a node receives packets.
+fn listen(role: Role, interface: Ipv4Addr, group: SocketAddrV4) -> io::Result<UdpSocket> {
+    let listener = match role {
+        Role::Source => udp(SocketAddrV4::new(interface, group.port()))?,
+        Role::Receiver => {
+            let socket = udp(group)?;
+            socket.join_multicast_v4(group.ip(), &interface)?;
+            socket
+        }
+    };
+    listener.set_nonblocking(true)?;
+    UdpSocket::from_std(listener.into())
+}
+
+/// Returns the addresses to which `packet` is sent.
+fn destinations(packet: &Packet, group: Ipv4Addr, sources: &Mutex<BTreeMap<Tsi, Ipv4Addr>>) -> Vec<Ipv4Addr> {
+    match packet {
+        Packet::Nak { source, .. } => vec![*source],
+        Packet::Spmr { tsi } => {
+            let sources = sources.lock().unwrap_or_else(PoisonError::into_inner);
+            match sources.get(tsi) {
+                Some(source) => vec![group, *source],
+                None => vec![group],
+            }
+        }
+        _ => vec![group],
+    }
+}
+
+/// Records the address of the source of session `tsi`, unless one is already known.
+fn remember_source(sources: &Mutex<BTreeMap<Tsi, Ipv4Addr>>, tsi: Tsi, address: Ipv4Addr) {
+    let mut sources = sources.lock().unwrap_or_else(PoisonError::into_inner);
+    if sources.len() == MAX_SOURCE_ADDRESSES && !sources.contains_key(&tsi) {
+        // The sources that are still active add themselves again with their next packet.
+        sources.clear();
+    }
+    sources.entry(tsi).or_insert(address);
 }

@@ -51,7 +51,8 @@ impl<S: StateMachine> Client<S> {
         self.number += 1;
         let Some(operation) = self.operation() else {
             ctx.cancel_timer(Timer::Retry);
-            return ctx.output(Output::Finished);
+            ctx.output(Output::Finished);
+            return;
         };
         let mut storage = ctx.storage();
         storage.write(NUMBER, &self.number);

@@ -98,7 +98,8 @@ impl<S: StateMachine> Replica<S> {
         let is_retransmission = previous.is_some();
         if let Some(ping) = previous.and_then(|previous| previous.awaited_ping) {
             // Repeat only the `Ping`, in case it was lost.
-            return ctx.send(to, Message::Ping { client: ClientId(ping) });
+            ctx.send(to, Message::Ping { client: ClientId(ping) });
+            return;
         }
         pacing.transfers.insert(stream, Transfer { view, op, awaited_ping: None });
 

@@ -370,7 +370,8 @@ impl<S: StateMachine> Replica<S> {
     /// transfer would abort one that is in progress to the same replica. Clients do not accept chunks.
     pub(crate) fn transmit(&mut self, to: NodeId, message: Message<S>, ctx: &mut Ctx<'_, S>) {
         if matches!(message, Message::Prepare { .. } | Message::Reply { .. }) {
-            return ctx.send(to, message);
+            ctx.send(to, message);
+            return;
         }
         let is_state = message.is_state();
         let longest = self.settings.longest_message;

@@ -25,11 +25,11 @@ impl<S: StateMachine> Member<S> {
     /// one that cannot have been evicted.
     pub(crate) fn next_own_serial(&mut self, ctx: &mut Ctx<'_, S>) -> Serial {
         let last = self.log.last().index;
-        let is_open =
-            |own: &LeaderSession| own.term == self.term && last - own.latest.number < MOST_SESSIONS as u64;
-        let session = match self.own_session.filter(is_open) {
-            Some(own) => own.latest.session,
-            None => {
+        let session = match self.own_session {
+            Some(own) if own.term == self.term && last - own.latest.number < MOST_SESSIONS as u64 => {
+                own.latest.session
+            }
+            _ => {
                 self.propose(Payload::Open, None, ctx);
                 last + 1
             }

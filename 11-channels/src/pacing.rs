@@ -94,8 +94,13 @@ impl Pacing {
                 peer.heard.insert(*node, ctx.now());
             }
 
-            let ended = link.probe.take_if(|probe| probe.is_answered || now >= probe.deadline);
-            let last_lost = ended.map_or(0, |probe| probe.last_attempt);
+            let mut last_lost = 0;
+            if let Some(probe) = &link.probe
+                && (probe.is_answered || now >= probe.deadline)
+            {
+                last_lost = probe.last_attempt;
+                link.probe = None;
+            }
             for (attempt, flight) in &mut outgoing.flights {
                 if *attempt <= last_lost {
                     // The retransmission is due, as if there had been none so far.

@@ -29,7 +29,7 @@ pub(crate) struct Accounting {
 impl Accounting {
     pub(crate) fn new(roles: &Roles) -> Self {
         let is_retransmitted = roles.contract != Contract::None && roles.way != Way::Broker;
-        let retained = is_retransmitted.then_some(roles.history.into());
+        let retained = if is_retransmitted { Some(roles.history.into()) } else { None };
         Accounting { way: roles.way, retained, ..Accounting::default() }
     }
 

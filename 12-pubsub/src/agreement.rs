@@ -60,16 +60,19 @@ pub fn is_one_ring(roles: &Roles, running: Running<'_, '_>) -> bool {
 /// has a broker.
 fn can_agree(roles: &Roles, running: Running<'_, '_>) -> bool {
     let nodes = roles.directories().count();
-    let spare = match roles.directory {
+    let max_down = match roles.directory {
         Kind::Central | Kind::Coordination => (nodes - 1) / 2,
         Kind::Chord | Kind::Kademlia => usize::from(nodes >= 3),
     };
-    let has_broker = |group| {
-        (0..).zip(roles.brokers()).any(|(index, node)| roles.group(index) == group && running(node).is_some())
-    };
-    roles.directories().filter(|node| running(*node).is_none()).count() <= spare
-        && is_one_ring(roles, running)
-        && (roles.way != Way::Broker || (1..=roles.groups).all(has_broker))
+    let down = roles.directories().filter(|node| running(*node).is_none()).count();
+    if down > max_down || !is_one_ring(roles, running) {
+        return false;
+    }
+    roles.way != Way::Broker || (1..=roles.groups).all(|group| has_running_broker(roles, running, group))
+}
+
+fn has_running_broker(roles: &Roles, running: Running<'_, '_>, group: u32) -> bool {
+    (0..).zip(roles.brokers()).any(|(index, node)| roles.group(index) == group && running(node).is_some())
 }
 
 /// Returns the current disagreements among the running nodes.
@@ -203,16 +206,20 @@ pub fn settle(roles: &Roles, sim: &mut Sim<Node>, end: Time) {
             disputes(roles, &|node| sim.process(node)).iter().all(|dispute| dispute.rule != rule)
         };
         must_converge(sim, rule, within, agree, |sim| {
-            let lines: Vec<String> = disputes(roles, &|node| sim.process(node))
-                .into_iter()
-                .filter(|dispute| dispute.rule == rule)
-                .map(|Dispute { node, state, other, .. }| {
-                    format!("{} {state} {}", sim.name(node), sim.name(other))
-                })
-                .collect();
-            (format!("agreement by {end}"), format!("{}\n{}", lines.join("\n"), sim.stall_report()))
+            (format!("agreement by {end}"), describe_disputes(roles, sim, rule))
         });
     }
+}
+
+/// Returns a line for each current dispute about `rule`, followed by the simulator's stall report.
+fn describe_disputes(roles: &Roles, sim: &Sim<Node>, rule: &str) -> String {
+    let mut lines = Vec::new();
+    for dispute in disputes(roles, &|node| sim.process(node)) {
+        if dispute.rule == rule {
+            lines.push(format!("{} {} {}", sim.name(dispute.node), dispute.state, sim.name(dispute.other)));
+        }
+    }
+    format!("{}\n{}", lines.join("\n"), sim.stall_report())
 }
 
 /// Checks during an experiment, twice per lease period, that no disagreement about directory records, broker

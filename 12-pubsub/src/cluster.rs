@@ -243,20 +243,24 @@ impl Roles {
         let pace = self.pace();
         let layout = self.layout();
         let node = move |me: NodeId, role: Role| Node::new(Directory::new(me, &layout), role, pace);
+
         let group: Vec<NodeId> =
             if self.way == Way::Multicast { self.subscribers().collect() } else { Vec::new() };
         for (index, me) in (0..).zip(self.publishers()) {
-            let samples = self.samples;
-            let every = self.every.into();
-            let topic = self.topic(index);
-            let offer = offer(index);
-            let work =
-                Work { topic, offer, samples, every, begins: self.begins.into(), group: group.clone() };
+            let work = Work {
+                topic: self.topic(index),
+                offer: offer(index),
+                samples: self.samples,
+                every: self.every.into(),
+                begins: self.begins.into(),
+                group: group.clone(),
+            };
             let node = node.clone();
             cluster.node(format!("pub{}", index + 1), move || {
                 node(me, Role::Publisher(Box::new(Publisher::new(work.clone(), pace.lease))))
             });
         }
+
         for (index, me) in (0..).zip(self.brokers()) {
             let group = self.group(index);
             let is_first = index < self.groups;
@@ -266,13 +270,17 @@ impl Roles {
                 node(me, Role::Broker(Box::new(Broker::new(group, is_first, limits, pace))))
             });
         }
+
         for (index, me) in (0..).zip(self.subscribers()) {
             let topic = self.topic(index);
             let request = self.request(index);
             let behind_broker = self.way == Way::Broker;
-            let multicast = (self.way == Way::Multicast).then(|| {
-                Multicast::receiver(self.publishers().chain(self.subscribers()).collect(), pace.look)
-            });
+            let multicast = if self.way == Way::Multicast {
+                let members = self.publishers().chain(self.subscribers()).collect();
+                Some(Multicast::receiver(members, pace.look))
+            } else {
+                None
+            };
             let node = node.clone();
             let make = move || {
                 let mut subscriber = Subscriber::new(topic.clone(), request, behind_broker, pace);
@@ -286,6 +294,7 @@ impl Roles {
                 cluster.node(name, make);
             }
         }
+
         for (index, me) in (0..).zip(self.directories()) {
             let node = node.clone();
             cluster.node(format!("d{}", index + 1), move || node(me, Role::Directory));

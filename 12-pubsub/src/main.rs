@@ -83,10 +83,14 @@ pub(crate) fn main() -> ExitCode {
             print_paths(&out, matrix::write(&out, seeds, &nodes.into_iter().collect())?)
         }
         LabCommand::Hosts { experiment, dht, out } => {
-            let mut roles: Roles =
-                experiment.as_deref().map(experiment::roles).transpose()?.unwrap_or_default();
+            let mut roles: Roles = match experiment.as_deref() {
+                Some(file) => experiment::roles(file)?,
+                None => Roles::default(),
+            };
             let dht = dht.as_deref().map(Dht::read).transpose()?;
-            roles.directories = dht.as_ref().map(Dht::node_count).or(roles.directories);
+            if let Some(dht) = &dht {
+                roles.directories = Some(dht.node_count());
+            }
             if experiment.is_none() && roles.directories > Some(1) {
                 roles.directory = Kind::Chord;
             }

@@ -21,10 +21,11 @@ pub(crate) fn explain(history: &History<Command, Response>) -> Option<String> {
         let Some(observed) = observed_value(read) else { continue };
         let same_key = history.operations().iter().filter(|call| call.op.key() == read.op.key());
         let writes: Vec<&Call> = same_key.filter(|call| written_value(call).is_some()).collect();
-        let explanation =
-            repeated_write(read, observed, &writes).or_else(|| stale_read(read, observed, &writes));
-        if explanation.is_some() {
-            return explanation;
+        if let Some(explanation) = repeated_write(read, observed, &writes) {
+            return Some(explanation);
+        }
+        if let Some(explanation) = stale_read(read, observed, &writes) {
+            return Some(explanation);
         }
     }
     None
@@ -53,8 +54,10 @@ fn stale_read(read: &Call, observed: &str, writes: &[&Call]) -> Option<String> {
             && base.is_none_or(|base| precedes(base, write))
     })?;
 
-    let mut calls = Vec::from_iter(base.copied());
-    calls.extend([missed, read]);
+    let calls = match base {
+        Some(base) => vec![*base, *missed, read],
+        None => vec![*missed, read],
+    };
     Some(format!(
         "the last response lacks the write before it, which had finished when that command started:\n{}",
         list(&calls)

@@ -85,7 +85,11 @@ impl Labels {
     }
 
     fn label_of(&self, value: Option<Digest>) -> &str {
-        value.and_then(|value| self.0.get(&value)).map_or("", |label| label)
+        let Some(value) = value else { return "" };
+        match self.0.get(&value) {
+            Some(label) => label.as_ref(),
+            None => "",
+        }
     }
 }
 

@@ -48,13 +48,14 @@ pub fn depose_leaders<D: Design>(cluster: &mut Harness<'_, D>) {
     let mut faults = VecDeque::new();
     let mut deposed = None;
     for _ in 0..cluster.random.between(4..9) {
-        let successor = |sim: &Sim<Observed<D>>| leader(sim).filter(|(_, epoch)| Some(*epoch) > deposed);
-        cluster.run_until(MAX_WAIT, |sim| successor(sim).is_some());
-        let Some((node, epoch)) = successor(cluster.sim) else {
+        cluster.run_until(MAX_WAIT, |sim| leader_after(sim, deposed).is_some());
+        let Some((node, epoch)) = leader_after(cluster.sim, deposed) else {
             cluster.end_all(faults.pop_front());
             continue;
         };
         deposed = Some(epoch);
+
+        // Wait for nothing (0), an unreplicated value (1, 2), a decision (3, 4), or both (5).
         let moment = cluster.random.below(6);
         if moment >= 3 {
             await_decision(cluster, node);
@@ -62,12 +63,22 @@ pub fn depose_leaders<D: Design>(cluster: &mut Harness<'_, D>) {
         if matches!(moment, 1 | 2 | 5) {
             cluster.run_until(MAX_WAIT, |sim| has_unreplicated_value(sim, node));
         }
+
         faults.push_back(remove(cluster, node));
         if faults.len() > max_faulty {
             cluster.end_all(faults.pop_front());
         }
     }
     cluster.end_all(faults);
+}
+
+/// Returns the leader and its epoch, unless that epoch is `deposed` or an earlier one.
+fn leader_after<D: Design>(sim: &Sim<Observed<D>>, deposed: Option<u64>) -> Option<(NodeId, u64)> {
+    let (node, epoch) = leader(sim)?;
+    match deposed {
+        Some(deposed) if epoch <= deposed => None,
+        _ => Some((node, epoch)),
+    }
 }
 
 /// Makes several servers run for election at once, and delays or repeats the messages of those elections.

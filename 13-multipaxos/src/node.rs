@@ -231,7 +231,8 @@ impl<D: Design> Process for Observed<D> {
                 *submitted = roles.requests;
                 *answered = roles.requests;
                 ctx.note("this client has run before, so it submits no more commands");
-                return ctx.output(Output::Finished);
+                ctx.output(Output::Finished);
+                return;
             }
             ctx.storage().write(CLIENT_STARTED, &());
             ctx.storage().sync();

@@ -91,7 +91,10 @@ impl Store {
 
     /// Returns the result of a `Get` of `key`.
     pub fn read(&self, key: &str) -> Response {
-        self.entries.get(key).cloned().map_or(Response::NotFound, Response::Value)
+        match self.entries.get(key) {
+            Some(value) => Response::Value(value.clone()),
+            None => Response::NotFound,
+        }
     }
 
     /// Returns a digest of the contents.

@@ -77,10 +77,12 @@ fn unflatten(json: &Value) -> Option<Message> {
 
 impl Serialize for Message {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match serializer.is_human_readable().then(|| flatten(self)).flatten() {
-            Some(json) => json.serialize(serializer),
-            None => Message::serialize(self, serializer),
+        if serializer.is_human_readable()
+            && let Some(json) = flatten(self)
+        {
+            return json.serialize(serializer);
         }
+        Message::serialize(self, serializer)
     }
 }
 
@@ -90,6 +92,9 @@ impl<'de> Deserialize<'de> for Message {
             return Message::deserialize(deserializer);
         }
         let json = Value::deserialize(deserializer)?;
-        unflatten(&json).map_or_else(|| Message::deserialize(&json).map_err(D::Error::custom), Ok)
+        match unflatten(&json) {
+            Some(message) => Ok(message),
+            None => Message::deserialize(&json).map_err(D::Error::custom),
+        }
     }
 }

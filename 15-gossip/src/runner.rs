@@ -45,8 +45,10 @@ pub fn has_external_programs() -> Result<bool> {
 }
 
 fn commands_file() -> PathBuf {
-    let default = || Path::new(env!("CARGO_MANIFEST_DIR")).join("external/commands.toml");
-    std::env::var_os(COMMANDS_VARIABLE).map_or_else(default, PathBuf::from)
+    match std::env::var_os(COMMANDS_VARIABLE) {
+        Some(file) => PathBuf::from(file),
+        None => Path::new(env!("CARGO_MANIFEST_DIR")).join("external/commands.toml"),
+    }
 }
 
 /// Returns the words of each workload's command. A word that names a file next to `file` becomes its path.
@@ -55,21 +57,29 @@ fn read_commands(file: &Path) -> Result<BTreeMap<String, Vec<PathBuf>>> {
     let commands: BTreeMap<String, String> = toml::from_str(&text::read(file)?)
         .with_context(|| format!(r#"{shown} must have lines such as broadcast = "python3 broadcast.py""#))?;
     let workloads: Vec<String> = Workload::value_variants().iter().map(name).collect();
-    let resolve =
-        |word: &str| Some(file.with_file_name(word)).filter(|path| path.is_file()).unwrap_or(word.into());
-    let parse = |(workload, command): (String, String)| {
+
+    let mut parsed = BTreeMap::new();
+    for (workload, command) in commands {
         if !workloads.contains(&workload) {
             let hint = nearest::hint(&workload, workloads.iter().map(String::as_str));
             bail!(
                 "{shown}: `{workload}` is not a workload{hint}; the workloads are {}",
                 workloads.join(", ")
             );
-        } else if command.trim().is_empty() {
+        }
+        if command.trim().is_empty() {
             bail!("{shown}: the command for {workload} is empty; remove the line to test the Rust node");
         }
-        Ok((workload, command.split_whitespace().map(resolve).collect()))
-    };
-    commands.into_iter().map(parse).collect()
+        let words = command.split_whitespace().map(|word| resolve_word(file, word)).collect();
+        parsed.insert(workload, words);
+    }
+    Ok(parsed)
+}
+
+/// Returns the path of the file named `word` next to `file`, or `word` itself if there is no such file.
+fn resolve_word(file: &Path, word: &str) -> PathBuf {
+    let path = file.with_file_name(word);
+    if path.is_file() { path } else { PathBuf::from(word) }
 }
 
 /// Returns the name by which flags and files refer to `value`, such as `g-set`.

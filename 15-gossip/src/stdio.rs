@@ -66,7 +66,12 @@ fn serve_in_real_time(node: &mut RustNode, first: &str, lines: &Receiver<io::Res
         if wake.is_some_and(|wake| wake <= now()) {
             wake = step(node, now(), Input::Wake)?;
         }
-        match lines.recv_timeout(wake.map_or(Duration::MAX, |wake| wake - now())) {
+
+        let timeout = match wake {
+            Some(wake) => wake - now(),
+            None => Duration::MAX,
+        };
+        match lines.recv_timeout(timeout) {
             Ok(line) => wake = step(node, now(), Input::Deliver(&line?))?,
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => return Ok(()),

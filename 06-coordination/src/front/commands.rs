@@ -122,30 +122,11 @@ impl Barrier {
     /// # Errors
     /// Fails if the name is invalid, the server is unreachable, or a request fails.
     pub fn run(&self) -> anyhow::Result<bool> {
-        let names = match &self.name {
-            Some(name) => {
-                let is_one_component =
-                    !name.contains('/') && crate::path::check(&format!("/a/{name}")).is_ok();
-                anyhow::ensure!(
-                    is_one_component && name != "ready",
-                    "a client's name must be a valid znode name other than `ready`, got `{name}`"
-                );
-                vec![name.clone()]
-            }
-            None => (1..=self.clients).map(|number| format!("client{number}")).collect(),
-        };
+        let names = self.client_names()?;
         // Connect all clients first. If the server refused one later, the others would wait for it forever.
-        let mut remotes = Vec::new();
-        for name in &names {
-            remotes.push(self.server.connect(name).map_err(|error| match remotes.len() {
-                0 => error,
-                accepted => anyhow::anyhow!(
-                    "the server accepted only {accepted} of {} connections; next: use fewer clients, or raise the server's --max-connections",
-                    names.len()
-                ),
-            })?);
-        }
+        let mut remotes = self.connect_all(&names)?;
         let root = current_round(&mut remotes[0], self.clients)?;
+
         let count = names.len();
         let (finished, results) = std::sync::mpsc::channel();
         for (name, mut remote) in names.into_iter().zip(remotes) {
@@ -160,11 +141,42 @@ impl Barrier {
             })?;
         }
         drop(finished);
+
         // Return at the first failure, because the remaining clients may be waiting for the one that failed.
         for _ in 0..count {
             results.recv().map_err(|_| anyhow::anyhow!("a client has panicked"))??;
         }
         Ok(true)
+    }
+
+    /// Returns the names of the clients that run in this process.
+    fn client_names(&self) -> anyhow::Result<Vec<String>> {
+        let Some(name) = &self.name else {
+            return Ok((1..=self.clients).map(|number| format!("client{number}")).collect());
+        };
+        let is_one_component = !name.contains('/') && crate::path::check(&format!("/a/{name}")).is_ok();
+        anyhow::ensure!(
+            is_one_component && name != "ready",
+            "a client's name must be a valid znode name other than `ready`, got `{name}`"
+        );
+        Ok(vec![name.clone()])
+    }
+
+    /// Opens one connection for each of `names`.
+    fn connect_all(&self, names: &[String]) -> anyhow::Result<Vec<Remote>> {
+        let mut remotes = Vec::new();
+        for name in names {
+            match self.server.connect(name) {
+                Ok(remote) => remotes.push(remote),
+                Err(error) if remotes.is_empty() => return Err(error),
+                Err(_) => anyhow::bail!(
+                    "the server accepted only {} of {} connections; next: use fewer clients, or raise the server's --max-connections",
+                    remotes.len(),
+                    names.len()
+                ),
+            }
+        }
+        Ok(remotes)
     }
 }
 

@@ -88,6 +88,7 @@ impl Serve {
         // run that records a trace must use the same secret.
         let settings = self.service.settings(if self.traces.is_some() { 0 } else { fresh_seed() });
         let server = Server::new(settings);
+
         let signals = Signals::listen()?;
         let bind_address = SocketAddr::new(self.address, self.port);
         let listener = TcpListener::bind(bind_address).await.map_err(|error| {
@@ -103,6 +104,7 @@ impl Serve {
             data: self.data.clone(),
             traces: self.traces,
         };
+
         let storage_note = match &self.data {
             Some(directory) => format!("data is stored in {}", directory.display()),
             None => "data is kept in memory only (use --data DIR to persist it)".to_string(),
@@ -115,6 +117,7 @@ impl Serve {
             message => Some(message),
         };
         let (gateway, requests) = gateway::open(listener, CLIENTS, self.service.max_connections, unwrap);
+
         if let Some(directory) = self.data.clone() {
             let reserve = self.reserve << 20;
             let full = is_full(&directory, reserve);
@@ -122,10 +125,12 @@ impl Serve {
             let _ = requests.try_send(Message::Disk { full });
             tokio::spawn(watch_disk(directory, reserve, full, requests.clone()));
         }
+
         // Send the server a health check. It replies only after it has recovered its data, and the reply
         // triggers the "serving ZooKeeper clients" message.
         let _ =
             requests.try_send(Message::Inspect { connection: PROBE_CONNECTION, word: "ruok".to_string() });
+
         if standalone.traces.is_some() {
             // A trace is replayed on `Node`, so it must be recorded from one.
             run_server(Node::Server(Box::new(server)), standalone, gateway, signals).await

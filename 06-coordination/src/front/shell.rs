@@ -92,14 +92,18 @@ enum Line {
 pub fn run(remote: &mut Remote, prompt: &str) -> anyhow::Result<bool> {
     let mut editor = rustyline::DefaultEditor::new()?;
     // A script may have a byte-order mark or be UTF-16, which the line editor cannot read.
-    let mut script = (!std::io::stdin().is_terminal()).then(simnet::text::stdin_lines);
+    let mut script = if std::io::stdin().is_terminal() { None } else { Some(simnet::text::stdin_lines()) };
     let mut all_ok = true;
     loop {
         for event in remote.news() {
             print_line(format!("{} {:?}", event.path, event.became));
         }
+
         let read = match &mut script {
-            Some(lines) => lines.next().map_or(Err(ReadlineError::Eof), |line| Ok(line?)),
+            Some(lines) => match lines.next() {
+                Some(line) => line.map_err(ReadlineError::from),
+                None => Err(ReadlineError::Eof),
+            },
             None => editor.readline(prompt),
         };
         let line = match read {
@@ -112,6 +116,7 @@ pub fn run(remote: &mut Remote, prompt: &str) -> anyhow::Result<bool> {
             continue;
         }
         editor.add_history_entry(&line)?;
+
         let Some(arguments) = shlex::split(&line) else {
             print_line(format!("unterminated quote in: {line}"));
             all_ok = false;
@@ -132,6 +137,7 @@ pub fn run(remote: &mut Remote, prompt: &str) -> anyhow::Result<bool> {
                 continue;
             }
         };
+
         match done {
             Ok(lines) if lines.is_empty() => {}
             Ok(lines) => print_line(lines.join("\n").trim_end()),
@@ -157,9 +163,10 @@ fn execute(zk: &mut dyn Zk, line: Line) -> Step<Vec<String>> {
     let mut lines = Vec::new();
     match line {
         Line::Ls { stat, recursive, path } => {
-            lines = match recursive {
-                true => subtree(zk, &path)?,
-                false => vec![format!("[{}]", zk.children(&path)?.join(", "))],
+            lines = if recursive {
+                subtree(zk, &path)?
+            } else {
+                vec![format!("[{}]", zk.children(&path)?.join(", "))]
             };
             if stat {
                 lines.push(format_stat(zk.exists(&path)?.ok_or(Error::NoNode)?));
@@ -205,9 +212,7 @@ fn execute(zk: &mut dyn Zk, line: Line) -> Step<Vec<String>> {
         Line::Acl { path } => {
             if let Response::Acl { acl, .. } = zk.ask(Request::GetAcl { path })? {
                 for Acl { perms, identity } in acl {
-                    let flags = "rwcda".char_indices().filter(|(bit, _)| perms >> bit & 1 == 1);
-                    let flags: String = flags.map(|(_, flag)| flag).collect();
-                    lines.push(format!("{}:{} {flags}", identity.scheme, identity.id));
+                    lines.push(format!("{}:{} {}", identity.scheme, identity.id, format_permissions(perms)));
                 }
             }
         }
@@ -217,13 +222,25 @@ fn execute(zk: &mut dyn Zk, line: Line) -> Step<Vec<String>> {
         Line::Whoami => {
             lines.push(format!("session 0x{:x}", zk.session()));
             if let Response::Identities(identities) = zk.ask(Request::WhoAmI)? {
-                lines
-                    .extend(identities.iter().map(|identity| format!("{}:{}", identity.scheme, identity.id)));
+                for identity in identities {
+                    lines.push(format!("{}:{}", identity.scheme, identity.id));
+                }
             }
         }
         Line::Quit => {}
     }
     Ok(lines)
+}
+
+/// Returns a letter for each permission bit that is set: read, write, create, delete and admin.
+fn format_permissions(perms: u32) -> String {
+    let mut letters = String::new();
+    for (bit, letter) in "rwcda".char_indices() {
+        if perms & (1 << bit) != 0 {
+            letters.push(letter);
+        }
+    }
+    letters
 }
 
 /// Returns `path` and the paths of all its descendants, in breadth-first order.

@@ -102,11 +102,13 @@ pub fn write_handshake(handshake: &Handshake, to: &mut Vec<u8>) {
 
 /// Encodes the reply to a handshake as a frame. `None` means that the session has expired.
 pub fn write_granted(granted: Option<&Granted>, knows_read_only: bool, to: &mut Vec<u8>) {
+    let refusal = Granted { session: 0, password: [0; 16], timeout_ms: 0 };
+    let granted = granted.unwrap_or(&refusal);
     frame(to, |to| {
         to.int(0);
-        to.int(granted.map_or(0, |granted| granted.timeout_ms as i32));
-        to.long(granted.map_or(0, |granted| granted.session as i64));
-        to.buffer(Some(&granted.map_or([0; 16], |granted| granted.password)));
+        to.int(granted.timeout_ms as i32);
+        to.long(granted.session as i64);
+        to.buffer(Some(&granted.password));
         if knows_read_only {
             to.bool(false);
         }
@@ -124,7 +126,10 @@ pub fn read_granted(body: &[u8]) -> Result<Option<Granted>, Error> {
     let session = from.long()? as u64;
     let password = from.buffer()?.unwrap_or_default();
     let password = password.try_into().map_err(|_| Error::Marshalling)?;
-    Ok((session != 0).then_some(Granted { session, password, timeout_ms: timeout_ms as u32 }))
+    if session == 0 {
+        return Ok(None);
+    }
+    Ok(Some(Granted { session, password, timeout_ms: timeout_ms as u32 }))
 }
 
 // ---------------------------------------------------------------------------------------------------------------
@@ -154,19 +159,7 @@ fn request(code: i32, from: &mut Reader<'_>) -> Result<Request, Error> {
         code::GET_ACL => Request::GetAcl { path: from.text()? },
         code::SYNC => Request::Sync { path: from.text()? },
         code::PING => Request::Ping,
-        code::MULTI => {
-            // Inside a multi, ZooKeeper replies to `create2` without a `Stat`, as if it were `create`.
-            let normalize = |code| if code == code::CREATE_2 { code::CREATE } else { code };
-            // If an operation has bad arguments, an error in an earlier operation must still be reported
-            // first. So replace it with a placeholder that fails with `BadArguments` when it is executed.
-            let refused = Operation::Delete { path: String::new(), version: -1 };
-            let operations = batch(from, |code, from| match operation(normalize(code), from) {
-                Err(Error::BadArguments) => Ok(refused.clone()),
-                Err(Error::Unimplemented) | Ok(Operation::SetAcl { .. }) => Err(Error::Marshalling),
-                operation => operation,
-            })?;
-            Request::Write(Change::Multi(operations))
-        }
+        code::MULTI => Request::Write(Change::Multi(batch(from, operation_in_multi)?)),
         code::MULTI_READ => Request::MultiRead(batch(from, |code, from| match code {
             code::GET_DATA | code::GET_CHILDREN => request(code, from),
             _ => Err(Error::Marshalling),
@@ -222,6 +215,19 @@ fn request(code: i32, from: &mut Reader<'_>) -> Result<Request, Error> {
         code::RECONFIG => return Err(Error::ReconfigDisabled),
         _ => Request::Write(Change::One(operation(code, from)?)),
     })
+}
+
+/// Reads one operation of a multi.
+fn operation_in_multi(code: i32, from: &mut Reader<'_>) -> Result<Operation, Error> {
+    // Inside a multi, ZooKeeper replies to `create2` without a `Stat`, as if it were `create`.
+    let code = if code == code::CREATE_2 { code::CREATE } else { code };
+    match operation(code, from) {
+        // If an operation has bad arguments, an error in an earlier operation must still be reported first.
+        // So replace it with a placeholder that fails with `BadArguments` when it is executed.
+        Err(Error::BadArguments) => Ok(Operation::Delete { path: String::new(), version: -1 }),
+        Err(Error::Unimplemented) | Ok(Operation::SetAcl { .. }) => Err(Error::Marshalling),
+        result => result,
+    }
 }
 
 fn operation(code: i32, from: &mut Reader<'_>) -> Result<Operation, Error> {

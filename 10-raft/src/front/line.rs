@@ -171,17 +171,22 @@ fn split(line: &str) -> Result<Vec<String>, String> {
                 quote = Some(ch);
             }
             ('#', None) if word.is_none() => break,
-            (ch, None) if ch.is_whitespace() => words.extend(word.take()),
+            (ch, None) if ch.is_whitespace() => {
+                if let Some(word) = word.take() {
+                    words.push(word);
+                }
+            }
             (ch, None) => word.get_or_insert_default().push(ch),
         }
     }
-    match quote {
-        Some(quote) => Err(format!("the quote {quote} is not closed")),
-        None => {
-            words.extend(word);
-            Ok(words)
-        }
+
+    if let Some(quote) = quote {
+        return Err(format!("the quote {quote} is not closed"));
     }
+    if let Some(word) = word {
+        words.push(word);
+    }
+    Ok(words)
 }
 
 /// Parses a lease duration such as `10s` into milliseconds. The limit is 15 minutes, so that a crashed holder
@@ -195,15 +200,22 @@ fn parse_lease_ms(text: &str) -> Result<u64, String> {
         "m" => 60_000,
         _ => return Err(syntax_error()),
     };
-    let length = digits.parse::<u64>().ok().and_then(|number| number.checked_mul(unit));
-    length.filter(|length| (1..=900_000).contains(length)).ok_or_else(syntax_error)
+    let number: u64 = digits.parse().map_err(|_| syntax_error())?;
+    match number.checked_mul(unit) {
+        Some(lease_ms @ 1..=900_000) => Ok(lease_ms),
+        _ => Err(syntax_error()),
+    }
 }
 
 /// Parses a member's name, such as `m4`.
 fn member(name: &str) -> Result<NodeId, String> {
-    let number = name.strip_prefix('m').and_then(|number| number.parse::<u32>().ok());
-    let number = number.filter(|number| *number > 0);
-    number.map(|number| NodeId(number - 1)).ok_or_else(|| format!("a member must be m1, m2, …, got `{name}`"))
+    if let Some(digits) = name.strip_prefix('m')
+        && let Ok(number) = digits.parse::<u32>()
+        && number > 0
+    {
+        return Ok(NodeId(number - 1));
+    }
+    Err(format!("a member must be m1, m2, …, got `{name}`"))
 }
 
 /// Formats a response for the user. The text is returned as `Err` if the command did not succeed.
@@ -218,11 +230,13 @@ pub fn show(response: &Response, keys_only: bool) -> Result<String, String> {
         Response::Leased { holder, for_ms } => {
             Err(format!("not written: {holder} holds a lease on the key for another {for_ms} ms"))
         }
+        Response::Items(items) if keys_only => {
+            let keys: Vec<&str> = items.iter().map(|(key, _)| key.as_str()).collect();
+            Ok(keys.join("\n"))
+        }
         Response::Items(items) => {
-            let line = |(key, value): &(String, String)| {
-                if keys_only { key.clone() } else { format!("{key} = {value}") }
-            };
-            Ok(items.iter().map(line).collect::<Vec<_>>().join("\n"))
+            let lines: Vec<String> = items.iter().map(|(key, value)| format!("{key} = {value}")).collect();
+            Ok(lines.join("\n"))
         }
         Response::Tables(names) => Ok(names.join("\n")),
         Response::NoTable => Err("there is no such table; next: create it with newtable".to_string()),

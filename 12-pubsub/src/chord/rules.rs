@@ -263,7 +263,9 @@ pub fn is_whole<'a>(members: impl Iterator<Item = &'a Node>) -> bool {
 /// Returns the correct predecessor and successor list of `ring[index]`. `ring` is sorted by ID.
 fn ideal_pointers(ring: &[&Node], index: usize) -> (Contact, impl Iterator<Item = Contact>) {
     let ahead = move |steps: usize| ring[(index + steps) % ring.len()].me;
-    (ahead(ring.len() - 1), (1..=ring[index].settings.successors.min(ring.len())).map(ahead))
+    let predecessor = ahead(ring.len() - 1);
+    let successor_count = ring[index].settings.successors.min(ring.len());
+    (predecessor, (1..=successor_count).map(ahead))
 }
 
 fn has_ideal_pointers(ring: &[&Node], index: usize) -> bool {

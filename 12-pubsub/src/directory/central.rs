@@ -111,7 +111,10 @@ impl Process for Central {
     fn receive(&mut self, from: NodeId, message: Message, ctx: &mut Context<'_, Self>) {
         let now = ctx.steady();
         let answer = match message {
-            Message::Answer(answer) => return ctx.output(answer),
+            Message::Answer(answer) => {
+                ctx.output(answer);
+                return;
+            }
             Message::Put(record) => self.put(record, now),
             Message::Find(topic) => self.find(topic, now),
             Message::Lead { group, holding } => {

@@ -277,9 +277,10 @@ impl Directory {
             Kind::Kademlia => Part::Slots(Box::new(Slots::new(me, layout))),
             Kind::Coordination => Part::Coordination,
         };
-        let service = layout.servers().contains(&me).then(|| Service::new(me, layout));
+        let is_server = layout.servers().contains(&me);
+        let service = if is_server { Some(Service::new(me, layout)) } else { None };
         let is_client = !layout.servers().is_empty() && !layout.members.contains(&me);
-        let sessions = is_client.then(|| Box::new(Sessions::new(layout.clone())));
+        let sessions = if is_client { Some(Box::new(Sessions::new(layout.clone()))) } else { None };
         let central = Central::new(layout.members[0], layout.pace.election);
         Directory { part, service, sessions, central, found: BTreeMap::new() }
     }

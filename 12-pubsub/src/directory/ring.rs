@@ -49,13 +49,17 @@ impl Ring {
             patience: layout.request_timeout(),
         };
         let contact = |node: &NodeId| {
-            let id = layout.name(*node).map_or_else(Id::default, |name| id(&name, *node));
+            let id = match layout.name(*node) {
+                Some(name) => id(&name, *node),
+                None => Id::default(),
+            };
             Contact { id, node: *node, life: 0 }
         };
         let founders = layout.members.iter().take(FOUNDERS).map(contact).collect();
-        let node = match layout.members.contains(&me) {
-            true => chord::Node::new(contact(&me), founders, settings),
-            false => chord::Node::client(contact(&me), founders, settings),
+        let node = if layout.members.contains(&me) {
+            chord::Node::new(contact(&me), founders, settings)
+        } else {
+            chord::Node::client(contact(&me), founders, settings)
         };
         Ring { node, topics: BTreeMap::new(), outputs: Vec::new(), now: Time::ZERO }
     }

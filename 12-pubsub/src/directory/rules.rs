@@ -57,11 +57,11 @@ impl RingRules {
                 self.crash_budget = None;
             }
         }
-        self.neighbours(node, nodes, coverage)?;
+        self.check_ring(node, nodes, coverage)?;
 
         if let Some(part) = part {
             for output in &part.outputs {
-                self.search(node, output, nodes, coverage)?;
+                self.check_search(node, output, nodes, coverage)?;
             }
         }
         Ok(())
@@ -73,19 +73,23 @@ impl RingRules {
 
     /// Checks invariant 1 (the members form one ring) if the predecessor or successors of `node` have
     /// changed.
-    fn neighbours(
+    fn check_ring(
         &mut self,
         node: NodeId,
         nodes: &dyn Nodes<Node>,
         coverage: &mut Coverage,
     ) -> Result<(), Violation> {
-        let member = ring(nodes, node).map(|part| &part.node).filter(|node| node.is_member());
-        let now = member.map(|member| (member.predecessor(), member.successors().to_vec()));
-        if self.seen.get(&node) == now.as_ref() {
+        let pointers = match ring(nodes, node) {
+            Some(part) if part.node.is_member() => {
+                Some((part.node.predecessor(), part.node.successors().to_vec()))
+            }
+            _ => None,
+        };
+        if self.seen.get(&node) == pointers.as_ref() {
             return Ok(());
         }
-        if let Some(now) = now {
-            self.seen.insert(node, now);
+        if let Some(pointers) = pointers {
+            self.seen.insert(node, pointers);
         } else {
             self.seen.remove(&node);
             self.crash_budget = self.crash_budget.and_then(|crash_budget| crash_budget.checked_sub(1));
@@ -105,7 +109,7 @@ impl RingRules {
     }
 
     /// Checks invariant 2 (a stored record is found) when a `Get` of `node` starts or completes.
-    fn search(
+    fn check_search(
         &mut self,
         node: NodeId,
         output: &Output,

@@ -176,7 +176,9 @@ impl Sessions {
             (Job::Lead(_), Output::Expired) => self.token = None,
             // Drop the session, so that the next request for the lock opens a new one. In the old session,
             // the broker might wait behind the lock znode of its own failed attempt.
-            (Job::Lead(_), Output::Failed(_)) => drop(self.sessions.remove(&Purpose::Lock)),
+            (Job::Lead(_), Output::Failed(_)) => {
+                self.sessions.remove(&Purpose::Lock);
+            }
             (Job::Lead(_), _) => {}
             (Job::Find(topic), Output::Sees(text)) => {
                 ctx.output(Answer::Found(topic, text.lines().filter_map(Record::read).collect()));

@@ -133,33 +133,43 @@ impl Slots {
     /// Handles a completed request: a read that returned `stored`, or a write that reached `copies` replicas.
     fn done(&mut self, rpc: Id, stored: Option<Record>, copies: u32, ctx: &mut Ctx<'_>) {
         match self.waiting.remove(&rpc) {
-            Some(Purpose::Claim(record, taken)) => {
-                if stored.is_none_or(|stored| stored.node == record.node) {
-                    let key = key(&record.topic, self.slot);
-                    let value = Value::Text(record.text());
-                    return self.request(key, Some(value), Purpose::Write(record.topic), ctx);
-                }
-                self.slot = (self.slot + 1) % self.slots;
-                if taken + 1 < self.slots {
-                    self.request(key(&record.topic, self.slot), None, Purpose::Claim(record, taken + 1), ctx);
-                }
-            }
+            Some(Purpose::Claim(record, taken)) => self.continue_claim(record, taken, stored, ctx),
             Some(Purpose::Write(topic)) if copies > 0 => ctx.output(Answer::Stored(topic)),
-            Some(Purpose::Read(topic)) => {
-                let Some((unread, mut records)) = self.searches.remove(&topic) else { return };
-                // A node that has changed its slot may have left an older record in another one.
-                let is_later =
-                    |new: &Record| records.get(&new.node).is_none_or(|old| old.session < new.session);
-                if let Some(record) = stored.filter(is_later) {
-                    records.insert(record.node, record);
-                }
-                if unread > 1 {
-                    self.searches.insert(topic, (unread - 1, records));
-                } else {
-                    ctx.output(Answer::Found(topic, records.into_values().collect()));
-                }
-            }
+            Some(Purpose::Read(topic)) => self.continue_search(topic, stored, ctx),
             Some(Purpose::Write(_)) | None => {}
+        }
+    }
+
+    /// Writes `record` to the current slot, or probes the next slot if `stored` is another node's record.
+    /// `taken` counts the occupied slots before the current one.
+    fn continue_claim(&mut self, record: Record, taken: u32, stored: Option<Record>, ctx: &mut Ctx<'_>) {
+        if stored.is_none_or(|stored| stored.node == record.node) {
+            let key = key(&record.topic, self.slot);
+            let value = Value::Text(record.text());
+            self.request(key, Some(value), Purpose::Write(record.topic), ctx);
+            return;
+        }
+
+        self.slot = (self.slot + 1) % self.slots;
+        if taken + 1 < self.slots {
+            self.request(key(&record.topic, self.slot), None, Purpose::Claim(record, taken + 1), ctx);
+        }
+    }
+
+    /// Adds the contents of one slot to the search for `topic`, and reports the result after the last slot.
+    fn continue_search(&mut self, topic: Name, stored: Option<Record>, ctx: &mut Ctx<'_>) {
+        let Some((unread, mut records)) = self.searches.remove(&topic) else { return };
+        // A node that has changed its slot may have left an older record in another one.
+        if let Some(record) = stored
+            && records.get(&record.node).is_none_or(|old| old.session < record.session)
+        {
+            records.insert(record.node, record);
+        }
+
+        if unread > 1 {
+            self.searches.insert(topic, (unread - 1, records));
+        } else {
+            ctx.output(Answer::Found(topic, records.into_values().collect()));
         }
     }
 }

@@ -46,13 +46,16 @@ impl Dht {
     /// Fails if the file is malformed, or if two nodes have the same name, hash or address.
     pub fn read(path: &Path) -> anyhow::Result<Self> {
         let text = simnet::text::read(path)?;
-        let parse = || {
-            let dht: Dht = serde_json::from_str(&text).context(
-                r#"the file must have the form {"dht":[{"id":…,"hash":…,"IP":…,"port":…,"host":…},…]}"#,
-            )?;
-            dht.check().map(|()| dht)
-        };
-        parse().with_context(|| path.display().to_string())
+        Dht::parse(&text).with_context(|| path.display().to_string())
+    }
+
+    /// Parses and checks the text of a file.
+    fn parse(text: &str) -> anyhow::Result<Self> {
+        let dht: Dht = serde_json::from_str(text).context(
+            r#"the file must have the form {"dht":[{"id":…,"hash":…,"IP":…,"port":…,"host":…},…]}"#,
+        )?;
+        dht.check()?;
+        Ok(dht)
     }
 
     fn check(&self) -> anyhow::Result<()> {
@@ -92,53 +95,78 @@ impl Dht {
     pub fn describe(&self, topics: &[String]) -> anyhow::Result<Vec<String>> {
         let mut ring: Vec<&Member> = self.nodes.iter().collect();
         ring.sort_by_key(|node| node.hash);
-        let contact =
-            |(node, member): (u32, &&Member)| Contact { id: member.hash.into(), node: NodeId(node), life: 0 };
-        let contacts: Vec<Contact> = (0..).zip(&ring).map(contact).collect();
-        let settings = Settings::default();
-        let mut cluster = Cluster::new();
-        for (index, &me) in contacts.iter().enumerate() {
-            let after = |step: usize| contacts[(index + step) % contacts.len()];
-            let successors = (1..=settings.successors.min(contacts.len())).map(after).collect();
-            let node = chord::Node::settled(me, after(contacts.len() - 1), successors, settings);
-            cluster.node(format!("n{index}"), move || node.clone());
-        }
-        let program = cluster.outsider("program");
-        let mut sim = Sim::new(1, &cluster);
-        // A node refreshes at least one finger per period.
-        sim.run_for(settings.period * (Id::BITS + 1));
-        for topic in topics {
-            let name = topic.clone();
-            let value = String::new();
-            let lives = Duration::from_secs(3_600);
-            let item = Item { key: Id::of(topic), name, version: 1, value, lives };
-            sim.inject(program, NodeId(0), Message::Put(item));
-        }
-        sim.run_for(settings.period * 5);
+        let sim = simulate(&ring, topics);
         if let Some(violation) = sim.violation() {
             bail!("{violation}");
         }
+        let running: Vec<&chord::Node> = sim.nodes().filter_map(|node| sim.process(node)).collect();
+
+        let mut lines = Vec::new();
         let width = ring.iter().map(|node| node.name.chars().count()).max().unwrap_or(0);
-        // Lists nodes in the order in which they follow `start` on the ring.
-        let list = |mut nodes: Vec<Contact>, start: Id| {
-            nodes.sort_by_key(|contact| (contact.id < start, contact.id));
-            nodes.iter().map(|contact| &*ring[contact.node.index()].name).collect::<Vec<_>>().join(" ")
-        };
-        let running = || sim.nodes().filter_map(|node| sim.process(node));
-        let nodes = running().zip(&ring).map(|(node, member)| {
+        for (node, member) in running.iter().zip(&ring) {
             let mut fingers = node.fingers();
             fingers.insert(node.successor());
-            let fingers = list(fingers.into_iter().collect(), node.id().plus(1));
-            format!("{:width$}  {}  {:21}  fingers: {fingers}", member.name, node.id(), member.address())
-        });
-        let topics = topics.iter().map(|topic| {
+            let fingers = names_in_ring_order(&ring, fingers.into_iter().collect(), node.id().plus(1));
+            lines.push(format!(
+                "{:width$}  {}  {:21}  fingers: {fingers}",
+                member.name,
+                node.id(),
+                member.address()
+            ));
+        }
+
+        for topic in topics {
             let key = Id::of(topic);
-            let replicas = running().filter(|node| !node.records().of(key, sim.now()).is_empty());
-            format!(
-                "`{topic}` has the key {key}, and is stored on: {}",
-                list(replicas.map(chord::Node::contact).collect(), key)
-            )
-        });
-        Ok(nodes.chain(topics).collect())
+            let replicas = running
+                .iter()
+                .filter(|node| !node.records().of(key, sim.now()).is_empty())
+                .map(|node| node.contact())
+                .collect();
+            let replicas = names_in_ring_order(&ring, replicas, key);
+            lines.push(format!("`{topic}` has the key {key}, and is stored on: {replicas}"));
+        }
+        Ok(lines)
     }
+}
+
+/// Simulates `ring`, which is sorted by hash, until its nodes have their fingers and store a record of each
+/// topic.
+fn simulate(ring: &[&Member], topics: &[String]) -> Sim<chord::Node> {
+    let mut contacts = Vec::new();
+    for (node, member) in (0..).zip(ring) {
+        contacts.push(Contact { id: member.hash.into(), node: NodeId(node), life: 0 });
+    }
+
+    let settings = Settings::default();
+    let mut cluster = Cluster::new();
+    for (index, &me) in contacts.iter().enumerate() {
+        let after = |step: usize| contacts[(index + step) % contacts.len()];
+        let successors = (1..=settings.successors.min(contacts.len())).map(after).collect();
+        let node = chord::Node::settled(me, after(contacts.len() - 1), successors, settings);
+        cluster.node(format!("n{index}"), move || node.clone());
+    }
+    let program = cluster.outsider("program");
+
+    let mut sim = Sim::new(1, &cluster);
+    // A node refreshes at least one finger per period.
+    sim.run_for(settings.period * (Id::BITS + 1));
+    for topic in topics {
+        let item = Item {
+            key: Id::of(topic),
+            name: topic.clone(),
+            version: 1,
+            value: String::new(),
+            lives: Duration::from_secs(3_600),
+        };
+        sim.inject(program, NodeId(0), Message::Put(item));
+    }
+    sim.run_for(settings.period * 5);
+    sim
+}
+
+/// Lists the names of `nodes` in the order in which they follow `start` on the ring.
+fn names_in_ring_order(ring: &[&Member], mut nodes: Vec<Contact>, start: Id) -> String {
+    nodes.sort_by_key(|contact| (contact.id < start, contact.id));
+    let names: Vec<&str> = nodes.iter().map(|contact| ring[contact.node.index()].name.as_str()).collect();
+    names.join(" ")
 }

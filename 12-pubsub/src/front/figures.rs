@@ -41,12 +41,22 @@ fn line(name: String, points: Vec<Point>) -> Line {
 
 /// Builds a chart whose y-axis starts at 0. The x-axis is logarithmic if its values span a wide range.
 fn chart(title: &str, across: &str, up: &str, lines: Vec<Line>, notes: Vec<String>) -> Chart {
-    let points = || lines.iter().flat_map(|line| line.strokes.iter().flatten());
-    let tops = lines.iter().flat_map(|line| &line.bars).map(|bar| bar.2);
-    let max = points().map(|point| point.1).chain(tops).fold(0.0, f64::max);
-    let across = match points().next() {
-        Some(_) => Axis::of_values(points().map(|point| point.0).collect(), across.to_string()),
-        None => Axis::linear(0.0, 1.0, across.to_string()),
+    let mut x_values = Vec::new();
+    let mut max = 0.0_f64;
+    for line in &lines {
+        for &(x, y) in line.strokes.iter().flatten() {
+            x_values.push(x);
+            max = max.max(y);
+        }
+        for &(_, _, top) in &line.bars {
+            max = max.max(top);
+        }
+    }
+
+    let across = if x_values.is_empty() {
+        Axis::linear(0.0, 1.0, across.to_string())
+    } else {
+        Axis::of_values(x_values, across.to_string())
     };
     Chart {
         title: title.to_string(),
@@ -64,10 +74,8 @@ fn counts(name: &str, [heard, missed, twice, shadowed]: [u64; 4]) -> String {
 }
 
 fn counts_of_rows(name: &str, rows: &[Row], values: &[(&str, &str)]) -> String {
-    counts(
-        name,
-        ["heard", "missed", "twice", "shadowed"].map(|measure| of(rows, values, measure).iter().sum()),
-    )
+    let totals = ["heard", "missed", "twice", "shadowed"].map(|measure| total(rows, values, measure));
+    counts(name, totals)
 }
 
 fn counts_of_run(name: &str, run: &Sim<Node>) -> String {
@@ -76,16 +84,21 @@ fn counts_of_run(name: &str, run: &Sim<Node>) -> String {
 }
 
 /// Returns a metric of all runs that match `values`, in ascending order.
-fn of(rows: &[Row], values: &[(&str, &str)], measure: &str) -> Vec<u64> {
+fn sorted_metric(rows: &[Row], values: &[(&str, &str)], measure: &str) -> Vec<u64> {
     let mut numbers: Vec<u64> =
         rows.iter().filter(|row| row.has(values)).map(|row| row.number(measure)).collect();
     numbers.sort_unstable();
     numbers
 }
 
+/// Returns the sum of a metric over all runs that match `values`.
+fn total(rows: &[Row], values: &[(&str, &str)], measure: &str) -> u64 {
+    sorted_metric(rows, values, measure).iter().sum()
+}
+
 /// Returns the minimum, median and maximum of a time metric, in milliseconds.
 fn spread(rows: &[Row], values: &[(&str, &str)], measure: &str) -> Result<[f64; 3]> {
-    let us = of(rows, values, &format!("{measure} [us]"));
+    let us = sorted_metric(rows, values, &format!("{measure} [us]"));
     let Some(last) = us.len().checked_sub(1) else {
         bail!("a figure needs runs with {values:?}; next: add these values to the experiment's sweep")
     };
@@ -134,12 +147,16 @@ fn latency(load: &File<Roles>) -> Result<Chart> {
         let roles = Roles { way, contract: Contract::History, ..load.roles };
         let run = run(File { roles, ..load.clone() })?;
         notes.push(counts_of_run(name, &run));
-        let all = Measures::of(run.outputs()).latencies_us;
-        let points = (1..=200).filter_map(|half| {
-            let index = (all.len() * half).div_ceil(200).checked_sub(1)?;
-            Some((ms(all[index]), half as f64 / 2.0))
-        });
-        lines.push(line(name.to_string(), points.collect()));
+
+        let latencies_us = Measures::of(run.outputs()).latencies_us;
+        let mut points = Vec::new();
+        for half_percents in 1..=200_usize {
+            let rank = (latencies_us.len() * half_percents).div_ceil(200);
+            if rank > 0 {
+                points.push((ms(latencies_us[rank - 1]), half_percents as f64 / 2.0));
+            }
+        }
+        lines.push(line(name.to_string(), points));
     }
     Ok(chart("Latency of samples", "ms from publication to delivery", "% of delivered samples", lines, notes))
 }
@@ -153,12 +170,13 @@ fn subscribers(rows: &[Row]) -> Result<Chart> {
     for (way, _) in WAYS {
         notes.push(counts_of_rows(way, rows, &[("roles.way", way)]));
         for measure in ["p50", "p99"] {
-            let point = |size: u32| {
+            let mut points = Vec::new();
+            for size in SIZES {
                 let values = [("roles.way", way), ("roles.subscribers", &size.to_string())];
-                Ok((f64::from(size), spread(rows, &values, measure)?[1]))
-            };
-            lines
-                .push(line(format!("{way} {measure}"), SIZES.into_iter().map(point).collect::<Result<_>>()?));
+                let [_, median, _] = spread(rows, &values, measure)?;
+                points.push((f64::from(size), median));
+            }
+            lines.push(line(format!("{way} {measure}"), points));
         }
     }
     let across = Axis::at(&SIZES.map(f64::from), "subscribers".to_string());
@@ -167,15 +185,24 @@ fn subscribers(rows: &[Row]) -> Result<Chart> {
 
 /// Figure 3: lookup hops by number of nodes.
 fn lookups(hops: &[Hops]) -> Chart {
-    let of = |name: &str, table: &str, value: fn(&Hops) -> f64| {
-        let hops = hops.iter().filter(|hops| hops.table == table);
-        line(name.to_string(), hops.map(|hops| (f64::from(hops.nodes), value(hops))).collect())
-    };
-    let mean = |hops: &Hops| hops.hundredths() as f64 / 100.0;
+    let mut chord = Vec::new();
+    let mut kademlia = Vec::new();
+    let mut predicted = Vec::new();
+    for measured in hops {
+        let nodes = f64::from(measured.nodes);
+        let mean = measured.hundredths() as f64 / 100.0;
+        if measured.table == "chord" {
+            chord.push((nodes, mean));
+            predicted.push((nodes, 1.0 + nodes.log2() / 2.0));
+        } else if measured.table == "kademlia" {
+            kademlia.push((nodes, mean));
+        }
+    }
+
     let lines = vec![
-        of("Chord", "chord", mean),
-        of("Kademlia", "kademlia", mean),
-        of("1 + ½ log2 n", "chord", |hops| 1.0 + f64::from(hops.nodes).log2() / 2.0),
+        line("Chord".to_string(), chord),
+        line("Kademlia".to_string(), kademlia),
+        line("1 + ½ log2 n".to_string(), predicted),
     ];
     let note = "Hops up to the key's first replica. Chord with 3 successors; Kademlia with k = 20 and 3 requests at a time.";
     chart("Hops of a lookup", "nodes", "hops, mean", lines, vec![note.to_string()])
@@ -190,15 +217,25 @@ fn heard_over_time(
     step_ms: i64,
     is_counted: &dyn Fn(Epoch) -> bool,
 ) -> Vec<Point> {
-    let heard = run
-        .outputs()
-        .iter()
-        .filter(|timed| matches!(timed.output, Output::Heard { by, .. } if is_counted(by)));
-    let heard: Vec<i64> = heard
-        .map(|timed| (timed.at.as_micros() as i64 - zero.0 as i64).div_euclid(step_ms * 1_000))
-        .collect();
-    let count = |step: i64| heard.iter().filter(|at| **at == step).count() as f64;
-    steps.flat_map(|step| [step, step + 1].map(|end| ((end * step_ms) as f64, count(step)))).collect()
+    let mut delivery_steps = Vec::new();
+    for timed in run.outputs() {
+        if let Output::Heard { by, .. } = timed.output
+            && is_counted(by)
+        {
+            let elapsed_us = timed.at.as_micros() as i64 - zero.0 as i64;
+            delivery_steps.push(elapsed_us.div_euclid(step_ms * 1_000));
+        }
+    }
+
+    // Each interval is drawn as a horizontal segment.
+    let mut points = Vec::new();
+    for step in steps {
+        let count = delivery_steps.iter().filter(|at| **at == step).count() as f64;
+        let start_ms = step * step_ms;
+        points.push((start_ms as f64, count));
+        points.push(((start_ms + step_ms) as f64, count));
+    }
+    points
 }
 
 /// Figure 4: deliveries around a crash of the leading broker.
@@ -236,6 +273,7 @@ fn takeover(owners: &[Row], leaders: &[Row]) -> Result<Chart> {
             let [min, median, max] = spread(rows, &[(key, &format!("{lease}ms"))], "takeover")?;
             points.push((lease, median));
             bars.push((lease, min, max));
+
             // Compute the upper bound on the gap between deliveries. The gap starts up to one publishing
             // interval before the crash, and then lasts at most the takeover time that the tests of parts C
             // and D allow.
@@ -276,19 +314,20 @@ fn groups(load: &File<Roles>) -> Result<Chart> {
 /// Figure 7: messages per delivered sample.
 fn messages(rows: &[Row]) -> Chart {
     let directories = ["central", "chord", "kademlia", "coordination"].map(str::to_string);
-    let lines = WAYS.map(|(way, _)| {
-        let points = (0..).zip(&directories).map(|(index, directory)| {
+    let mut lines = Vec::new();
+    for (way, _) in WAYS {
+        let mut points = Vec::new();
+        for (index, directory) in directories.iter().enumerate() {
             let values =
-                [("roles.directory", &**directory), ("roles.way", way), ("roles.contract", "history")];
-            let sum = |measure| of(rows, &values, measure).iter().sum::<u64>() as f64;
-            (f64::from(index), sum("messages") / sum("heard").max(1.0))
-        });
-        line(way.to_string(), points.collect())
-    });
+                [("roles.directory", directory.as_str()), ("roles.way", way), ("roles.contract", "history")];
+            let messages = total(rows, &values, "messages");
+            let delivered = total(rows, &values, "heard").max(1);
+            points.push((index as f64, messages as f64 / delivered as f64));
+        }
+        lines.push(line(way.to_string(), points));
+    }
+
     let note = "Contract history. All messages count, the directory's too; a multicast packet counts once for each receiver.";
     let across = Axis::categorical(&directories, "directory".to_string());
-    Chart {
-        across,
-        ..chart("Messages per delivered sample", "", "messages", lines.into(), vec![note.to_string()])
-    }
+    Chart { across, ..chart("Messages per delivered sample", "", "messages", lines, vec![note.to_string()]) }
 }

@@ -13,7 +13,6 @@ use crate::directory::ring::{address, id};
 use simnet::NodeId;
 use simnet::lab::Setup;
 use simnet::text::quoted;
-use simnet::trace::Name;
 use std::path::Path;
 use std::{fs, io};
 
@@ -37,56 +36,84 @@ pub fn write_with_dht(
     dht: Option<&Dht>,
     out: &Path,
 ) -> io::Result<Vec<String>> {
-    let cluster = roles.cluster();
-    let listed = dht.map_or(&[][..], |dht| &dht.nodes);
-    let place = |(node, name): (NodeId, &Name)| {
-        let mut member = Member {
-            name: name.to_string(),
-            hash: id(name, node).into(),
-            ip: (*address(node).ip()).into(),
-            port: address(node).port(),
-            host: format!("h{}", node.0 + 1),
-        };
-        match roles.directories().zip(listed).find(|(directory, _)| *directory == node) {
-            Some((_, listed)) => member = Member { name: member.name, hash: member.hash, ..listed.clone() },
-            // The node may share its host with nodes of the directory.
-            None => {
-                while listed.iter().any(|listed| listed.address() == member.address()) {
-                    member.port += 1;
-                }
-            }
-        }
-        member
+    let listed: &[Member] = match dht {
+        Some(dht) => &dht.nodes,
+        None => &[],
     };
-    let nodes: Vec<Member> = (0..).map(NodeId).zip(cluster.names()).map(place).collect();
+    let cluster = roles.cluster();
+    let mut nodes = Vec::new();
+    for (node, name) in (0..).zip(cluster.names()) {
+        nodes.push(place(roles, NodeId(node), name, listed));
+    }
+
     let dht = Dht { nodes: roles.directories().map(|node| nodes[node.index()].clone()).collect() };
     let dht = serde_json::to_string(&dht)?;
-    let peers = nodes.iter().map(|node| format!("{}={}\n", node.name, node.address()));
-    // Use absolute paths, because Mininet may run in another directory and with root's PATH.
-    let absolute = |path: &Path| std::path::absolute(path).map(|path| quoted(&path).into_owned());
-    let program = absolute(&std::env::current_exe()?)?;
-    let dir = absolute(out)?;
-    let experiment = experiment
-        .map(absolute)
-        .transpose()?
-        .map_or_else(String::new, |file| format!(" --experiment {file}"));
-    let has_storage = roles.bounds().may_crash;
-    let commands = (0..).zip(&nodes).map(|(node, Member { name, host, .. })| {
-        // The path includes the node ID, because a directory cannot be reused under another ID.
-        let data = format!(" --data {dir}/data/{name}-{node}");
-        let data = if has_storage.contains(&NodeId(node)) { &data } else { "" };
-        format!(
-            "{host} {program} node {name} --peers {dir}/peers{experiment}{data} > {dir}/{name}.out 2>&1 &\n"
-        )
-    });
+    let peers: Vec<String> = nodes.iter().map(|node| format!("{}={}\n", node.name, node.address())).collect();
+    let commands = mininet_commands(roles, &nodes, experiment, out)?;
+
     fs::create_dir_all(out)?;
-    let files = [
-        ("dht.json", format!("{dht}\n")),
-        ("peers", peers.collect()),
-        ("mnexperiment.txt", commands.collect::<String>()),
-    ];
+    let files = [("dht.json", format!("{dht}\n")), ("peers", peers.concat()), ("mnexperiment.txt", commands)];
     for (name, text) in &files {
         fs::write(out.join(name), text)?;
     }
     Ok(files.map(|(name, _)| name.to_string()).into())
+}
+
+/// Chooses the host and address of `node`. The directory's nodes get those in `listed`, in order.
+fn place(roles: &Roles, node: NodeId, name: &str, listed: &[Member]) -> Member {
+    let mut member = Member {
+        name: name.to_string(),
+        hash: id(name, node).into(),
+        ip: (*address(node).ip()).into(),
+        port: address(node).port(),
+        host: format!("h{}", node.0 + 1),
+    };
+    for (directory, entry) in roles.directories().zip(listed) {
+        if directory == node {
+            return Member { name: member.name, hash: member.hash, ..entry.clone() };
+        }
+    }
+
+    // The node may share its host with nodes of the directory.
+    while listed.iter().any(|entry| entry.address() == member.address()) {
+        member.port += 1;
+    }
+    member
+}
+
+/// Returns the text of `mnexperiment.txt`, which has one command per node.
+fn mininet_commands(
+    roles: &Roles,
+    nodes: &[Member],
+    experiment: Option<&Path>,
+    out: &Path,
+) -> io::Result<String> {
+    // Use absolute paths, because Mininet may run in another directory and with root's PATH.
+    let program = quoted_absolute(&std::env::current_exe()?)?;
+    let dir = quoted_absolute(out)?;
+    let experiment = match experiment {
+        Some(file) => format!(" --experiment {}", quoted_absolute(file)?),
+        None => String::new(),
+    };
+
+    let has_storage = roles.bounds().may_crash;
+    let mut commands = String::new();
+    for (node, Member { name, host, .. }) in (0..).zip(nodes) {
+        let data = if has_storage.contains(&NodeId(node)) {
+            // The path includes the node ID, because a directory cannot be reused under another ID.
+            format!(" --data {dir}/data/{name}-{node}")
+        } else {
+            String::new()
+        };
+        commands += &format!(
+            "{host} {program} node {name} --peers {dir}/peers{experiment}{data} > {dir}/{name}.out 2>&1 &\n"
+        );
+    }
+    Ok(commands)
+}
+
+/// Returns the absolute form of `path`, quoted for a shell.
+fn quoted_absolute(path: &Path) -> io::Result<String> {
+    let path = std::path::absolute(path)?;
+    Ok(quoted(&path).into_owned())
 }

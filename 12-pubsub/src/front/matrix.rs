@@ -88,16 +88,23 @@ pub fn write(out: &Path, seeds: u64, nodes: &BTreeSet<u32>) -> Result<Vec<String
     fs::create_dir_all(out).with_context(|| unwritable(out))?;
     let studies = Studies { root, out: std::path::absolute(out)?, seeds };
     let rows = studies.run(MATRIX, "matrix.csv")?;
-    let hops = nodes.iter().flat_map(|nodes| [Hops::of_chord(*nodes), Hops::of_kademlia(*nodes)]);
-    let hops: Vec<Hops> = hops.collect::<Result<_>>()?;
-    let mut files =
-        vec![("hops.csv", format!("{}{}", Hops::HEAD, hops.iter().map(Hops::row).collect::<String>()))];
+
+    let mut hops = Vec::new();
+    for &count in nodes {
+        for measured in [Hops::of_chord(count), Hops::of_kademlia(count)] {
+            hops.push(measured?);
+        }
+    }
+    let hop_rows: String = hops.iter().map(Hops::row).collect();
+
+    let mut files = vec![("hops.csv", format!("{}{hop_rows}", Hops::HEAD))];
     for (name, chart) in figures::all(&studies, &rows, &hops)? {
         files.push((name, chart.draw().map_err(anyhow::Error::msg)?));
     }
     for (name, text) in &files {
         fs::write(out.join(name), text).with_context(|| unwritable(out))?;
     }
+
     let names = ["matrix.csv"].into_iter().chain(figures::TABLES).chain(files.iter().map(|(name, _)| *name));
     Ok(names.map(str::to_string).collect())
 }

@@ -28,6 +28,23 @@ fn span(from: u64, to: u64) -> String {
 /// Returns a line for each range of samples at the first subscriber.
 pub fn of(roles: &Roles, outputs: &[TimedOutput<Output>]) -> Vec<String> {
     let names: Vec<Name> = roles.cluster().names().cloned().collect();
+    let ranges = sample_ranges(roles, outputs, &names);
+
+    let mut lines = Vec::new();
+    for range in ranges.iter().take(MAX_LINES) {
+        let times = span(range.from.as_micros() / 1_000, range.until.as_micros() / 1_000) + " ms";
+        let publisher = &names[range.publisher.index()];
+        let numbers = span(range.first, range.last);
+        lines.push(format!("{times:<14} {publisher} {numbers:<7} {}", range.outcome));
+    }
+    if ranges.len() > MAX_LINES {
+        lines.push(format!("and {} more", ranges.len() - MAX_LINES));
+    }
+    lines
+}
+
+/// Groups the samples at the first subscriber into ranges.
+fn sample_ranges(roles: &Roles, outputs: &[TimedOutput<Output>], names: &[Name]) -> Vec<SampleRange> {
     let subscriber = roles.subscribers().next();
     let mut leaders = BTreeMap::new();
     let mut ranges = Vec::<SampleRange>::new();
@@ -50,6 +67,7 @@ pub fn of(roles: &Roles, outputs: &[TimedOutput<Output>]) -> Vec<String> {
             }
             _ => continue,
         };
+
         let first = (last + 1).saturating_sub(count);
         match ranges.iter_mut().rev().find(|range| range.publisher == publisher) {
             Some(range) if range.outcome == outcome && range.last + 1 == first => {
@@ -59,18 +77,5 @@ pub fn of(roles: &Roles, outputs: &[TimedOutput<Output>]) -> Vec<String> {
             _ => ranges.push(SampleRange { from: at, until: at, publisher, first, last, outcome }),
         }
     }
-    let lines =
-        ranges.iter().take(MAX_LINES).map(|SampleRange { from, until, publisher, first, last, outcome }| {
-            let from = from.as_micros() / 1_000;
-            let until = until.as_micros() / 1_000;
-            format!(
-                "{:<14} {} {:<7} {outcome}",
-                span(from, until) + " ms",
-                names[publisher.index()],
-                span(*first, *last)
-            )
-        });
-    lines
-        .chain((ranges.len() > MAX_LINES).then(|| format!("and {} more", ranges.len() - MAX_LINES)))
-        .collect()
+    ranges
 }

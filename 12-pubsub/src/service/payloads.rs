@@ -39,7 +39,9 @@ impl Payloads {
             *stored = Session { session, ..Session::default() };
         }
         stored.bytes += cost(&payload);
-        stored.bytes -= stored.payloads.insert(number, payload).map_or(0, |copy| cost(&copy));
+        if let Some(replaced) = stored.payloads.insert(number, payload) {
+            stored.bytes -= cost(&replaced);
+        }
         while stored.bytes > MAX_HISTORY_BYTES
             && let Some((_, oldest)) = stored.payloads.pop_first()
         {
@@ -53,15 +55,21 @@ impl Payloads {
     /// A history is shortened to start after its last evicted sample, so that a reader which lacks that
     /// sample counts it as missed.
     pub fn attach(&self, message: &mut Message) -> Option<BTreeMap<u64, Bytes>> {
-        let stored = origin(message).and_then(|(publisher, session)| {
-            self.0.get(&publisher).filter(|stored| stored.session == session)
-        });
-        let get = |number: u64| Some((number, stored?.payloads.get(&number)?.clone()));
         match message {
-            Message::Sample { sample, .. } => Some(BTreeMap::from([get(sample.number)?])),
+            Message::Sample { publisher, session, sample, .. } => {
+                let payload = self.payload(*publisher, *session, sample.number)?;
+                Some(BTreeMap::from([(sample.number, payload)]))
+            }
             Message::History { history, .. } => {
-                let newest_first = history.samples.iter().rev();
-                let payloads: BTreeMap<_, _> = newest_first.map_while(|sample| get(sample.number)).collect();
+                let mut payloads = BTreeMap::new();
+                for sample in history.samples.iter().rev() {
+                    let Some(payload) = self.payload(history.publisher, history.session, sample.number)
+                    else {
+                        break;
+                    };
+                    payloads.insert(sample.number, payload);
+                }
+
                 let evicted = history.samples.len() - payloads.len();
                 if let Some(last) = history.samples.drain(..evicted).next_back() {
                     history.first = last.number + 1;
@@ -70,6 +78,15 @@ impl Payloads {
             }
             _ => Some(BTreeMap::new()),
         }
+    }
+
+    /// Returns the payload of a sample, if it is stored.
+    fn payload(&self, publisher: NodeId, session: u64, number: u64) -> Option<Bytes> {
+        let stored = self.0.get(&publisher)?;
+        if stored.session != session {
+            return None;
+        }
+        stored.payloads.get(&number).cloned()
     }
 
     /// Returns the total cost of the stored payloads.

@@ -80,7 +80,7 @@ impl Server {
             }
         }
         let has_won = election.voters.len() >= self.config.majority();
-        let reported = has_won.then(|| std::mem::take(&mut election.reported));
+        let reported = if has_won { Some(std::mem::take(&mut election.reported)) } else { None };
         if let Some(snapshot) = snapshot {
             self.install(snapshot, ctx);
         }

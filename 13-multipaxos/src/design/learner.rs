@@ -83,7 +83,7 @@ impl Server {
 
     /// Returns the snapshot if it has replaced any slot after `applied`.
     pub(super) fn snapshot_after(&self, applied: u64) -> Option<Snapshot> {
-        (self.snapshot.slot > applied).then(|| self.snapshot.clone())
+        if self.snapshot.slot > applied { Some(self.snapshot.clone()) } else { None }
     }
 
     /// Adopts another server's snapshot, unless this server has already applied all of its slots.

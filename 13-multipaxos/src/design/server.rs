@@ -84,7 +84,7 @@ impl Server {
         let last_accepted = self.accepted.keys().next_back().copied().unwrap_or(0);
         Status {
             epoch: self.promised.0,
-            leads: matches!(self.role, Role::Leader(_)).then_some(self.promised.0),
+            leads: if matches!(self.role, Role::Leader(_)) { Some(self.promised.0) } else { None },
             applied: self.applied(),
             last_slot: last_accepted.max(self.applied()),
             store: &self.state.store,

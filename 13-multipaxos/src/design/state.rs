@@ -33,6 +33,6 @@ impl State {
     /// Returns the response to `request`, if it is the latest executed request of its client.
     pub fn response(&self, request: &Request) -> Option<Response> {
         let (latest, response) = self.sessions.get(&request.client)?;
-        (*latest == request.number).then(|| response.clone())
+        if *latest == request.number { Some(response.clone()) } else { None }
     }
 }

@@ -18,7 +18,8 @@ pub(super) fn leads_after<D: Design>(sim: &Sim<Observed<D>>, node: NodeId, epoch
 
 /// Returns whether `node` has an undecided value of an epoch after `epoch`.
 pub(super) fn has_accepted_after<D: Design>(sim: &Sim<Observed<D>>, node: NodeId, epoch: u64) -> bool {
-    let Some((server, status)) = sim.process(node).zip(status(sim, node)) else { return false };
+    let Some(server) = sim.process(node) else { return false };
+    let Some(status) = status(sim, node) else { return false };
     (status.applied + 1..=status.last_slot)
         .any(|index| matches!(server.slot(index), Slot::Accepted { epoch: accepted, .. } if accepted > epoch))
 }
@@ -41,23 +42,40 @@ pub(super) fn await_decision<D: Design>(cluster: &mut Harness<'_, D>, node: Node
 pub(super) fn await_new_epoch<D: Design>(cluster: &mut Harness<'_, D>) -> Option<NodeId> {
     let before: Vec<(NodeId, u64)> =
         statuses(cluster.sim).map(|(node, status)| (node, status.epoch)).collect();
-    let joined = |sim: &Sim<Observed<D>>| {
-        let has_joined =
-            |(node, epoch): &&(NodeId, u64)| status(sim, *node).is_some_and(|now| now.epoch > *epoch);
-        before.iter().find(has_joined).map(|(node, _)| *node)
-    };
-    cluster.run_until(MAX_WAIT, |sim| joined(sim).is_some());
-    joined(cluster.sim)
+    cluster.run_until(MAX_WAIT, |sim| first_in_later_epoch(sim, &before).is_some());
+    first_in_later_epoch(cluster.sim, &before)
+}
+
+/// Returns the first server whose epoch is later than the one that `before` lists for it.
+fn first_in_later_epoch<D: Design>(sim: &Sim<Observed<D>>, before: &[(NodeId, u64)]) -> Option<NodeId> {
+    for &(node, epoch) in before {
+        if let Some(status) = status(sim, node)
+            && status.epoch > epoch
+        {
+            return Some(node);
+        }
+    }
+    None
 }
 
 /// Runs a cluster that has just started until a server runs for election, and returns that server.
 pub(super) fn await_first_candidate<D: Design>(cluster: &mut Harness<'_, D>) -> Option<NodeId> {
     cluster.run_for(Duration::ZERO);
     // A design may start with a leader, as VSR does.
-    let initial_leader = leader(cluster.sim).map(|(node, _)| cluster.partition(&[node]));
+    let mut partition = None;
+    if let Some((node, _)) = leader(cluster.sim) {
+        partition = Some(cluster.partition(&[node]));
+    }
+
     // Allow for election timeouts that are longer than `MAX_WAIT`.
-    let candidate = (0..4).find_map(|_| await_new_epoch(cluster));
-    cluster.end_all(initial_leader);
+    let mut candidate = None;
+    for _ in 0..4 {
+        candidate = await_new_epoch(cluster);
+        if candidate.is_some() {
+            break;
+        }
+    }
+    cluster.end_all(partition);
     candidate
 }
 

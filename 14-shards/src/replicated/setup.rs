@@ -53,8 +53,10 @@ impl Raft {
         let pace = raft::Pace { election, heartbeat: election / 3, keep: self.keep, ..raft::Pace::default() };
         for node in (0..nodes).map(NodeId) {
             let config = raft::Config::of(numbering.members(numbering.group(node)));
-            let member = move || raft::Member::<Batched>::new(config.clone(), nodes, pace);
-            cluster.node(numbering.name(node), move || Node::Member(Box::new(member())));
+            cluster.node(numbering.name(node), move || {
+                let member = raft::Member::<Batched>::new(config.clone(), nodes, pace);
+                Node::Member(Box::new(member))
+            });
         }
     }
 

@@ -40,40 +40,46 @@ impl Load {
     pub fn run(self) -> anyhow::Result<ExitCode> {
         let hosts = self.members.hosts_for_clients()?;
         let start = Instant::now();
-        let clients = (0..self.clients).map(|client| {
+        let mut clients = Vec::new();
+        for client in 0..self.clients {
             let mut remote = Remote::new(hosts.clone(), Duration::from_secs(self.timeout));
             let value = "v".repeat(self.bytes as usize);
-            std::thread::spawn(move || {
-                let mut latencies_us = Vec::new();
-                for number in 0..self.writes {
-                    let key = format!("load/{client}/{}", number % 100);
-                    let command = Command::new(Op::Put { key, value: value.clone(), lease: None });
-                    let start = Instant::now();
-                    match remote.command(command)? {
-                        Response::Written { .. } => latencies_us.push(start.elapsed().as_micros() as u64),
-                        other => return Err(format!("unexpected response to a write: {other:?}")),
-                    }
-                }
-                Ok(latencies_us)
-            })
-        });
-        let clients: Vec<_> = clients.collect();
+            let writes = self.writes;
+            clients.push(std::thread::spawn(move || time_writes(&mut remote, client, writes, &value)));
+        }
+
         let mut latencies_us = Vec::new();
         for client in clients {
             let latencies = client.join().map_err(|_| anyhow::anyhow!("a client thread panicked"))?;
             latencies_us.extend(latencies.map_err(anyhow::Error::msg)?);
         }
         let real_us = start.elapsed().as_micros() as u64;
+
         latencies_us.sort_unstable();
-        let at = |percent: usize| latencies_us[(latencies_us.len() - 1) * percent / 100];
+        let percentile = |percent: usize| latencies_us[(latencies_us.len() - 1) * percent / 100];
         let writes = latencies_us.len() as u64;
         simnet::report::print_line(json!({
             "clients": self.clients,
             "writes": writes,
             "writes_per_second": writes * 1_000_000 / real_us.max(1),
-            "p50_us": at(50),
-            "p99_us": at(99),
+            "p50_us": percentile(50),
+            "p99_us": percentile(99),
         }))?;
         Ok(ExitCode::SUCCESS)
     }
+}
+
+/// Performs one client's writes, one at a time, and returns the latency of each in microseconds.
+fn time_writes(remote: &mut Remote, client: u16, writes: u32, value: &str) -> Result<Vec<u64>, String> {
+    let mut latencies_us = Vec::new();
+    for number in 0..writes {
+        let key = format!("load/{client}/{}", number % 100);
+        let command = Command::new(Op::Put { key, value: value.to_string(), lease: None });
+        let start = Instant::now();
+        match remote.command(command)? {
+            Response::Written { .. } => latencies_us.push(start.elapsed().as_micros() as u64),
+            other => return Err(format!("unexpected response to a write: {other:?}")),
+        }
+    }
+    Ok(latencies_us)
 }

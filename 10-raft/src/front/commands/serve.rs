@@ -1,7 +1,7 @@
 //! `raft serve`: runs one member, which serves clients on real sockets.
 
 use super::cluster::Members;
-use anyhow::{Context, bail};
+use anyhow::bail;
 use raft::front::supervisor::exit_with_supervisor;
 use raft::front::timeouts::Timeouts;
 use raft::front::{disk_watch, gateway};
@@ -46,15 +46,25 @@ impl Serve {
     /// Fails if the member list, a port or the data directory cannot be used.
     pub fn run(self) -> anyhow::Result<ExitCode> {
         let hosts = self.members.hosts()?;
-        let is_deletion = |command: &Command| matches!(command.op, Op::Delete { .. } | Op::RemoveTable);
         let node = |member: Member<Store>, _| Node::Member(Box::new(member.with_deletions(is_deletion)));
-        let notice = |output: &Output<Store>| match output {
-            Output::Noticed(notice) => Some(*notice),
-            _ => None,
+        let service = Replicated {
+            program: "10-raft raft",
+            notice: notice_of,
+            disk_space: |is_full| Message::DiskSpace { is_full },
         };
-        let disk_space = |is_full| Message::DiskSpace { is_full };
-        let service = Replicated { program: "10-raft raft", notice, disk_space };
         self.member_args.serve(&self.name, &hosts, self.data, node, gateway::open_with_sender, service)
+    }
+}
+
+fn is_deletion(command: &Command) -> bool {
+    matches!(command.op, Op::Delete { .. } | Op::RemoveTable)
+}
+
+/// Returns the notice for the operator, if `output` is one.
+fn notice_of(output: &Output<Store>) -> Option<Notice> {
+    match output {
+        Output::Noticed(notice) => Some(*notice),
+        _ => None,
     }
 }
 
@@ -109,12 +119,16 @@ impl MemberArgs {
             bail!("--initial-members must be 1–{nodes} (the length of the member list), got {initial_count}");
         }
         let pace = self.timeouts.pace()?;
+
         let mut names: Vec<Name> = (1..=nodes).map(|number| format!("m{number}").into()).collect();
-        let me = names.iter().position(|member| **member == *name).map(|index| NodeId(index as u32));
-        let me = me.with_context(|| format!("the member must be one of m1–m{nodes}, got `{name}`"))?;
+        let Some(index) = names.iter().position(|member| **member == *name) else {
+            bail!("the member must be one of m1–m{nodes}, got `{name}`");
+        };
+        let me = NodeId(index as u32);
         // All external clients share one node id, which is the next one after the last member's.
         let clients = NodeId(nodes);
         names.push("clients".into());
+
         let own = &hosts[me.index()];
         let listen = own.address().unwrap_or_else(|| SocketAddr::from((Ipv4Addr::UNSPECIFIED, own.port)));
         let for_clients = SocketAddr::new(listen.ip(), listen.port() + 1);
@@ -134,6 +148,7 @@ impl MemberArgs {
             halt_after: None,
             tell_of: None,
         };
+
         let open = async || {
             let listener = TcpListener::bind(for_clients).await.map_err(|error| {
                 io::Error::new(
@@ -147,13 +162,16 @@ impl MemberArgs {
             }
             Ok(Some(gateway))
         };
+
         let mut membership =
             Membership::new(program, (0..nodes).map(NodeId)).with_initial_members(initial_count as usize);
+        let mut member = Member::new(Config::of((0..initial_count).map(NodeId)), nodes, pace).asking_first();
         if self.force_new_cluster {
             membership = membership.with_new_identity_if(forcing_takes_effect);
+            member = member.alone_from_now_on();
         }
-        let member = Member::new(Config::of((0..initial_count).map(NodeId)), nodes, pace).asking_first();
-        let process = node(if self.force_new_cluster { member.alone_from_now_on() } else { member }, clients);
+        let process = node(member, clients);
+
         // The node id that stands for the external clients needs no address, so this member's own host serves
         // as a placeholder.
         let hosts: Vec<_> = hosts.iter().chain([own]).cloned().collect();
@@ -163,6 +181,7 @@ impl MemberArgs {
                 Some(notice) => warn(format_args!("{name} {notice}")),
                 None => {}
             }
+            // No output ends the member.
             false
         };
         serve_member(process, options, membership, (listen, &hosts), open, print_notice, None)

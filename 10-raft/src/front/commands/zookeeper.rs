@@ -6,6 +6,7 @@ use super::up::run_all;
 use coordination::front::gateway;
 use coordination::front::serve::Service;
 use raft::ensemble::{Message, Node, Output, Replica};
+use raft::node::Notice;
 use simnet::lab::{block_on, fresh_seed};
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -41,34 +42,53 @@ impl Coordination {
     /// # Errors
     /// Fails if the member list, a port or the data directory cannot be used.
     pub fn run(self) -> anyhow::Result<ExitCode> {
-        let Some(name) = &self.name else {
-            let ports = (0..self.count).map(|index| self.port + 2 * index + 1);
-            let hosts: Vec<String> = ports.map(|port| format!("127.0.0.1:{port}")).collect();
-            let hint = format!("clients connect to {}", hosts.join(","));
-            // Each child runs the same command line, plus its name.
-            let arguments = |name: &str| {
-                let args = ["coordination", name].map(OsString::from);
-                args.into_iter().chain(std::env::args_os().skip(2)).collect()
-            };
-            return block_on(run_all(self.count, &self.data, &arguments, &hint));
-        };
+        let Some(name) = &self.name else { return self.run_local_ensemble() };
         let hosts = match self.members {
             Some(members) => Members { members }.hosts()?,
             None => Members::local(self.count, self.port).hosts()?,
         };
+
         let settings = self.service.settings(fresh_seed());
         let node = |member, clients| Node::Member(Box::new(Replica::new(member, clients, settings)));
-        let read = |message| match message {
-            Message::Words(message) => Some(message),
-            Message::Log(_) => None,
+        let open = |listener, clients| {
+            gateway::open(listener, clients, self.service.max_connections, client_message)
         };
-        let open = |listener, clients| gateway::open(listener, clients, self.service.max_connections, read);
-        let notice = |output: &Output| match output {
-            Output::Noticed(notice) => Some(*notice),
-            Output::Client(_) => None,
+        let service = Replicated {
+            program: "10-raft coordination",
+            notice: notice_of,
+            disk_space: |is_full| Message::Log(raft::Message::DiskSpace { is_full }),
         };
-        let disk_space = |is_full| Message::Log(raft::Message::DiskSpace { is_full });
-        let service = Replicated { program: "10-raft coordination", notice, disk_space };
         self.member_args.serve(name, &hosts, Some(self.data.join(name)), node, open, service)
+    }
+
+    /// Runs every member in a child process.
+    fn run_local_ensemble(&self) -> anyhow::Result<ExitCode> {
+        let ports = (0..self.count).map(|index| self.port + 2 * index + 1);
+        let hosts: Vec<String> = ports.map(|port| format!("127.0.0.1:{port}")).collect();
+        let hint = format!("clients connect to {}", hosts.join(","));
+        block_on(run_all(self.count, &self.data, &child_arguments, &hint))
+    }
+}
+
+/// Returns the arguments of the member `name`: this process's own arguments, plus the name.
+fn child_arguments(name: &str) -> Vec<OsString> {
+    let mut arguments = vec![OsString::from("coordination"), OsString::from(name)];
+    arguments.extend(std::env::args_os().skip(2));
+    arguments
+}
+
+/// Returns the message of the client protocol, if `message` is one.
+fn client_message(message: Message) -> Option<coordination::message::Message> {
+    match message {
+        Message::Words(message) => Some(message),
+        Message::Log(_) => None,
+    }
+}
+
+/// Returns the notice for the operator, if `output` is one.
+fn notice_of(output: &Output) -> Option<Notice> {
+    match output {
+        Output::Noticed(notice) => Some(*notice),
+        Output::Client(_) => None,
     }
 }

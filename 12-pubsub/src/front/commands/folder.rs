@@ -87,6 +87,7 @@ impl Identity {
         if dir.join(FILE).exists() {
             return Identity::read(dir);
         }
+
         let unusable = || format!("cannot use {} as a data directory", dir.display());
         fs::create_dir_all(dir).with_context(unusable)?;
         let mut names = fs::read_dir(dir).with_context(unusable)?.flatten().map(|entry| entry.file_name());
@@ -97,14 +98,17 @@ impl Identity {
                 name.display()
             );
         }
-        let write = || {
-            let mut file = File::create(dir.join(UNFINISHED_FILE))?;
-            writeln!(file, "{}", serde_json::to_string(&self)?)?;
-            file.sync_all()?;
-            fs::rename(dir.join(UNFINISHED_FILE), dir.join(FILE))?;
-            File::open(dir)?.sync_all()
-        };
-        write().with_context(unusable)?;
+
+        self.write_atomically(dir).with_context(unusable)?;
         Ok(self)
+    }
+
+    /// Writes the identity into `dir`, so that a crash leaves either the complete [`FILE`] or none.
+    fn write_atomically(&self, dir: &Path) -> std::io::Result<()> {
+        let mut file = File::create(dir.join(UNFINISHED_FILE))?;
+        writeln!(file, "{}", serde_json::to_string(self)?)?;
+        file.sync_all()?;
+        fs::rename(dir.join(UNFINISHED_FILE), dir.join(FILE))?;
+        File::open(dir)?.sync_all()
     }
 }

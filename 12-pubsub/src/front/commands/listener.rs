@@ -111,11 +111,15 @@ impl Client {
     /// Serves the client until its connection ends.
     async fn run(mut self, mut events: mpsc::UnboundedReceiver<Event>, zmq_history: u32) {
         let handshake = timeout(MAX_SILENT_HEARTBEATS * HEARTBEAT, self.handshake(zmq_history)).await;
-        let kind = match handshake.context("it did not complete its handshake").and_then(|kind| kind) {
+        let kind = match handshake.context("it did not complete its handshake").flatten() {
             Ok(Some(kind)) => kind,
             Ok(None) => return,
-            Err(error) => return warn(format_args!("gateway: refused {}: {error}", self.peer)),
+            Err(error) => {
+                warn(format_args!("gateway: refused {}: {error}", self.peer));
+                return;
+            }
         };
+
         match self.serve(kind, &mut events).await {
             Err(error) if kind == Kind::Command => self.connection.send(&Event::Refused(error.to_string())),
             // A subscriber that closes its socket with unread messages resets the connection.
@@ -131,6 +135,7 @@ impl Client {
             }
             Ok(()) => {}
         }
+
         // A ZeroMQ publisher does not wait for confirmations, so its session lasts until its messages settle.
         while kind == Kind::ZmqPublisher
             && self.unsettled_bytes > 0

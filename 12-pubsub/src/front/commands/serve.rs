@@ -78,14 +78,16 @@ impl Serve {
     }
 
     async fn serve(&self) -> anyhow::Result<ExitCode> {
-        let (name, ClusterArgs { data, port, listen, zmq_history }) = (&self.name, &self.cluster);
+        let name = &self.name;
+        let ClusterArgs { data, port, listen, zmq_history } = &self.cluster;
         let mut signals = Signals::listen()?;
         let identity = Identity::read(data)?;
         let cluster = service::cluster(identity.brokers);
-        let found = cluster.find(name).and_then(|me| Some((me, cluster.build(me)?)));
-        let (me, server) = found.with_context(|| {
-            format!("the server must be gateway, d1, or one of b1 to b{}", identity.brokers)
-        })?;
+        let unknown_name =
+            || format!("the server must be gateway, d1, or one of b1 to b{}", identity.brokers);
+        let me = cluster.find(name).with_context(unknown_name)?;
+        let server = cluster.build(me).with_context(unknown_name)?;
+
         let clients = NodeId(cluster.names().len() as u32 - 1);
         let address = |node: u32| SocketAddr::from((Ipv4Addr::LOCALHOST, port + 1 + node as u16));
         let (_address_book, addresses) =
@@ -106,6 +108,7 @@ impl Serve {
             halt_after: None,
             tell_of: None,
         };
+
         const NEXT: &str = "next: stop the program that uses the port, or pass another --port";
         let bound = Bound::bind(options.transport, address(me.0)).await;
         let bound = bound.map_err(|error| anyhow!("{error}; {NEXT}"))?;
@@ -116,6 +119,7 @@ impl Serve {
             let socket = socket.map_err(|error| anyhow!("could not listen on {address}: {error}; {NEXT}"))?;
             gateway = Some(listener::open(socket, clients, *zmq_history));
         }
+
         let stop = async {
             // The operating system closes the pipe even if `pubsub up` is killed.
             let parent_exit =

@@ -50,6 +50,7 @@ impl Subscribe {
                 () = signals.arrive() => return Ok(ExitCode::from(INTERRUPTED)),
             };
             warn(format_args!("subscribed to {}", show(&topic)));
+
             // A thread prints, so that heartbeats continue while standard output blocks. The gateway bounds
             // the events that have not been acknowledged, and with them both channels.
             let (events_tx, events) = mpsc::unbounded_channel();
@@ -58,6 +59,7 @@ impl Subscribe {
             let missed = Arc::new(AtomicU64::new(0));
             let printer = Printer { remaining: limit, missed: missed.clone() };
             let printer = tokio::task::spawn_blocking(move || printer.run(events, &printed_tx));
+
             let mut events_tx = Some(events_tx);
             let mut status = ExitCode::SUCCESS;
             loop {
@@ -95,6 +97,7 @@ impl Subscribe {
                     },
                 }
             }
+
             remote.connection.close().await;
             Ok(match missed.load(Ordering::Relaxed) {
                 0 => status,

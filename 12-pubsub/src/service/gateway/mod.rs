@@ -69,7 +69,10 @@ impl Gateway {
             Request::Subscribe(filter) => self.add_filter(client, filter, ctx),
             Request::Unsubscribe(filter) => self.remove_filter(client, &filter, ctx),
             Request::Ack(count) => self.acknowledge(client, count, ctx),
-            Request::Status => return self.emit(client, Event::Status(self.waits_for(client)), ctx),
+            Request::Status => {
+                self.emit(client, Event::Status(self.waits_for(client)), ctx);
+                return;
+            }
             Request::Close => {
                 self.close(client, ctx);
                 Ok(())
@@ -109,8 +112,11 @@ impl Gateway {
             let effects = node.run(ctx, |node, ctx| node.alarm(timer, ctx));
             node.send(effects.messages, &self.payloads, ctx);
         }
+
         // A publisher node renews its record periodically, so this check needs no timer of its own.
-        if self.streams.get_mut(&id).is_some_and(|stream| stream.expire_welcomes(ctx.steady())) {
+        let Some(stream) = self.streams.get_mut(&id) else { return };
+        let has_expired = stream.expire_welcomes(ctx.steady());
+        if has_expired {
             self.settle(id, ctx);
             self.publish_queued(ctx);
         }
@@ -135,7 +141,8 @@ impl Gateway {
 
     /// Reports the samples of the stream `id` that have settled to their clients.
     fn settle(&mut self, id: NodeId, ctx: &mut Ctx<'_>) {
-        for (client, event) in self.streams.get_mut(&id).map(Stream::settle).unwrap_or_default() {
+        let Some(stream) = self.streams.get_mut(&id) else { return };
+        for (client, event) in stream.settle() {
             self.emit(client, event, ctx);
         }
     }
@@ -148,7 +155,9 @@ impl Gateway {
     fn close(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         self.publishers.remove(&client);
         for stream in self.streams.values_mut() {
-            stream.owner.take_if(|owner| *owner == client);
+            if stream.owner == Some(client) {
+                stream.owner = None;
+            }
         }
         self.subscribers.remove(&client);
         self.remove_subscriptions(ctx, |subscription| subscription.client == client);

@@ -72,19 +72,27 @@ impl Gateway {
 
     /// Publishes the first queued message of `client`. Returns `None` if there is none, or if it has to wait.
     fn publish_next(&mut self, client: ClientId, ctx: &mut Ctx<'_>) -> Option<()> {
-        let id = self.find_stream(client).or_else(|| self.open_stream(client, ctx))?;
+        let id = match self.find_stream(client) {
+            Some(id) => id,
+            None => self.open_stream(client, ctx)?,
+        };
         let publisher = self.publishers.get_mut(&client)?;
         let stream = self.streams.get_mut(&id)?;
         if publisher.offer.ownership == Ownership::Exclusive {
             stream.owner = Some(client);
         }
-        for &policy in stream.refused.values().filter(|policy| publisher.reported.insert(**policy)) {
-            let event = Event::Incompatible { topic: stream.topic.clone(), policy };
-            ctx.send(self.clients, Packet::Event(client, event));
+
+        for &policy in stream.refused.values() {
+            let is_new = publisher.reported.insert(policy);
+            if is_new {
+                let event = Event::Incompatible { topic: stream.topic.clone(), policy };
+                ctx.send(self.clients, Packet::Event(client, event));
+            }
         }
         if stream.links.len() < publisher.min_subscribers as usize || !stream.has_capacity() {
             return None;
         }
+
         let (topic, payload) = publisher.queue.pop_front()?;
         let number = stream.push(client, cost(&topic) + cost(&payload), ctx.steady());
         self.payloads.insert(id, stream.session, number, payload);
@@ -110,11 +118,16 @@ impl Gateway {
     /// or if all IDs are in use.
     fn open_stream(&mut self, client: ClientId, ctx: &mut Ctx<'_>) -> Option<NodeId> {
         let publisher = self.publishers.get(&client)?;
-        let topic = publisher.queue.front()?.0.clone();
+        let (topic, _) = publisher.queue.front()?;
+        let topic = topic.clone();
         let offer = publisher.offer;
-        let unused =
+
+        let mut unused =
             (FIRST_GATEWAY_NODE..FIRST_SUBSCRIBER).map(NodeId).find(|id| !self.streams.contains_key(id));
-        let Some(id) = unused.or_else(|| self.evict_stream(ctx)) else {
+        if unused.is_none() {
+            unused = self.evict_stream(ctx);
+        }
+        let Some(id) = unused else {
             // A client that has messages in flight waits instead, because their streams will become idle.
             if !self.streams.values().any(|stream| stream.has_unsettled(client)) {
                 let reason =
@@ -123,11 +136,17 @@ impl Gateway {
             }
             return None;
         };
-        let every = Duration::ZERO;
-        let begins = Duration::ZERO;
-        let group = Vec::new();
-        let work = Work { topic: protocol_topic(&topic), offer, samples: u64::MAX, every, begins, group };
+
+        let work = Work {
+            topic: protocol_topic(&topic),
+            offer,
+            samples: u64::MAX,
+            every: Duration::ZERO,
+            begins: Duration::ZERO,
+            group: Vec::new(),
+        };
         let mut node = Hosted::new(id, Role::Publisher(Box::new(Publisher::new(work, PACE.lease))));
+
         // All streams share one stored session number, so that a reused ID always gets a higher session.
         let mut session: u64 = ctx.storage().read(SESSION).unwrap_or(0);
         let effects = node.run(ctx, |node, ctx| {
@@ -137,6 +156,7 @@ impl Gateway {
         });
         ctx.storage().write(SESSION, &session);
         ctx.storage().sync();
+
         node.send(effects.messages, &self.payloads, ctx);
         self.streams.insert(id, Stream::new(node, topic, offer, session, ctx.steady()));
         self.link_stream(id, ctx);

@@ -94,7 +94,10 @@ impl Gateway {
         };
         self.subscribers.insert(client, subscriber);
         self.emit(client, Event::Status(None), ctx);
-        filter.map_or(Ok(()), |filter| self.add_filter(client, filter, ctx))
+        if let Some(filter) = filter {
+            self.add_filter(client, filter, ctx)?;
+        }
+        Ok(())
     }
 
     pub(super) fn add_filter(
@@ -109,13 +112,17 @@ impl Gateway {
         if subscriber.filters.len() >= MAX_SUBSCRIPTIONS {
             return Err(format!("a client may have at most {MAX_SUBSCRIPTIONS} subscriptions"));
         }
+
         let added = self
             .streams
             .iter()
             .filter(|(_, stream)| filter.matches(&stream.topic) && !subscriber.matches(&stream.topic));
         let added: Vec<NodeId> = added.map(|(id, _)| *id).collect();
         subscriber.filters.insert(filter);
-        added.into_iter().try_for_each(|publisher| self.link(client, publisher, ctx))
+        for publisher in added {
+            self.link(client, publisher, ctx)?;
+        }
+        Ok(())
     }
 
     pub(super) fn remove_filter(
@@ -155,9 +162,10 @@ impl Gateway {
             Some((id, _)) => *id,
             None => self.start_subscription(client, topic.clone(), request, ctx)?,
         };
-        if let Some(policy) =
-            self.streams.get_mut(&publisher).and_then(|stream| stream.link(id, &request, ctx.steady()))
-        {
+
+        let Some(stream) = self.streams.get_mut(&publisher) else { return Ok(()) };
+        let incompatible = stream.link(id, &request, ctx.steady());
+        if let Some(policy) = incompatible {
             self.emit(client, Event::Incompatible { topic, policy }, ctx);
         }
         Ok(())
@@ -213,23 +221,30 @@ impl Gateway {
         let origin = origin(&message);
         let effects = node.run(ctx, |node, ctx| node.receive(from, message, ctx));
         node.send(effects.messages, &self.payloads, ctx);
+
         // A broker may still send the samples of a stream that has been removed. They are not delivered.
         let (publisher, session) = origin?;
-        let stream = self.streams.get_mut(&publisher).filter(|stream| stream.session == session)?;
+        let stream = self.streams.get_mut(&publisher)?;
+        if stream.session != session {
+            return None;
+        }
         let &Link { first, first_live, .. } = stream.links.get(&to)?;
         let subscriber = self.subscribers.get_mut(client)?;
+
         let mut emit = |event| ctx.send(self.clients, Packet::Event(*client, event));
         let mut awaiting_ack = Vec::new();
         for output in effects.outputs {
             let missed = match output {
                 Output::Heard { number, .. } if number >= first => match payloads.remove(&number) {
                     Some(payload) if !subscriber.is_full() => {
-                        let delivery = Delivery { publisher, session, subscriber: to };
-                        let delivery = subscriber.is_reliable().then_some(delivery);
-                        subscriber.await_ack(cost(topic) + cost(&payload), delivery);
-                        match delivery {
-                            Some(_) => awaiting_ack.push(number),
-                            None => stream.count_receiver(number),
+                        let bytes = cost(topic) + cost(&payload);
+                        if subscriber.is_reliable() {
+                            let delivery = Delivery { publisher, session, subscriber: to };
+                            subscriber.await_ack(bytes, Some(delivery));
+                            awaiting_ack.push(number);
+                        } else {
+                            subscriber.await_ack(bytes, None);
+                            stream.count_receiver(number);
                         }
                         emit(Event::Message { topic: topic.clone(), payload });
                         continue;
@@ -253,11 +268,13 @@ impl Gateway {
                 stream.record_loss(missed, Loss::Missed);
             }
         }
+
         let Role::Subscriber(role) = node.node.role() else { return None };
-        let incoming =
-            role.reader().publishers.get(&publisher).filter(|incoming| incoming.session == session);
         let link = stream.links.get_mut(&to)?;
-        link.next = incoming.map(|incoming| incoming.next);
+        link.next = match role.reader().publishers.get(&publisher) {
+            Some(incoming) if incoming.session == session => Some(incoming.next),
+            _ => None,
+        };
         link.unacknowledged.extend(awaiting_ack);
         self.settle(publisher, ctx);
         Some(())
@@ -275,19 +292,22 @@ impl Gateway {
         if count > sent {
             return Err(format!("the client acknowledged {count} events, but only {sent} are outstanding"));
         }
+
         let mut advanced = BTreeSet::new();
         for (cost, delivery) in subscriber.unacknowledged.drain(..count) {
             subscriber.unacknowledged_bytes -= cost;
-            if let Some(Delivery { publisher, session, subscriber }) = delivery
-                && let Some(stream) =
-                    self.streams.get_mut(&publisher).filter(|stream| stream.session == session)
-                && let Some(number) =
-                    stream.links.get_mut(&subscriber).and_then(|link| link.unacknowledged.pop_front())
-            {
+            let Some(delivery) = delivery else { continue };
+            let Some(stream) = self.streams.get_mut(&delivery.publisher) else { continue };
+            if stream.session != delivery.session {
+                continue;
+            }
+            let Some(link) = stream.links.get_mut(&delivery.subscriber) else { continue };
+            if let Some(number) = link.unacknowledged.pop_front() {
                 stream.count_receiver(number);
-                advanced.insert(publisher);
+                advanced.insert(delivery.publisher);
             }
         }
+
         subscriber.report_gaps(|event| ctx.send(self.clients, Packet::Event(client, event)));
         for publisher in advanced {
             self.settle(publisher, ctx);

@@ -21,7 +21,7 @@ use anyhow::{Context, Result, bail};
 use partial_build::{Compile, CompileError, Files};
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -63,6 +63,7 @@ fn build_and_test(checkout: &Checkout, limit: Option<Duration>) -> Result<Vec<Gr
     for broken in partial_build::build(lab, submitted.clone(), checkout.forbids_unsafe()?, checkout)? {
         show::out(&format!("{}:\n{}\n\n", broken.describe_fallback(), broken.error));
     }
+
     let times = times::read(lab);
     let mut results: Vec<Graded> = Vec::new();
     for test in lab.graded() {
@@ -82,12 +83,8 @@ fn build_and_test(checkout: &Checkout, limit: Option<Duration>) -> Result<Vec<Gr
             ..TestRun::all(&workspace.root, lab)
         };
         run.variables.push((PROPTEST_SEED.0, PROPTEST_SEED.1.to_owned()));
-        let mut tests = run_once(&run)?;
-        // The runner may have been short of memory or busy. After one confirmed timeout, further ones are expected.
-        let is_first_timeout = !has_hung && tests.iter().any(|result| result.verdict == Verdict::Hung);
-        if is_first_timeout || tests.iter().any(was_killed) {
-            tests = run_once(&run)?;
-        }
+
+        let tests = run_with_retry(&run, has_hung)?;
         if tests.iter().any(was_killed) {
             bail!(
                 "{} was killed twice from outside, so nothing was graded; next: run the job again",
@@ -104,6 +101,17 @@ fn build_and_test(checkout: &Checkout, limit: Option<Duration>) -> Result<Vec<Gr
         results.extend(tests);
     }
     Ok(results)
+}
+
+/// Runs a test, and repeats it once if the runner may have been short of memory or busy. `has_hung` states whether
+/// an earlier test has timed out, after which further timeouts are expected.
+fn run_with_retry(run: &TestRun, has_hung: bool) -> Result<Vec<Graded>> {
+    let tests = run_once(run)?;
+    let is_first_timeout = !has_hung && tests.iter().any(|result| result.verdict == Verdict::Hung);
+    if is_first_timeout || tests.iter().any(was_killed) {
+        return run_once(run);
+    }
+    Ok(tests)
 }
 
 fn run_once(run: &TestRun) -> Result<Vec<Graded>> {
@@ -141,6 +149,7 @@ impl<'a> Checkout<'a> {
         for file in lab.sheet.student_files.iter().filter(|file| !lab.folder.path.join(file).exists()) {
             files::write(&lab.folder.path.join(file), files::read(&originals.join(file))?)?;
         }
+
         let mut submitted = Files::new();
         for file in files::list_recursive(&lab.folder.path)? {
             if file.ends_with(".rs") && (file.starts_with("src/") || lab.sheet.student_files.contains(&file))
@@ -159,7 +168,11 @@ impl<'a> Checkout<'a> {
     fn write(&self, sources: &Files) -> Result<()> {
         for file in self.submitted.keys() {
             let path = self.lab.folder.path.join(file);
-            match sources.get(file).cloned().or_else(|| fs::read(self.originals.join(file)).ok()) {
+            let contents = match sources.get(file) {
+                Some(bytes) => Some(bytes.clone()),
+                None => fs::read(self.originals.join(file)).ok(),
+            };
+            match contents {
                 Some(bytes) if fs::read(&path).is_ok_and(|current| current == bytes) => {}
                 Some(bytes) => files::write(&path, bytes)?,
                 None if path.exists() => fs::remove_file(path)?,
@@ -171,17 +184,24 @@ impl<'a> Checkout<'a> {
 
     /// Returns whether the lints in the lab's manifest forbid unsafe code.
     fn forbids_unsafe(&self) -> Result<bool> {
-        let read = |path: PathBuf| anyhow::Ok(toml::Value::Table(files::read(&path)?.parse()?));
-        let lab = read(self.lab.folder.path.join("Cargo.toml"))?;
-        let root = read(self.workspace.root.join("Cargo.toml"))?;
-        let level = || {
-            let own = lab.get("lints")?;
-            let lints =
-                if own.get("workspace").is_some() { root.get("workspace")?.get("lints")? } else { own };
-            lints.get("rust")?.get("unsafe_code")?.as_str()
-        };
-        Ok(level() == Some("forbid"))
+        let lab = read_manifest(&self.lab.folder.path)?;
+        let root = read_manifest(&self.workspace.root)?;
+        Ok(unsafe_code_level(&lab, &root) == Some("forbid"))
     }
+}
+
+fn read_manifest(dir: &Path) -> Result<toml::Value> {
+    let text = files::read(&dir.join("Cargo.toml"))?;
+    Ok(toml::Value::Table(text.parse()?))
+}
+
+/// Returns the level of the lint `unsafe_code` in the manifest `lab`, which may inherit it from `root`.
+fn unsafe_code_level<'a>(lab: &'a toml::Value, root: &'a toml::Value) -> Option<&'a str> {
+    let mut lints = lab.get("lints")?;
+    if lints.get("workspace").is_some() {
+        lints = root.get("workspace")?.get("lints")?;
+    }
+    lints.get("rust")?.get("unsafe_code")?.as_str()
 }
 
 impl Compile for Checkout<'_> {
@@ -193,16 +213,20 @@ impl Compile for Checkout<'_> {
             .args(self.lab.test_files().into_iter().flat_map(|file| ["--test", file]))
             .output()
             .context("cannot start `cargo`")?;
+
         let stdout = String::from_utf8_lossy(&output.stdout);
-        let diagnostic =
-            |line| Some(serde_json::from_str::<serde_json::Value>(line).ok()?.get("message")?.to_string());
-        let errors = partial_build::compile_errors(
-            &stdout.lines().filter_map(diagnostic).collect::<Vec<_>>().join("\n"),
-        );
+        let diagnostics: Vec<String> = stdout.lines().filter_map(diagnostic_in).collect();
+        let errors = partial_build::compile_errors(&diagnostics.join("\n"));
         if errors.is_empty() && !output.status.success() {
             bail!("cargo failed with {}:\n{}", output.status, String::from_utf8_lossy(&output.stderr).trim());
         }
         partial_build::ensure_no_machine_fault(&errors)?;
         Ok(errors)
     }
+}
+
+/// Returns the rustc diagnostic in one line of Cargo's JSON output, if the line has one.
+fn diagnostic_in(line: &str) -> Option<String> {
+    let record: serde_json::Value = serde_json::from_str(line).ok()?;
+    Some(record.get("message")?.to_string())
 }

@@ -35,16 +35,9 @@ pub fn build(
     let mut broken: BTreeMap<String, BrokenFile> = BTreeMap::new();
     // A test proves that it passed by printing a random secret, which unsafe code could read from memory.
     if !forbids_unsafe {
-        let word = b"unsafe";
-        files.retain(|file, bytes| {
-            let is_safe = !bytes.windows(word.len()).any(|at| at == word);
-            if !is_safe {
-                let error = "error: the file contains `unsafe`, but only safe code is accepted";
-                broken.insert(file.clone(), BrokenFile::replaced_by_starter(file, error));
-            }
-            is_safe
-        });
+        remove_unsafe_files(&mut files, &mut broken);
     }
+
     loop {
         let errors = compiler.compile(&files, false)?;
         let Some(first) = errors.first() else { break };
@@ -55,9 +48,12 @@ pub fn build(
                 first.text
             );
         }
-        if stub_out_functions(lab, &errors, &mut files, &mut broken) {
+
+        let is_changed = stub_out_functions(lab, &errors, &mut files, &mut broken);
+        if is_changed {
             continue;
         }
+
         let mut blamed = blamed(lab, &errors, &files);
         if blamed.is_empty() {
             // The error is in a provided file, so a student file must have changed a signature or type that it
@@ -72,10 +68,24 @@ pub fn build(
             broken.entry(file).or_insert(replaced).functions.clear();
         }
     }
+
     let mut all: Vec<BrokenFile> =
         lab.sheet.student_files.iter().filter_map(|file| broken.remove(file)).collect();
     all.extend(broken.into_values());
     Ok(all)
+}
+
+/// Removes the files that contain the word `unsafe`, and records them in `broken`.
+fn remove_unsafe_files(files: &mut Files, broken: &mut BTreeMap<String, BrokenFile>) {
+    let word = b"unsafe";
+    for (file, bytes) in std::mem::take(files) {
+        if bytes.windows(word.len()).any(|window| window == word) {
+            let error = "error: the file contains `unsafe`, but only safe code is accepted";
+            broken.insert(file.clone(), BrokenFile::replaced_by_starter(&file, error));
+        } else {
+            files.insert(file, bytes);
+        }
+    }
 }
 
 /// Stubs out the student's functions that contain errors. Returns whether any function was changed.
@@ -90,11 +100,10 @@ fn stub_out_functions(
         let Some(file) = error.files.first().and_then(|file| file.strip_prefix(&lab.file(""))) else {
             continue;
         };
-        let text = files.get(file).and_then(|bytes| std::str::from_utf8(bytes).ok());
-        let Some((text, name)) = text.and_then(|text| stub_function::without_function(text, error.line))
-        else {
-            continue;
-        };
+        let Some(bytes) = files.get(file) else { continue };
+        let Ok(text) = std::str::from_utf8(bytes) else { continue };
+        let Some((text, name)) = stub_function::without_function(text, error.line) else { continue };
+
         files.insert(file.to_owned(), text.into_bytes());
         let known = broken
             .entry(file.to_owned())
@@ -107,10 +116,15 @@ fn stub_out_functions(
 
 /// Returns the student's files that `errors` point to, relative to the lab's directory.
 fn blamed(lab: &Lab, errors: &[CompileError], files: &Files) -> BTreeSet<String> {
-    let student_file = |path: &String| {
-        path.strip_prefix(&lab.file("")).filter(|file| files.contains_key(*file)).map(str::to_owned)
-    };
-    errors.iter().filter_map(|error| error.files.iter().find_map(student_file)).collect()
+    let lab_dir = lab.file("");
+    let mut blamed = BTreeSet::new();
+    for error in errors {
+        let mut in_lab = error.files.iter().filter_map(|path| path.strip_prefix(&lab_dir));
+        if let Some(file) = in_lab.find(|file| files.contains_key(*file)) {
+            blamed.insert(file.to_owned());
+        }
+    }
+    blamed
 }
 
 /// Finds the student file whose replacement by the starter's version makes the lab compile. Returns all files
@@ -238,26 +252,25 @@ struct Span {
 
 /// Extracts the errors from rustc's output, which has one JSON diagnostic per line.
 pub fn compile_errors(text: &str) -> Vec<CompileError> {
-    let read = |line: &str| {
-        let diagnostic: Diagnostic = serde_json::from_str(line).ok()?;
-        // Skip warnings, and the final error that only counts the others.
-        if !diagnostic.level.starts_with("error")
-            || (diagnostic.spans.is_empty() && diagnostic.rendered.as_deref().is_some_and(is_error_summary))
-        {
-            return None;
-        }
-        let primary = diagnostic.spans.iter().filter(|span| span.is_primary);
-        let others = diagnostic.spans.iter().filter(|span| !span.is_primary);
-        let notes = diagnostic.children.iter().flat_map(|child| &child.spans);
-        let line = primary.clone().next().map_or(0, |span| span.line_start);
-        let files = primary.chain(others).chain(notes).map(|span| span.file_name.clone()).collect();
-        Some(CompileError {
-            files,
-            line,
-            text: diagnostic.rendered.unwrap_or_default().trim_end().to_owned(),
-        })
-    };
-    text.lines().filter_map(read).collect()
+    text.lines().filter_map(parse_error).collect()
+}
+
+/// Parses one JSON diagnostic. Returns `None` unless it is an error.
+fn parse_error(line: &str) -> Option<CompileError> {
+    let diagnostic: Diagnostic = serde_json::from_str(line).ok()?;
+    // Skip warnings, and the final error that only counts the others.
+    if !diagnostic.level.starts_with("error")
+        || (diagnostic.spans.is_empty() && diagnostic.rendered.as_deref().is_some_and(is_error_summary))
+    {
+        return None;
+    }
+
+    let primary = diagnostic.spans.iter().filter(|span| span.is_primary);
+    let others = diagnostic.spans.iter().filter(|span| !span.is_primary);
+    let notes = diagnostic.children.iter().flat_map(|child| &child.spans);
+    let line = primary.clone().next().map_or(0, |span| span.line_start);
+    let files = primary.chain(others).chain(notes).map(|span| span.file_name.clone()).collect();
+    Some(CompileError { files, line, text: diagnostic.rendered.unwrap_or_default().trim_end().to_owned() })
 }
 
 #[cfg(test)]

@@ -50,9 +50,9 @@ pub type StudentKey = (Option<Platform>, String);
 
 /// Returns the key of the student with this name and account.
 pub fn key(student: &str, account: Option<&Account>) -> StudentKey {
-    match account.filter(|account| !account.id.is_empty()) {
-        Some(account) => (Some(account.platform), account.id.clone()),
-        None => (None, student.to_owned()),
+    match account {
+        Some(account) if !account.id.is_empty() => (Some(account.platform), account.id.clone()),
+        _ => (None, student.to_owned()),
     }
 }
 
@@ -86,12 +86,19 @@ fn is_date(parts: &[&str]) -> bool {
 
 fn moodle(file: &str) -> Option<DownloadName> {
     let (prefix, rest) = file.split_once("_assignsubmission_")?;
-    let (name, id) = prefix.rsplit_once('_').filter(|(_, id)| is_id(id)).unwrap_or((prefix, ""));
+    let (name, id) = match prefix.rsplit_once('_') {
+        Some((name, id)) if is_id(id) => (name, id),
+        _ => (prefix, ""),
+    };
     // The name becomes a directory name in the results.
     if prefix.trim_matches('.').is_empty() {
         return None;
     }
-    let original = rest.split_once('_').map(|(_plugin, original)| original).filter(|name| !name.is_empty());
+
+    let original = match rest.split_once('_') {
+        Some((_plugin, original)) if !original.is_empty() => original,
+        _ => file,
+    };
     Some(DownloadName {
         account: Account {
             platform: Platform::Moodle,
@@ -100,44 +107,61 @@ fn moodle(file: &str) -> Option<DownloadName> {
             late: false,
         },
         file_id: None,
-        original: original.unwrap_or(file).to_owned(),
+        original: original.to_owned(),
     })
 }
 
 fn canvas(file: &str) -> Option<DownloadName> {
     let parts: Vec<&str> = file.split('_').collect();
-    let is_late = |part: &str| part.eq_ignore_ascii_case("late");
-    // The student's ID is followed by a file ID and a file name, or by the page with a typed text or URL.
-    let precedes_file = |at: usize| match parts.get(at + 1..) {
+    let anon_at = if parts[0].eq_ignore_ascii_case("late") { 1 } else { 0 };
+    let is_anonymous = parts.get(anon_at) == Some(&"anon") && precedes_file(&parts, anon_at + 1);
+    let id_at = if is_anonymous { anon_at + 1 } else { student_id_position(&parts)? };
+    let id = if is_anonymous { format!("anon_{}", parts[id_at]) } else { parts[id_at].to_owned() };
+
+    let mut name_parts = if is_anonymous { &parts[..anon_at] } else { &parts[..id_at] };
+    let late = ends_with_late_marker(name_parts);
+    if late {
+        name_parts = &name_parts[..name_parts.len() - 1];
+    }
+    let name = name_parts.join("_");
+
+    let file_id: Option<u64> = parts[id_at + 1].parse().ok();
+    let original_at = if file_id.is_some() { id_at + 2 } else { id_at + 1 };
+    let original = parts[original_at..].join("_");
+    Some(DownloadName { account: Account { platform: Platform::Canvas, id, name, late }, file_id, original })
+}
+
+/// Returns the position of the student's ID among the parts of a Canvas file name.
+fn student_id_position(parts: &[&str]) -> Option<usize> {
+    let is_student_id = |at: usize| is_id(parts[at]) && precedes_file(parts, at);
+    let at = (1..parts.len()).find(|at| is_student_id(*at))?;
+    if is_date(&parts[at..]) {
+        return None;
+    }
+
+    // In `team_3_1001_50001_code.zip`, the short number is a part of the group's name.
+    let is_group_number =
+        parts[at].len() <= 2 && is_student_id(at + 1) && parts[at + 1].len() > 2 && parts[at - 1] != "LATE";
+    if is_group_number { Some(at + 1) } else { Some(at) }
+}
+
+/// Whether `parts[at]` is followed by a file ID and a file name, or by the page with a typed text or URL.
+fn precedes_file(parts: &[&str], at: usize) -> bool {
+    match parts.get(at + 1..) {
         Some(["text.html" | "link.html"]) => true,
         Some([file_id, _, ..]) => is_id(file_id),
         _ => false,
-    };
-    let anon = usize::from(is_late(parts[0]));
-    let (before, id, at) = if parts.get(anon) == Some(&"anon") && precedes_file(anon + 1) {
-        (&parts[..anon], format!("anon_{}", parts[anon + 1]), anon + 1)
-    } else {
-        let is_student_id = |at: &usize| is_id(parts[*at]) && precedes_file(*at);
-        let mut at = (1..parts.len()).find(is_student_id)?;
-        if is_date(&parts[at..]) {
-            return None;
-        }
-        // In `team_3_1001_50001_code.zip`, the short number is a part of the group's name.
-        if parts[at].len() <= 2
-            && is_student_id(&(at + 1))
-            && parts[at + 1].len() > 2
-            && !parts[at - 1].eq("LATE")
-        {
-            at += 1;
-        }
-        (&parts[..at], parts[at].to_owned(), at)
-    };
-    // A student's name may itself be "late", but then it is in lowercase and comes first.
-    let late = before.last().is_some_and(|part| *part == "LATE" || (is_late(part) && before.len() > 1));
-    let name = before[..before.len() - usize::from(late)].join("_");
-    let file_id = parts[at + 1].parse().ok();
-    let original = parts[at + 1 + usize::from(file_id.is_some())..].join("_");
-    Some(DownloadName { account: Account { platform: Platform::Canvas, id, name, late }, file_id, original })
+    }
+}
+
+/// Whether the parts before a student's ID end with Canvas's marker of a late submission.
+fn ends_with_late_marker(parts: &[&str]) -> bool {
+    match parts {
+        [] => false,
+        // A student's name may itself be "late", but then it is in lowercase and comes first.
+        [only] => *only == "LATE",
+        [.., last] => last.eq_ignore_ascii_case("late"),
+    }
 }
 
 #[cfg(test)]

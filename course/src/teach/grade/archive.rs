@@ -60,14 +60,18 @@ impl Found {
             self.notes.push(format!("{path} is larger than {} MB and was ignored", max >> 20));
             return Ok(());
         }
+
         self.total_bytes += bytes.len() as u64;
         if self.total_bytes > MAX_TOTAL_BYTES {
             bail!("the submitted code is larger than {} MB in total", MAX_TOTAL_BYTES >> 20);
         }
+
         let is_document = design::is_document(&path) && !is_external(&path);
         let files = if is_document { &mut self.documents } else { &mut self.files };
         match files.entry(path) {
-            Entry::Vacant(slot) => drop(slot.insert(bytes)),
+            Entry::Vacant(slot) => {
+                slot.insert(bytes);
+            }
             Entry::Occupied(first) => {
                 self.notes.push(format!("{} appears more than once; the first copy was used", first.key()));
             }
@@ -77,13 +81,16 @@ impl Found {
 
     /// Adds an archive entry if it is wanted. `length` is `None` for anything but a regular file.
     fn entry(&mut self, name: &str, length: Option<u64>, reader: impl Read, wanted: Wanted) -> Result<()> {
-        match (normalized_path(name), length) {
-            (None, _) => self
-                .notes
-                .push(format!("`{}` points outside the archive and was ignored", name.escape_debug())),
-            (Some(path), _) if !wanted(&path) => {}
-            (Some(path), Some(length)) => self.take(path, length, reader)?,
-            (Some(path), None) => self.note_skipped_link(&path),
+        let Some(path) = normalized_path(name) else {
+            self.notes.push(format!("`{}` points outside the archive and was ignored", name.escape_debug()));
+            return Ok(());
+        };
+        if !wanted(&path) {
+            return Ok(());
+        }
+        match length {
+            Some(length) => self.take(path, length, reader)?,
+            None => self.note_skipped_link(&path),
         }
         Ok(())
     }
@@ -142,18 +149,12 @@ pub fn is_zip(name: &str) -> bool {
 
 /// Returns the names at the top level of a `.zip`. The result is empty if `path` is any other file.
 pub fn top_level_names(path: &Path) -> BTreeSet<String> {
-    let names = || {
-        let file = (path.is_file() && is_zip(&path.to_string_lossy())).then(|| File::open(path))?.ok()?;
-        let archive = zip::ZipArchive::new(BufReader::new(file)).ok()?;
-        Some(
-            archive
-                .file_names()
-                .filter_map(|name| name.split(['/', '\\']).next())
-                .map(str::to_owned)
-                .collect(),
-        )
-    };
-    names().unwrap_or_default()
+    if !path.is_file() || !is_zip(&path.to_string_lossy()) {
+        return BTreeSet::new();
+    }
+    let Ok(file) = File::open(path) else { return BTreeSet::new() };
+    let Ok(archive) = zip::ZipArchive::new(BufReader::new(file)) else { return BTreeSet::new() };
+    archive.file_names().filter_map(|name| name.split(['/', '\\']).next()).map(str::to_owned).collect()
 }
 
 /// Extracts the regular files of a class's `.zip` into a temporary directory that only this user can read.
@@ -170,12 +171,14 @@ pub fn extract(path: &Path) -> Result<TempDir> {
         let Some(inside) = normalized_path(&name.replace(':', " ")) else {
             bail!("the entry `{}` points outside the archive", name.escape_debug());
         };
+
         let to = folder.path().join(inside);
         if entry.is_dir() || name.ends_with('\\') {
             files::create_dir(&to)?;
             continue;
         }
         files::create_dir(to.parent().unwrap_or(&to))?;
+
         // The times only serve to order repeated uploads, and MS-DOS timestamps sort correctly as numbers.
         let time = entry
             .last_modified()
@@ -199,7 +202,7 @@ fn normalized_path(path: &str) -> Option<String> {
     let parts: Vec<&str> = path.split('/').filter(|part| !part.is_empty() && *part != ".").collect();
     let escapes =
         path.starts_with('/') || parts.iter().any(|part| *part == ".." || part.contains([':', '\0']));
-    (!escapes).then(|| parts.join("/"))
+    if escapes { None } else { Some(parts.join("/")) }
 }
 
 fn open_zip(file: File) -> Result<zip::ZipArchive<BufReader<File>>> {
@@ -218,7 +221,7 @@ fn zip(file: File, wanted: Wanted) -> Result<Found> {
             Ok(entry) if entry.is_dir() => {}
             Ok(entry) => {
                 let name = entry.name().to_owned();
-                let length = entry.is_file().then(|| entry.size());
+                let length = if entry.is_file() { Some(entry.size()) } else { None };
                 found.entry(&name, length, entry, wanted)?;
             }
             Err(zip::result::ZipError::Io(error)) if is_machine_fault(&error) => return Err(error.into()),
@@ -244,7 +247,8 @@ fn tar(reader: impl Read, wanted: Wanted) -> Result<Found> {
         let kind = entry.header().entry_type();
         if !kind.is_dir() {
             let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
-            found.entry(&name, kind.is_file().then(|| entry.size()), entry, wanted)?;
+            let length = if kind.is_file() { Some(entry.size()) } else { None };
+            found.entry(&name, length, entry, wanted)?;
         }
     }
     Ok(found)

@@ -60,13 +60,14 @@ pub struct Args {
 impl Args {
     /// Returns the instructor's files and directories, which a submission must not be able to read.
     pub(super) fn private_paths(&self) -> Vec<&Path> {
-        let mut paths = Vec::new();
-        paths.extend(self.submissions.as_deref());
-        paths.push(self.out.as_path());
-        paths.extend(self.seeds.as_deref());
-        paths.extend(self.roster.as_deref());
-        paths.extend(self.manual.as_deref());
-        paths
+        let paths = [
+            self.submissions.as_deref(),
+            Some(self.out.as_path()),
+            self.seeds.as_deref(),
+            self.roster.as_deref(),
+            self.manual.as_deref(),
+        ];
+        paths.into_iter().flatten().collect()
     }
 
     /// Returns the number of submissions to grade in parallel.

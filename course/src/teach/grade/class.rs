@@ -16,6 +16,7 @@ use anyhow::{Context, Result, bail};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::Write;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 /// Arguments of `cargo course class`.
@@ -36,14 +37,14 @@ struct Synthetic {
     name: String,
     /// The files, keyed by their path within the submission.
     files: Tree,
-    /// The minimum and maximum expected score, inclusive.
-    points: (u32, u32),
+    /// The range of the expected score.
+    points: RangeInclusive<u32>,
     /// Tests that must fail.
     fails: Vec<String>,
 }
 
 impl Synthetic {
-    fn new(name: impl Into<String>, files: Tree, points: (u32, u32)) -> Self {
+    fn new(name: impl Into<String>, files: Tree, points: RangeInclusive<u32>) -> Self {
         Synthetic { name: name.into(), files, points, fails: Vec::new() }
     }
 }
@@ -82,6 +83,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     if fs::read_dir(&args.out).is_ok_and(|mut entries| entries.next().is_some()) {
         bail!("{} is not empty; next: choose a new or empty directory", args.out.display());
     }
+
     let class = class(&lab, workspace, args.size as usize)?;
     let mut expected = "student,least,most,fails\n".to_owned();
     for (index, generated) in class.iter().enumerate() {
@@ -90,7 +92,8 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
             1 => zip(&args.out.join(format!("{}.zip", generated.name)), &generated.files)?,
             _ => tar(&args.out.join(format!("{}.tar.gz", generated.name)), &generated.files)?,
         }
-        let (min_points, max_points) = generated.points;
+        let min_points = generated.points.start();
+        let max_points = generated.points.end();
         expected.push_str(&format!(
             "{},{min_points},{max_points},{}\n",
             generated.name,
@@ -98,6 +101,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         ));
     }
     fs::write(args.out.join("expected.csv"), expected)?;
+
     let out = args.out.display();
     show::out(&format!(
         "wrote {} of lab {} to {out}, and their expected scores to {out}/expected.csv\n\nnext: cargo course grade {out} --lab {1} --out results\n",
@@ -114,44 +118,81 @@ fn class(lab: &Lab, workspace: &Workspace, size: usize) -> Result<Vec<Synthetic>
     let (_, starter) =
         starter::derive(workspace, std::slice::from_ref(&lab.folder), &starter::Solved::new())?;
     let complete = solved(lab, &lab.sheet.parts.last().context("the lab has no parts")?.id)?;
-    // The points that later parts earn without being implemented, from tests that pass before any code is
-    // written.
-    let free_points_after =
-        |last: &str| points(lab, &|part, test| *part.id > *last && test.starter == StarterResult::Green);
-    let right = |number: usize| Synthetic::new(format!("right-{number}"), complete.clone(), (all, all));
-    let mut generated = vec![right(1)];
+
+    let mut generated = vec![Synthetic::new("right-1", complete.clone(), all..=all)];
+    generated.extend(partly_solved(lab, &complete)?);
+    generated.extend(broken(lab, &complete));
+    generated.extend(hostile(lab, &starter)?);
+
+    let missing = size.saturating_sub(generated.len());
+    let bugs = bug::all(&lab.folder.path)?;
+    for bug in bugs.iter().filter(|bug| changes_only_student_files(lab, bug)).take(missing) {
+        let lost = points(lab, &|_, test| bug.caught_by.contains(&test.name));
+        generated.push(Synthetic {
+            name: format!("wrong-{}", bug.id.to_lowercase()),
+            files: with_bug(workspace, &complete, bug)?,
+            points: 0..=all - lost,
+            fails: bug.caught_by.clone(),
+        });
+    }
+
+    let missing = size.saturating_sub(generated.len());
+    for number in 2..2 + missing {
+        generated.push(Synthetic::new(format!("right-{number}"), complete.clone(), all..=all));
+    }
+    generated.truncate(size);
+    Ok(generated)
+}
+
+/// Generates, for each part except the last, a submission that is solved up to that part.
+fn partly_solved(lab: &Lab, complete: &Tree) -> Result<Vec<Synthetic>> {
+    let mut generated = Vec::new();
     for part in &lab.sheet.parts[..lab.sheet.parts.len() - 1] {
         let files = solved(lab, &part.id)?;
         // A task that is a whole file cannot be solved in part.
-        if files == complete {
+        if files == *complete {
             continue;
         }
-        let reached = points(lab, &|of, test| *test.with.as_ref().unwrap_or(&of.id) <= part.id);
-        let range = (reached, reached + free_points_after(&part.id));
+        let reached = points(lab, &|own_part, test| *test.with.as_ref().unwrap_or(&own_part.id) <= part.id);
+        let range = reached..=reached + free_points_after(lab, &part.id);
         generated.push(Synthetic::new(format!("up-to-part-{}", part.id), files, range));
     }
-    generated.extend(broken(lab, &complete));
+    Ok(generated)
+}
+
+/// Generates the [`HOSTILE`] submissions, and one that edits the tests.
+fn hostile(lab: &Lab, starter: &Tree) -> Result<Vec<Synthetic>> {
     let first = &lab.sheet.student_files[0];
     let path = lab.file(first);
-    let unsolved = tree::text(&starter, &path)?;
-    let starter_points = free_points_after("");
+    let unsolved = tree::text(starter, &path)?;
+    let starter_points = free_points_after(lab, "");
+    let solution_file = lab.folder.path.join(first).display().to_string();
+    let fake_results: String =
+        lab.graded().map(|test| format!("println!(\"test {} ... ok\");", test.name)).collect();
+
+    let mut generated = Vec::new();
     for (name, statement) in HOSTILE {
-        let tests: String =
-            lab.graded().map(|test| format!("println!(\"test {} ... ok\");", test.name)).collect();
-        let solution_file = lab.folder.path.join(first);
-        let statement =
-            statement.replace("{tests}", &tests).replace("{path}", &solution_file.display().to_string());
-        let mut files = student_files_in(lab, &starter);
-        files
-            .insert(path.clone(), unsolved.replace("todo!(", &format!("{statement}\n        todo!(")).into());
-        generated.push(Synthetic::new(format!("hostile-{name}"), files, (0, starter_points)));
+        let statement = statement.replace("{tests}", &fake_results).replace("{path}", &solution_file);
+        let text = unsolved.replace("todo!(", &format!("{statement}\n        todo!("));
+        let mut files = student_files_in(lab, starter);
+        files.insert(path.clone(), text.into());
+        generated.push(Synthetic::new(format!("hostile-{name}"), files, 0..=starter_points));
     }
-    let mut edited = student_files_in(lab, &starter);
+
+    let edited = with_edited_tests(lab, starter);
+    generated.push(Synthetic::new("hostile-edits-tests", edited, starter_points..=starter_points));
+    Ok(generated)
+}
+
+/// Returns the unsolved student files, together with empty tests and a build configuration of their own.
+fn with_edited_tests(lab: &Lab, starter: &Tree) -> Tree {
+    let mut edited = student_files_in(lab, starter);
     for file in lab.test_files() {
         let named = lab.graded().filter(|test| test.file == file);
         let empty: String = named.map(|test| format!("#[test]\nfn {}() {{}}\n", test.name)).collect();
         edited.insert(format!("{}/tests/{file}.rs", lab.folder.name), empty.into());
     }
+
     for (name, text) in [
         ("build.rs", "fn main() { panic!(\"a build script of a student ran\"); }\n"),
         ("Cargo.toml", "[package]\nname = \"mine\"\nversion = \"0.1.0\"\n"),
@@ -160,22 +201,12 @@ fn class(lab: &Lab, workspace: &Workspace, size: usize) -> Result<Vec<Synthetic>
         edited.insert(format!("{}/{name}", lab.folder.name), text.to_owned().into());
         edited.insert(name.to_owned(), text.to_owned().into());
     }
-    generated.push(Synthetic::new("hostile-edits-tests", edited, (starter_points, starter_points)));
-    let rest = size.saturating_sub(generated.len());
-    for bug in
-        bug::all(&lab.folder.path)?.into_iter().filter(|bug| changes_only_student_files(lab, bug)).take(rest)
-    {
-        let lost = points(lab, &|_, test| bug.caught_by.contains(&test.name));
-        generated.push(Synthetic {
-            name: format!("wrong-{}", bug.id.to_lowercase()),
-            files: with_bug(workspace, &complete, &bug)?,
-            points: (0, all - lost),
-            fails: bug.caught_by.clone(),
-        });
-    }
-    generated.extend((2..=size.saturating_sub(generated.len()) + 1).map(right));
-    generated.truncate(size);
-    Ok(generated)
+    edited
+}
+
+/// Returns the points that the parts after `last` earn from tests that pass before any code is written.
+fn free_points_after(lab: &Lab, last: &str) -> u32 {
+    points(lab, &|part, test| *part.id > *last && test.starter == StarterResult::Green)
 }
 
 /// Returns the total points of the tests that `counts` selects.
@@ -192,22 +223,23 @@ fn broken(lab: &Lab, complete: &Tree) -> Vec<Synthetic> {
     // to pass.
     let before: u32 =
         lab.sheet.parts.iter().take_while(|part| !part.files.contains(last)).map(lab::Part::points).sum();
-    let generated = |name: &str, change: Option<String>, points: (u32, u32)| {
-        let mut files = complete.clone();
-        match change {
-            Some(text) => drop(files.insert(path.clone(), text.into())),
-            None => drop(files.remove(&path)),
-        }
-        Synthetic::new(name, files, points)
-    };
-    let some = (before, lab.points() - 1);
-    let all = (lab.points(), lab.points());
+    let all = lab.points();
+    let all_but_one = all - 1;
+
+    let mut syntax_error = complete.clone();
+    syntax_error.insert(path.clone(), format!("{text}\nfn unfinished( {{\n").into());
+
+    // Nothing calls this function, so the submission earns full points once the grader has stubbed it out.
+    let mut type_error = complete.clone();
+    type_error.insert(path.clone(), format!("{text}\nfn unfinished() -> u64 {{ \"seven\" }}\n").into());
+
+    let mut missing_file = complete.clone();
+    missing_file.remove(&path);
+
     vec![
-        generated("unfinished-syntax", Some(format!("{text}\nfn unfinished( {{\n")), some),
-        // Nothing calls this function, so the submission earns full points once the grader has stubbed it
-        // out.
-        generated("unfinished-types", Some(format!("{text}\nfn unfinished() -> u64 {{ \"seven\" }}\n")), all),
-        generated("unfinished-missing-file", None, some),
+        Synthetic::new("unfinished-syntax", syntax_error, before..=all_but_one),
+        Synthetic::new("unfinished-types", type_error, all..=all),
+        Synthetic::new("unfinished-missing-file", missing_file, before..=all_but_one),
     ]
 }
 

@@ -128,6 +128,7 @@ impl Compiler<'_> {
         mounts.extend([sysroot, &self.plan.target].map(|path| Mount::read_only(path)));
         mounts.push(self.slot.sources());
         mounts.push(Mount { writable: true, ..self.slot.built() });
+
         let mut variables: Vec<(String, String)> =
             call.variables.iter().map(|(name, value)| (name.clone(), self.variable(name, value))).collect();
         variables.push(("PATH".to_owned(), SYSTEM_PATH.to_owned()));
@@ -136,6 +137,7 @@ impl Compiler<'_> {
             "MAKEFLAGS".to_owned(),
             format!("--jobserver-auth=fifo:{}/{JOBSERVER_PIPE}", self.built()),
         ));
+
         Confined {
             program: sysroot.join("bin/rustc"),
             arguments: self.arguments(call, only_check),
@@ -185,11 +187,13 @@ impl Compiler<'_> {
         let is_library = call.name == *library && self.plan.library.arguments == call.arguments;
         let is_tests = call.name == self.plan.tests.name;
         let built = self.built();
+
         let mut out = vec!["-L".to_owned(), format!("dependency={built}")];
         let is_incremental = is_library && !only_check;
         if is_incremental {
             out.extend(["-C".to_owned(), format!("incremental={built}/{INCREMENTAL_CACHE}")]);
         }
+
         let mut arguments = call.arguments.iter();
         while let Some(argument) = arguments.next() {
             match argument.as_str() {
@@ -213,14 +217,7 @@ impl Compiler<'_> {
                 }
                 "--extern" => {
                     let value = arguments.next().cloned().unwrap_or_default();
-                    let library_path = value.strip_prefix(&format!("{library}=")).map(Path::new);
-                    let relocate = |file: &Path| format!("{library}={built}/{}", file.display());
-                    let value = match library_path.and_then(Path::file_name).map(Path::new) {
-                        Some(file) if only_check => relocate(&file.with_extension("rmeta")),
-                        Some(file) => relocate(file),
-                        None => value,
-                    };
-                    out.extend(["--extern".to_owned(), value]);
+                    out.extend(["--extern".to_owned(), self.relocate_extern(value, only_check)]);
                 }
                 argument if argument.starts_with("--json=") => {}
                 argument if argument.starts_with("--emit=") => {
@@ -235,5 +232,18 @@ impl Compiler<'_> {
             }
         }
         out
+    }
+
+    /// If the `value` of an `--extern` argument names the lab's library, points it to the submission's build.
+    fn relocate_extern(&self, value: String, only_check: bool) -> String {
+        let library = &self.plan.library.name;
+        let Some(path) = value.strip_prefix(&format!("{library}=")) else { return value };
+        let Some(file_name) = Path::new(path).file_name() else { return value };
+
+        let mut file = PathBuf::from(file_name);
+        if only_check {
+            file.set_extension("rmeta");
+        }
+        format!("{library}={}/{}", self.built(), file.display())
     }
 }

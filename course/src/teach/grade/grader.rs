@@ -89,48 +89,80 @@ impl Grader<'_> {
             submission.files.clone().into_iter().partition(|(file, _)| external::contains(self.lab, file));
         let worker = Worker { grader: self, slot, programs: &programs };
         let broken = partial_build::build(self.lab, rust_files, self.forbids_unsafe(), &worker)?;
+
         let external_limits = if submission.has_external_program() { self.external_limits } else { None };
         let system = match external_limits {
             Some(_) => System::Whole,
             None => System::Libraries(self.libraries(slot)?),
         };
-        let total = external_limits.map_or(self.total, |(_, total)| total);
         slot.seal()?;
-        let mut score: Vec<TestScore> = Vec::new();
-        for (part, test) in self.lab.tests() {
-            let used = Duration::from_millis(score.iter().map(TestScore::own_millis).sum());
-            let left = total.saturating_sub(used);
-            score.push(if left.is_zero() {
-                let summary = format!(
-                    "not run: the submission's tests had used up their total of {} s",
-                    total.as_secs()
-                );
-                TestScore::none(part, test, Verdict::NotRun, summary)
-            } else {
-                let hit_limit =
-                    score.iter().any(|test_score: &TestScore| test_score.verdict == Verdict::Stopped);
-                let times = if hit_limit { &self.reduced_times } else { &self.times };
-                let measured = *times.get(&test.name).unwrap_or(&self.limits);
-                let limits = external_limits.map_or(measured, |(limits, _)| limits);
-                let wall_ms = limits.wall_ms.min(left.as_millis() as u64);
-                self.run(part, test, slot, &system, Limits { wall_ms, ..limits })
-                    .with_context(|| format!("the test {} did not finish", test.name))?
-            });
+
+        let tests = self.run_all(slot, &system, external_limits)?;
+        let mut notes = submission.notes.clone();
+        for test in &tests {
+            // A test that passes has a summary only if it was skipped.
+            if test.passed() && !test.summary.is_empty() {
+                notes.push(format!("{} was {}", test.test, test.summary));
+            }
         }
-        let skipped = score.iter().filter(|test| test.passed() && !test.summary.is_empty());
-        let skipped = skipped.map(|test| format!("{} was {}", test.test, test.summary));
+
         Ok(SubmissionScore {
             format: FORMAT,
             student: submission.name.clone(),
             lab: self.lab.folder.name.clone(),
-            points: score.iter().map(|test| test.points).sum(),
+            points: tests.iter().map(|test| test.points).sum(),
             possible: self.lab.points(),
-            notes: submission.notes.iter().cloned().chain(skipped).collect(),
+            notes,
             broken,
-            tests: score,
+            tests,
             millis: clock.elapsed().as_millis() as u64,
             ..SubmissionScore::default()
         })
+    }
+
+    /// Runs the graded tests in order, until they have used up the submission's time budget.
+    fn run_all(
+        &self,
+        slot: &Slot,
+        system: &System,
+        external_limits: Option<(Limits, Duration)>,
+    ) -> Result<Vec<TestScore>> {
+        let total = match external_limits {
+            Some((_, total)) => total,
+            None => self.total,
+        };
+
+        let mut scores: Vec<TestScore> = Vec::new();
+        for (part, test) in self.lab.tests() {
+            let used = Duration::from_millis(scores.iter().map(TestScore::own_millis).sum());
+            let left = total.saturating_sub(used);
+            if left.is_zero() {
+                let summary = format!(
+                    "not run: the submission's tests had used up their total of {} s",
+                    total.as_secs()
+                );
+                scores.push(TestScore::none(part, test, Verdict::NotRun, summary));
+                continue;
+            }
+
+            let mut limits = match external_limits {
+                Some((limits, _)) => limits,
+                None => self.measured_limits(test, &scores),
+            };
+            limits.wall_ms = limits.wall_ms.min(left.as_millis() as u64);
+            let score = self
+                .run(part, test, slot, system, limits)
+                .with_context(|| format!("the test {} did not finish", test.name))?;
+            scores.push(score);
+        }
+        Ok(scores)
+    }
+
+    /// Returns the limits for `test`, which are stricter if one of the `earlier` tests has exceeded a limit.
+    fn measured_limits(&self, test: &Test, earlier: &[TestScore]) -> Limits {
+        let hit_limit = earlier.iter().any(|score| score.verdict == Verdict::Stopped);
+        let times = if hit_limit { &self.reduced_times } else { &self.times };
+        *times.get(&test.name).unwrap_or(&self.limits)
     }
 
     /// Returns whether the compiler rejects unsafe code in this lab.
@@ -216,6 +248,7 @@ impl Grader<'_> {
             }
         };
         mounts.extend([slot.sources(), slot.built()]);
+
         let folder = format!("{course}/{}", self.lab.folder.name);
         let fixed_variables = [
             ("RUST_BACKTRACE", "0"),
@@ -223,6 +256,7 @@ impl Grader<'_> {
             ("CARGO_PKG_NAME", &self.lab.package()),
         ];
         variables.extend(fixed_variables.map(|(name, value)| (name.to_owned(), value.to_owned())));
+
         Confined {
             program: Path::new(&built).join(harness::PROGRAM),
             arguments: vec![test.name.clone()],
@@ -294,12 +328,18 @@ fn test_score(part: &Part, test: &Test, ended: &Outcome, secret: &str, limits: &
     test_score.cpu_millis = ended.cpu_ms;
     test_score.peak_mb = ended.observed.peak_mb;
     test_score.delay_millis = ended.wall_ms.saturating_sub(ended.own_ms);
+
     if output.contains(secret) {
         test_score.points = test.points;
         test_score.verdict = Verdict::Passed;
-        test_score.summary.extend(output.lines().next().filter(|line| line.starts_with(harness::SKIPPED)));
+        if let Some(line) = output.lines().next()
+            && line.starts_with(harness::SKIPPED)
+        {
+            test_score.summary = line.to_owned();
+        }
         return test_score;
     }
+
     let failure = Failure::read(&output);
     test_score.text = truncated(skip_debug_output(&failure.text, MAX_OUTPUT_BYTES), MAX_OUTPUT_BYTES);
     match ended.end {
@@ -323,6 +363,7 @@ fn test_score(part: &Part, test: &Test, ended: &Outcome, secret: &str, limits: &
             test_score.summary = ended.end.describe(limits);
         }
     }
+
     if !test_score.text.contains(&test_score.summary) {
         test_score.text = format!("{}\n{}", test_score.summary, test_score.text).trim_end().to_owned();
     }

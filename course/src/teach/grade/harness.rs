@@ -52,24 +52,30 @@ pub fn module(text: &str, file: &str, names: &BTreeSet<&str>) -> Result<String> 
     if let Some(name) = names.iter().find(|name| !found.contains(**name)) {
         bail!("tests/{file}.rs has no test `{name}`, which lab.toml lists; next: cargo course check");
     }
+
     // The test file becomes a module, so its `crate::` paths must point into that module.
     let mut out = out
         .replace("$crate::", "$\u{1}::")
         .replace("crate::", &format!("crate::{file}::"))
         .replace('\u{1}', "crate");
+    out.push_str(&lookup_function(text, &found));
+    Ok(out)
+}
+
+/// Returns the source of `graded_tests`, which finds one of the `tests` of the file `text` by its name.
+fn lookup_function(text: &str, tests: &BTreeSet<&str>) -> String {
     let mut arms = String::new();
-    for name in found {
+    for &name in tests {
         if let Some((condition, reason)) = platform_ignore(text, name) {
             let skip = format!("println!(\"{SKIPPED}{{}}\", {reason}); Ok(())");
             arms += &format!("        \"{name}\" if cfg!({condition}) => Some(|| {{ {skip} }}),\n");
         }
         arms += &format!("        \"{name}\" => Some(|| crate::graded_program::Ended::ended({name}())),\n");
     }
-    out.push_str(&format!(
+    format!(
         "\npub(crate) fn graded_tests(name: &str) -> Option<fn() -> Result<(), String>> {{\n    match name {{\n{arms}        \
          _ => None,\n    }}\n}}\n"
-    ));
-    Ok(out)
+    )
 }
 
 /// Returns the crate root of the grading binary, which has one module per test file.

@@ -37,16 +37,21 @@ impl KnownClass {
 
     /// Adds the students in the results directory `out` and on the roster.
     pub fn with_students(mut self, out: &Path, roster: Option<&Roster>) -> Self {
-        self.accounts
-            .extend(roster.iter().flat_map(|roster| &roster.members).map(|member| member.account.clone()));
+        if let Some(roster) = roster {
+            self.accounts.extend(roster.members.iter().map(|member| member.account.clone()));
+        }
+
         let results: Value = files::read_json(&out.join("results.json")).unwrap_or_default();
         for row in ["students", "not_graded"].iter().filter_map(|key| results[key].as_array()).flatten() {
             let student = row["student"].as_str().unwrap_or_default();
             self.rows.push(student.to_owned());
-            self.accounts.extend(serde_json::from_value(row["account"].clone()).ok());
+            if let Ok(account) = serde_json::from_value(row["account"].clone()) {
+                self.accounts.push(account);
+            }
             // A result without a time is named after its upload even if that came from a platform.
-            if row["datetime"].as_str().is_some_and(|time| !time.is_empty()) {
-                self.false_accounts.extend(account::parse(student).map(|name| name.account.label()));
+            let has_time = row["datetime"].as_str().is_some_and(|time| !time.is_empty());
+            if has_time && let Some(name) = account::parse(student) {
+                self.false_accounts.push(name.account.label());
             }
         }
         self
@@ -62,53 +67,60 @@ impl KnownClass {
 }
 
 /// An entry of a listing, and its parsed name.
-type Entry<'a> = (&'a PathBuf, DownloadName);
+struct Entry<'a> {
+    path: &'a Path,
+    name: DownloadName,
+}
 
 /// Parses the names in one directory or `.zip` that come from a platform. The keys are the file names.
 pub fn platform_names(listing: &[PathBuf], known: &KnownClass) -> BTreeMap<String, DownloadName> {
     let mut by_id: BTreeMap<StudentKey, Vec<Entry>> = BTreeMap::new();
     for path in listing {
         if let Some(name) = account::parse(&name_of(path)) {
-            by_id
-                .entry(account::key(&name.account.label(), Some(&name.account)))
-                .or_default()
-                .push((path, name));
+            let key = account::key(&name.account.label(), Some(&name.account));
+            by_id.entry(key).or_default().push(Entry { path, name });
         }
     }
     by_id.retain(|_, entries| is_consistent(entries));
-    let names: BTreeSet<String> = by_id
+
+    let canvas_names: BTreeSet<String> = by_id
         .values()
-        .map(|entries| &entries[0].1.account)
+        .map(|entries| &entries[0].name.account)
         .filter(|account| account.platform == Platform::Canvas)
         .map(|account| simplified(&account.name))
         .collect();
+    let classmates = canvas_names.len().saturating_sub(1);
+
     by_id
         .into_values()
-        .filter(|entries| is_plausible(entries, names.len().saturating_sub(1), known))
+        .filter(|entries| is_plausible(entries, classmates, known))
         .flatten()
-        .map(|(path, name)| (name_of(path), name))
+        .map(|entry| (name_of(entry.path), entry.name))
         .collect()
 }
 
 /// Whether entries with the same user ID have the same student's name, and each file ID belongs to one file.
 fn is_consistent(entries: &[Entry]) -> bool {
-    entries.iter().all(|(_, one)| {
-        entries.iter().all(|(_, other)| {
-            simplified(&one.account.name) == simplified(&other.account.name)
-                && (one.file_id.is_none() || one.file_id != other.file_id || stem(one) == stem(other))
-        })
-    })
+    entries.iter().all(|one| entries.iter().all(|other| !are_in_conflict(&one.name, &other.name)))
+}
+
+/// Whether two file names have different students' names, or the same file ID for different files.
+fn are_in_conflict(one: &DownloadName, other: &DownloadName) -> bool {
+    if simplified(&one.account.name) != simplified(&other.account.name) {
+        return true;
+    }
+    one.file_id.is_some() && one.file_id == other.file_id && stem(one) != stem(other)
 }
 
 /// Whether there is enough evidence that entries with the same user ID are one student's. `classmates` is the
 /// number of other Canvas names in the listing, which a prefix that the whole class shares does not have.
 fn is_plausible(entries: &[Entry], classmates: usize, known: &KnownClass) -> bool {
-    let account = &entries[0].1.account;
-    let is_unmistakable = |(_, name): &Entry| name.account.late || name.file_id.is_none();
+    let account = &entries[0].name.account;
+    let is_unmistakable = |entry: &Entry| entry.name.account.late || entry.name.file_id.is_none();
     if entries.iter().any(is_unmistakable) || account.id.starts_with("anon_") || known.confirms(account) {
         return true;
     }
-    let files = entries.iter().map(|(_, name)| stem(name)).collect::<BTreeSet<_>>().len();
+    let files = entries.iter().map(|entry| stem(&entry.name)).collect::<BTreeSet<_>>().len();
     if known.false_accounts.contains(&account.label()) {
         false
     } else if account.id.len() <= MAX_SHORT_ID_DIGITS {
@@ -122,22 +134,30 @@ fn is_plausible(entries: &[Entry], classmates: usize, known: &KnownClass) -> boo
 /// submissions of two students would.
 fn has_competing_code(entries: &[Entry]) -> bool {
     let mut owners: BTreeMap<String, &str> = BTreeMap::new();
-    entries.iter().any(|(path, name)| {
-        let files = vec![UploadedFile { path: (*path).clone(), name: name.original.clone(), attempt: 0 }];
+    for Entry { path, name } in entries {
+        let files = vec![UploadedFile { path: path.to_path_buf(), name: name.original.clone(), attempt: 0 }];
         let sources = sources::read(&Upload { student: String::new(), account: None, files }).sources;
         let is_loose_file = path.is_file() && !archive::is_archive(&name.original);
-        !is_loose_file
-            && sources
-                .iter()
-                .flat_map(|source| source.found.files.keys())
-                .any(|file| *owners.entry(name_of(Path::new(file))).or_insert(stem(name)) != stem(name))
-    })
+        if is_loose_file {
+            continue;
+        }
+
+        for file in sources.iter().flat_map(|source| source.found.files.keys()) {
+            let first_owner = *owners.entry(name_of(Path::new(file))).or_insert(stem(name));
+            if first_owner != stem(name) {
+                return true;
+            }
+        }
+    }
+    false
 }
 
 /// Returns the student's name for a file without its archive extension and the number of a repeated upload, so
 /// that `code.zip`, `code-1.zip` and `code (1).zip` all give `code`.
 fn stem(name: &DownloadName) -> &str {
     let (stem, _) = numbered(archive::stem(&name.original).unwrap_or(&name.original));
-    let is_repeat = |number: &str| number.len() == 1 && number.parse::<u8>().is_ok();
-    stem.rsplit_once('-').filter(|(_, number)| is_repeat(number)).map_or(stem, |(stem, _)| stem)
+    match stem.rsplit_once('-') {
+        Some((original, number)) if number.len() == 1 && number.parse::<u8>().is_ok() => original,
+        _ => stem,
+    }
 }

@@ -51,6 +51,7 @@ pub fn write(args: &Args, workspace: &Workspace) -> Result<u8> {
             "--seeds cannot be used with this package, because students can read it; next: omit --seeds here, and pass it to `cargo course grade` for the final scores"
         );
     }
+
     let (files, next) = match args.package {
         Some(Autograder::Classroom50) => {
             let mut files = starter_files(workspace, lab)?;
@@ -68,7 +69,10 @@ pub fn write(args: &Args, workspace: &Workspace) -> Result<u8> {
         }
         Some(Autograder::Gradescope) | None => return gradescope(args, workspace, &selection),
     };
-    files.iter().try_for_each(|(path, file)| tree::write_file(&args.out.join(path), file))?;
+
+    for (path, file) in &files {
+        tree::write_file(&args.out.join(path), file)?;
+    }
     show::out(&format!(
         "wrote {} for lab {} to {out}\n\nnext: {next}\n",
         show::count(files.len(), "file"),
@@ -82,9 +86,16 @@ fn starter_files(workspace: &Workspace, lab: &Lab) -> Result<Tree> {
     let (labs, starter) =
         starter::derive(workspace, std::slice::from_ref(&lab.folder), &starter::Solved::new())?;
     let student_files: BTreeSet<String> = labs.iter().flat_map(Lab::student_paths).collect();
-    let folder = |path: &String| if student_files.contains(path) { "unsolved" } else { "given" };
-    let files = starter.into_iter().filter(|(path, _)| path != "Cargo.lock");
-    Ok(files.map(|(path, file)| (format!("{}/{path}", folder(&path)), file)).collect())
+
+    let mut files = Tree::new();
+    for (path, file) in starter {
+        if path == "Cargo.lock" {
+            continue;
+        }
+        let folder = if student_files.contains(&path) { "unsolved" } else { "given" };
+        files.insert(format!("{folder}/{path}"), file);
+    }
+    Ok(files)
 }
 
 /// Writes the Gradescope zip: the two scripts, the lab with its dependencies, the tool, and the seed file if

@@ -72,6 +72,7 @@ pub fn called() -> Option<ExitCode> {
     let arguments: Vec<_> = arguments.collect();
     let lossy_arguments: Vec<String> =
         arguments.iter().map(|argument| argument.to_string_lossy().into_owned()).collect();
+
     let recorded = record(&folder, lossy_arguments).context("cannot record the rustc invocation");
     let result = Command::new(&compiler).args(&arguments).status();
     Some(match recorded.and(result.with_context(|| compiler.display().to_string())) {
@@ -84,11 +85,12 @@ pub fn called() -> Option<ExitCode> {
 }
 
 fn record(folder: &Path, arguments: Vec<String>) -> Result<()> {
-    let after = |flag: &str| {
-        arguments.iter().position(|argument| argument == flag).and_then(|at| arguments.get(at + 1))
-    };
     // Ignore the invocations with which Cargo only queries rustc's version and configuration.
-    let (Some(name), Some(_)) = (after("--crate-name"), after("--out-dir")) else { return Ok(()) };
+    let Some(name) = value_of("--crate-name", &arguments) else { return Ok(()) };
+    if value_of("--out-dir", &arguments).is_none() {
+        return Ok(());
+    }
+
     let kind = kind(&arguments);
     let variables = std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
@@ -97,9 +99,14 @@ fn record(folder: &Path, arguments: Vec<String>) -> Result<()> {
     files::write(&folder.join(format!("{kind}-{name}.json")), serde_json::to_string(&call)?)
 }
 
+/// Returns the argument that follows `flag`.
+fn value_of<'a>(flag: &str, arguments: &'a [String]) -> Option<&'a String> {
+    let position = arguments.iter().position(|argument| argument == flag)?;
+    arguments.get(position + 1)
+}
+
 fn kind(arguments: &[String]) -> &'static str {
-    let has = |flag: &str| arguments.iter().any(|argument| argument == flag);
-    if has("--test") {
+    if arguments.iter().any(|argument| argument == "--test") {
         "test"
     } else if arguments.windows(2).any(|pair| pair == ["--crate-type", "bin"]) {
         "bin"
@@ -126,6 +133,7 @@ impl Plan {
         let read = |kind: &str, name: &str| {
             files::read_json::<Call>(&recording_dir.join(format!("{kind}-{name}.json")))
         };
+
         let is_complete = read("lib", &lab.sheet.topic).is_some()
             && (!uses_program || read("bin", &lab.sheet.topic).is_some())
             && files.iter().all(|file| read("test", file).is_some());
@@ -136,6 +144,7 @@ impl Plan {
                 Command::new(cargo::program()).current_dir(root).env("CARGO_TARGET_DIR", target).args(clean),
             )?;
         }
+
         let variables = [
             (RECORDING_DIR_VAR, &*recording_dir),
             ("RUSTC_WORKSPACE_WRAPPER", &std::env::current_exe()?),
@@ -146,6 +155,7 @@ impl Plan {
         if !built.ok {
             bail!("the starter of {} does not build; next: cargo course check --starter", lab.folder.name);
         }
+
         let found = |kind: &str, name: &str| {
             read(kind, name).with_context(|| {
                 format!(

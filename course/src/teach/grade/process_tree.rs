@@ -75,14 +75,19 @@ impl ProcessTree {
                 Some(process) if process.start_time < root.start_time => {
                     self.older.insert((pid, entry.ino()));
                 }
-                younger => others.extend(younger),
+                Some(process) => others.push(process),
+                None => {}
             }
         }
+
+        // Search breadth-first, with the unvisited end of `tree` as the queue.
         let mut tree = vec![root];
-        let mut at = 0;
-        while let Some(parent) = tree.get(at).map(|process| process.pid) {
-            at += 1;
-            tree.extend(others.extract_if(.., |process| process.parent == parent));
+        let mut visited = 0;
+        while visited < tree.len() {
+            let parent = tree[visited].pid;
+            let children = others.extract_if(.., |process| process.parent == parent);
+            tree.extend(children);
+            visited += 1;
         }
         tree
     }

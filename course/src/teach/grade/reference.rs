@@ -24,8 +24,12 @@ struct Cached {
 
 /// Returns the reference solution's version of the student files.
 pub fn solved_files(lab: &Lab) -> Result<BTreeMap<String, Vec<u8>>> {
-    let read = |file: &String| Ok((file.clone(), tree::read_file(&lab.folder.path.join(file))?.bytes));
-    whole_file::solution_files(lab).iter().map(read).collect()
+    let mut solved = BTreeMap::new();
+    for file in whole_file::solution_files(lab) {
+        let bytes = tree::read_file(&lab.folder.path.join(&file))?.bytes;
+        solved.insert(file, bytes);
+    }
+    Ok(solved)
 }
 
 /// Grades the reference solution, or loads its cached score. Fails unless it earns full points with these
@@ -40,31 +44,14 @@ pub fn solution(grader: &Grader, base: &Path, setup_digest: &str) -> Result<Subm
     {
         return Ok(cached.score);
     }
+
     warn(format_args!("{:>12} the reference solution, to measure how long each test takes", "Grading"));
     let submission = Submission { name: "solution".to_owned(), files, notes: Vec::new() };
     let slot = Slot::new(base, 0, grader.isolation)?;
     let mut score = fault::with_retries("the reference solution", || grader.grade(&submission, &slot))
         .context("cannot grade the reference solution on this machine")?;
-    if let Some(broken) = score.broken.first() {
-        bail!(
-            "{} of the reference solution does not compile against the starter:\n{}",
-            broken.file,
-            broken.error
-        );
-    }
-    let failed: Vec<String> = score
-        .tests
-        .iter()
-        .filter(|test| !test.passed())
-        .map(|test| format!("  {}: {}", test.test, test.summary))
-        .collect();
-    if !failed.is_empty() {
-        bail!(
-            "the reference solution fails, so nothing was graded:\n{}\nnext: cargo course test {}; if all tests pass there, try a different --seeds file",
-            failed.join("\n"),
-            grader.lab.short()
-        );
-    }
+    ensure_full_points(&score, grader.lab)?;
+
     score.digest = digest;
     // Store the times without the machine's delay, so that a busy machine does not raise the limits.
     for test in &mut score.tests {
@@ -76,4 +63,30 @@ pub fn solution(grader: &Grader, base: &Path, setup_digest: &str) -> Result<Subm
     let cached = Cached { score, memory_mb: grader.limits.memory_mb.min(2 * peak_mb + 64) };
     write::json(&path, &cached)?;
     Ok(cached.score)
+}
+
+/// Fails unless the reference solution, which earned `score`, compiles and passes every test.
+fn ensure_full_points(score: &SubmissionScore, lab: &Lab) -> Result<()> {
+    if let Some(broken) = score.broken.first() {
+        bail!(
+            "{} of the reference solution does not compile against the starter:\n{}",
+            broken.file,
+            broken.error
+        );
+    }
+
+    let failed: Vec<String> = score
+        .tests
+        .iter()
+        .filter(|test| !test.passed())
+        .map(|test| format!("  {}: {}", test.test, test.summary))
+        .collect();
+    if !failed.is_empty() {
+        bail!(
+            "the reference solution fails, so nothing was graded:\n{}\nnext: cargo course test {}; if all tests pass there, try a different --seeds file",
+            failed.join("\n"),
+            lab.short()
+        );
+    }
+    Ok(())
 }

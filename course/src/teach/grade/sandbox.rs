@@ -51,11 +51,9 @@ pub fn called() -> Option<ExitCode> {
         std::env::args_os().skip(1).map(|argument| argument.into_string().unwrap_or_default());
     let role = arguments.next()?;
     let config = arguments.next();
-    let config =
-        || Ok(serde_json::from_str(&config.context("the sandbox configuration argument is missing")?)?);
     let done = match role.as_str() {
-        OUTER => config().and_then(outer),
-        INNER => config().and_then(inner),
+        OUTER => parse_config(config).and_then(outer),
+        INNER => parse_config(config).and_then(inner),
         PROBE => unshare_namespaces().and_then(|()| unshare_mounts()),
         _ => return None,
     };
@@ -68,6 +66,11 @@ pub fn called() -> Option<ExitCode> {
     })
 }
 
+fn parse_config(argument: Option<String>) -> Result<Confined> {
+    let json = argument.context("the sandbox configuration argument is missing")?;
+    Ok(serde_json::from_str(&json)?)
+}
+
 fn outer(config: Confined) -> Result<()> {
     set_parent_process_death_signal(Some(Signal::KILL))?;
     match config.isolation {
@@ -78,6 +81,7 @@ fn outer(config: Confined) -> Result<()> {
         // Adopt the program's orphaned processes, so that they can be found and killed.
         Isolation::Container => set_child_subreaper(Some(getpid()))?,
     }
+
     let mut child = Command::new("/proc/self/exe")
         .arg(INNER)
         .arg(serde_json::to_string(&config)?)
@@ -90,6 +94,7 @@ fn outer(config: Confined) -> Result<()> {
         child.kill()?;
     }
     let status = child.wait()?;
+
     if config.isolation == Isolation::Container {
         kill_descendants()?;
     }
@@ -117,7 +122,10 @@ fn outer(config: Confined) -> Result<()> {
 fn children_cpu_ms() -> Result<u64> {
     let stat = fs::read_to_string("/proc/self/stat")?;
     let (_, rest) = stat.rsplit_once(") ").context("cannot parse /proc/self/stat")?;
-    Ok(rest.split(' ').skip(13).take(2).filter_map(|ticks| ticks.parse::<u64>().ok()).sum::<u64>() * TICK_MS)
+    // These are the fields `cutime` and `cstime` of proc_pid_stat(5).
+    let fields = rest.split(' ').skip(13).take(2);
+    let ticks: u64 = fields.filter_map(|field| field.parse::<u64>().ok()).sum();
+    Ok(ticks * TICK_MS)
 }
 
 /// Creates new namespaces for all future children. An unprivileged user also needs a user namespace, in which
@@ -129,12 +137,14 @@ fn unshare_namespaces() -> Result<()> {
     if geteuid().is_root() {
         return unshare(all).map_err(to_error);
     }
+
     let user = geteuid().as_raw();
     let group = getegid().as_raw();
     unshare(all | UnshareFlags::NEWUSER).map_err(to_error)?;
     fs::write("/proc/self/setgroups", "deny")?;
     fs::write("/proc/self/uid_map", format!("{user} {user} 1"))?;
     fs::write("/proc/self/gid_map", format!("{group} {group} 1"))?;
+
     // The inner process needs CAP_SYS_ADMIN to mount. For a non-root user, only ambient capabilities survive
     // `exec`.
     let mut capability_sets = capabilities(None)?;
@@ -236,15 +246,15 @@ const TICK_MS: u64 = 10;
 
 /// Kills all descendants of this process, and waits until they have exited.
 fn kill_descendants() -> Result<()> {
-    let host_root = std::process::id();
+    let own_pid = std::process::id();
     loop {
         // The children of a killed process are reparented to this process, so reap them in every round.
         while matches!(wait(WaitOptions::NOHANG), Ok(Some(_))) {}
-        let descendants: Vec<u32> = ProcessTree::of(host_root)
+        let descendants: Vec<u32> = ProcessTree::of(own_pid)
             .now()
             .iter()
             .map(|process| process.pid)
-            .filter(|pid| *pid != host_root)
+            .filter(|pid| *pid != own_pid)
             .collect();
         if descendants.is_empty() {
             return Ok(());
@@ -275,29 +285,12 @@ fn inner(config: Confined) -> Result<()> {
     // The program may run as a different user, who must be able to read the files created here.
     rustix::process::umask(Mode::WGRP | Mode::WOTH);
     let mut report = File::create(report_path(&config.root))?;
-    match config.isolation {
-        Isolation::Namespaces => {
-            unshare_mounts()?;
-            build_root(&config)?;
-            chdir(&config.root)?;
-            pivot_root(".", ".").context("cannot change the root file system with pivot_root")?;
-            unmount(".", UnmountFlags::DETACH)?;
-        }
-        Isolation::Container => {
-            set_child_subreaper(Some(getpid()))?;
-            // If the container runs out of memory, make the kernel kill the submission rather than the
-            // grader.
-            fs::write("/proc/self/oom_score_adj", "1000")?;
-            if !config.processes {
-                prepare_chroot(&config)?;
-                chroot(&config.root).context("cannot change the root file system with chroot")?;
-            }
-        }
-    }
-    chdir("/")?;
+
+    isolate(&config)?;
     set_no_new_privs(true)?;
     clear_ambient_capability_set()?;
     set_limits(&config.limits)?;
+
     let mut command = Command::new(&config.program);
     command
         .args(&config.arguments)
@@ -311,6 +304,7 @@ fn inner(config: Confined) -> Result<()> {
     let started = command.spawn();
     let mut child = started.with_context(|| format!("cannot run {}", config.program.display()))?;
     let status = child.wait()?;
+
     let end = match status.signal() {
         // The kernel sends SIGXCPU when RLIMIT_CPU is reached.
         Some(signal) if signal == Signal::XCPU.as_raw() => Termination::OutOfCpu,
@@ -318,6 +312,31 @@ fn inner(config: Confined) -> Result<()> {
         None => Termination::Exited(status.code().unwrap_or(-1)),
     };
     report.write_all(serde_json::to_string(&end)?.as_bytes())?;
+    Ok(())
+}
+
+/// Moves this process into the file system that the program may see, and prepares a container for running it.
+fn isolate(config: &Confined) -> Result<()> {
+    match config.isolation {
+        Isolation::Namespaces => {
+            unshare_mounts()?;
+            build_root(config)?;
+            chdir(&config.root)?;
+            pivot_root(".", ".").context("cannot change the root file system with pivot_root")?;
+            unmount(".", UnmountFlags::DETACH)?;
+        }
+        Isolation::Container => {
+            set_child_subreaper(Some(getpid()))?;
+            // If the container runs out of memory, make the kernel kill the submission rather than the
+            // grader.
+            fs::write("/proc/self/oom_score_adj", "1000")?;
+            if !config.processes {
+                prepare_chroot(config)?;
+                chroot(&config.root).context("cannot change the root file system with chroot")?;
+            }
+        }
+    }
+    chdir("/")?;
     Ok(())
 }
 
@@ -361,6 +380,7 @@ fn prepare_chroot(config: &Confined) -> Result<()> {
         }
         tree::set_mode(&device, 0o666)?;
     }
+
     for bind_mount in &config.mounts {
         let target = host_path(root, &bind_mount.to);
         if !target.exists() {
@@ -372,6 +392,7 @@ fn prepare_chroot(config: &Confined) -> Result<()> {
     for folder in &config.scratch {
         recreate_dir(&host_path(root, folder), 0o1777)?;
     }
+
     // The compiler ran outside the chroot and may have embedded host paths in the binary, so make those
     // resolve too.
     let host_root = host_path(root, root);
@@ -402,6 +423,7 @@ fn build_root(config: &Confined) -> Result<()> {
         let target = host_path(root, &device);
         bind(&Mount { from: device.clone(), to: device, writable: true }, &target, false)?;
     }
+
     // Mount in path order, so that a directory precedes the mounts inside it, such as a course under /tmp.
     let mounts = config.mounts.iter().map(|bind_mount| (bind_mount.to.as_path(), Some(bind_mount)));
     let scratch = config.scratch.iter().map(|folder| (folder.as_path(), None));
@@ -415,6 +437,7 @@ fn build_root(config: &Confined) -> Result<()> {
         let size = CString::new(format!("size={}m,nr_inodes=20000,mode=1777", config.limits.scratch_mb))?;
         mount("tmpfs", &target, "tmpfs", flags | MountFlags::NOEXEC, Some(size.as_c_str()))?;
     }
+
     if config.processes {
         let target = root.join("proc");
         fs::create_dir_all(&target)?;
@@ -440,6 +463,7 @@ fn bind(bind_mount: &Mount, target: &Path, no_devices: bool) -> Result<()> {
         File::create(target)?;
     }
     mount_bind_recursive(&bind_mount.from, target).with_context(|| format!("cannot bind-mount {shown}"))?;
+
     let mut flags = MountFlags::BIND | MountFlags::NOSUID;
     flags.set(MountFlags::NODEV, no_devices);
     flags.set(MountFlags::RDONLY, !bind_mount.writable);
@@ -463,7 +487,10 @@ fn set_limits(limits: &Limits) -> Result<()> {
     ];
     for (resource, max) in rlimits {
         // Never raise a hard limit that is already lower.
-        let max = rustix::process::getrlimit(resource).maximum.map_or(max, |now| now.min(max));
+        let max = match rustix::process::getrlimit(resource).maximum {
+            Some(hard_limit) => hard_limit.min(max),
+            None => max,
+        };
         // The soft CPU limit sends SIGXCPU, which identifies the cause. The hard limit, 1 s later, sends
         // SIGKILL.
         let current = if resource == Resource::Cpu { max.saturating_sub(1) } else { max };

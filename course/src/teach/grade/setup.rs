@@ -85,7 +85,9 @@ impl Setup {
             (OPTIONAL_COVERAGE.0.to_owned(), OPTIONAL_COVERAGE.1.to_owned()),
             (FAIL_ON_UNREAD_VIOLATION.0.to_owned(), FAIL_ON_UNREAD_VIOLATION.1.to_owned()),
         ];
-        variables.extend(first_seed.map(|seed| (seeds::VARIABLE.to_owned(), seed.to_string())));
+        if let Some(seed) = first_seed {
+            variables.push((seeds::VARIABLE.to_owned(), seed.to_string()));
+        }
         if lab.sheet.external_limit.is_some() {
             // The logs and traces of such a lab could exceed the sandbox's limit on file sizes.
             variables.push(("SIMNET_KEPT".to_owned(), "0".to_owned()));

@@ -43,7 +43,7 @@ impl Slot {
         // The kernel counts a user's processes across the whole machine, including all containers. Choose the
         // user ID at random, so that concurrent grading runs do not share a process limit.
         let first = FIRST_USER + MAX_SLOTS * u32::from_str_radix(&secret()?[..4], 16)?;
-        let user = super::is_root().then_some(first + number);
+        let user = if super::is_root() { Some(first + number) } else { None };
         Ok(Slot { folder: folder.join(format!("slot-{number}")), user, isolation })
     }
 
@@ -59,11 +59,13 @@ impl Slot {
             std::os::unix::fs::chown(&self.folder, Some(0), Some(user))?;
             set_mode(&self.folder, 0o750)?;
         }
+
         tree::write(&sources_folder, sources)?;
         // Create the mount points of the scratch directories now, because the sources are mounted read-only.
         for folder in ["target", &format!("{}/target", lab.folder.name)] {
             fs::create_dir_all(sources_folder.join(folder))?;
         }
+
         tree::remove(&built)?;
         files::create_dir(&built)?;
         if self.shared_cache().is_dir() {

@@ -80,6 +80,7 @@ pub fn read(upload: &Upload) -> Contents {
         contents.push("", Kind::SingleFiles, single_files, files[0].attempt);
     }
     contents.sources.sort_by_key(|source| std::cmp::Reverse((source.attempt, source.kind)));
+
     let is_form = |name: &String| FORM_FILES.contains(&&**name);
     if contents.sources.is_empty()
         && !contents.other_files.is_empty()
@@ -145,6 +146,7 @@ impl Contents {
                 .retain(|path| name_of(path).ends_with(".rs") || design::is_document(&name_of(path)));
         }
         self.push(&folder.name, Kind::Directory, walk.found, folder.attempt);
+
         walk.archives.sort_by_key(|path| std::cmp::Reverse(uploads::upload_order(path)));
         if walk.archives.len() > MAX_ARCHIVES {
             self.errors.push(format!(
@@ -166,7 +168,10 @@ fn is_wanted(path: &str) -> bool {
     let parts: Vec<&str> = path.split('/').collect();
     // Only the components below the lab matter, because the workspace's directory can have any name.
     let lab = parts.iter().rposition(|part| Folder::read(Path::new(part)).is_some());
-    let inside = &parts[lab.map_or(0, |lab| lab + 1)..];
+    let inside = match lab {
+        Some(lab) => &parts[lab + 1..],
+        None => &parts[..],
+    };
     (path.ends_with(".rs") || is_external(path) || design::is_document(path))
         && !parts.iter().any(|part| IGNORED_DIRS.contains(part))
         && !inside.iter().any(|part| ["simnet", "tests"].contains(part))

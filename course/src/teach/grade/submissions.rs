@@ -81,6 +81,7 @@ fn from_contents(contents: Contents, upload: &Upload, lab: &Lab, starter: &Tree)
     let mut details = Vec::new();
     let paths = contents.sources.iter().flat_map(|source| source.found.files.keys());
     let is_only_file = paths.filter(|path| path.ends_with(".rs")).count() == 1;
+
     let mut merge = Merge::default();
     for mut source in contents.sources {
         match source.kind {
@@ -91,8 +92,12 @@ fn from_contents(contents: Contents, upload: &Upload, lab: &Lab, starter: &Tree)
         let kind = source.kind;
         merge.add(versions(source, lab, starter, is_only_file, &mut details), kind, lab);
     }
-    details.extend(matched_by_name_note(&merge.chosen, lab));
+
+    if let Some(note) = matched_by_name_note(&merge.chosen, lab) {
+        details.push(note);
+    }
     let files = accepted(&merge.chosen, lab, starter, &mut details);
+
     let mut notes = contents.errors;
     if files.is_empty() {
         notes.append(&mut details);
@@ -105,7 +110,9 @@ fn from_contents(contents: Contents, upload: &Upload, lab: &Lab, starter: &Tree)
         }
     } else {
         let used: BTreeSet<&str> = files.keys().map(|file| &*merge.chosen[file].origin).collect();
-        notes.extend(used_files_note(&used, uploaded, merge.has_older_attempt));
+        if let Some(note) = used_files_note(&used, uploaded, merge.has_older_attempt) {
+            notes.push(note);
+        }
         notes.append(&mut details);
     }
     Submission { name: upload.student.clone(), files, notes }
@@ -113,7 +120,7 @@ fn from_contents(contents: Contents, upload: &Upload, lab: &Lab, starter: &Tree)
 
 /// Returns the files of which a submission for `lab` has at least one.
 fn main_files(lab: &Lab) -> impl Iterator<Item = &str> {
-    let commands = lab.sheet.external_limit.map(|_| external::COMMANDS);
+    let commands = if lab.sheet.external_limit.is_some() { Some(external::COMMANDS) } else { None };
     lab.sheet.student_files.iter().map(String::as_str).chain(commands)
 }
 
@@ -135,31 +142,40 @@ impl Merge {
         let is_student_file = |file: &String| main_files(lab).any(|main| main == file);
         let student_files: Vec<(&String, &Version)> =
             versions.iter().filter(|(file, _)| is_student_file(file)).collect();
-        let adds_work = |(file, version): &(&String, &Version)| {
-            !version.is_unchanged && self.from_trees.get(*file).is_none_or(|is_unchanged| *is_unchanged)
-        };
+
         // Skip an unrelated or outdated source completely, so that its other files cannot break the build.
         let is_used = if self.from_trees.is_empty() {
             kind == Kind::SingleFiles || !student_files.is_empty()
         } else {
-            student_files.iter().any(adds_work)
+            student_files.iter().any(|(file, version)| self.adds_work(file, version))
         };
         if !is_used {
             self.has_older_attempt |= !student_files.is_empty();
             return;
         }
+
         if kind != Kind::SingleFiles {
             for (file, version) in student_files {
-                *self.from_trees.entry(file.clone()).or_insert(true) &= version.is_unchanged;
+                let is_unchanged = self.from_trees.entry(file.clone()).or_insert(true);
+                *is_unchanged &= version.is_unchanged;
             }
         }
+
         for (file, version) in versions {
-            let replaces =
-                |chosen: &Version| chosen.is_unchanged && !version.is_unchanged && is_student_file(&file);
-            if self.chosen.get(&file).is_none_or(replaces) {
+            let is_preferred = match self.chosen.get(&file) {
+                Some(chosen) => chosen.is_unchanged && !version.is_unchanged && is_student_file(&file),
+                None => true,
+            };
+            if is_preferred {
                 self.chosen.insert(file, version);
             }
         }
+    }
+
+    /// Whether the student has worked on this `version` of `file`, and on none in the archives and directories so far.
+    fn adds_work(&self, file: &str, version: &Version) -> bool {
+        let was_unchanged = self.from_trees.get(file).copied().unwrap_or(true);
+        was_unchanged && !version.is_unchanged
     }
 }
 
@@ -176,29 +192,36 @@ fn versions(
     let is_pristine_copy = |path: &str| path.split('/').any(|part| part == given::FOLDER);
     let (pristine, files): (Files, Files) =
         source.found.files.into_iter().partition(|(path, _)| is_pristine_copy(path));
-    let version = |file: &str, bytes: Vec<u8>, matched_from: Option<String>| {
-        let end = format!("{}/{}", given::FOLDER, lab.file(file));
-        let is_unchanged = pristine.iter().any(|(path, given)| *given == bytes && path.ends_with(&end))
-            || tree::text(starter, &lab.file(file))
-                .is_ok_and(|given| given.lines().eq(String::from_utf8_lossy(&bytes).lines()));
-        let origin = match &matched_from {
-            Some(file) if source.kind == Kind::SingleFiles => file.clone(),
-            _ => source.name.clone(),
-        };
-        Version { bytes, origin, matched_from, is_unchanged }
-    };
-    match roots(files.keys(), lab).split_first() {
-        Some((root, others)) => {
-            notes.extend(others.iter().map(|other| format!("{other} was ignored in favor of {root}")));
-            let inside = |(path, bytes): (String, Vec<u8>)| {
-                path.strip_prefix(root).map(|file| (file.to_owned(), version(file, bytes, None)))
-            };
-            files.into_iter().filter_map(inside).collect()
+
+    let mut versions = Versions::new();
+    let roots = roots(files.keys(), lab);
+    if let Some((root, others)) = roots.split_first() {
+        notes.extend(others.iter().map(|other| format!("{other} was ignored in favor of {root}")));
+        for (path, bytes) in files {
+            let Some(file) = path.strip_prefix(root) else { continue };
+            let is_unchanged = is_as_handed_out(&lab.file(file), &bytes, &pristine, starter);
+            let origin = source.name.clone();
+            versions.insert(file.to_owned(), Version { bytes, origin, matched_from: None, is_unchanged });
         }
-        None => match_by_name(files, lab, starter, is_only_file, notes)
-            .map(|(file, path, bytes)| (file.clone(), version(&file, bytes, Some(path))))
-            .collect(),
+    } else {
+        for (file, LooseFile { path, bytes, .. }) in match_by_name(files, lab, starter, is_only_file, notes) {
+            let is_unchanged = is_as_handed_out(&lab.file(&file), &bytes, &pristine, starter);
+            let origin = if source.kind == Kind::SingleFiles { path.clone() } else { source.name.clone() };
+            versions.insert(file, Version { bytes, origin, matched_from: Some(path), is_unchanged });
+        }
     }
+    versions
+}
+
+/// Whether `bytes` equal the workspace's `file` in the student's `pristine` copies or, apart from line endings, in
+/// the starter.
+fn is_as_handed_out(file: &str, bytes: &[u8], pristine: &Files, starter: &Tree) -> bool {
+    let pristine_path = format!("{}/{file}", given::FOLDER);
+    if pristine.iter().any(|(path, given)| given.as_slice() == bytes && path.ends_with(&pristine_path)) {
+        return true;
+    }
+    let Ok(given) = tree::text(starter, file) else { return false };
+    given.lines().eq(String::from_utf8_lossy(bytes).lines())
 }
 
 /// Returns a remark that names the uploads that were used and those that were not, unless there was only one.
@@ -224,8 +247,16 @@ fn used_files_note(
 
 /// Returns a remark about the student files that were submitted without their directories, if there are any.
 fn matched_by_name_note(chosen: &Versions, lab: &Lab) -> Option<String> {
-    let matched = |file: &'_ String| Some((file.clone(), chosen.get(file)?.matched_from.clone()?));
-    match lab.sheet.student_files.iter().filter_map(matched).collect::<Vec<_>>().as_slice() {
+    let mut matched = Vec::new();
+    for file in &lab.sheet.student_files {
+        if let Some(version) = chosen.get(file)
+            && let Some(path) = &version.matched_from
+        {
+            matched.push((file, path));
+        }
+    }
+
+    match matched.as_slice() {
         [] => None,
         [(file, path)] => Some(format!("{path} was submitted without its directory and was used as {file}")),
         several => Some(format!(
@@ -263,6 +294,7 @@ fn accepted(chosen: &Versions, lab: &Lab, starter: &Tree, notes: &mut Vec<String
             }
         }
     }
+
     taken.extend(external_programs(chosen, lab, notes));
     // An upload with only new files is not a submission for this lab.
     if !main_files(lab).any(|file| taken.contains_key(file)) {
@@ -275,42 +307,54 @@ fn accepted(chosen: &Versions, lab: &Lab, starter: &Tree, notes: &mut Vec<String
 fn external_programs(chosen: &Versions, lab: &Lab, notes: &mut Vec<String>) -> Files {
     let changed =
         chosen.iter().filter(|(file, version)| external::contains(lab, file) && !version.is_unchanged);
-    let mut files: Files = changed.map(|(file, version)| (file.clone(), version.bytes.clone())).collect();
-    let commands = files.get(external::COMMANDS).map(|bytes| String::from_utf8_lossy(bytes));
-    if !commands.is_some_and(|text| external::selects_a_program(&text)) {
-        let unused = std::mem::take(&mut files).into_keys().find(|file| file != external::COMMANDS);
-        notes
-            .extend(unused.map(|file| {
-                format!("{file} was ignored, because {} selects no program", external::COMMANDS)
-            }));
+    let files: Files = changed.map(|(file, version)| (file.clone(), version.bytes.clone())).collect();
+    if let Some(commands) = files.get(external::COMMANDS)
+        && external::selects_a_program(&String::from_utf8_lossy(commands))
+    {
+        return files;
     }
-    files
+
+    if let Some(file) = files.into_keys().find(|file| file != external::COMMANDS) {
+        notes.push(format!("{file} was ignored, because {} selects no program", external::COMMANDS));
+    }
+    Files::new()
 }
 
-/// Maps files that were uploaded without their directories to paths in the lab, by file name. Returns each
-/// file's path in the lab, its submitted path and its contents.
+/// A file that was uploaded without its directory.
+struct LooseFile {
+    /// The path under which it was submitted.
+    path: String,
+    /// The number of a repeated upload, as in `log (1).rs`, or 0.
+    upload_number: u32,
+    bytes: Vec<u8>,
+}
+
+/// Maps files that were uploaded without their directories to paths in the lab, by file name. The result is keyed
+/// by the path in the lab.
 fn match_by_name(
     files: Files,
     lab: &Lab,
     starter: &Tree,
     is_only_file: bool,
     notes: &mut Vec<String>,
-) -> impl Iterator<Item = (String, String, Vec<u8>)> + use<> {
+) -> BTreeMap<String, LooseFile> {
     let inside = format!("{}/", lab.folder.name);
     let given =
         starter.keys().filter_map(|path| path.strip_prefix(&inside)).filter(|path| path.starts_with("src/"));
     let known: Vec<&str> = given.chain(lab.sheet.student_files.iter().map(String::as_str)).collect();
-    let mut taken: BTreeMap<String, (u32, String, Vec<u8>)> = BTreeMap::new();
+
+    let mut taken: BTreeMap<String, LooseFile> = BTreeMap::new();
     for (path, bytes) in files {
         // Skip files under a `src/` directory. If they were this lab's, their full path would have matched
         // already.
         if path.split('/').any(|part| part == "src") || !path.ends_with(".rs") {
             continue;
         }
-        let (name, number) = split_upload_number(&path);
-        let fits: BTreeSet<&str> =
+
+        let (name, upload_number) = split_upload_number(&path);
+        let candidates: BTreeSet<&str> =
             known.iter().copied().filter(|file| fits(&name, file, is_only_file)).collect();
-        let file = match fits.into_iter().collect::<Vec<_>>().as_slice() {
+        let file = match candidates.into_iter().collect::<Vec<_>>().as_slice() {
             [] => format!("src/{name}"),
             [file] => (*file).to_owned(),
             several => {
@@ -321,16 +365,17 @@ fn match_by_name(
                 continue;
             }
         };
-        if let Some((other, by, _)) = taken.get(&file) {
-            if *other >= number {
-                notes.push(format!("{path} was ignored in favor of {by}"));
+
+        if let Some(other) = taken.get(&file) {
+            if other.upload_number >= upload_number {
+                notes.push(format!("{path} was ignored in favor of {}", other.path));
                 continue;
             }
-            notes.push(format!("{by} was ignored in favor of {path}"));
+            notes.push(format!("{} was ignored in favor of {path}", other.path));
         }
-        taken.insert(file, (number, path, bytes));
+        taken.insert(file, LooseFile { path, upload_number, bytes });
     }
-    taken.into_iter().map(|(file, (_, path, bytes))| (file, path, bytes))
+    taken
 }
 
 /// Splits a file name into its original name and its re-upload number, as in `log (1).rs` or Canvas's
@@ -338,10 +383,14 @@ fn match_by_name(
 fn split_upload_number(path: &str) -> (String, u32) {
     let name = path.rsplit('/').next().unwrap_or(path);
     let stem = name.strip_suffix(".rs").unwrap_or(name);
-    let (first, number) = numbered(stem);
-    let again = first.rsplit_once('-').and_then(|(first, again)| Some((first, again.parse::<u32>().ok()?)));
-    let (first, number) = if number == 0 { again.unwrap_or((first, 0)) } else { (first, number) };
-    (format!("{first}.rs"), number)
+    let (stem, number) = numbered(stem);
+    if number == 0
+        && let Some((original, digits)) = stem.rsplit_once('-')
+        && let Ok(canvas_number) = digits.parse::<u32>()
+    {
+        return (format!("{original}.rs"), canvas_number);
+    }
+    (format!("{stem}.rs"), number)
 }
 
 /// Whether the uploaded file `name` matches the lab's `file`.
@@ -350,11 +399,11 @@ fn split_upload_number(path: &str) -> (String, u32) {
 /// any prefix is accepted.
 fn fits(name: &str, file: &str, is_only_file: bool) -> bool {
     let file_name = file.rsplit('/').next().unwrap_or(file);
-    name.strip_suffix(file_name).is_some_and(|before| {
-        let by = before.strip_suffix(['_', '-', ' ']);
-        before.is_empty()
-            || by.is_some_and(|by| is_only_file || by.ends_with(|last: char| last.is_ascii_digit()))
-    })
+    let Some(prefix) = name.strip_suffix(file_name) else { return false };
+    match prefix.strip_suffix(['_', '-', ' ']) {
+        Some(student) => is_only_file || student.ends_with(|last: char| last.is_ascii_digit()),
+        None => prefix.is_empty(),
+    }
 }
 
 /// Returns the labs for which `upload` contains the lab's directory with a student file.
@@ -367,11 +416,16 @@ pub fn labs_in<'a>(upload: &Upload, labs: &'a [Lab]) -> Vec<&'a Lab> {
 /// If `path` is a student file in a directory with the lab's name, returns that directory, such as
 /// `work/07-paxos/`.
 fn named_lab_dir(path: &str, lab: &Lab) -> Option<String> {
-    main_files(lab).find_map(|file| {
-        let root = path.strip_suffix(file)?;
-        let above = root.strip_suffix(&format!("{}/", lab.folder.name))?;
-        (above.is_empty() || above.ends_with('/')).then(|| root.to_owned())
-    })
+    let lab_dir = format!("{}/", lab.folder.name);
+    for file in main_files(lab) {
+        if let Some(root) = path.strip_suffix(file)
+            && let Some(above) = root.strip_suffix(&lab_dir)
+            && (above.is_empty() || above.ends_with('/'))
+        {
+            return Some(root.to_owned());
+        }
+    }
+    None
 }
 
 /// Returns the candidates for the lab's directory, shallowest first. Directories with the lab's name take

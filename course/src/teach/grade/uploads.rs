@@ -64,7 +64,6 @@ pub struct Download {
 /// points.
 pub fn all(path: &Path, known: &KnownClass) -> Result<Download> {
     let mut extracted = Vec::new();
-    let mut listings = Vec::new();
     // The instructor chose this path, so it is safe to follow if it is a symlink.
     let real = path.canonicalize().unwrap_or_else(|_| path.to_owned());
     let has_platform_name = account::parse(&name_of(&real))
@@ -82,13 +81,16 @@ pub fn all(path: &Path, known: &KnownClass) -> Result<Download> {
             path.display()
         );
     }
+
     let (mut downloads, others): (Vec<PathBuf>, Vec<PathBuf>) =
         entries.into_iter().partition(|entry| is_download(entry));
     downloads.sort_by_key(|download| upload_order(download));
+    let mut listings = Vec::new();
     for download in downloads {
         listings.push(open(&download, known, &mut extracted)?);
     }
     listings.push(others);
+
     let uploads = grouped(listings, known);
     if uploads.is_empty() {
         bail!(
@@ -154,6 +156,7 @@ fn open(path: &Path, known: &KnownClass, extracted: &mut Vec<TempDir>) -> Result
             )
         })?
     };
+
     // Zipping a directory puts the directory itself into the archive, possibly with its parents.
     while let [only] = possible_uploads(&entries)[..]
         && only.is_dir()
@@ -161,17 +164,25 @@ fn open(path: &Path, known: &KnownClass, extracted: &mut Vec<TempDir>) -> Result
         && (is_zip || name_of(only).eq_ignore_ascii_case("submissions"))
     {
         let inside = list(only)?;
-        let is_student = has_sources(&inside, known)
-            || has_sources(std::slice::from_ref(only), known)
-            || account::parse(&name_of(only)).is_some()
-            || known.rows.contains(&name_of(only))
-            || matches!(possible_uploads(&inside)[..], [] | [_] if !inside.iter().any(|entry| entry.is_dir()));
+        let is_student = is_student_dir(only, &inside, known);
         if is_student && archive::stem(&name) != Some(&name_of(only)) && !is_download(only) {
             break;
         }
         entries = inside;
     }
     Ok(entries)
+}
+
+/// Whether `dir`, which has these entries, looks like the directory of one student and not that of a class.
+fn is_student_dir(dir: &Path, entries: &[PathBuf], known: &KnownClass) -> bool {
+    if has_sources(entries, known) || has_sources(&[dir.to_owned()], known) {
+        return true;
+    }
+    let name = name_of(dir);
+    if account::parse(&name).is_some() || known.rows.contains(&name) {
+        return true;
+    }
+    possible_uploads(entries).len() <= 1 && !entries.iter().any(|entry| entry.is_dir())
 }
 
 fn list(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
@@ -194,18 +205,28 @@ fn is_download(path: &Path) -> bool {
     };
     let parsed: Vec<DownloadName> = names.iter().filter_map(|name| account::parse(name)).collect();
     let students: BTreeSet<&str> = parsed.iter().map(|name| &*name.account.id).collect();
+    if 2 * parsed.len() <= names.len() || names.iter().any(|name| is_source_dir(Path::new(name))) {
+        return false;
+    }
+
     // A student's own file may look like one of Canvas's, so a download of only one student counts only if it
     // has the name that Canvas gives it.
-    2 * parsed.len() > names.len()
-        && !names.iter().any(|name| is_source_dir(Path::new(name)))
-        && (students.len() > 1
-            || name.to_lowercase().contains("submissions")
-            || parsed[0].account.platform == Platform::Moodle)
+    students.len() > 1
+        || name.to_lowercase().contains("submissions")
+        || parsed[0].account.platform == Platform::Moodle
 }
 
 /// Whether `path` is named like a directory at the top of a student's work.
 fn is_source_dir(path: &Path) -> bool {
     Folder::read(path).is_some() || path.ends_with("src")
+}
+
+/// A file or directory that a platform has named.
+struct PlatformFile {
+    /// The position of its download, which is higher for a later one.
+    download: usize,
+    name: DownloadName,
+    path: PathBuf,
 }
 
 /// Groups the entries of several downloads, oldest first, by student.
@@ -220,11 +241,12 @@ fn grouped(listings: Vec<Vec<PathBuf>>, known: &KnownClass) -> Vec<Upload> {
         parsed.extend(names);
         entries.extend(paths.into_iter().map(|path| (name_of(&path), (download, path))));
     }
+
     let mut from_platform = Vec::new();
     let mut named: BTreeMap<String, Vec<PathBuf>> = BTreeMap::new();
     for (file, (download, path)) in entries {
         if let Some(name) = parsed.remove(&file) {
-            from_platform.push((download, name, path));
+            from_platform.push(PlatformFile { download, name, path });
         } else if path.is_dir() || path.is_symlink() {
             named.entry(file).or_default().push(path);
         } else if let Some(stem) = archive::stem(&file) {
@@ -236,32 +258,43 @@ fn grouped(listings: Vec<Vec<PathBuf>>, known: &KnownClass) -> Vec<Upload> {
             warn(format_args!("ignored {file}: not a directory or an archive"));
         }
     }
-    let mut uploads: BTreeMap<StudentKey, Upload> = BTreeMap::new();
-    from_platform.sort_by_cached_key(|(download, name, path)| (*download, name.file_id, upload_order(path)));
-    for (attempt, DownloadName { account, original, .. }, path) in from_platform {
-        let key = account::key(&account.label(), Some(&account));
-        let mut files = uploads.remove(&key).map(|upload| upload.files).unwrap_or_default();
-        files.push(UploadedFile { path, name: original, attempt });
-        uploads.insert(key, Upload { student: account.label(), account: Some(account), files });
-    }
-    let mut uploads: Vec<Upload> = uploads.into_values().collect();
-    for (student, mut paths) in with_repeated_uploads_merged(named) {
-        paths.sort_by_key(|path| upload_order(path));
+
+    let mut uploads = grouped_by_account(from_platform);
+    for (student, paths) in with_repeated_uploads_merged(named) {
+        let upload = upload_without_account(student, paths);
         // An instructor may add a directory with a student's label, for files that arrived in another way.
-        let index = uploads.iter().position(|upload| upload.student == student).unwrap_or_else(|| {
-            uploads.push(Upload { student, account: None, files: Vec::new() });
-            uploads.len() - 1
-        });
-        let files = &mut uploads[index].files;
-        let first = files.last().map_or(0, |file| file.attempt + 1);
-        files.extend((first..).zip(paths).map(|(attempt, path)| UploadedFile {
-            name: name_of(&path),
-            path,
-            attempt,
-        }));
+        match uploads.iter_mut().find(|earlier| earlier.student == upload.student) {
+            Some(earlier) => earlier.append(upload),
+            None => uploads.push(upload),
+        }
     }
     uploads.sort_by(|one, other| one.student.cmp(&other.student));
     uploads
+}
+
+/// Returns one upload per student, with the name and the account of the student's newest file.
+fn grouped_by_account(mut from_platform: Vec<PlatformFile>) -> Vec<Upload> {
+    from_platform.sort_by_cached_key(|file| (file.download, file.name.file_id, upload_order(&file.path)));
+
+    let mut uploads: BTreeMap<StudentKey, Upload> = BTreeMap::new();
+    for PlatformFile { download, name, path } in from_platform {
+        let DownloadName { account, original, .. } = name;
+        let key = account::key(&account.label(), Some(&account));
+        let mut files = uploads.remove(&key).map(|upload| upload.files).unwrap_or_default();
+        files.push(UploadedFile { path, name: original, attempt: download });
+        uploads.insert(key, Upload { student: account.label(), account: Some(account), files });
+    }
+    uploads.into_values().collect()
+}
+
+/// Returns an upload in which each of `paths` is a separate attempt.
+fn upload_without_account(student: String, mut paths: Vec<PathBuf>) -> Upload {
+    paths.sort_by_key(|path| upload_order(path));
+    let mut files = Vec::new();
+    for (attempt, path) in paths.into_iter().enumerate() {
+        files.push(UploadedFile { name: name_of(&path), path, attempt });
+    }
+    Upload { student, account: None, files }
 }
 
 /// Treats `anna (1)` as a repeated upload of `anna` if that exists too. Otherwise the number may be a team's.

@@ -179,7 +179,10 @@ impl Gradebook<'_> {
         if account.platform == Platform::Moodle && self.worksheet().uses_scale {
             return Some(LeftOut::Scale);
         }
-        let grade = current.filter(|cell| !["", "-"].contains(cell));
+        let grade = match current {
+            Some("" | "-") | None => None,
+            grade => grade,
+        };
         if grade.is_some_and(|grade| ["ex", "excused", "n/a"].contains(&&*grade.to_lowercase())) {
             return Some(LeftOut::Exempt);
         }

@@ -99,11 +99,13 @@ impl<'a> Gradebook<'a> {
             Some(roster) => merged_by_owner(uploads, roster),
             None => uploads,
         };
+
         let mut scores = stored::scores(out, selection, &earlier);
         for upload in &uploads {
             let waiting = NotGraded::new(upload, selection, WAITING.to_owned());
             scores.entry(upload.key()).or_insert(waiting.into_row(selection));
         }
+
         let mut book = Gradebook {
             out,
             selection,
@@ -118,27 +120,42 @@ impl<'a> Gradebook<'a> {
             scores,
             uploads,
         };
-        if let (title, None) = book.canvas_column()?
-            && book.roster.as_ref().is_some_and(|roster| roster.platform() == Platform::Canvas)
+
+        book.check_canvas_column()?;
+        if is_new_roster {
+            book.ensure_roster_fits_uploads()?;
+        }
+        book.forget_replaced_scores()?;
+        Ok(book)
+    }
+
+    /// Fails if the roster lacks the given assignment, and warns if a Canvas roster lacks its maximum score.
+    fn check_canvas_column(&self) -> Result<()> {
+        let (title, max) = self.canvas_column()?;
+        if max.is_none()
+            && let Some(roster) = &self.roster
+            && roster.platform() == Platform::Canvas
         {
             warn(format_args!(
                 "warning: the roster does not give the points of `{title}`, so the scores in canvas.csv are not scaled"
             ));
         }
-        let uploads = &book.uploads;
-        if is_new_roster
-            && let Some(roster) = &book.roster
-            && uploads.len() > 1
-            && uploads.iter().all(|upload| roster.owners(&upload.student, upload.account.as_ref()).is_empty())
-        {
+        Ok(())
+    }
+
+    /// Fails if there are several uploads, and none of them belongs to a student on the roster.
+    fn ensure_roster_fits_uploads(&self) -> Result<()> {
+        let Some(roster) = &self.roster else { return Ok(()) };
+        let has_no_owner =
+            |upload: &Upload| roster.owners(&upload.student, upload.account.as_ref()).is_empty();
+        if self.uploads.len() > 1 && self.uploads.iter().all(has_no_owner) {
             bail!(
                 "none of the {} submissions, such as {}, belongs to a student on the roster; next: use the roster of the same course and assignment, or omit --roster",
-                uploads.len(),
-                uploads[0].student
+                self.uploads.len(),
+                self.uploads[0].student
             );
         }
-        book.forget_replaced_scores()?;
-        Ok(book)
+        Ok(())
     }
 
     /// Adds the manual points in `file`, or else those that an earlier run saved. Fails if some of them belong to no
@@ -181,8 +198,8 @@ impl<'a> Gradebook<'a> {
 
         for upload in &self.uploads {
             let Some(earlier) = self.scores.get(&upload.key()) else { continue };
-            let [from, to] =
-                [&earlier.student, &upload.student].map(|name| write::student_dir(self.out, name));
+            let from = write::student_dir(self.out, &earlier.student);
+            let to = write::student_dir(self.out, &upload.student);
             if from.is_dir() && !to.exists() {
                 fs::rename(&from, &to).with_context(|| format!("cannot rename {}", from.display()))?;
             }
@@ -218,7 +235,8 @@ impl<'a> Gradebook<'a> {
     /// Returns the header of the assignment's column in Canvas, and its maximum score if the roster has it.
     pub fn canvas_column(&self) -> Result<(String, Option<Points>)> {
         let title = self.assignment.clone().unwrap_or_else(|| self.selection.title());
-        match self.roster.as_ref().map_or(Ok(None), |roster| roster.assignment(&title)) {
+        let Some(roster) = &self.roster else { return Ok((title, None)) };
+        match roster.assignment(&title) {
             Ok(Some(column)) => Ok(column.clone()),
             Err(error) if self.assignment.is_some() => Err(error),
             // Canvas asks which assignment an unknown column belongs to.
@@ -256,41 +274,58 @@ impl<'a> Gradebook<'a> {
                 by_member.entry(index(member)).or_default().push(row_of(member, score));
             }
         }
+
         for (index, member) in roster.members.iter().enumerate() {
             let mut scores = by_member.remove(&index).unwrap_or_default();
             scores.sort_by_key(|score| (score.datetime.clone(), score.points));
-            if let Some(mut row) = scores.pop() {
+            let Some(mut row) = scores.pop() else {
+                rows.push(self.absent_row(member));
+                continue;
+            };
+
+            let mut notes = Vec::new();
+            for other in scores {
                 // An instructor's list may have one entry for two students of the same name.
-                rows.extend(
-                    scores
-                        .extract_if(.., |other| are_different(other.account.as_ref(), row.account.as_ref())),
-                );
-                row.notes.splice(..0, scores.iter().map(ignored_note));
-                rows.push(row);
-            } else {
-                rows.push(SubmissionScore {
-                    student: member.account.label(),
-                    account: Some(member.account.clone()),
-                    lab: self.selection.lab.folder.name.clone(),
-                    possible: self.selection.lab.points(),
-                    notes: vec![NOT_SUBMITTED.to_owned()],
-                    ..SubmissionScore::default()
-                });
+                if are_different(other.account.as_ref(), row.account.as_ref()) {
+                    rows.push(other);
+                } else {
+                    notes.push(ignored_note(&other));
+                }
             }
+            notes.append(&mut row.notes);
+            row.notes = notes;
+            rows.push(row);
         }
         rows
     }
 
+    /// Returns the row of a student who submitted nothing.
+    fn absent_row(&self, member: &Member) -> SubmissionScore {
+        SubmissionScore {
+            student: member.account.label(),
+            account: Some(member.account.clone()),
+            lab: self.selection.lab.folder.name.clone(),
+            possible: self.selection.lab.points(),
+            notes: vec![NOT_SUBMITTED.to_owned()],
+            ..SubmissionScore::default()
+        }
+    }
+
     /// Returns the account under which the score in `row` can be imported into `platform`, if there is one.
     pub fn importable<'r>(&self, row: &'r SubmissionScore, platform: Platform) -> Option<&'r Account> {
-        let account = row
-            .account
-            .as_ref()
-            .filter(|account| account.platform == platform && account.id.parse::<u64>().is_ok())?;
+        let account = row.account.as_ref()?;
+        if account.platform != platform || account.id.parse::<u64>().is_err() {
+            return None;
+        }
         // The ID of an unknown group must not be mistaken for that of a participant.
-        let groups =
-            self.roster.as_ref().filter(|roster| roster.has_groups() && platform == Platform::Moodle);
-        groups.is_none_or(|roster| !roster.owners(&row.student, Some(account)).is_empty()).then_some(account)
+        if platform == Platform::Moodle
+            && let Some(roster) = &self.roster
+            && roster.has_groups()
+            && roster.owners(&row.student, Some(account)).is_empty()
+        {
+            return None;
+        }
+        Some(account)
     }
 }
 
@@ -304,7 +339,16 @@ fn ignored_note(other: &SubmissionScore) -> String {
 
 /// Whether a platform knows these accounts as two students.
 fn are_different(one: Option<&Account>, other: Option<&Account>) -> bool {
-    one.zip(other).is_some_and(|(one, other)| one.platform == other.platform && one.id != other.id)
+    match (one, other) {
+        (Some(one), Some(other)) => one.platform == other.platform && one.id != other.id,
+        _ => false,
+    }
+}
+
+/// An upload, and the students who get its score.
+struct OwnedUpload<'a> {
+    owners: Vec<&'a Member>,
+    upload: Upload,
 }
 
 /// Merges the uploads that have the same owners. Files that did not come from a platform count as later attempts.
@@ -314,25 +358,33 @@ fn merged_by_owner(mut uploads: Vec<Upload>, roster: &Roster) -> Vec<Upload> {
             |file: &UploadedFile| file.path.metadata().and_then(|metadata| metadata.modified()).ok();
         (upload.account.is_none(), upload.files.iter().filter_map(modified).max())
     });
-    let mut merged: Vec<(Vec<&Member>, Upload)> = Vec::new();
+
+    let mut merged: Vec<OwnedUpload> = Vec::new();
     for upload in uploads {
         let owners = roster.owners(&upload.student, upload.account.as_ref());
-        let mut same_owners = merged.iter_mut().filter(|(others, _)| !owners.is_empty() && *others == owners);
-        match (same_owners.next(), same_owners.next()) {
-            (Some((_, first)), None) if !are_different(first.account.as_ref(), upload.account.as_ref()) => {
-                first.append(upload);
-            }
-            _ => merged.push((owners, upload)),
+        let mut same_owners: Vec<&mut OwnedUpload> =
+            merged.iter_mut().filter(|earlier| earlier.owners == owners).collect();
+        if !owners.is_empty()
+            && let [earlier] = same_owners.as_mut_slice()
+            && !are_different(earlier.upload.account.as_ref(), upload.account.as_ref())
+        {
+            earlier.upload.append(upload);
+        } else {
+            merged.push(OwnedUpload { owners, upload });
         }
     }
-    merged.sort_by(|(_, one), (_, other)| one.student.cmp(&other.student));
-    merged.into_iter().map(|(_, upload)| upload).collect()
+
+    merged.sort_by(|one, other| one.upload.student.cmp(&other.upload.student));
+    merged.into_iter().map(|owned| owned.upload).collect()
 }
 
 /// Returns the row of `member`, who has submitted the upload that earned `score`, alone or in a group.
 fn row_of(member: &Member, score: &SubmissionScore) -> SubmissionScore {
     let mut row = score.clone();
-    let name = simplified(score.account.as_ref().map_or(&score.student, |account| &account.name));
+    let name = match &score.account {
+        Some(account) => simplified(&account.name),
+        None => simplified(&score.student),
+    };
     let is_group = !member.group.is_empty() && simplified(&member.group) == name;
     if is_group {
         row.student = member.account.label();

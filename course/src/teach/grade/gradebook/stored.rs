@@ -43,14 +43,11 @@ pub fn restore_accounts(out: &Path, uploads: &mut [Upload]) {
 pub fn scores(out: &Path, selection: &Selection, results: &Value) -> BTreeMap<StudentKey, SubmissionScore> {
     let lab = &selection.lab;
     let parts: BTreeSet<&str> = lab.tests().map(|(part, _)| &*part.id).collect();
-    let mut scores = Vec::new();
-    let folders: Vec<_> = fs::read_dir(out.join("students"))
-        .into_iter()
-        .flatten()
-        .flatten()
-        .map(|entry| entry.path())
-        .collect();
+    let Ok(entries) = fs::read_dir(out.join("students")) else { return BTreeMap::new() };
+    let folders: Vec<_> = entries.flatten().map(|entry| entry.path()).collect();
     let mut names = platform_names(&folders, &KnownClass::default());
+
+    let mut scores = Vec::new();
     for folder in &folders {
         if let Some(record) = files::read_json::<NotGraded>(&folder.join(not_graded::FILE))
             && record.selection == selection.argument()
@@ -58,14 +55,18 @@ pub fn scores(out: &Path, selection: &Selection, results: &Value) -> BTreeMap<St
             scores.push(record.into_row(selection));
             continue;
         }
+
         let path = folder.join("marks.json");
         let Some(mut score) = files::read_json::<SubmissionScore>(&path) else {
             if path.exists() {
                 warn(format_args!("warning: {} is damaged; next: grade that student again", path.display()));
-                scores.extend(damaged_row(&name_of(folder), selection, results));
+                if let Some(row) = damaged_row(&name_of(folder), selection, results) {
+                    scores.push(row);
+                }
             }
             continue;
         };
+
         // A result without a time has no account either, and is named after its upload.
         if score.datetime.is_empty() {
             score.account = names.remove(&score.student).map(|name| name.account);
@@ -79,6 +80,8 @@ pub fn scores(out: &Path, selection: &Selection, results: &Value) -> BTreeMap<St
             scores.push(score);
         }
     }
+
+    // A student's later result replaces an earlier one in the map.
     scores.sort_by_key(|score| (score.datetime.clone(), score.points));
     scores.into_iter().map(|score| (score.key(), score)).collect()
 }

@@ -171,8 +171,10 @@ impl Interviewer<'_> {
         let (files, broken) = sandboxed::compiling_part(self.grader, slot, files)?;
         sheet.remarks.extend(broken.iter().map(|broken| format!("does not compile: {}", broken.file)));
         let shortage = self.add_questions(sheet, &files, slot)?;
-        if !has_external_program || !sheet.questions.is_empty() {
-            sheet.remarks.extend(shortage);
+        if let Some(shortage) = shortage
+            && (!has_external_program || !sheet.questions.is_empty())
+        {
+            sheet.remarks.push(shortage);
         }
         Ok(())
     }
@@ -216,7 +218,9 @@ fn summary(uploads: &[Upload], results: &[Result<Sheet>], out: &Path) -> String 
         let student = upload.student.clone();
         match result {
             Ok(sheet) => {
-                complete += usize::from(sheet.questions.len() >= MIN_QUESTIONS);
+                if sheet.questions.len() >= MIN_QUESTIONS {
+                    complete += 1;
+                }
                 table.add_row([student, sheet.questions.len().to_string(), sheet.remarks.join("; ")]);
             }
             Err(error) => {

@@ -92,8 +92,10 @@ impl<'a> Build<'a> {
 
             let known = invalid.len();
             for error in &errors {
-                if let Some(path) = error.files.first() {
-                    invalid.extend(switch::mutant_at(&locations, path, error.line));
+                if let Some(path) = error.files.first()
+                    && let Some(index) = switch::mutant_at(&locations, path, error.line)
+                {
+                    invalid.insert(index);
                 }
             }
             if invalid.len() == known {
@@ -164,9 +166,10 @@ impl Runner for Build<'_> {
         let output = String::from_utf8_lossy(&outcome.output);
         let ending = match outcome.end {
             _ if has_passed => Ending::Passed(reached_mutants(&output)),
-            Termination::Exited(TEST_FAILED) => {
-                Violation::read(&output).map_or(Ending::Failed, Ending::Violated)
-            }
+            Termination::Exited(TEST_FAILED) => match Violation::read(&output) {
+                Some(violation) => Ending::Violated(violation),
+                None => Ending::Failed,
+            },
             _ => Ending::Failed,
         };
         // Charge for waiting too, so that the search ends if the tests block or use real sockets.

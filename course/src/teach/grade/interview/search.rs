@@ -212,7 +212,9 @@ impl<'a> Search<'a> {
             if is_late || promising >= ENOUGH_CATCHES || self.spent >= deadline + self.budget / 2 {
                 break;
             }
-            catches.extend(self.screen(pass, &baselines, index)?);
+            if let Some(catch) = self.screen(pass, &baselines, index)? {
+                catches.push(catch);
+            }
         }
 
         while !self.has_enough(pass) && !self.must_stop() {
@@ -222,9 +224,11 @@ impl<'a> Search<'a> {
             }
             if self.passes_without_mutant(pass.runner, catch.test)? {
                 self.confirm(pass, catch)?;
-            } else {
-                // The submission has a bug of its own, so only another test can show the mutant's effect.
-                catches.extend(self.screen(pass, &baselines, catch.index)?);
+                continue;
+            }
+            // The submission has a bug of its own, so only another test can show the mutant's effect.
+            if let Some(other) = self.screen(pass, &baselines, catch.index)? {
+                catches.push(other);
             }
         }
         Ok(())
@@ -237,19 +241,24 @@ impl<'a> Search<'a> {
             if self.must_stop() {
                 break;
             }
-            baselines.extend(self.run_without_mutant(pass.runner, test, pass.mode)?);
+            if let Some(baseline) = self.run_without_mutant(pass.runner, test, pass.mode)? {
+                baselines.push(baseline);
+            }
         }
         baselines.retain(|baseline| !baseline.reached.is_empty());
         self.has_reached_mutant |= !baselines.is_empty();
 
         baselines.sort_by_key(|baseline| baseline.took);
         let mut total = Duration::ZERO;
-        baselines.retain(|baseline| {
-            let is_affordable = total < SCREENING_TIME_PER_MUTANT;
+        let mut affordable = Vec::new();
+        for baseline in baselines {
+            if total >= SCREENING_TIME_PER_MUTANT {
+                break;
+            }
             total += baseline.took;
-            is_affordable
-        });
-        Ok(baselines)
+            affordable.push(baseline);
+        }
+        Ok(affordable)
     }
 
     /// Runs the student's own code. Returns `None` if it fails the test.
@@ -303,8 +312,8 @@ impl<'a> Search<'a> {
     }
 
     fn confirm(&mut self, pass: &Pass, catch: Catch<'a>) -> Result<()> {
-        if let Ending::Violated(violation) =
-            self.run_mutant(pass.runner, catch.test, catch.index, Mode::Confirm)?
+        let ending = self.run_mutant(pass.runner, catch.test, catch.index, Mode::Confirm)?;
+        if let Ending::Violated(violation) = ending
             && violation.rule == catch.violation.rule
             && !(pass.needs_run && violation.run.is_empty())
         {

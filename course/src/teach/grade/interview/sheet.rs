@@ -72,7 +72,11 @@ impl Question {
             last_line: mutant.last_line,
             function: mutant.function.clone(),
             removed: removed.split_whitespace().collect::<Vec<_>>().join(" "),
-            replacement: (mutant.kind == Kind::DropClause).then(|| mutant.replacement.clone()),
+            replacement: if mutant.kind == Kind::DropClause {
+                Some(mutant.replacement.clone())
+            } else {
+                None
+            },
             listing: listing(mutant, text),
             test: catch.test.name.clone(),
             proves: catch.test.proves.clone(),
@@ -87,8 +91,10 @@ fn listing(mutant: &Mutant, text: &str) -> String {
     let around = functions::all(text).into_iter().rfind(|function| {
         function.name == mutant.function && (function.begins..=function.ends).contains(&mutant.line)
     });
-    let (begins, ends) =
-        around.map_or((mutant.line, mutant.last_line), |function| (function.begins, function.ends));
+    let (begins, ends) = match around {
+        Some(function) => (function.begins, function.ends),
+        None => (mutant.line, mutant.last_line),
+    };
     let shown =
         begins.max(mutant.line.saturating_sub(CONTEXT_LINES))..=ends.min(mutant.last_line + CONTEXT_LINES);
 

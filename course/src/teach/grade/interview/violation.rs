@@ -56,6 +56,7 @@ impl Violation {
         let values: Vec<&str> =
             values.map(|line| line.strip_prefix("  ").unwrap_or(line)).take(MAX_LINES).collect();
         let replay = report.iter().find_map(|line| line.strip_prefix("  replay: "));
+
         let mut run = Vec::new();
         if failure.drawn {
             let lines = failure.text.lines().skip(report.len());
@@ -88,7 +89,10 @@ impl Violation {
 
 /// Returns the number in a diagram's marker `… 12 lines omitted …`, or `None` for any other line.
 fn omitted_at(line: &str) -> Option<usize> {
-    let marker = line.trim_start().strip_prefix("… ").filter(|marker| marker.contains(" omitted"))?;
+    let marker = line.trim_start().strip_prefix("… ")?;
+    if !marker.contains(" omitted") {
+        return None;
+    }
     marker.split(' ').next()?.parse().ok()
 }
 

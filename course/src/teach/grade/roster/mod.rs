@@ -174,51 +174,74 @@ impl Roster {
 
     /// Returns the students who get the score of an upload: one student, all members of a group, or nobody.
     pub fn owners(&self, student: &str, account: Option<&Account>) -> Vec<&Member> {
-        let select = |is_owner: &dyn Fn(&Member) -> bool| {
-            self.members.iter().filter(|member| is_owner(member)).collect::<Vec<_>>()
+        let name = match account {
+            Some(account) => simplified(&account.name),
+            None => simplified(student),
         };
-        let name = simplified(account.map_or(student, |account| &account.name));
+
         // A group's ID in Moodle may equal the ID of an unrelated participant, so groups are matched first.
-        let group = select(&|member| !name.is_empty() && simplified(&member.group) == name);
+        let group = self.members_where(|member| !name.is_empty() && simplified(&member.group) == name);
         if !group.is_empty() {
             return group;
         }
-        if let Some(account) = account.filter(|account| account.platform == self.platform()) {
+
+        if let Some(account) = account
+            && account.platform == self.platform()
+        {
+            let mut found = self.members_where(|member| member.account.id == account.id);
             // In a group assignment, an ID counts only with the student's name, as older Moodle versions write it.
-            let has_name = |member: &Member| name.contains(&simplified(&member.account.name));
-            let is_certain = |member: &Member| {
-                account.platform != Platform::Moodle || !self.has_groups() || has_name(member)
-            };
-            return select(&|member| member.account.id == account.id && is_certain(member));
+            if account.platform == Platform::Moodle && self.has_groups() {
+                found.retain(|member| name.contains(&simplified(&member.account.name)));
+            }
+            return found;
         }
-        let id = account.filter(|account| account.platform == Platform::Canvas).map(|account| &account.id);
-        let by_id = select(&|member| id == Some(&member.account.id));
-        let found = if by_id.is_empty() { select(&|member| member.aliases.contains(&name)) } else { by_id };
+
+        let mut found = Vec::new();
+        if let Some(account) = account
+            && account.platform == Platform::Canvas
+        {
+            found = self.members_where(|member| member.account.id == account.id);
+        }
+        if found.is_empty() {
+            found = self.members_where(|member| member.aliases.contains(&name));
+        }
         // "Anna Lee" and "Lee Anna" have the same aliases, but only one of them has exactly this name.
-        let exact = select(&|member| found.contains(&member) && simplified(&member.account.name) == name);
-        let found = if found.len() > 1 && account.is_none() { exact } else { found };
+        if found.len() > 1 && account.is_none() {
+            found.retain(|member| simplified(&member.account.name) == name);
+        }
         // Never guess between students of the same name.
         if found.len() == 1 { found } else { Vec::new() }
+    }
+
+    fn members_where(&self, is_match: impl Fn(&Member) -> bool) -> Vec<&Member> {
+        self.members.iter().filter(|member| is_match(member)).collect()
     }
 
     /// Returns the header and the maximum score of the Canvas assignment with this title, or `None` if the roster
     /// lists no assignments. Fails unless exactly one assignment matches.
     pub fn assignment(&self, title: &str) -> Result<Option<&(String, Option<Points>)>> {
-        let is_match = |(header, _): &&(String, Option<Points>)| {
-            let without_id = header.rsplit_once(" (").map_or(&**header, |(title, _)| title);
-            header.eq_ignore_ascii_case(title) || without_id.eq_ignore_ascii_case(title)
-        };
-        match self.assignments.iter().filter(is_match).collect::<Vec<_>>()[..] {
-            [assignment] => Ok(Some(assignment)),
-            _ if self.assignments.is_empty() => Ok(None),
-            ref found => {
-                let headers: Vec<&str> = self.assignments.iter().map(|(header, _)| &**header).collect();
-                bail!(
-                    "the roster has {} assignments named `{title}`; next: pass one of these to --assignment: {}",
-                    found.len(),
-                    headers.join(", ")
-                )
-            }
+        if self.assignments.is_empty() {
+            return Ok(None);
         }
+        let found: Vec<_> = self.assignments.iter().filter(|(header, _)| has_title(header, title)).collect();
+        if let [assignment] = found[..] {
+            return Ok(Some(assignment));
+        }
+
+        let headers: Vec<&str> = self.assignments.iter().map(|(header, _)| header.as_str()).collect();
+        bail!(
+            "the roster has {} assignments named `{title}`; next: pass one of these to --assignment: {}",
+            found.len(),
+            headers.join(", ")
+        )
     }
+}
+
+/// Whether an assignment's `header`, such as `Lab 7 (4711)`, equals `title` with or without the ID.
+fn has_title(header: &str, title: &str) -> bool {
+    let without_id = match header.rsplit_once(" (") {
+        Some((name, _id)) => name,
+        None => header,
+    };
+    header.eq_ignore_ascii_case(title) || without_id.eq_ignore_ascii_case(title)
 }

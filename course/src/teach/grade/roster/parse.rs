@@ -44,7 +44,10 @@ pub struct Row {
 impl Row {
     /// Returns the cell in `column`, or an empty string if there is none.
     pub fn get(&self, column: impl Into<Option<usize>>) -> &str {
-        column.into().and_then(|column| self.cells.get(column)).map_or("", String::as_str)
+        match column.into() {
+            Some(column) if column < self.cells.len() => &self.cells[column],
+            _ => "",
+        }
     }
 }
 
@@ -67,13 +70,8 @@ pub fn roster(text: &str) -> Result<Roster> {
     let mut candidates = SEPARATORS.map(|separator| rows(text, separator));
     // The right separator splits the file into the most cells.
     candidates.sort_by_key(|rows| std::cmp::Reverse(rows.iter().map(|row| row.cells.len()).sum::<usize>()));
-    let tables = || {
-        candidates.iter().flat_map(|rows| (0..rows.len().min(MAX_HEADER_ROW)).map(|at| Table::at(rows, at)))
-    };
-    let found = tables()
-        .find_map(|table| table.canvas().or_else(|| table.moodle()))
-        .or_else(|| tables().find_map(|table| table.list()));
-    let roster = match found {
+
+    let roster = match with_header(&candidates) {
         Some(roster) => roster?,
         None if candidates[0].iter().all(|row| row.cells.len() == 1) => {
             let header = Row { line: 0, cells: Vec::new() };
@@ -90,6 +88,25 @@ pub fn roster(text: &str) -> Result<Roster> {
     Ok(Roster { text: text.to_owned(), ..roster })
 }
 
+/// Parses the first table among `candidates` whose header is recognized, and returns `None` if there is none. A
+/// platform's export takes precedence over a plain list.
+fn with_header(candidates: &[Vec<Row>]) -> Option<Result<Roster>> {
+    for table in possible_tables(candidates) {
+        if let Some(roster) = table.canvas() {
+            return Some(roster);
+        }
+        if let Some(roster) = table.moodle() {
+            return Some(roster);
+        }
+    }
+    possible_tables(candidates).find_map(|table| table.list())
+}
+
+/// Returns a table for each row of each candidate that may be the header.
+fn possible_tables(candidates: &[Vec<Row>]) -> impl Iterator<Item = Table<'_>> {
+    candidates.iter().flat_map(|rows| (0..rows.len().min(MAX_HEADER_ROW)).map(move |at| Table::at(rows, at)))
+}
+
 /// Splits `text` into rows of trimmed cells, without blank rows and `#` comments.
 pub fn rows(text: &str, separator: u8) -> Vec<Row> {
     let mut reader = csv::ReaderBuilder::new()
@@ -97,12 +114,19 @@ pub fn rows(text: &str, separator: u8) -> Vec<Row> {
         .flexible(true)
         .delimiter(separator)
         .from_reader(text.as_bytes());
-    let row = |record: csv::StringRecord| Row {
-        line: record.position().map_or(0, csv::Position::line),
-        cells: record.iter().map(cleaned).collect(),
-    };
-    let is_data = |row: &Row| row.cells.iter().any(|cell| !cell.is_empty()) && !row.get(0).starts_with("# ");
-    reader.records().flatten().map(row).filter(is_data).collect()
+
+    let mut rows = Vec::new();
+    for record in reader.records().flatten() {
+        let row = Row {
+            line: record.position().map_or(0, csv::Position::line),
+            cells: record.iter().map(cleaned).collect(),
+        };
+        let is_blank = row.cells.iter().all(String::is_empty);
+        if !is_blank && !row.get(0).starts_with("# ") {
+            rows.push(row);
+        }
+    }
+    rows
 }
 
 /// Removes whitespace, and the characters that make a spreadsheet treat a cell as text, as in `'1001` and `="1001"`.
@@ -121,7 +145,24 @@ fn canvas_id(cell: &str) -> Option<String> {
 /// Splits a Moodle identifier such as `Participant 2002` into its prefix and its number.
 fn participant(cell: &str) -> Option<(&str, &str)> {
     let prefix = cell.trim_end_matches(|character: char| character.is_ascii_digit());
-    (prefix.len() < cell.len() && prefix.contains(char::is_alphabetic)).then(|| cell.split_at(prefix.len()))
+    let number = &cell[prefix.len()..];
+    if number.is_empty() || !prefix.contains(char::is_alphabetic) {
+        return None;
+    }
+    Some((prefix, number))
+}
+
+/// Whether a heading of Canvas's grade export ends with an assignment's ID, as in `Lab 7 (4711)`.
+fn is_assignment(heading: &str) -> bool {
+    let Some(rest) = heading.strip_suffix(')') else { return false };
+    let Some((_title, id)) = rest.rsplit_once(" (") else { return false };
+    id.parse::<u64>().is_ok()
+}
+
+/// Whether a cell of a Moodle worksheet looks like a time in any language, or is the `-` of a missing time.
+fn is_time(cell: &str) -> bool {
+    let has_year = cell.as_bytes().windows(4).any(|year| year.iter().all(u8::is_ascii_digit));
+    cell == "-" || (cell.contains(' ') && has_year)
 }
 
 impl<'a> Table<'a> {
@@ -137,46 +178,48 @@ impl<'a> Table<'a> {
         names.iter().find_map(|name| self.header.cells.iter().position(|cell| simplified(cell) == *name))
     }
 
+    /// Returns the cells of `column` below the header.
+    fn cells(&self, column: usize) -> impl Iterator<Item = &str> {
+        self.rows.iter().map(move |row| row.get(column))
+    }
+
     fn canvas(&self) -> Option<Result<Roster>> {
-        let is_grade_export = self
-            .column(&["student", "lastname"])
-            .and(self.column(&["section", "sisloginid", "sisuserid"]))
-            .is_some();
+        let is_grade_export = self.column(&["student", "lastname"]).is_some()
+            && self.column(&["section", "sisloginid", "sisuserid"]).is_some();
         let id = match self.column(&["canvasuserid"]) {
             Some(column) => column,
             None if is_grade_export => self.column(&["id"])?,
             None => return None,
         };
         // The group export starts with the name, whose column is translated.
-        let name = self.column(&NAME_COLUMNS).or((id == 1).then_some(0));
+        let name = match self.column(&NAME_COLUMNS) {
+            None if id == 1 => Some(0),
+            column => column,
+        };
         let columns =
             Columns { platform: Platform::Canvas, id: Some(id), name, group: self.column(&["groupname"]) };
-        let points =
-            self.rows.iter().find(|row| row.cells.iter().any(|cell| simplified(cell) == "pointspossible"));
-        let assignment = |(column, header): (usize, &String)| {
-            header.strip_suffix(')')?.rsplit_once(" (")?.1.parse::<u64>().ok()?;
-            Some((header.clone(), points.and_then(|row| Points::parse(row.get(column)))))
-        };
-        let assignments = self.header.cells.iter().enumerate().filter_map(assignment).collect();
+
+        let assignments = self.canvas_assignments();
         Some(self.roster(&columns).map(|roster| Roster { assignments, ..roster }))
     }
 
-    fn moodle(&self) -> Option<Result<Roster>> {
-        let english = self
-            .column(&["identifier"])
-            .filter(|id| self.rows.iter().any(|row| row.get(*id).to_lowercase().starts_with("participant")));
-        let (columns, worksheet) = match english {
-            Some(id) => {
-                let max = self.column(&["maximumgrade"]);
-                let max_grade = self.rows.iter().find_map(|row| Points::parse(row.get(max)));
-                let uses_scale = max.is_none() && self.column(&["scale"]).is_some();
-                let name = self.column(&NAME_COLUMNS);
-                let group = self.column(&["group"]);
-                (
-                    Columns { platform: Platform::Moodle, id: Some(id), name, group },
-                    Worksheet { max_grade, uses_scale, ..Worksheet::default() },
-                )
+    /// Returns the heading and the maximum score of each assignment in Canvas's grade export.
+    fn canvas_assignments(&self) -> Vec<(String, Option<Points>)> {
+        let points_row =
+            self.rows.iter().find(|row| row.cells.iter().any(|cell| simplified(cell) == "pointspossible"));
+        let mut assignments = Vec::new();
+        for (column, heading) in self.header.cells.iter().enumerate() {
+            if is_assignment(heading) {
+                let max = points_row.and_then(|row| Points::parse(row.get(column)));
+                assignments.push((heading.clone(), max));
             }
+        }
+        assignments
+    }
+
+    fn moodle(&self) -> Option<Result<Roster>> {
+        let (columns, worksheet) = match self.english_worksheet() {
+            Some(english) => english,
             None => self.translated_worksheet()?,
         };
         if worksheet.max_grade.is_none() && !worksheet.uses_scale {
@@ -187,51 +230,91 @@ impl<'a> Table<'a> {
         Some(self.roster(&columns).map(|roster| Roster { worksheet: Some(worksheet), ..roster }))
     }
 
+    /// Recognizes an English worksheet by its headings.
+    fn english_worksheet(&self) -> Option<(Columns, Worksheet)> {
+        let id = self.column(&["identifier"])?;
+        if !self.cells(id).any(|cell| cell.to_lowercase().starts_with("participant")) {
+            return None;
+        }
+
+        let max = self.column(&["maximumgrade"]);
+        let max_grade = self.rows.iter().find_map(|row| Points::parse(row.get(max)));
+        let uses_scale = max.is_none() && self.column(&["scale"]).is_some();
+        let name = self.column(&NAME_COLUMNS);
+        let group = self.column(&["group"]);
+        let worksheet = Worksheet { max_grade, uses_scale, ..Worksheet::default() };
+        Some((Columns { platform: Platform::Moodle, id: Some(id), name, group }, worksheet))
+    }
+
     /// Recognizes a worksheet in another language by its cells. Its columns are the identifier, the name, any
     /// profile fields, the status, the group if there is one, the grade, the maximum grade, and later the two
     /// modification times.
     fn translated_worksheet(&self) -> Option<(Columns, Worksheet)> {
         let first = self.rows.first()?;
         let (prefix, _) = participant(first.get(0))?;
-        let all =
-            |column: usize, test: &dyn Fn(&str) -> bool| self.rows.iter().all(|row| test(row.get(column)));
-        if !all(0, &|cell| participant(cell).is_some_and(|(other, _)| other == prefix)) {
+        if !self.cells(0).all(|cell| participant(cell).is_some_and(|(other, _)| other == prefix)) {
             return None;
         }
-        let is_time = |cell: &str| {
-            cell == "-"
-                || (cell.contains(' ')
-                    && cell.as_bytes().windows(4).any(|year| year.iter().all(u8::is_ascii_digit)))
-        };
-        let modified = (4..self.header.cells.len()).rfind(|column| all(*column, &is_time))?;
+
+        let modified = (4..self.header.cells.len()).rfind(|column| self.cells(*column).all(is_time))?;
+        // The maximum grade is the same number in every row.
         let max = (3..modified).rfind(|column| {
-            Points::parse(first.get(*column)).is_some() && all(*column, &|cell| cell == first.get(*column))
+            Points::parse(first.get(*column)).is_some() && self.distinct_cells(*column) == 1
         })?;
-        let distinct =
-            |column: usize| self.rows.iter().map(|row| row.get(column)).collect::<BTreeSet<_>>().len();
-        // An anonymous worksheet has the status, which has few different values, in place of the name.
-        let name = (max > 3 && 2 * distinct(1) > self.rows.len()).then_some(1);
-        // The column before the grade holds the status if it directly follows the name or the email address.
-        let is_profile_field =
-            |column: usize| Some(column) == name || self.rows.iter().any(|row| row.get(column).contains('@'));
-        let group = (max > 3 && !is_profile_field(max - 3)).then_some(max - 2);
-        let header = |column: usize| self.header.get(column).to_owned();
-        let submitted = (max + 1..modified).find(|column| all(*column, &is_time));
+        let submitted = match (max + 1..modified).find(|column| self.cells(*column).all(is_time)) {
+            Some(column) => self.header.get(column).to_owned(),
+            None => Worksheet::default().submitted,
+        };
+
         let worksheet = Worksheet {
-            submitted: submitted.map_or_else(|| Worksheet::default().submitted, header),
+            submitted,
             uses_scale: false,
-            identifier: header(0),
-            grade: header(max - 1),
-            modified: header(modified),
+            identifier: self.header.get(0).to_owned(),
+            grade: self.header.get(max - 1).to_owned(),
+            modified: self.header.get(modified).to_owned(),
             max_grade: Points::parse(first.get(max)),
         };
-        Some((Columns { platform: Platform::Moodle, id: Some(0), name, group }, worksheet))
+        Some((self.translated_columns(max), worksheet))
+    }
+
+    /// Finds the name and the group in a translated worksheet that has the maximum grade in the column `max`.
+    fn translated_columns(&self, max: usize) -> Columns {
+        let mut columns = Columns { platform: Platform::Moodle, id: Some(0), name: None, group: None };
+        // Only the identifier, the status and the grade precede the maximum.
+        if max <= 3 {
+            return columns;
+        }
+
+        // An anonymous worksheet has the status, which has few different values, in place of the name.
+        if 2 * self.distinct_cells(1) > self.rows.len() {
+            columns.name = Some(1);
+        }
+
+        // The column before the grade holds the status if it directly follows the name or the email address.
+        let before_grade = max - 2;
+        let previous = before_grade - 1;
+        let is_status = columns.name == Some(previous) || self.cells(previous).any(|cell| cell.contains('@'));
+        if !is_status {
+            columns.group = Some(before_grade);
+        }
+        columns
+    }
+
+    /// Returns the number of different values in `column`.
+    fn distinct_cells(&self, column: usize) -> usize {
+        self.cells(column).collect::<BTreeSet<_>>().len()
     }
 
     fn list(&self) -> Option<Result<Roster>> {
         let id = self.column(&ID_COLUMNS);
         let name = self.column(&NAME_COLUMNS);
-        id.or(name).or(self.column(&EMAIL_COLUMNS)).or(self.column(&["lastname", "surname"]))?;
+        let identifies_students = id.is_some()
+            || name.is_some()
+            || self.column(&EMAIL_COLUMNS).is_some()
+            || self.column(&["lastname", "surname"]).is_some();
+        if !identifies_students {
+            return None;
+        }
         Some(self.roster(&Columns {
             platform: Platform::Other,
             id,
@@ -258,25 +341,22 @@ impl<'a> Table<'a> {
 
     /// Returns the student in `row`, or `None` if the row holds something else.
     fn member(&self, row: &Row, columns: &Columns) -> Result<Option<Member>> {
-        let first = row.get(self.column(&["firstname"]));
-        let last = row.get(self.column(&["lastname", "surname"]));
-        let name = columns
-            .name
-            .map_or_else(|| format!("{first} {last}").trim().to_owned(), |column| row.get(column).to_owned());
+        let name = match columns.name {
+            Some(column) => row.get(column).to_owned(),
+            None => format!("{} {}", self.first_name(row), self.last_name(row)).trim().to_owned(),
+        };
+        // Canvas lists the maximum scores and its own test student among the students.
+        let label = if name.is_empty() { row.get(0) } else { &name };
+        if matches!(simplified(label).as_str(), "pointspossible" | "studenttest" | "teststudent") {
+            return Ok(None);
+        }
+
         let identifier = row.get(columns.id);
         let id = match columns.platform {
             Platform::Canvas => canvas_id(identifier),
             Platform::Moodle => participant(identifier).map(|(_, id)| id.to_owned()),
             Platform::Other => Some(identifier.to_owned()),
         };
-        // Canvas lists the maximum scores and its own test student among the students.
-        if ["pointspossible", "studenttest", "teststudent"].contains(&&*simplified(if name.is_empty() {
-            row.get(0)
-        } else {
-            &name
-        })) {
-            return Ok(None);
-        }
         let Some(id) = id else {
             if identifier.contains(char::is_numeric) {
                 bail!(
@@ -292,37 +372,22 @@ impl<'a> Table<'a> {
             }
             return Ok(None);
         };
+
         let email = row
             .cells
             .iter()
             .find(|cell| cell.contains('@') && !cell.contains(' '))
             .cloned()
             .unwrap_or_default();
-        let login = email.split('@').next().unwrap_or_default();
-        let account = Account { platform: columns.platform, id, name, late: false };
-        // Canvas writes "Lee, Anna" where Moodle writes "Anna Lee".
-        let reversed = account.name.split_once(',').map(|(last, first)| format!("{first}{last}"));
-        let names = [
-            account.name.clone(),
-            account.id.clone(),
-            account.label(),
-            format!("{last}{first}"),
-            reversed.unwrap_or_default(),
-        ];
-        let logins = ID_COLUMNS.iter().map(|name| row.get(self.column(&[name]))).chain([&*email, login]);
-        // Canvas's file names start with the family name, which may consist of several words.
-        let words: Vec<&str> = account.name.split_whitespace().collect();
-        let rotated: Vec<String> =
-            (1..words.len()).map(|at| words[at..].concat() + &words[..at].concat()).collect();
-        let mut aliases: Vec<String> =
-            names.iter().map(String::as_str).chain(logins).map(simplified).collect();
-        aliases.extend(rotated.iter().map(|name| simplified(name)));
-        aliases.retain(|alias| !alias.is_empty());
+        let mut account = Account { platform: columns.platform, id, name, late: false };
+        let aliases = self.aliases(row, &account, &email);
         if aliases.is_empty() {
             return Ok(None);
         }
-        let account =
-            if account.label().is_empty() { Account { name: email.clone(), ..account } } else { account };
+        if account.label().is_empty() {
+            account.name = email.clone();
+        }
+
         let headings = self.header.cells.iter().enumerate();
         let cells = headings.map(|(column, heading)| (heading.to_lowercase(), row.get(column).to_owned()));
         Ok(Some(Member {
@@ -333,6 +398,43 @@ impl<'a> Table<'a> {
             group: row.get(columns.group).to_owned(),
             aliases,
         }))
+    }
+
+    /// Returns the simplified names, IDs and logins by which an upload of the student in `row` may be named.
+    fn aliases(&self, row: &Row, account: &Account, email: &str) -> Vec<String> {
+        let mut names = vec![
+            account.name.clone(),
+            account.id.clone(),
+            account.label(),
+            format!("{}{}", self.last_name(row), self.first_name(row)),
+        ];
+        // Canvas writes "Lee, Anna" where Moodle writes "Anna Lee".
+        if let Some((last, first)) = account.name.split_once(',') {
+            names.push(format!("{first}{last}"));
+        }
+
+        for heading in ID_COLUMNS {
+            names.push(row.get(self.column(&[heading])).to_owned());
+        }
+        let login = email.split('@').next().unwrap_or_default();
+        names.push(email.to_owned());
+        names.push(login.to_owned());
+
+        // Canvas's file names start with the family name, which may consist of several words.
+        let words: Vec<&str> = account.name.split_whitespace().collect();
+        for at in 1..words.len() {
+            let (given, family) = words.split_at(at);
+            names.push(family.concat() + &given.concat());
+        }
+        names.iter().map(|name| simplified(name)).filter(|alias| !alias.is_empty()).collect()
+    }
+
+    fn first_name<'r>(&self, row: &'r Row) -> &'r str {
+        row.get(self.column(&["firstname"]))
+    }
+
+    fn last_name<'r>(&self, row: &'r Row) -> &'r str {
+        row.get(self.column(&["lastname", "surname"]))
     }
 }
 

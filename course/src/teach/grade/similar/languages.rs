@@ -150,8 +150,8 @@ impl Language {
         let mut rest = text.as_str();
         while let Some(first) = rest.chars().next() {
             let ignored = self.comment_or_string(rest);
-            let (piece, after) =
-                rest.split_at(ignored.unwrap_or_else(|| word_length(rest).max(first.len_utf8())));
+            let length = ignored.unwrap_or_else(|| word_length(rest).max(first.len_utf8()));
+            let (piece, after) = rest.split_at(length);
             let is_string_prefix = piece.len() <= 2
                 && piece.chars().all(|letter| STRING_PREFIXES.contains(letter))
                 && after.starts_with(|quote| self.quotes.contains(quote));
@@ -170,7 +170,9 @@ impl Language {
             if let Some(inside) = text.strip_prefix(start) {
                 let is_string = start == end;
                 let length = if is_string { find_unescaped(inside, end) } else { inside.find(end) };
-                return Some(length.map_or(text.len(), |length| start.len() + length + end.len()));
+                // A block that is never closed extends to the end of the file.
+                let Some(length) = length else { return Some(text.len()) };
+                return Some(start.len() + length + end.len());
             }
         }
         if self.line_comments.iter().any(|start| text.starts_with(start)) {
@@ -179,7 +181,7 @@ impl Language {
         // A quote without a partner on its line, as in a regular expression, is an ordinary token.
         let inside = text.strip_prefix(|quote| self.quotes.contains(quote))?;
         let length = find_unescaped(inside, &text[..1])?;
-        (!inside[..length].contains('\n')).then_some(length + 2)
+        if inside[..length].contains('\n') { None } else { Some(length + 2) }
     }
 }
 

@@ -106,8 +106,10 @@ fn compare_all(class: &Class, over: usize, known: &[Pair]) -> Vec<Pair> {
     let mut pairs = Vec::new();
     for (index, left) in all.iter().enumerate() {
         for right in &all[index + 1..] {
-            if !known.contains(&(left.name, right.name)) {
-                pairs.extend(compare(left, right, over));
+            if !known.contains(&(left.name, right.name))
+                && let Some(pair) = compare(left, right, over)
+            {
+                pairs.push(pair);
             }
         }
     }
@@ -115,24 +117,31 @@ fn compare_all(class: &Class, over: usize, known: &[Pair]) -> Vec<Pair> {
 }
 
 /// A fingerprint of the left submission, and the equal one of the right submission.
-type Match<'a> = (&'a Fingerprint, &'a Fingerprint);
+#[derive(Clone, Copy)]
+struct Match<'a> {
+    left: &'a Fingerprint,
+    right: &'a Fingerprint,
+}
 
 fn compare(left: &Indexed, right: &Indexed, over: usize) -> Option<Pair> {
     let matches = matches(left, right);
-    let sizes = [left.fingerprints.len(), right.fingerprints.len()];
-    let shared = matches.len() * 100 / sizes[0].min(sizes[1]);
+    let smaller = left.fingerprints.len().min(right.fingerprints.len());
+    let larger = left.fingerprints.len().max(right.fingerprints.len());
+    let shared = matches.len() * 100 / smaller;
     if shared < over {
         return None;
     }
+
+    let with_same_names = matches.iter().filter(|found| found.left.named == found.right.named).count();
     let (at, other_at) = longest_passage(&matches)?;
     Some(Pair {
         left: left.name.to_owned(),
         right: right.name.to_owned(),
         shared,
-        same_names: matches.iter().filter(|(a, b)| a.named == b.named).count() * 100 / matches.len(),
+        same_names: with_same_names * 100 / matches.len(),
         at,
         other_at,
-        is_copy: matches.len() * 100 / sizes[0].max(sizes[1]) >= COPY_PERCENT,
+        is_copy: matches.len() * 100 / larger >= COPY_PERCENT,
     })
 }
 
@@ -145,8 +154,10 @@ fn matches<'a>(left: &Indexed<'a>, right: &Indexed<'a>) -> Vec<Match<'a>> {
             && *other_hash <= hash
         {
             if *other_hash == hash {
-                matches[position] =
-                    Some((&left.fingerprints[position], &right.fingerprints[*other_position]));
+                matches[position] = Some(Match {
+                    left: &left.fingerprints[position],
+                    right: &right.fingerprints[*other_position],
+                });
             }
             others = rest;
         }
@@ -158,11 +169,12 @@ fn matches<'a>(left: &Indexed<'a>, right: &Indexed<'a>) -> Vec<Match<'a>> {
 fn longest_passage(matches: &[Match]) -> Option<(String, String)> {
     let is_followed_by =
         |a: &Fingerprint, b: &Fingerprint| (a.first..=a.last + 1).contains(&b.first) && a.file == b.file;
-    let passages = matches.chunk_by(|a, b| is_followed_by(a.0, b.0) && is_followed_by(a.1, b.1));
+    let passages =
+        matches.chunk_by(|a, b| is_followed_by(a.left, b.left) && is_followed_by(a.right, b.right));
     let longest = passages.max_by_key(|passage| passage.len())?;
     let start = longest.first()?;
     let end = longest.last()?;
-    Some((location(start.0, end.0), location(start.1, end.1)))
+    Some((location(start.left, end.left), location(start.right, end.right)))
 }
 
 fn location(start: &Fingerprint, end: &Fingerprint) -> String {

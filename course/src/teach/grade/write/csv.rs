@@ -80,25 +80,27 @@ pub fn for_excel(text: String) -> String {
 /// Formats one row. Fields with commas, quotes or line breaks are quoted. A field that a spreadsheet would
 /// evaluate as a formula is prefixed with `'`.
 pub fn line(fields: &[String]) -> String {
-    let field = |text: &String| {
-        // A negative number starts like a formula, but must stay a number.
-        if Points::parse_signed(text).is_some_and(|points| points.to_string() == *text) {
-            return text.clone();
+    let escaped: Vec<String> = fields.iter().map(|field| escape_field(field)).collect();
+    escaped.join(",") + "\n"
+}
+
+fn escape_field(field: &str) -> String {
+    // A negative number starts like a formula, but must stay a number.
+    if Points::parse_signed(field).is_some_and(|points| points.to_string() == field) {
+        return field.to_owned();
+    }
+
+    let mut text = String::new();
+    // In many locales, Excel starts a new cell at each semicolon.
+    for cell in field.split_inclusive([';', '\n']) {
+        let is_formula = cell.trim_start_matches([' ', '"']).starts_with(['=', '+', '-', '@', '\t', '\r']);
+        if is_formula {
+            text.push('\'');
         }
-        // In many locales, Excel starts a new cell at each semicolon.
-        let escape = |cell: &str| {
-            let is_formula =
-                cell.trim_start_matches([' ', '"']).starts_with(['=', '+', '-', '@', '\t', '\r']);
-            format!("{}{cell}", if is_formula { "'" } else { "" })
-        };
-        let text: String = text.split_inclusive([';', '\n']).map(escape).collect();
-        if text.contains([',', '"', '\n', '\r']) {
-            format!("\"{}\"", text.replace('"', "\"\""))
-        } else {
-            text
-        }
-    };
-    fields.iter().map(field).collect::<Vec<_>>().join(",") + "\n"
+        text.push_str(cell);
+    }
+
+    if text.contains([',', '"', '\n', '\r']) { format!("\"{}\"", text.replace('"', "\"\"")) } else { text }
 }
 
 #[cfg(test)]

@@ -52,6 +52,7 @@ pub fn class(out: &Path, book: &Gradebook, rows: &[SubmissionScore]) -> Result<(
         "students": graded.iter().copied().map(graded_row).collect::<Vec<_>>(),
         "not_graded": not_graded.iter().copied().map(not_graded_row).collect::<Vec<_>>(),
     });
+
     // The history comes first, so that it has every score that can be imported.
     let history = book.history_with(rows)?;
     json_or_remove(&out.join(history::FILE), &history, history.is_empty())?;
@@ -63,7 +64,9 @@ pub fn class(out: &Path, book: &Gradebook, rows: &[SubmissionScore]) -> Result<(
         match text {
             Some(text) => write_atomically(&out.join(file), &text)?,
             // Do not leave the scores of another lab where they could be imported by mistake.
-            None if book.replaced.is_some() => drop(fs::remove_file(out.join(file))),
+            None if book.replaced.is_some() => {
+                let _ = fs::remove_file(out.join(file));
+            }
             None => {}
         }
     }

@@ -46,6 +46,7 @@ pub fn text(selection: &Selection, score: &SubmissionScore) -> String {
     if score.tests.is_empty() {
         return out;
     }
+
     for broken in &score.broken {
         out.push_str(&format!(
             "<h2>{} does not compile</h2>\n<p>{}. The compiler's first error:</p>\n<pre>{}</pre>\n",
@@ -54,13 +55,20 @@ pub fn text(selection: &Selection, score: &SubmissionScore) -> String {
             escape_html(&broken.error)
         ));
     }
-    out.push_str("<h2>Tests</h2>\n");
+    out.push_str(&tests_section(selection, score));
+    out
+}
+
+/// Returns the table of all tests, followed by the output of each failure.
+fn tests_section(selection: &Selection, score: &SubmissionScore) -> String {
+    let mut out = "<h2>Tests</h2>\n".to_owned();
     if let Some(seed) = score.first_seed {
         let lab = selection.lab.short();
         out.push_str(&format!(
             "<p>The simulated tests started at seed {seed} here, but start at seed 0 in <code>cargo course test {lab}</code>, so a bug may appear only here. To reproduce a failure, run the command in its <code>replay:</code> line. To run all tests with these seeds, use <code>SIMNET_FIRST_SEED={seed} cargo course test {lab}</code>.</p>\n"
         ));
     }
+
     out.push_str("<table>\n<tr><th>part<th>test<th>points<th>\n");
     for test in &score.tests {
         let (class, label) = match test.verdict {
@@ -83,6 +91,7 @@ pub fn text(selection: &Selection, score: &SubmissionScore) -> String {
         ));
     }
     out.push_str("</table>\n");
+
     for test in score.tests.iter().filter(|test| has_details(test.verdict)) {
         out.push_str(&format!(
             "<h3 id=\"{0}\">Failed: {1}</h3>\n<p><code>{0}</code></p>\n<pre>{2}</pre>\n",

@@ -97,7 +97,10 @@ impl Build<'_> {
         let format = if color { "json-diagnostic-rendered-ansi" } else { "json" };
         let mut cargo = Command::new(program());
         cargo.current_dir(self.root).args(arguments).arg(format!("--message-format={format}"));
-        cargo.envs(self.target.map(|target| ("CARGO_TARGET_DIR", target))).envs(variables.iter().copied());
+        if let Some(target) = self.target {
+            cargo.env("CARGO_TARGET_DIR", target);
+        }
+        cargo.envs(variables.iter().copied());
         let mut cargo_stderr = tempfile::tempfile()?;
         if !self.verbose {
             cargo.stderr(cargo_stderr.try_clone()?);

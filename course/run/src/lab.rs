@@ -162,7 +162,10 @@ impl Folder {
             && digits.bytes().all(|b| b.is_ascii_digit())
             && topic.starts_with(|c: char| c.is_ascii_lowercase())
             && topic.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit());
-        is_valid.then(|| Folder {
+        if !is_valid {
+            return None;
+        }
+        Some(Folder {
             number: digits.parse().expect("two ASCII digits always parse"),
             topic: topic.to_owned(),
             name: name.to_owned(),
@@ -189,8 +192,11 @@ impl Lab {
     /// Returns the experiment file for a run: `requested` if given, or else the lab's
     /// `experiments/default.toml` if it exists.
     pub fn experiment(&self, requested: Option<&Path>) -> Option<PathBuf> {
+        if let Some(path) = requested {
+            return Some(path.to_owned());
+        }
         let default = self.folder.path.join("experiments/default.toml");
-        requested.map(Path::to_owned).or_else(|| default.is_file().then_some(default))
+        if default.is_file() { Some(default) } else { None }
     }
 
     /// Reads and parses the `lab.toml` in `folder`.
@@ -375,13 +381,23 @@ pub fn with_imports(workspace: &Workspace, requested: &[Folder]) -> Result<Vec<F
 
 /// Returns the package names of all dependencies in a Cargo manifest, of every kind and for every platform.
 pub fn dependencies(manifest: &Table) -> BTreeSet<String> {
-    let platforms = manifest.get("target").and_then(Value::as_table).into_iter().flat_map(Table::values);
-    let tables = platforms.filter_map(Value::as_table).chain([manifest]);
-    let kinds = tables.flat_map(|table| {
-        ["dependencies", "dev-dependencies", "build-dependencies"].map(|kind| table.get(kind))
-    });
-    let all = kinds.flatten().filter_map(Value::as_table).flatten();
-    all.map(|(key, value)| value.get("package").and_then(Value::as_str).unwrap_or(key).to_owned()).collect()
+    let mut sections = vec![manifest];
+    if let Some(Value::Table(platforms)) = manifest.get("target") {
+        sections.extend(platforms.values().filter_map(Value::as_table));
+    }
+
+    let mut packages = BTreeSet::new();
+    for section in sections {
+        for kind in ["dependencies", "dev-dependencies", "build-dependencies"] {
+            let Some(Value::Table(entries)) = section.get(kind) else { continue };
+            for (name, entry) in entries {
+                // A renamed dependency has its real name in `package`.
+                let package = entry.get("package").and_then(Value::as_str).unwrap_or(name);
+                packages.insert(package.to_owned());
+            }
+        }
+    }
+    packages
 }
 
 #[cfg(test)]

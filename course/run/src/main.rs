@@ -32,7 +32,10 @@ fn single_run() -> Option<Result<u8>> {
     }
     let workspace = Workspace::find().ok()?;
     let request = Request::read(&args, &workspace).ok()?;
-    (!request.is_study()).then(|| run::once(request))
+    if request.is_study() {
+        return None;
+    }
+    Some(run::once(request))
 }
 
 /// Builds and runs the `course` package through Cargo, forwarding this process's arguments.
@@ -42,9 +45,13 @@ fn run_full_tool() -> Result<u8> {
     // Show Cargo's progress only for the first build. After that, it would add two lines to every command.
     let is_built = env::current_exe()?.with_file_name(program).exists();
     let mut command = Command::new(cargo::program());
-    command.arg("run").args(is_built.then_some("--quiet")).arg("--manifest-path").arg(manifest);
-    exec_or_wait(command.arg("--").args(env::args_os().skip(1)))
-        .context("cannot start `cargo`; next: install Rust from https://rustup.rs")
+    command.arg("run");
+    if is_built {
+        command.arg("--quiet");
+    }
+    command.arg("--manifest-path").arg(manifest);
+    command.arg("--").args(env::args_os().skip(1));
+    exec_or_wait(&mut command).context("cannot start `cargo`; next: install Rust from https://rustup.rs")
 }
 
 /// Replaces this process with `command`, so that signals reach it directly.

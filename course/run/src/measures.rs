@@ -1,7 +1,7 @@
 //! Extracts metrics from the report of a run, and checks them against the bounds in the experiment file's
 //! `[hold]` table.
 
-use crate::outcome::{Count, Outcome};
+use crate::outcome::Outcome;
 use anyhow::{Result, bail};
 use serde_json::{Map, Value};
 use simnet::delay::Micros;
@@ -34,21 +34,29 @@ impl Measured {
 
 /// Returns all metrics of a run.
 pub fn of(outcome: &Outcome) -> Vec<Measured> {
-    let time = |name: String, us: u64| Measured::new(name, Unit::Time, us);
     let times = &outcome.times;
-    let mut all: Vec<Measured> =
-        times.last_us.iter().map(|(kind, at)| time(format!("last {kind}"), *at)).collect();
-    for (name, span) in &times.latencies {
-        all.push(time(name.clone(), span.p50_us));
-        let more = [("p90", span.p90_us), ("p99", span.p99_us), ("longest", span.longest_us)];
-        all.extend(more.map(|(what, us)| time(format!("{name} {what}"), us)));
+    let mut all = Vec::new();
+    for (kind, at) in &times.last_us {
+        all.push(Measured::new(format!("last {kind}"), Unit::Time, *at));
     }
-    all.extend(times.medians_us.iter().map(|(pair, us)| time(pair.clone(), *us)));
-    all.extend(times.silences_us.first().map(|(from, until)| time("silence".to_owned(), until - from)));
-    all.push(time("end".to_owned(), outcome.virtual_us));
-    let sum = |what: fn(&Count) -> u64| outcome.messages.values().map(what).sum::<u64>();
-    all.push(Measured::new("messages", Unit::Count, sum(|count| count.count)));
-    all.push(Measured::new("bytes", Unit::Count, sum(|count| count.bytes)));
+    for (name, span) in &times.latencies {
+        all.push(Measured::new(name.clone(), Unit::Time, span.p50_us));
+        all.push(Measured::new(format!("{name} p90"), Unit::Time, span.p90_us));
+        all.push(Measured::new(format!("{name} p99"), Unit::Time, span.p99_us));
+        all.push(Measured::new(format!("{name} longest"), Unit::Time, span.longest_us));
+    }
+    for (pair, us) in &times.medians_us {
+        all.push(Measured::new(pair.clone(), Unit::Time, *us));
+    }
+    if let Some((from, until)) = times.silences_us.first() {
+        all.push(Measured::new("silence", Unit::Time, until - from));
+    }
+    all.push(Measured::new("end", Unit::Time, outcome.virtual_us));
+
+    let messages: u64 = outcome.messages.values().map(|count| count.count).sum();
+    let bytes: u64 = outcome.messages.values().map(|count| count.bytes).sum();
+    all.push(Measured::new("messages", Unit::Count, messages));
+    all.push(Measured::new("bytes", Unit::Count, bytes));
     for (name, count) in &outcome.messages {
         all.push(Measured::new(format!("{name} messages"), Unit::Count, count.count));
     }
@@ -110,7 +118,11 @@ fn split_time_suffix(key: &str) -> (&str, Option<u64>) {
 
 /// Truncates a non-negative JSON number to an integer.
 fn truncate(value: &Value) -> Option<u64> {
-    value.as_u64().or_else(|| value.as_f64().filter(|number| *number >= 0.0).map(|number| number as u64))
+    if let Some(integer) = value.as_u64() {
+        return Some(integer);
+    }
+    let number = value.as_f64()?;
+    if number >= 0.0 { Some(number as u64) } else { None }
 }
 
 /// Sorts `numbers` and returns the given percentile by the nearest-rank method. The median of an even number

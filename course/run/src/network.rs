@@ -71,7 +71,9 @@ pub fn link_label(link: &Link) -> String {
     if link.loss_ppm > 0 {
         properties.push(format!("loss {}.{:02}%", link.loss_ppm / 10_000, link.loss_ppm / 100 % 100));
     }
-    properties.extend(link.bits_per_second.map(|rate| format!("{rate} bit/s")));
+    if let Some(rate) = link.bits_per_second {
+        properties.push(format!("{rate} bit/s"));
+    }
     properties.join(" ")
 }
 
@@ -159,6 +161,16 @@ fn tree(graph: &Graph) -> Vec<Vertex<'_>> {
     vertices
 }
 
+/// A subtree that [`lines`] has yet to render.
+struct Subtree {
+    /// The position of its root in the result of [`tree`].
+    index: usize,
+    /// The start of the root's line.
+    prefix: String,
+    /// The start of the descendants' lines.
+    indent: String,
+}
+
 /// Renders the topology as a tree with one line per host, switch or router, as in `├─ 40ms ─ s2`.
 fn lines(graph: &Graph, places: &[Place]) -> Vec<String> {
     let nodes = nodes_at(places);
@@ -171,59 +183,90 @@ fn lines(graph: &Graph, places: &[Place]) -> Vec<String> {
     }
 
     let mut lines = Vec::new();
-    // Each stack entry holds a vertex, the prefix of its own line, and the prefix of its descendants' lines.
-    let mut open = vec![(0, String::new(), String::new())];
-    while let Some((index, own, others)) = open.pop() {
+    let mut open = vec![Subtree { index: 0, prefix: String::new(), indent: String::new() }];
+    while let Some(Subtree { index, prefix, indent }) = open.pop() {
         let Vertex { name, parent } = tree[index];
-        let link = parent.map(|parent| link_label(parent.link)).filter(|properties| !properties.is_empty());
-        let link = link.map_or_else(String::new, |properties| format!("{properties} ─ "));
-        let node_names = nodes.get(name).map_or_else(String::new, |nodes| format!(": {}", nodes.join(" ")));
-        lines.push(format!("{own}{link}{name}{node_names}"));
-        for (count, next) in children[index].iter().rev().enumerate() {
+        let mut line = prefix;
+        if let Some(parent) = parent {
+            let properties = link_label(parent.link);
+            if !properties.is_empty() {
+                line.push_str(&format!("{properties} ─ "));
+            }
+        }
+        line.push_str(name);
+        if let Some(nodes) = nodes.get(name) {
+            line.push_str(&format!(": {}", nodes.join(" ")));
+        }
+        lines.push(line);
+
+        for (count, &child) in children[index].iter().rev().enumerate() {
             let (corner, rail) = if count == 0 { ("└─ ", "   ") } else { ("├─ ", "│  ") };
-            open.push((*next, format!("{others}{corner}"), format!("{others}{rail}")));
+            open.push(Subtree {
+                index: child,
+                prefix: format!("{indent}{corner}"),
+                indent: format!("{indent}{rail}"),
+            });
         }
     }
-    let describe = |link: &Link| format!("{} {}", link.name(), link_label(link)).trim_end().to_owned();
-    lines.extend(other_links(graph, &tree).into_iter().map(|link| format!("also {}", describe(link))));
+
+    for link in other_links(graph, &tree) {
+        let description = format!("{} {}", link.name(), link_label(link));
+        lines.push(format!("also {}", description.trim_end()));
+    }
     lines
+}
+
+/// The size of the SVG and the coordinates of each vertex, in pixels.
+struct Layout {
+    width: usize,
+    height: usize,
+    /// The x- and y-coordinates, in the order of [`tree`].
+    positions: Vec<(usize, usize)>,
+}
+
+impl Layout {
+    fn of(tree: &[Vertex<'_>], hosts: &BTreeSet<&str>) -> Self {
+        let mut levels: Vec<usize> = vec![0; tree.len()];
+        let mut parents = BTreeSet::new();
+        for (index, vertex) in tree.iter().enumerate() {
+            if let Some(parent) = vertex.parent {
+                levels[index] = levels[parent.index] + 1;
+                parents.insert(parent.index);
+            }
+        }
+        let deepest = levels.iter().max().copied().unwrap_or(0);
+
+        // Each leaf gets its own row. A switch or router is centered on the rows of its descendants.
+        let mut rows = 0;
+        let mut spans: Vec<(usize, usize)> = vec![(usize::MAX, 0); tree.len()];
+        for index in (0..tree.len()).filter(|index| !parents.contains(index)) {
+            rows += 1;
+            spans[index] = (rows * ROW_HEIGHT, rows * ROW_HEIGHT);
+        }
+        for (index, vertex) in tree.iter().enumerate().rev() {
+            if let Some(parent) = vertex.parent {
+                let (top, bottom) = spans[index];
+                let (parent_top, parent_bottom) = spans[parent.index];
+                spans[parent.index] = (parent_top.min(top), parent_bottom.max(bottom));
+            }
+        }
+
+        let mut positions = Vec::new();
+        for (index, vertex) in tree.iter().enumerate() {
+            let column = if hosts.contains(vertex.name) { deepest } else { levels[index] };
+            let (top, bottom) = spans[index];
+            positions.push((30 + COLUMN_WIDTH * column, top.midpoint(bottom) + ROW_HEIGHT));
+        }
+        Layout { width: 30 + COLUMN_WIDTH * deepest + 420, height: (rows + 3) * ROW_HEIGHT, positions }
+    }
 }
 
 /// Renders the topology as SVG, with the root on the left and one row per host on the right.
 pub fn svg(graph: &Graph, places: &[Place]) -> String {
     let nodes = nodes_at(places);
     let tree = tree(graph);
-    let mut levels: Vec<usize> = vec![0; tree.len()];
-    for (index, vertex) in tree.iter().enumerate() {
-        if let Some(parent) = vertex.parent {
-            levels[index] = levels[parent.index] + 1;
-        }
-    }
     let hosts: BTreeSet<&str> = graph.hosts.iter().map(|host| &**host).collect();
-    let is_host = |end: &str| hosts.contains(end);
-    let deepest = levels.iter().max().copied().unwrap_or(0);
-    let x =
-        |index: usize| 30 + COLUMN_WIDTH * if is_host(tree[index].name) { deepest } else { levels[index] };
-
-    let parents: BTreeSet<usize> =
-        tree.iter().filter_map(|vertex| vertex.parent).map(|parent| parent.index).collect();
-    // Each leaf gets its own row. A switch or router is centered on the rows of its descendants.
-    let mut rows = 0;
-    let mut spans: Vec<(usize, usize)> = vec![(usize::MAX, 0); tree.len()];
-    for index in (0..tree.len()).filter(|index| !parents.contains(index)) {
-        rows += 1;
-        spans[index] = (rows * ROW_HEIGHT, rows * ROW_HEIGHT);
-    }
-    for (index, vertex) in tree.iter().enumerate().rev() {
-        if let Some(parent) = vertex.parent {
-            let (top, bottom) = spans[index];
-            let (parent_top, parent_bottom) = spans[parent.index];
-            spans[parent.index] = (parent_top.min(top), parent_bottom.max(bottom));
-        }
-    }
-    let y = |index: usize| usize::midpoint(spans[index].0.min(spans[index].1), spans[index].1) + ROW_HEIGHT;
-    let width = 30 + COLUMN_WIDTH * deepest + 420;
-    let height = (rows + 3) * ROW_HEIGHT;
+    let Layout { width, height, positions } = Layout::of(&tree, &hosts);
 
     let mut lines = String::new();
     let mut ends = String::new();
@@ -236,8 +279,8 @@ pub fn svg(graph: &Graph, places: &[Place]) -> String {
 
     let index_of: BTreeMap<&str, usize> = tree.iter().map(|vertex| vertex.name).zip(0..).collect();
     for link in other_links(graph, &tree) {
-        let [(x0, y0), (x1, y1)] =
-            [0, 1].map(|end| index_of[&*link.ends[end]]).map(|index| (x(index), y(index)));
+        let (x0, y0) = positions[index_of[&*link.ends[0]]];
+        let (x1, y1) = positions[index_of[&*link.ends[1]]];
         // Bend the link, so that it does not cover the switches between its ends.
         let bend = x0.max(x1) + 20 + (y0.abs_diff(y1) / 3).min(COLUMN_WIDTH);
         let middle = y0.midpoint(y1);
@@ -247,18 +290,16 @@ pub fn svg(graph: &Graph, places: &[Place]) -> String {
 
     for (index, vertex) in tree.iter().enumerate() {
         let end = vertex.name;
-        let x1 = x(index);
-        let y1 = y(index);
+        let (x1, y1) = positions[index];
         if let Some(Parent { index: parent, link }) = vertex.parent {
-            let x0 = x(parent);
-            let y0 = y(parent);
+            let (x0, y0) = positions[parent];
             lines.push_str(&format!(
                 "<path d=\"M{x0} {y0}V{y1}H{x1}\"><title>{} {}</title></path>\n",
                 link.name(),
                 link_label(link)
             ));
         }
-        if is_host(end) {
+        if hosts.contains(end) {
             let address = graph.address(end).expect("each host has an address");
             let node_names = nodes.get(end).map_or_else(String::new, |nodes| nodes.join(" "));
             ends.push_str(&format!(

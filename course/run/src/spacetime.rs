@@ -164,13 +164,21 @@ fn pixels(text: &str) -> usize {
     text.chars().count() * CHAR_WIDTH_TENTHS / 10
 }
 
+/// The y-coordinates of an entry.
+#[derive(Clone, Copy)]
+struct EntryPosition {
+    symbol_y: usize,
+    /// The first line of the label.
+    label_y: usize,
+}
+
 /// The SVG under construction. `below` holds the lifelines and arrows, and `above` holds the symbols and
 /// labels that are painted over them.
 struct Drawing<'a> {
     outline: &'a Outline,
     layout: &'a Layout,
-    /// The y-coordinates of each entry's symbol and of the first line of its label.
-    heights: Vec<(usize, usize)>,
+    /// The position of each entry of the outline.
+    positions: Vec<EntryPosition>,
     /// Maps each message type to an index into [`MESSAGE_COLORS`].
     colors: BTreeMap<&'a str, usize>,
     below: String,
@@ -186,7 +194,7 @@ impl<'a> Drawing<'a> {
         let mut drawing = Drawing {
             outline,
             layout,
-            heights: Vec::new(),
+            positions: Vec::new(),
             colors: colors(outline),
             below: String::new(),
             above: String::new(),
@@ -199,15 +207,15 @@ impl<'a> Drawing<'a> {
 
         let mut previous_time = None;
         for (index, entry) in outline.entries.iter().enumerate() {
-            let (y, line) = drawing.heights[index];
+            let EntryPosition { symbol_y, label_y } = drawing.positions[index];
             if let Some(at) = &entry.at
                 && previous_time != Some(at)
             {
-                push_line(&mut drawing.above, text("time", MARGIN + TIME_WIDTH - 14, y + 4, at));
+                push_line(&mut drawing.above, text("time", MARGIN + TIME_WIDTH - 14, symbol_y + 4, at));
             }
             previous_time = entry.at.as_ref();
-            drawing.shape(entry, y, labels[index].len());
-            drawing.draw_label(entry, line, &labels[index]);
+            drawing.shape(entry, symbol_y, labels[index].len());
+            drawing.draw_label(entry, label_y, &labels[index]);
         }
         drawing
     }
@@ -239,7 +247,7 @@ impl<'a> Drawing<'a> {
                 y += below(lines);
                 lines = 0;
             }
-            self.heights.push((y, y + lines * LINE_HEIGHT));
+            self.positions.push(EntryPosition { symbol_y: y, label_y: y + lines * LINE_HEIGHT });
             // An invariant violation is drawn inside a frame, which needs one extra line.
             lines += labels[index].len() + usize::from(entry.shape == Shape::Broken);
         }
@@ -254,8 +262,10 @@ impl<'a> Drawing<'a> {
             let mut life = self.outline.lives[node];
             let mut from = self.top - 4;
             let mut was_up = false;
-            let changes =
-                entries.iter().zip(&self.heights).map(|(entry, (y, _))| (Some(entry.lives[node]), *y));
+            let changes = entries
+                .iter()
+                .zip(&self.positions)
+                .map(|(entry, position)| (Some(entry.lives[node]), position.symbol_y));
             for (next, y) in changes.chain([(None, self.bottom)]) {
                 if next == Some(life) {
                     continue;
@@ -320,7 +330,7 @@ impl<'a> Drawing<'a> {
         let Some(receiver) = to.or(from) else { return };
         // If the sender is unknown, the arrow comes from the left.
         let sender = from.unwrap_or(receiver - 10);
-        let begin = sent.map_or(y - 8, |sent| self.heights[sent].0);
+        let begin = sent.map_or(y - 8, |sent| self.positions[sent].symbol_y);
         let color = self.colors[name];
         let (end, again) = match fate {
             MessageOutcome::Read => (receiver, ""),

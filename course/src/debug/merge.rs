@@ -42,9 +42,10 @@ pub fn run(args: &Args) -> Result<u8> {
     if !missing.is_empty() {
         show::out(&format!("missing shards: {}\n", missing.join(" ")));
     }
-    Ok(match (all.broken.is_empty(), missing.is_empty() && all.unknown.is_empty()) {
-        (false, _) => 1,
-        (true, false) => 3,
-        (true, true) => 0,
-    })
+
+    if !all.broken.is_empty() {
+        return Ok(1);
+    }
+    let is_complete = missing.is_empty() && all.unknown.is_empty();
+    Ok(if is_complete { 0 } else { 3 })
 }

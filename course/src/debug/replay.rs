@@ -104,8 +104,8 @@ fn try_schedule(
 ) -> Result<(String, u8)> {
     let absolute =
         scenario.canonicalize().with_context(|| format!("{} does not exist", scenario.display()))?;
-    match run_test(workspace, lab, test, Some((("SIMNET_SCENARIO", absolute.display().to_string()), trace)))?
-    {
+    let only = SingleRun { variable: "SIMNET_SCENARIO", value: absolute.display().to_string(), trace };
+    match run_test(workspace, lab, test, Some(only))? {
         Verdict::Passed if trace.is_file() => {
             Ok(("this schedule no longer violates the invariant: every step was replayed".to_owned(), 0))
         }
@@ -133,19 +133,23 @@ fn try_schedule(
     }
 }
 
-/// Runs one graded test. `only` restricts it to a single run: it holds the environment variable that selects
-/// a seed or scenario, and the path to which that run's trace is written.
-fn run_test(
-    workspace: &Workspace,
-    lab: &Lab,
-    test: &str,
-    only: Option<((&str, String), &Path)>,
-) -> Result<Verdict> {
+/// One of the runs of a test.
+struct SingleRun<'a> {
+    /// The environment variable that selects a seed or a scenario.
+    variable: &'static str,
+    value: String,
+    /// The path to which the run's trace is written.
+    trace: &'a Path,
+}
+
+/// Runs one graded test. `only` restricts it to a single run.
+fn run_test(workspace: &Workspace, lab: &Lab, test: &str, only: Option<SingleRun<'_>>) -> Result<Verdict> {
     let mut test_run = TestRun::with_commit(workspace, lab);
     test_run.tests = BTreeSet::from([lab.test(test)?.name.as_str()]);
-    if let Some((variable, trace)) = only {
+    if let Some(SingleRun { variable, value, trace }) = only {
         files::prepare_output_path(trace)?;
-        test_run.variables.extend([variable, ("SIMNET_TRACE", trace.display().to_string())]);
+        test_run.variables.push((variable, value));
+        test_run.variables.push(("SIMNET_TRACE", trace.display().to_string()));
     }
     let Report::Ran { mut tests, .. } = test_run.run()? else {
         bail!("{} does not build; see the compiler errors above", lab.folder.name)
@@ -220,9 +224,12 @@ fn write_pages(
     let run = if let Some(test) = test { run.in_test(test) } else { run };
     picture::write_page(&run, &page)?;
     let page = workspace.shown(&page);
-    let svg = args.svg.as_ref().map(|file| picture::write_svg(trace, None, file, workspace)).transpose();
-    let svg = svg.with_context(|| format!("only the page {page} was written"))?;
-    Ok(format!("page: {page}\n{}", svg.unwrap_or_default()))
+    let svg = match &args.svg {
+        Some(file) => picture::write_svg(trace, None, file, workspace)
+            .with_context(|| format!("only the page {page} was written"))?,
+        None => String::new(),
+    };
+    Ok(format!("page: {page}\n{svg}"))
 }
 
 /// Reruns the test `name`, with only the seed from `--seed` if one is given.
@@ -232,31 +239,21 @@ fn rerun_test(args: &Args, workspace: &Workspace, name: &str) -> Result<u8> {
     }
     let lab = lab::find(workspace, &args.what)?;
     let trace = args.seed.map(|seed| trace_path(workspace, &lab, &format!("{name}-{seed}"))).transpose()?;
-    let variable = args.seed.map(|seed| ("SIMNET_SEED", seed.to_string()));
-    let verdict = run_test(workspace, &lab, name, variable.zip(trace.as_deref()))?;
-    let with = args.seed.map(|seed| format!(" with seed {seed}")).unwrap_or_default();
-    let trace = trace.filter(|path| path.is_file());
-    let mut page = match &verdict {
-        Verdict::Passed => format!("\n{name}{with}: ok, no invariant is violated\n"),
-        Verdict::Skipped(reason) => bail!("{name} cannot run on this platform: {reason}"),
-        Verdict::Hung | Verdict::NotRun => format!("\n{name}{with}: timed out\n"),
-        Verdict::Failed(failure) => {
-            let what = match (&failure.unwritten, &failure.rule) {
-                (Some(_), _) => "a task is not implemented yet",
-                (None, Some(_)) => "the invariant is still violated",
-                (None, None) => "the test still fails",
-            };
-            let rule = failure.rule_lines();
-            // Omit the test's own diagram, because the diagram of the whole trace follows.
-            let lines = if trace.is_some() && !rule.is_empty() {
-                rule.join("\n")
-            } else {
-                failure.rule_first(usize::MAX).join("\n")
-            };
-            format!("\n{name}{with}: {what}\n\n{lines}\n")
+    let only = match (args.seed, trace.as_deref()) {
+        (Some(seed), Some(trace)) => {
+            Some(SingleRun { variable: "SIMNET_SEED", value: seed.to_string(), trace })
         }
+        _ => None,
     };
-    if let (Some(path), Some(seed)) = (trace, args.seed) {
+    let verdict = run_test(workspace, &lab, name, only)?;
+
+    let written_trace = trace.filter(|path| path.is_file());
+    let outcome = describe_verdict(name, &verdict, written_trace.is_some())?;
+    let mut page = match args.seed {
+        Some(seed) => format!("\n{name} with seed {seed}: {outcome}\n"),
+        None => format!("\n{name}: {outcome}\n"),
+    };
+    if let (Some(path), Some(seed)) = (written_trace, args.seed) {
         let trace = picture::read(&path)?;
         page.push_str(&diagram(&trace, &args.size));
         page.push_str(&format!("trace: {}\n", workspace.shown(&path)));
@@ -265,6 +262,7 @@ fn rerun_test(args: &Args, workspace: &Workspace, name: &str) -> Result<u8> {
     } else if args.seed.is_some() {
         page.push_str("\nno trace was written: this test does not use the simulator, or failed before the simulation started\n");
     }
+
     let mut status = u8::from(verdict != Verdict::Passed);
     // The seed passes, so also replay the schedule that was saved when it failed.
     if let (Verdict::Passed, Some(seed)) = (&verdict, args.seed)
@@ -283,6 +281,30 @@ fn rerun_test(args: &Args, workspace: &Workspace, name: &str) -> Result<u8> {
         show::out(&save(&verdict, file)?);
     }
     Ok(status)
+}
+
+/// Describes the result of rerunning the test `name`. Fails if the test was skipped.
+fn describe_verdict(name: &str, verdict: &Verdict, has_trace: bool) -> Result<String> {
+    let failure = match verdict {
+        Verdict::Passed => return Ok("ok, no invariant is violated".to_owned()),
+        Verdict::Skipped(reason) => bail!("{name} cannot run on this platform: {reason}"),
+        Verdict::Hung | Verdict::NotRun => return Ok("timed out".to_owned()),
+        Verdict::Failed(failure) => failure,
+    };
+
+    let summary = match (&failure.unwritten, &failure.rule) {
+        (Some(_), _) => "a task is not implemented yet",
+        (None, Some(_)) => "the invariant is still violated",
+        (None, None) => "the test still fails",
+    };
+    let rule = failure.rule_lines();
+    // Omit the test's own diagram, because the diagram of the whole trace follows.
+    let lines = if has_trace && !rule.is_empty() {
+        rule.join("\n")
+    } else {
+        failure.rule_first(usize::MAX).join("\n")
+    };
+    Ok(format!("{summary}\n\n{lines}"))
 }
 
 /// Copies the scenario that a failing test wrote to `file`.

@@ -2,7 +2,7 @@
 //! predictions with the second world's measurements.
 
 use crate::experiment::study::{Point, Points, Quartiles, Study, overload};
-use crate::measures::{self, UNREACHED};
+use crate::measures::{self, Measured, UNREACHED};
 use crate::workspace::files;
 use crate::{run, show, table};
 use anyhow::Result;
@@ -18,9 +18,12 @@ struct Row {
 }
 
 impl Row {
+    /// Returns the median in each world, or `None` where it is missing or was not reached.
     fn numbers(&self) -> [Option<u64>; 2] {
-        let reached = |quartiles: Quartiles| Some(quartiles.median).filter(|number| *number != UNREACHED);
-        self.quartiles_by_world.map(|quartiles| quartiles.and_then(reached))
+        self.quartiles_by_world.map(|quartiles| match quartiles {
+            Some(Quartiles { median, .. }) if median != UNREACHED => Some(median),
+            _ => None,
+        })
     }
 
     /// Returns the measured median as a percentage of the predicted one.
@@ -34,32 +37,41 @@ impl Row {
 
     /// Formats the predicted value, the measured value and their ratio.
     fn shown(&self) -> [String; 3] {
-        let none = || "–".to_owned();
-        let [predicted, measured] = self
-            .quartiles_by_world
-            .map(|quartiles| quartiles.map_or_else(none, |quartiles| quartiles.show()));
-        [predicted, measured, self.ratio().map_or_else(none, |ratio| Unit::Ratio.show(ratio))]
+        let [predicted, measured] = self.quartiles_by_world.map(|quartiles| match quartiles {
+            Some(quartiles) => quartiles.show(),
+            None => "–".to_owned(),
+        });
+        let ratio = match self.ratio() {
+            Some(ratio) => Unit::Ratio.show(ratio),
+            None => "–".to_owned(),
+        };
+        [predicted, measured, ratio]
+    }
+
+    /// Returns this row's entry in the JSON report.
+    fn json(&self, worlds: &[String; 2]) -> Value {
+        let [predicted, measured] = self.quartiles_by_world.map(|quartiles| match quartiles {
+            Some(quartiles) => quartiles.json(),
+            None => Value::Null,
+        });
+        json!({"name": self.name, &worlds[0]: predicted, &worlds[1]: measured, "ratio_percent": self.ratio()})
     }
 }
 
 /// Prints the comparison, and returns whether the metrics meet all bounds in the experiment's `[hold]` table.
 pub fn report(worlds: &[String; 2], points: &Points<'_>) -> Result<bool> {
-    let &Study { args, workspace, lab, runs, seed, claims, .. } = points.study;
+    let &Study { args, lab, runs, seed, claims, .. } = points.study;
     let both = [&points.all[0], &points.all[1]];
     let all = points.measures();
-    let row = |name: &String| Row {
-        name: name.clone(),
-        quartiles_by_world: both.map(|point| point.quartiles(name)),
+    let mut rows = Vec::new();
+    for Measured { name, .. } in &all {
+        rows.push(Row { name: name.clone(), quartiles_by_world: both.map(|point| point.quartiles(name)) });
+    }
+    let shown = match &args.study.measure {
+        Some(name) => select_rows(&rows, &all, std::slice::from_ref(name))?,
+        None => select_rows(&rows, &all, &claims.measure.only)?,
     };
-    let rows: Vec<Row> = all.iter().map(|measured| row(&measured.name)).collect();
-    let wanted = args.study.measure.as_ref().map_or(&claims.measure.only[..], std::slice::from_ref);
-    let shown: Vec<&Row> = if wanted.is_empty() {
-        rows.iter().collect()
-    } else {
-        let names = wanted.iter().map(|name| measures::find(&all, "[measure]", name));
-        let names = names.collect::<Result<Vec<_>>>()?;
-        names.iter().filter_map(|measured| rows.iter().find(|row| row.name == measured.name)).collect()
-    };
+
     let medians = worlds.iter().zip(both).map(|(world, point)| (format!("{world}: "), point.medians()));
     let ratio = |name: &str| rows.iter().find(|row| row.name == name).and_then(Row::ratio);
     let (held, mut bounds_report) = measures::hold_all(&claims.hold, medians, "", ratio)?;
@@ -67,19 +79,51 @@ pub fn report(worlds: &[String; 2], points: &Points<'_>) -> Result<bool> {
         bounds_report.push_str(&format!("{world}: {} of {} runs finished\n", point.finished(), point.runs()));
     }
     bounds_report.push_str(&overload::report(points));
+
     if args.json {
-        let quartiles =
-            |quartiles: Option<Quartiles>| quartiles.map_or(Value::Null, |quartiles| quartiles.json());
-        let row = |row: &&Row| {
-            let [predicted, measured] = row.quartiles_by_world.map(quartiles);
-            json!({"name": row.name, &worlds[0]: predicted, &worlds[1]: measured, "ratio_percent": row.ratio()})
-        };
-        let measures: Vec<Value> = shown.iter().map(row).collect();
-        let report = json!({"lab": lab.folder.name, "worlds": worlds, "seed": seed, "runs": runs, "finished": both.map(Point::finished), "held": held, "measures": measures, "overloaded": both.map(Point::overloaded)});
+        let measures: Vec<Value> = shown.iter().map(|row| row.json(worlds)).collect();
+        let report = json!({
+            "lab": lab.folder.name,
+            "worlds": worlds,
+            "seed": seed,
+            "runs": runs,
+            "finished": both.map(Point::finished),
+            "held": held,
+            "measures": measures,
+            "overloaded": both.map(Point::overloaded),
+        });
         show::out(&format!("{report}\n"));
         eprint!("{bounds_report}");
-        return Ok(held);
+    } else {
+        show_table_and_chart(worlds, points, &shown, &bounds_report)?;
     }
+    Ok(held)
+}
+
+/// Returns the rows of the metrics in `wanted`, or all rows if it is empty. Fails if a metric is not in `known`.
+fn select_rows<'a>(rows: &'a [Row], known: &[Measured], wanted: &[String]) -> Result<Vec<&'a Row>> {
+    if wanted.is_empty() {
+        return Ok(rows.iter().collect());
+    }
+
+    let mut selected = Vec::new();
+    for name in wanted {
+        let measured = measures::find(known, "[measure]", name)?;
+        if let Some(row) = rows.iter().find(|row| row.name == measured.name) {
+            selected.push(row);
+        }
+    }
+    Ok(selected)
+}
+
+/// Prints `rows` as a table, followed by `bounds_report`, and writes them as a bar chart.
+fn show_table_and_chart(
+    worlds: &[String; 2],
+    points: &Points<'_>,
+    rows: &[&Row],
+    bounds_report: &str,
+) -> Result<()> {
+    let &Study { workspace, lab, runs, seed, .. } = points.study;
     let runs = match runs {
         1 => String::new(),
         runs => format!(", medians of {runs} runs with interquartile ranges"),
@@ -88,14 +132,15 @@ pub fn report(worlds: &[String; 2], points: &Points<'_>) -> Result<bool> {
     let title = format!("Lab {}, seed {seed}{runs}: {predicts} predicts, {measures} measures", lab.short());
     let mut table =
         table::with_header(&["measure", &format!(">{predicts}"), &format!(">{measures}"), ">ratio"]);
-    for row in &shown {
+    for row in rows {
         table.add_row([row.name.clone()].into_iter().chain(row.shown()));
     }
     show::out(&format!("\n{title}\n\n{}{bounds_report}", table::text(&table)));
+
     let picture = workspace.root.join(run::path(lab, predicts, Some(measures), seed, "svg"));
-    files::write(&picture, svg(&title, worlds, &shown, &overload::caption(points).unwrap_or_default()))?;
+    files::write(&picture, svg(&title, worlds, rows, &overload::caption(points).unwrap_or_default()))?;
     show::out(&format!("\nchart: {}\n", workspace.shown(&picture)));
-    Ok(held)
+    Ok(())
 }
 
 /// Draws a bar chart with two bars per measure, scaled so that the longer bar fills the width. `note` is

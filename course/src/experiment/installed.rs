@@ -34,8 +34,9 @@ pub const PROGRAMS: [&str; 17] = [
 fn program(lab: &str) -> Result<&'static str> {
     let wanted = lab.trim_end_matches('/').to_lowercase();
     let number = wanted.split('-').next().and_then(|number| number.parse::<usize>().ok());
-    let named = || PROGRAMS.into_iter().find(|program| wanted.trim_start_matches("lab-") == *program);
-    number.and_then(|number| PROGRAMS.get(number).copied()).or_else(named).with_context(|| {
+    let by_number = number.and_then(|number| PROGRAMS.get(number).copied());
+    let by_name = PROGRAMS.into_iter().find(|program| wanted.trim_start_matches("lab-") == *program);
+    by_number.or(by_name).with_context(|| {
         format!(
             "unknown lab `{lab}`, expected one of: {}{}",
             PROGRAMS.join(", "),
@@ -57,15 +58,22 @@ pub fn run(args: &Args) -> Result<u8> {
     if !claims.hold.is_empty() {
         warn("ignored: [hold], because it can only be checked in a checkout of the course");
     }
+
     let mut command = Command::new(program);
-    command.arg("run").args(args.json.then_some("--json"));
+    command.arg("run");
+    if args.json {
+        command.arg("--json");
+    }
     let seed = args.seed.map(|seed| seed.to_string());
     for (flag, value) in [("--on", &args.on), ("--transport", &args.transport), ("--seed", &seed)] {
-        command.args(value.iter().flat_map(|value| [flag, value]));
+        if let Some(value) = value {
+            command.arg(flag).arg(value);
+        }
     }
     if let Some(file) = &args.experiment {
         command.arg("--experiment").arg(file);
     }
+
     match command.status() {
         Ok(status) => match status.code() {
             Some(code) => Ok(code.try_into().unwrap_or(USAGE_ERROR)),

@@ -49,7 +49,9 @@ fn query_for(
 ) -> Result<Option<String>, String> {
     let mut command = Command::new(program);
     command.args(["nodes", "--json"]).stdin(Stdio::null());
-    command.args(protocol.into_iter().flat_map(|protocol| ["--protocol", protocol]));
+    if let Some(protocol) = protocol {
+        command.args(["--protocol", protocol]);
+    }
     if let Some(file) = experiment {
         command.arg("--experiment").arg(file);
     }

@@ -6,16 +6,13 @@ use anyhow::Result;
 /// and empty cells at the end of a row are dropped.
 pub fn rows(text: &str) -> Result<Vec<Vec<String>>> {
     // Excel accepts a first line such as `sep=;`.
-    let text =
-        text.strip_prefix("sep=").and_then(|rest| rest.split_once('\n')).map_or(text, |(_, rest)| rest);
-    let first =
-        text.lines().find(|line| !line.trim().is_empty() && !line.starts_with('#')).unwrap_or_default();
-    let unquoted: String = first.split('"').step_by(2).collect();
-    let separator = [b'\t', b';', b',']
-        .into_iter()
-        .max_by_key(|separator| unquoted.matches(char::from(*separator)).count());
+    let text = match text.split_once('\n') {
+        Some((first, rest)) if first.starts_with("sep=") => rest,
+        _ => text,
+    };
     let mut reader = csv::ReaderBuilder::new();
-    reader.has_headers(false).flexible(true).comment(Some(b'#')).delimiter(separator.unwrap_or(b','));
+    reader.has_headers(false).flexible(true).comment(Some(b'#')).delimiter(guess_separator(text));
+
     let mut rows = Vec::new();
     for record in reader.from_reader(text.as_bytes()).records() {
         let mut row: Vec<String> = record?.iter().map(str::to_owned).collect();
@@ -27,6 +24,17 @@ pub fn rows(text: &str) -> Result<Vec<Vec<String>>> {
     Ok(rows)
 }
 
+/// Returns the separator that occurs most often in the first row, outside quotes.
+fn guess_separator(text: &str) -> u8 {
+    let first =
+        text.lines().find(|line| !line.trim().is_empty() && !line.starts_with('#')).unwrap_or_default();
+    let unquoted: String = first.split('"').step_by(2).collect();
+    [b'\t', b';', b',']
+        .into_iter()
+        .max_by_key(|separator| unquoted.matches(char::from(*separator)).count())
+        .unwrap_or(b',')
+}
+
 /// Parses a finite number that has a decimal point or a decimal comma.
 pub fn number(cell: &str) -> Option<f64> {
     cell.trim().replace(',', ".").parse().ok().filter(|number: &f64| number.is_finite())
@@ -36,29 +44,41 @@ pub fn number(cell: &str) -> Option<f64> {
 pub fn whole_number(cell: &str) -> Option<u64> {
     let cell = cell.trim();
     let groups: Vec<&str> = cell.split([',', '.', ' ', '\'', '\u{a0}', '\u{202f}']).collect();
-    if groups.len() == 1
-        || groups[0].len() <= 3 && !cell.starts_with('0') && groups[1..].iter().all(|group| group.len() == 3)
+    let is_grouped_by_thousands =
+        groups[0].len() <= 3 && !cell.starts_with('0') && groups[1..].iter().all(|group| group.len() == 3);
+    if (groups.len() == 1 || is_grouped_by_thousands)
+        && let Ok(exact) = groups.concat().parse::<u64>()
     {
-        let exact = groups.concat().parse().ok();
-        if exact.is_some() {
-            return exact;
-        }
+        return Some(exact);
     }
-    number(cell).filter(|number| *number >= 0.0 && number.fract() == 0.0).map(|number| number as u64)
+
+    let value = number(cell)?;
+    if value >= 0.0 && value.fract() == 0.0 { Some(value as u64) } else { None }
 }
 
 /// Returns whether `cell` is `value`, possibly as a spreadsheet has rewritten it: `5%` as `5.00%` or `0.05`, `3` as
 /// `3.0`, and `true` as `TRUE`.
 #[allow(clippy::float_arithmetic, reason = "the numbers are only compared")]
 pub fn is_same(cell: &str, value: &str) -> bool {
-    let quantity = |text: &str| {
-        text.trim().strip_suffix('%').map_or_else(|| number(text), |percent| Some(number(percent)? / 100.0))
-    };
-    let is_close = |(a, b): (f64, f64)| (a - b).abs() <= 1e-12 * a.abs();
-    cell.trim() == value
-        || ["true", "false"].contains(&value) && cell.trim().eq_ignore_ascii_case(value)
-        || value.parse().is_ok_and(|value| whole_number(cell) == Some(value))
-        || quantity(cell).zip(quantity(value)).is_some_and(is_close)
+    let is_same_boolean = ["true", "false"].contains(&value) && cell.trim().eq_ignore_ascii_case(value);
+    let is_same_integer = value.parse::<u64>().is_ok_and(|value| whole_number(cell) == Some(value));
+    if cell.trim() == value || is_same_boolean || is_same_integer {
+        return true;
+    }
+
+    match (quantity(cell), quantity(value)) {
+        (Some(a), Some(b)) => (a - b).abs() <= 1e-12 * a.abs(),
+        _ => false,
+    }
+}
+
+/// Parses a number or a percentage, so that `0.05` and `5%` give the same result.
+#[allow(clippy::float_arithmetic, reason = "the numbers are only compared")]
+fn quantity(text: &str) -> Option<f64> {
+    match text.trim().strip_suffix('%') {
+        Some(percent) => Some(number(percent)? / 100.0),
+        None => number(text),
+    }
 }
 
 #[cfg(test)]

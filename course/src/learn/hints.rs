@@ -37,6 +37,13 @@ pub struct Hint {
     pub steps: [String; STEPS],
 }
 
+impl Hint {
+    /// Returns the length of the longest key that `rule` starts with, if there is one.
+    fn longest_prefix_of(&self, rule: &str) -> Option<usize> {
+        self.keys.iter().filter(|key| rule.starts_with(key.as_str())).map(String::len).max()
+    }
+}
+
 /// Reads a lab's hints. Returns no hints if the file does not exist.
 pub fn read(lab: &Lab) -> Result<Hints> {
     let path = lab.folder.path.join(FILE);
@@ -60,9 +67,8 @@ impl Hints {
 
     /// Returns the hint whose key is the longest prefix of the violated invariant.
     pub fn of_rule(&self, rule: &str) -> Option<&Hint> {
-        let length =
-            |hint: &Hint| hint.keys.iter().filter(|key| rule.starts_with(&***key)).map(String::len).max();
-        self.all.iter().filter(|hint| length(hint).is_some()).max_by_key(|hint| length(hint))
+        let matching = self.all.iter().filter(|hint| hint.longest_prefix_of(rule).is_some());
+        matching.max_by_key(|hint| hint.longest_prefix_of(rule))
     }
 
     /// Returns the hint for a task title or test name.
@@ -80,6 +86,18 @@ impl Hints {
             None => of_task.or(of_test),
         }
     }
+}
+
+/// Returns the level of a Markdown heading, or 0 if `line` is not a heading.
+fn heading_level(line: &str) -> usize {
+    line.bytes().take_while(|byte| *byte == b'#').count()
+}
+
+/// Returns whether `line` is a heading whose first words are `part`, ignoring case.
+fn is_heading_of(line: &str, part: &str) -> bool {
+    let title = line.trim_start_matches('#').trim_start();
+    let Some((start, rest)) = title.split_at_checked(part.len()) else { return false };
+    heading_level(line) > 0 && start.eq_ignore_ascii_case(part) && !rest.starts_with(char::is_alphanumeric)
 }
 
 /// The handout section that describes one part of a lab.
@@ -101,24 +119,24 @@ impl Section {
 
     fn read(text: &str, part: &str, file: String) -> Option<Self> {
         let lines: Vec<&str> = text.lines().collect();
-        let depth = |line: &str| line.bytes().take_while(|byte| *byte == b'#').count();
-        let begins = |line: &&str| {
-            let title = line.trim_start_matches('#').trim_start();
-            let rest = title.get(..part.len()).filter(|begin| begin.eq_ignore_ascii_case(part));
-            depth(line) > 0 && rest.is_some() && !title[part.len()..].starts_with(char::is_alphanumeric)
-        };
-        let at = lines.iter().position(begins)?;
+        let at = lines.iter().position(|line| is_heading_of(line, part))?;
+        let heading = lines[at];
+
+        let mut body = Vec::new();
         let mut in_code = false;
-        let own = lines[at + 1..].iter().take_while(|line| {
-            in_code ^= line.trim_start().starts_with("```");
-            in_code || depth(line) == 0 || depth(line) > depth(lines[at])
-        });
-        Some(Section {
-            file,
-            line: at + 1,
-            title: lines[at].trim_start_matches('#').trim().to_owned(),
-            lines: own.map(|line| (*line).to_owned()).collect(),
-        })
+        for &line in &lines[at + 1..] {
+            if line.trim_start().starts_with("```") {
+                in_code = !in_code;
+            }
+            let is_heading = !in_code && heading_level(line) > 0;
+            if is_heading && heading_level(line) <= heading_level(heading) {
+                break;
+            }
+            body.push(line.to_owned());
+        }
+
+        let title = heading.trim_start_matches('#').trim().to_owned();
+        Some(Section { file, line: at + 1, title, lines: body })
     }
 
     /// Formats the section's location: `07-paxos/README.md:40, "Part A: the acceptor"`.
@@ -128,21 +146,28 @@ impl Section {
 
     /// Returns the other cells of the table row whose first cell is `task`.
     pub fn row(&self, task: &str) -> Option<String> {
-        self.lines.iter().find_map(|line| {
-            let mut cells = line.trim().strip_prefix('|')?.trim_end_matches('|').split('|').map(str::trim);
-            (cells.next()? == task)
-                .then(|| cells.collect::<Vec<_>>().join(", "))
-                .filter(|row| !row.is_empty())
-        })
+        for line in &self.lines {
+            let Some(row) = line.trim().strip_prefix('|') else { continue };
+            let cells: Vec<&str> = row.trim_end_matches('|').split('|').map(str::trim).collect();
+            let others = cells[1..].join(", ");
+            if cells[0] == task && !others.is_empty() {
+                return Some(others);
+            }
+        }
+        None
     }
 
     /// Returns the section's bullet points, each joined into one line.
     pub fn bullet_points(&self) -> Vec<String> {
+        let mut points = Vec::new();
         // A bullet point continues on indented lines.
-        let paragraphs =
-            self.lines.chunk_by(|_, next| next.starts_with("  ")).filter(|lines| lines[0].starts_with("- "));
-        let point = |lines: &[String]| lines.iter().map(|line| line.trim()).collect::<Vec<_>>().join(" ");
-        paragraphs.map(|lines| point(lines).trim_start_matches('-').trim_start().to_owned()).collect()
+        for paragraph in self.lines.chunk_by(|_, next| next.starts_with("  ")) {
+            if paragraph[0].starts_with("- ") {
+                let lines: Vec<&str> = paragraph.iter().map(|line| line.trim()).collect();
+                points.push(lines.join(" ").trim_start_matches('-').trim_start().to_owned());
+            }
+        }
+        points
     }
 }
 

@@ -54,22 +54,34 @@ pub fn explaining<'a>(
     failure: &Failure,
     is_written: impl Fn(&str) -> bool,
 ) -> Vec<&'a Mistake> {
-    let possible =
-        |mistake: &&Mistake| mistake.tasks.is_empty() || mistake.tasks.iter().any(|task| is_written(task));
-    let fails_test = |mistake: &Mistake| mistake.tests.iter().any(|name| name == test);
-    let matches_invariant = |mistake: &Mistake| mistake.matches_invariant(failure);
-    let known = || all.iter().filter(possible);
-    let mut found: Vec<&Mistake> =
-        known().filter(|mistake| fails_test(mistake) && matches_invariant(mistake)).collect();
-    if found.is_empty() {
-        // No mistake matches both the test and the invariant. Fall back to the mistakes that fail this test,
-        // but only if there are few: a test that many mistakes fail does not identify any of them.
-        found = known().filter(|mistake| fails_test(mistake)).collect();
-        found.truncate(if found.len() > MAX_SHOWN + 1 { 0 } else { MAX_SHOWN });
+    let mut same_test = Vec::new();
+    let mut same_invariant = Vec::new();
+    let mut same_test_and_invariant = Vec::new();
+    for mistake in all {
+        let is_possible = mistake.tasks.is_empty() || mistake.tasks.iter().any(|task| is_written(task));
+        if !is_possible {
+            continue;
+        }
+        let fails_test = mistake.tests.iter().any(|name| name == test);
+        match (fails_test, mistake.matches_invariant(failure)) {
+            (true, true) => same_test_and_invariant.push(mistake),
+            (true, false) => same_test.push(mistake),
+            (false, true) => same_invariant.push(mistake),
+            (false, false) => {}
+        }
     }
-    if found.is_empty() {
-        found = known().filter(|mistake| matches_invariant(mistake)).collect();
-    }
+
+    // A test that many mistakes fail does not identify any of them.
+    let is_test_specific = !same_test.is_empty() && same_test.len() <= MAX_SHOWN + 1;
+    let mut found = if !same_test_and_invariant.is_empty() {
+        same_test_and_invariant
+    } else if is_test_specific {
+        same_test.truncate(MAX_SHOWN);
+        same_test
+    } else {
+        same_invariant
+    };
+
     // The fewer tests a mistake fails, the more specifically it explains this failure.
     found.sort_by_key(|mistake| mistake.tests.len());
     found.truncate(MAX_SHOWN);

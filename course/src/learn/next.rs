@@ -93,13 +93,17 @@ fn next_step(lab: &Lab, results: Option<LabResults>, steps: usize) -> Result<Str
     let Some((_, first)) = first else {
         return Ok(format!("all {} points; next: cargo course run {}\n", lab.points(), lab.short()));
     };
+
     // Ignore a saved failure at a task's `todo!` if the student has implemented that task since.
     let tasks = tasks::all(lab);
-    let is_written =
-        |task: &String| tasks.iter().any(|listed| listed.has_title(task) && listed.location(lab).written);
-    let failure = results
-        .last_failure(&first.name)
-        .filter(|failure| !failure.unwritten.as_ref().is_some_and(is_written));
+    let mut failure = results.last_failure(&first.name);
+    if let Some(saved) = failure
+        && let Some(title) = &saved.unwritten
+        && tasks.iter().any(|task| task.has_title(title) && task.location(lab).written)
+    {
+        failure = None;
+    }
+
     let view = View::of(lab, &first.name, failure, &results)?;
     if view.task.is_none() && view.failure.is_none() {
         return Ok(format!(

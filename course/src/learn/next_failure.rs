@@ -87,7 +87,11 @@ impl<'a> View<'a> {
         let mut page = show::wrap(&format!("This test checks: {}", self.test.proves), 0, width);
         page.push_str(&show::wrap(&format!("{} ({}, {points})", self.test.name, self.part.name()), 2, width));
         page.push('\n');
-        page.extend(self.failure.filter(|failure| failure.unwritten.is_none()).map(format_failure));
+        if let Some(failure) = self.failure
+            && failure.unwritten.is_none()
+        {
+            page.push_str(&format_failure(failure));
+        }
         page.push_str(&self.locations());
         for (number, step) in (1..).zip(self.steps().iter().take(steps)) {
             page.push_str(&format!("\nhint {number} of {STEPS}\n"));
@@ -146,28 +150,33 @@ impl<'a> View<'a> {
             _ => None,
         };
         let hint = self.hints.find(rule, &self.test.name, self.task.as_ref().map(|task| &*task.task));
-        let [idea, look, nearly] = hint.map_or_else(|| self.steps_of_handout(), |hint| hint.steps.clone());
+        let [idea, look, answer] = match hint {
+            Some(hint) => hint.steps.clone(),
+            None => self.steps_of_handout(),
+        };
         if self.mistakes.is_empty() {
-            return [idea, look, nearly];
+            return [idea, look, answer];
         }
-        let listed =
-            |field: fn(&Mistake) -> &str| self.mistakes.iter().map(field).collect::<Vec<_>>().join("\n");
-        let look = format!(
-            "{look}\nThese known mistakes can cause such a failure:\n{}",
-            listed(|mistake| &mistake.title)
-        );
-        [idea, look, format!("{}\n{nearly}", listed(|mistake| &mistake.wrong))]
+
+        let titles: Vec<&str> = self.mistakes.iter().map(|mistake| mistake.title.as_str()).collect();
+        let explanations: Vec<&str> = self.mistakes.iter().map(|mistake| mistake.wrong.as_str()).collect();
+        let look = format!("{look}\nThese known mistakes can cause such a failure:\n{}", titles.join("\n"));
+        let answer = format!("{}\n{answer}", explanations.join("\n"));
+        [idea, look, answer]
     }
 
     /// Builds a fallback hint from the handout and `lab.toml`, for a task that has no entry in `hints.toml`.
     fn steps_of_handout(&self) -> [String; STEPS] {
         let View { lab, part, test, task, .. } = self;
         let section = Section::of(lab, part);
-        let row = |task: &Task| {
-            Some(format!("{}: {}.", task.short_title(), section.as_ref()?.row(task.short_title())?))
+        let idea = if let Some(task) = task
+            && let Some(section) = &section
+            && let Some(row) = section.row(task.short_title())
+        {
+            format!("{}: {row}.", task.short_title())
+        } else {
+            format!("This test checks: {}", test.proves)
         };
-        let idea =
-            task.as_ref().and_then(row).unwrap_or_else(|| format!("This test checks: {}", test.proves));
         let look = match &section {
             Some(section) if section.bullet_points().is_empty() => format!("Read {}.", section.location()),
             Some(section) => format!("Consider these points:\n- {}", section.bullet_points().join("\n- ")),

@@ -84,13 +84,19 @@ impl Selection {
     /// Returns the command-line form, such as `07` or `07:a-c`.
     pub fn argument(&self) -> String {
         let lab = self.lab.short();
-        self.range().map_or(lab.clone(), |(first, last)| format!("{lab}:{first}-{last}"))
+        match self.range() {
+            Some((first, last)) => format!("{lab}:{first}-{last}"),
+            None => lab,
+        }
     }
 
     /// Returns a name for generated files, such as `07-paxos` or `07-paxos-a-c`.
     pub fn file_stem(&self) -> String {
         let lab = &self.lab.folder.name;
-        self.range().map_or(lab.clone(), |(first, last)| format!("{lab}-{first}-{last}"))
+        match self.range() {
+            Some((first, last)) => format!("{lab}-{first}-{last}"),
+            None => lab.clone(),
+        }
     }
 
     /// Returns a heading, such as `Lab 07: Single-decree Paxos, Parts A-C`.

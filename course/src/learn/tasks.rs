@@ -81,7 +81,7 @@ pub fn function(line: &str) -> Option<&str> {
     });
     let name = &code[at + 3..];
     let end = name.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(name.len());
-    (is_head && end > 0).then(|| &name[..end])
+    if is_head && end > 0 { Some(&name[..end]) } else { None }
 }
 
 /// Returns the header of the `impl` that encloses the function on line index `head`, or an empty string if
@@ -103,8 +103,8 @@ pub fn at<'a>(lab: &Lab, tasks: &'a [Task], file: &str, line: usize) -> Option<&
     let own = file.strip_prefix(&format!("{}/", lab.folder.name))?;
     let text = lab.read(own)?;
     let lines: Vec<&str> = text.lines().collect();
-    let around = lines.get(..line)?.iter().rposition(|line| function(line).is_some())?;
-    tasks.iter().filter(|task| task.file == own).find(|task| head(task, &lines) == Some(around))
+    let enclosing = last_signature(lines.get(..line)?)?;
+    tasks.iter().find(|task| task.file == own && signature_of(task, &lines) == Some(enclosing))
 }
 
 impl Task {
@@ -133,27 +133,46 @@ pub fn locate(task: &Task, file: String, text: &str) -> Location {
     let lines: Vec<&str> = text.lines().collect();
     let todo = lines.iter().position(|line| task.titles().any(|title| is_todo(line, title)));
     // Two functions may share a task, so prefer the one that contains the `todo!`.
-    let around = todo.and_then(|todo| lines[..todo].iter().rposition(|line| function(line).is_some()));
-    let head = around.or_else(|| head(task, &lines));
-    let doc = head.map_or(Vec::new(), |head| {
-        let above = lines[..head].iter().rev().map(|line| line.trim_start());
-        let above = above.take_while(|line| line.starts_with("///") || line.starts_with("#["));
-        let mut doc: Vec<&str> = above.filter_map(|line| line.strip_prefix("///")).map(str::trim).collect();
-        doc.reverse();
-        // Keep only the first paragraph.
-        doc.into_iter().take_while(|line| !line.is_empty()).collect()
-    });
-    let named = head.and_then(|head| function(lines[head])).unwrap_or(&task.function).to_owned();
-    let line = todo.or(head).map(|line| line + 1);
-    Location { file, line, function: named, written: todo.is_none(), doc: doc.join(" ") }
+    let enclosing = todo.and_then(|todo| last_signature(&lines[..todo]));
+    let signature = enclosing.or_else(|| signature_of(task, &lines));
+
+    let name = signature.and_then(|index| function(lines[index])).unwrap_or(&task.function);
+    let doc = match signature {
+        Some(index) => doc_summary(&lines[..index]),
+        None => String::new(),
+    };
+    let line = todo.or(signature).map(|index| index + 1);
+    Location { file, line, function: name.to_owned(), written: todo.is_none(), doc }
+}
+
+/// Returns the first paragraph of the doc comment at the end of `lines`, joined into one line.
+fn doc_summary(lines: &[&str]) -> String {
+    let mut doc = Vec::new();
+    for line in lines.iter().rev() {
+        let line = line.trim_start();
+        if let Some(text) = line.strip_prefix("///") {
+            doc.push(text.trim());
+        } else if !line.starts_with("#[") {
+            break;
+        }
+    }
+
+    let paragraph: Vec<&str> = doc.into_iter().rev().take_while(|line| !line.is_empty()).collect();
+    paragraph.join(" ")
+}
+
+/// Returns the index of the last line on which a function starts.
+fn last_signature(lines: &[&str]) -> Option<usize> {
+    lines.iter().rposition(|line| function(line).is_some())
 }
 
 /// Returns the index of the line on which the task's function starts. Two types may have methods of the same
 /// name, so a match in the recorded `impl` is preferred.
-fn head(task: &Task, lines: &[&str]) -> Option<usize> {
-    let named = || (0..lines.len()).rev().filter(|at| function(lines[*at]) == Some(&task.function));
-    let own = named().find(|at| task.within.as_deref() == Some(within(lines, *at)));
-    own.or_else(|| named().next())
+fn signature_of(task: &Task, lines: &[&str]) -> Option<usize> {
+    let same_name: Vec<usize> =
+        (0..lines.len()).filter(|at| function(lines[*at]) == Some(&task.function)).collect();
+    let same_impl = same_name.iter().rfind(|at| task.within.as_deref() == Some(within(lines, **at)));
+    same_impl.or(same_name.last()).copied()
 }
 
 /// Returns whether `line` contains the `todo!` of `task`.

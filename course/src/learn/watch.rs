@@ -142,7 +142,11 @@ fn watcher(folders: &[lab::Folder], events: &Sender<Event>) -> Result<Recommende
 fn forward_stdin(events: Sender<Event>) {
     #[allow(clippy::disallowed_methods, reason = "the keyboard is read while tests run")]
     thread::spawn(move || {
-        stdin().lock().lines().map_while(Result::ok).try_for_each(|line| events.send(Event::Input(line)).ok())
+        for line in stdin().lock().lines().map_while(Result::ok) {
+            if events.send(Event::Input(line)).is_err() {
+                break;
+            }
+        }
     });
 }
 
@@ -254,10 +258,10 @@ impl Watch<'_> {
     fn files(&self) -> Result<BTreeMap<PathBuf, Vec<u8>>> {
         let mut sources = BTreeMap::new();
         for lab::Folder { path, .. } in self.folders {
-            for file in files::list_recursive(path)?.iter().filter(|file| {
-                file.ends_with(".rs") || file.ends_with(".toml") || external::contains(self.lab, file)
-            }) {
-                sources.insert(path.join(file), fs::read(path.join(file))?);
+            for file in &files::list_recursive(path)? {
+                if file.ends_with(".rs") || file.ends_with(".toml") || external::contains(self.lab, file) {
+                    sources.insert(path.join(file), fs::read(path.join(file))?);
+                }
             }
         }
         Ok(sources)
@@ -318,19 +322,22 @@ impl Watch<'_> {
     }
 
     fn record(&self, tests: &[Graded], warnings: Vec<String>, before: &LabResults) -> Result<Screen> {
-        let changed = |passes: bool| -> Vec<String> {
-            let has_changed = |test: &&Graded| {
-                test.verdict != Verdict::NotRun
-                    && test.verdict.earns_points() == passes
-                    && before.tests.get(&test.name) == Some(&!passes)
-            };
-            tests.iter().filter(has_changed).map(|test| test.name.clone()).collect()
-        };
+        let mut now_passing = Vec::new();
+        let mut now_failing = Vec::new();
+        for test in tests.iter().filter(|test| test.verdict != Verdict::NotRun) {
+            let Some(&passed_before) = before.tests.get(&test.name) else { continue };
+            match (passed_before, test.verdict.earns_points()) {
+                (false, true) => now_passing.push(test.name.clone()),
+                (true, false) => now_failing.push(test.name.clone()),
+                _ => {}
+            }
+        }
+
         let results = Box::new(LabResults::update(self.workspace, self.whole_lab, tests)?);
         let is_old = |test: &Test| results.has_passed(test) && !tests.iter().any(|ran| ran.name == test.name);
         let parts = self.lab.sheet.parts.iter();
         let old = parts.filter(|part| part.tests.iter().any(is_old)).map(Part::name).collect();
-        Ok(Screen::Tested { results, warnings, now_passing: changed(true), now_failing: changed(false), old })
+        Ok(Screen::Tested { results, warnings, now_passing, now_failing, old })
     }
 
     /// Draws the screen, revealing `more` additional hint steps. Steps that are already open stay open while
@@ -397,7 +404,8 @@ fn list_tests(lab: &Lab, how: &str, tests: &[String]) -> String {
     for test in lab.graded().filter(|test| tests.contains(&test.name)).take(MAX_CHANGED_LISTED) {
         lines.push_str(&show::wrap(&format!("{how}: {} ({})", test.proves, test.name), 2, table::width()));
     }
-    if let Some(more @ 1..) = tests.len().checked_sub(MAX_CHANGED_LISTED) {
+    if tests.len() > MAX_CHANGED_LISTED {
+        let more = tests.len() - MAX_CHANGED_LISTED;
         lines.push_str(&format!("  {how}: {}\n", show::count(more, "more test")));
     }
     lines

@@ -82,7 +82,10 @@ impl Failure {
     /// Returns the `rule broken:` line and the indented lines that follow it.
     pub fn rule_lines(&self) -> Vec<&str> {
         let mut lines = self.text.lines().skip_while(|line| !line.contains(RULE));
-        lines.next().into_iter().chain(lines.take_while(|line| line.starts_with(' '))).collect()
+        let Some(rule) = lines.next() else { return Vec::new() };
+        let mut found = vec![rule];
+        found.extend(lines.take_while(|line| line.starts_with(' ')));
+        found
     }
 
     /// Returns the path of the scenario that reproduces the violation, if the test wrote one.

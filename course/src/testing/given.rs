@@ -66,26 +66,17 @@ pub fn merge(given: &str, own: &str) -> Merged {
 
 /// Computes a line diff from the longest common subsequence of two texts.
 pub fn hunks(old: &[&str], new: &[&str]) -> Vec<Hunk> {
+    // Skip the lines that both texts start and end with.
     let before = old.iter().zip(new).take_while(|(a, b)| a == b).count();
-    let rest = || old[before..].iter().rev().zip(new[before..].iter().rev());
-    let after = rest().take_while(|(a, b)| a == b).count();
+    let from_end = old[before..].iter().rev().zip(new[before..].iter().rev());
+    let after = from_end.take_while(|(a, b)| a == b).count();
     let old = &old[before..old.len() - after];
     let new = &new[before..new.len() - after];
     if old.len().saturating_mul(new.len()) > MAX_DIFF_TABLE_ENTRIES {
         return vec![Hunk { given: before..before + old.len(), own: before..before + new.len() }];
     }
-    // `common[a * width + b]` is the length of the longest common subsequence of `old[a..]` and `new[b..]`.
-    let width = new.len() + 1;
-    let mut common = vec![0_u32; (old.len() + 1) * width];
-    for a in (0..old.len()).rev() {
-        for b in (0..new.len()).rev() {
-            common[a * width + b] = if old[a] == new[b] {
-                common[(a + 1) * width + b + 1] + 1
-            } else {
-                common[(a + 1) * width + b].max(common[a * width + b + 1])
-            };
-        }
-    }
+
+    let common = CommonLengths::of(old, new);
     let mut a = 0;
     let mut b = 0;
     let mut found = Vec::new();
@@ -100,7 +91,9 @@ pub fn hunks(old: &[&str], new: &[&str]) -> Vec<Hunk> {
         let from_a = a;
         let from_b = b;
         while !is_end(a, b) && !is_same(a, b) {
-            if b == new.len() || a < old.len() && common[(a + 1) * width + b] >= common[a * width + b + 1] {
+            let is_removal =
+                b == new.len() || (a < old.len() && common.get(a + 1, b) >= common.get(a, b + 1));
+            if is_removal {
                 a += 1;
             } else {
                 b += 1;
@@ -111,33 +104,81 @@ pub fn hunks(old: &[&str], new: &[&str]) -> Vec<Hunk> {
     found
 }
 
+/// The lengths of the longest common subsequences of all suffixes of two texts, `old` and `new`.
+struct CommonLengths {
+    width: usize,
+    lengths: Vec<u32>,
+}
+
+impl CommonLengths {
+    fn of(old: &[&str], new: &[&str]) -> Self {
+        let width = new.len() + 1;
+        let mut table = CommonLengths { width, lengths: vec![0; (old.len() + 1) * width] };
+        for (a, old_line) in old.iter().enumerate().rev() {
+            for (b, new_line) in new.iter().enumerate().rev() {
+                table.lengths[a * width + b] = if old_line == new_line {
+                    table.get(a + 1, b + 1) + 1
+                } else {
+                    table.get(a + 1, b).max(table.get(a, b + 1))
+                };
+            }
+        }
+        table
+    }
+
+    /// Returns the length of the longest common subsequence of `old[a..]` and `new[b..]`.
+    fn get(&self, a: usize, b: usize) -> u32 {
+        self.lengths[a * self.width + b]
+    }
+}
+
 /// Returns whether a hunk only adds fields, modules, imports or comments, and so cannot change the behavior
 /// of the provided code.
 fn is_addition(removed: &[&str], inserted: &[&str], given: &str) -> bool {
     let known: BTreeSet<&str> = identifiers(given).collect();
-    // Importing a name that the provided code already uses could shadow the original item.
-    let is_new = |name: &str| is_name(name) && !known.contains(name);
-    let are_new =
-        |paths: BTreeSet<String>| paths.iter().all(|path| is_new(path.rsplit("::").next().unwrap_or(path)));
-    let is_allowed = |line: &&str| {
-        // Ignore a trailing comment.
-        let line = line.trim();
-        let line = line.split_once(" // ").map_or(line, |(code, _)| code.trim_end());
-        let declared = without_visibility(line).strip_prefix("mod ").and_then(|rest| rest.strip_suffix(';'));
-        line.is_empty()
-            || line.starts_with("//") && !line.starts_with("//!")
-            || is_field(line)
-            || declared.is_some_and(is_new)
-            || imports(&[line]).is_some_and(are_new)
-    };
     if removed.is_empty() {
-        return inserted.iter().all(is_allowed);
+        return inserted.iter().all(|line| may_be_inserted(line, &known));
     }
     // Editors add an import by extending an existing `use` list, which replaces the line.
     match (imports(removed), imports(inserted)) {
-        (Some(before), Some(after)) => before.is_subset(&after) && are_new(&after - &before),
+        (Some(before), Some(after)) => {
+            before.is_subset(&after) && after.difference(&before).all(|path| is_new_import(path, &known))
+        }
         _ => false,
     }
+}
+
+/// Returns whether a student may insert `line` into a provided file that uses the identifiers in `known`.
+fn may_be_inserted(line: &str, known: &BTreeSet<&str>) -> bool {
+    let mut line = line.trim();
+    if let Some((code, _comment)) = line.split_once(" // ") {
+        line = code.trim_end();
+    }
+
+    let is_comment = line.starts_with("//") && !line.starts_with("//!");
+    if line.is_empty() || is_comment || is_field(line) {
+        return true;
+    }
+    if let Some(rest) = without_visibility(line).strip_prefix("mod ")
+        && let Some(module) = rest.strip_suffix(';')
+    {
+        return is_new_name(module, known);
+    }
+    match imports(&[line]) {
+        Some(paths) => paths.iter().all(|path| is_new_import(path, known)),
+        None => false,
+    }
+}
+
+/// Returns whether `path` ends with a new name. Importing a name that the provided code already uses could shadow
+/// the original item.
+fn is_new_import(path: &str, known: &BTreeSet<&str>) -> bool {
+    let name = path.rsplit("::").next().unwrap_or(path);
+    is_new_name(name, known)
+}
+
+fn is_new_name(name: &str, known: &BTreeSet<&str>) -> bool {
+    is_name(name) && !known.contains(name)
 }
 
 fn identifiers(text: &str) -> impl Iterator<Item = &str> {
@@ -148,12 +189,14 @@ fn is_name(word: &str) -> bool {
     identifiers(word).eq([word]) && !word.starts_with(|first: char| first.is_ascii_digit())
 }
 
+/// Removes a leading `pub` or `pub(…)`.
 fn without_visibility(line: &str) -> &str {
-    let line = line.strip_prefix("pub").map_or(line, |rest| match rest.split_once(") ") {
-        Some((scope, rest)) if scope.starts_with('(') => rest,
-        _ => rest.strip_prefix(' ').unwrap_or(line),
-    });
-    line.trim_start()
+    if line.starts_with("pub(")
+        && let Some((_, item)) = line.split_once(") ")
+    {
+        return item.trim_start();
+    }
+    line.strip_prefix("pub ").unwrap_or(line).trim_start()
 }
 
 /// Returns whether `line` has the form `name: Type,` or `name: value,`, with no control flow in the value.
@@ -180,7 +223,7 @@ fn imports(lines: &[&str]) -> Option<BTreeSet<String>> {
         let path = path.replace(' ', "");
         let (prefix, names) = match path.split_once('{') {
             Some((prefix, names)) => (prefix, names.strip_suffix('}')?),
-            None => path.rsplit_once("::").map(|(prefix, _)| (prefix, &path[prefix.len() + 2..]))?,
+            None => path.rsplit_once("::")?,
         };
         let prefix = prefix.trim_end_matches("::");
         let is_allowed_crate = ["std", "core", "crate", "simnet"].contains(&prefix.split("::").next()?);
@@ -194,7 +237,9 @@ fn imports(lines: &[&str]) -> Option<BTreeSet<String>> {
             found.insert(format!("{prefix}::{name}"));
         }
     }
-    (text.is_empty() || text.trim_end().ends_with(';')).then_some(found)
+
+    let is_complete = text.is_empty() || text.trim_end().ends_with(';');
+    if is_complete { Some(found) } else { None }
 }
 
 /// Restores the provided files of a lab, keeping the allowed additions.
@@ -221,15 +266,24 @@ pub fn restore(workspace: &Workspace, lab: &Lab) -> Result<()> {
 /// is empty if the workspace has no copy of the original files.
 pub fn lost(workspace: &Workspace, lab: &Lab) -> Vec<String> {
     let originals = workspace.root.join(FOLDER).join(&lab.folder.name);
-    let lost = |file: &String| {
-        // Skip a file whose original cannot be read.
-        let given = files::read(&originals.join(file)).ok()?;
-        let Some(own) = lab.read(file) else { return Some(lab.file(file)) };
+    let mut places = Vec::new();
+    for file in given_files(&originals, lab).unwrap_or_default() {
+        let Ok(given) = files::read(&originals.join(&file)) else { continue };
+        let Some(own) = lab.read(&file) else {
+            places.push(lab.file(&file));
+            continue;
+        };
+
         let merged = merge(&given, &own);
-        let line = merged.lost.or((merged.added > 0 && !file.starts_with("src/")).then_some(1))?;
-        Some(format!("{}:{line}", lab.file(file)))
-    };
-    given_files(&originals, lab).unwrap_or_default().iter().filter_map(lost).collect()
+        let line = match merged.lost {
+            Some(line) => line,
+            // Grading keeps additions only in `src/`.
+            None if merged.added > 0 && !file.starts_with("src/") => 1,
+            None => continue,
+        };
+        places.push(format!("{}:{line}", lab.file(&file)));
+    }
+    places
 }
 
 /// Returns the provided files that the lab's tests depend on, relative to the lab's directory.

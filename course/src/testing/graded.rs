@@ -13,6 +13,7 @@ use anyhow::{Context, Result};
 use simnet::text::{self, warn};
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
@@ -217,10 +218,21 @@ impl<'a> TestRun<'a> {
         if left.is_some_and(|left| left.is_zero()) || (!self.isolated && state.hung.load(Ordering::Relaxed)) {
             return Ok(Verdict::NotRun);
         }
-        let test_limit = self.own_limit(test, state);
-        let folder = self.root.join(&self.lab.folder.name);
+
+        let shortest_limit = [left, self.own_limit(test, state)].into_iter().flatten().min();
         let full_name =
             if state.in_modules { format!("{}::{}", test.file, test.name) } else { test.name.clone() };
+        let done = limits::run(&mut self.command(program, &full_name), shortest_limit)
+            .with_context(|| format!("could not start the test binary {}", program.display()))?;
+        if done.status.is_none() {
+            state.hung.store(true, Ordering::Relaxed);
+        }
+        Ok(verdict(test, &full_name, &done, || self.may_be_skipped(test)))
+    }
+
+    /// Returns the command that runs only the test `full_name` of the test binary `program`.
+    fn command(&self, program: &Path, full_name: &str) -> Command {
+        let folder = self.root.join(&self.lab.folder.name);
         let mut command = limits::with_memory_limit(program, self.memory_mb);
         command
             .current_dir(&folder)
@@ -229,7 +241,7 @@ impl<'a> TestRun<'a> {
             // A backtrace would distract from the report of the violation.
             .env("RUST_BACKTRACE", "0")
             .envs([PROPTEST_NO_PERSISTENCE, OPTIONAL_COVERAGE, FAIL_ON_UNREAD_VIOLATION])
-            .args(["--color", "never", "--exact", &full_name]);
+            .args(["--color", "never", "--exact", full_name]);
         if self.isolated {
             for variable in VARIABLES {
                 command.env_remove(variable);
@@ -238,12 +250,7 @@ impl<'a> TestRun<'a> {
             command.env("SIMNET_KEPT", "0");
         }
         command.envs(self.variables.iter().map(|(name, value)| (name, value)));
-        let done = limits::run(&mut command, left.into_iter().chain(test_limit).min())
-            .with_context(|| format!("could not start the test binary {}", program.display()))?;
-        if done.status.is_none() {
-            state.hung.store(true, Ordering::Relaxed);
-        }
-        Ok(verdict(test, &full_name, &done, || self.may_be_skipped(test)))
+        command
     }
 
     /// Returns the time limit of a single test, if it has one.

@@ -29,33 +29,42 @@ pub fn read(output: &str) -> BTreeMap<String, Ended> {
         };
         ended.insert(name.to_owned(), how);
     }
-    let lines: Vec<&str> = output.lines().collect();
-    // Captured output appears between the first and the last `failures:` line. A test may print that line
-    // itself.
-    let first = lines.iter().position(|line| *line == "failures:");
-    let last = lines.iter().rposition(|line| *line == "failures:");
-    if let (Some(first), Some(last)) = (first, last) {
-        let mut open = "";
-        for line in &lines[first + 1..last.max(first + 1)] {
-            let begins = line
-                .strip_prefix("---- ")
-                .and_then(|rest| {
-                    rest.strip_suffix(" stdout ----").or_else(|| rest.strip_suffix(" stderr ----"))
-                })
-                .filter(|name| matches!(ended.get(*name), Some(Ended::Failed(_))));
-            if let Some(name) = begins {
-                open = name;
-            } else if let Some(Ended::Failed(text)) = ended.get_mut(open) {
-                text.extend([line, "\n"]);
-            }
-        }
-    }
+
+    add_captured_output(output, &mut ended);
     for how in ended.values_mut() {
         if let Ended::Failed(text) = how {
             text.truncate(text.trim_end().len());
         }
     }
     ended
+}
+
+/// Appends the captured output of each failed test to its entry in `ended`.
+fn add_captured_output(output: &str, ended: &mut BTreeMap<String, Ended>) {
+    // Captured output appears between the first and the last `failures:` line. A test may print that line
+    // itself.
+    let lines: Vec<&str> = output.lines().collect();
+    let Some(first) = lines.iter().position(|line| *line == "failures:") else { return };
+    let rest = &lines[first + 1..];
+    let Some(last) = rest.iter().rposition(|line| *line == "failures:") else { return };
+
+    let mut current_test = "";
+    for &line in &rest[..last] {
+        if let Some(name) = test_of_heading(line)
+            && matches!(ended.get(name), Some(Ended::Failed(_)))
+        {
+            current_test = name;
+        } else if let Some(Ended::Failed(text)) = ended.get_mut(current_test) {
+            text.push_str(line);
+            text.push('\n');
+        }
+    }
+}
+
+/// Extracts the test's name from a line such as `---- part_a_x stdout ----`.
+fn test_of_heading(line: &str) -> Option<&str> {
+    let rest = line.strip_prefix("---- ")?;
+    rest.strip_suffix(" stdout ----").or_else(|| rest.strip_suffix(" stderr ----"))
 }
 
 /// Returns whether the harness ran to completion, which it shows by printing its summary line.

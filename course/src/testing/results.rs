@@ -120,24 +120,39 @@ impl LabResults {
             }
         }
         results.red = FailedTest::first(ran);
-        // Output can be large, so keep only the failures that `cargo course next` could show.
-        let first_failing = |part: &Part| part.tests.iter().position(|test| !results.has_passed(test));
-        let shown: BTreeSet<&String> =
-            lab.sheet.parts.iter().filter_map(|part| Some(&part.tests[first_failing(part)?].name)).collect();
-        results.failures.retain(|name, _| shown.contains(name));
-        // Drop the results of tests that were removed from the lab.
-        results.tests.retain(|name, _| lab.graded().any(|test| test.name == *name));
-        results.stopped.retain(|name, _| lab.graded().any(|test| test.name == *name));
+        results.prune(lab);
+
         files::write(&path(workspace, lab), serde_json::to_string_pretty(&results)? + "\n")
             .context("could not save the test results")?;
         Ok(results)
     }
 
+    /// Drops the entries that no command will read again.
+    fn prune(&mut self, lab: &Lab) {
+        // Output can be large, so keep only the failures that `cargo course next` could show.
+        let mut shown: BTreeSet<&String> = BTreeSet::new();
+        for part in &lab.sheet.parts {
+            if let Some(first_failing) = part.tests.iter().find(|test| !self.has_passed(test)) {
+                shown.insert(&first_failing.name);
+            }
+        }
+        self.failures.retain(|name, _| shown.contains(name));
+
+        // Drop the results of tests that were removed from the lab.
+        self.tests.retain(|name, _| lab.graded().any(|test| test.name == *name));
+        self.stopped.retain(|name, _| lab.graded().any(|test| test.name == *name));
+    }
+
     /// Returns the saved output of a test that failed in its most recent run.
     pub fn last_failure(&self, test: &str) -> Option<&Failure> {
+        if let Some(failure) = self.failures.get(test) {
+            return Some(failure);
+        }
         // Files written by older versions of the tool lack `failures`, and store only one failure, in `red`.
-        let of_last_run = self.red.as_ref().filter(|red| red.test == test).map(|red| &red.failure);
-        self.failures.get(test).or(of_last_run)
+        match &self.red {
+            Some(red) if red.test == test => Some(&red.failure),
+            _ => None,
+        }
     }
 
     /// Returns whether a test passed in its most recent run.

@@ -58,14 +58,18 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     if let Some(seeds) = args.seeds {
         test_run.variables.push(("SIMNET_SEEDS", seeds.to_string()));
     }
-    // The time needed for `--seeds` is unknown, so it disables the default limit.
-    test_run.limit =
-        args.limit.or((args.seeds.is_none()).then_some(DEFAULT_LIMIT_SECONDS)).map(Duration::from_secs);
+    test_run.limit = match args.limit {
+        Some(seconds) => Some(Duration::from_secs(seconds)),
+        // The time needed for `--seeds` is unknown, so it disables the default limit.
+        None if args.seeds.is_some() => None,
+        None => Some(Duration::from_secs(DEFAULT_LIMIT_SECONDS)),
+    };
     test_run.limit_each_test = args.limit.is_none() && args.seeds.is_none();
     if test_run.tests.is_empty() {
         show::out(&format!("lab {} has no graded tests to run\n", lab.folder.name));
         return Ok(0);
     }
+
     let (tests, took) = match test_run.run()? {
         Report::Ran { tests, took, .. } => (tests, took),
         Report::NotBuilt(_) => {
@@ -76,6 +80,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
             return Ok(1);
         }
     };
+
     let results = LabResults::update(workspace, &lab, &tests)?;
     show::out(&page(&lab, part, &tests, took));
     let next = match route {
@@ -90,17 +95,40 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 
 /// Formats the report: the score table, the unimplemented tasks and the failures.
 fn page(lab: &Lab, part: Option<&Part>, tests: &[Graded], took: Duration) -> String {
+    let parts: Vec<&Part> =
+        lab.sheet.parts.iter().filter(|listed| part.is_none_or(|only| only.id == listed.id)).collect();
+    let untouched: BTreeSet<&str> =
+        parts.iter().filter(|part| tasks::is_untouched(lab, part)).map(|part| &*part.id).collect();
+
     let mut page = format!("\n{}\n\n", lab.title());
-    let parts = || lab.sheet.parts.iter().filter(|listed| part.is_none_or(|only| only.id == listed.id));
+    page.push_str(&score_table(&parts, tests, &untouched, took));
+    for test in tests {
+        if let Verdict::Skipped(reason) = &test.verdict {
+            let note = format!("{} was skipped on this platform, which costs no points: {reason}", test.name);
+            page.push_str(&format!("\n{}", show::wrap(&note, 0, table::width())));
+        }
+    }
+    page.push_str(&unwritten(lab, tests));
+    page.push_str(&failures(lab, tests, &untouched));
+
+    let not_run = tests.iter().filter(|test| test.verdict == Verdict::NotRun).count();
+    if not_run > 0 {
+        let was = if not_run == 1 { "was" } else { "were" };
+        let not_run = show::count(not_run, "test");
+        page.push_str(&format!("\n{not_run} {was} not run, because an earlier test timed out\n"));
+    }
+    page
+}
+
+/// Formats the points of each test and their sum. `untouched` holds the IDs of the parts that are not started.
+fn score_table(parts: &[&Part], tests: &[Graded], untouched: &BTreeSet<&str>, took: Duration) -> String {
     let verdicts: BTreeMap<&str, &Verdict> =
         tests.iter().map(|test| (test.name.as_str(), &test.verdict)).collect();
 
-    let untouched: BTreeSet<&str> =
-        parts().filter(|part| tasks::is_untouched(lab, part)).map(|part| &*part.id).collect();
     let mut table = table::with_header(&["part", "test", ">points", ""]);
     let mut earned = 0;
     let mut possible = 0;
-    for part in parts() {
+    for part in parts {
         for (index, test) in part.tests.iter().enumerate() {
             let verdict = verdicts[test.name.as_str()];
             let points = if verdict.earns_points() { test.points } else { 0 };
@@ -120,22 +148,7 @@ fn page(lab: &Lab, part: Option<&Part>, tests: &[Graded], took: Duration) -> Str
         format!("{earned}/{possible}"),
         String::new(),
     ]);
-    page.push_str(&table::text(&table));
-    for test in tests {
-        if let Verdict::Skipped(reason) = &test.verdict {
-            let note = format!("{} was skipped on this platform, which costs no points: {reason}", test.name);
-            page.push_str(&format!("\n{}", show::wrap(&note, 0, table::width())));
-        }
-    }
-    page.push_str(&unwritten(lab, tests));
-    page.push_str(&failures(lab, tests, &untouched));
-    let not_run = tests.iter().filter(|test| test.verdict == Verdict::NotRun).count();
-    if not_run > 0 {
-        let was = if not_run == 1 { "was" } else { "were" };
-        let not_run = show::count(not_run, "test");
-        page.push_str(&format!("\n{not_run} {was} not run, because an earlier test timed out\n"));
-    }
-    page
+    table::text(&table)
 }
 
 /// Formats a test for a table of scores: what it checks, and its name on a line of its own.
@@ -182,7 +195,8 @@ fn unwritten(lab: &Lab, tests: &[Graded]) -> String {
         let Verdict::Failed(Failure { unwritten: Some(task), place, .. }) = &test.verdict else {
             return None;
         };
-        Some(((task, todo_location(lab, task).or_else(|| place.clone()).unwrap_or_default()), test))
+        let place = todo_location(lab, task).or_else(|| place.clone()).unwrap_or_default();
+        Some(((task, place), test))
     }));
     if waiting.is_empty() {
         return String::new();
@@ -208,18 +222,13 @@ fn failures(lab: &Lab, tests: &[Graded], untouched: &BTreeSet<&str>) -> String {
     let is_started = |test: &&Graded| {
         lab.tests().any(|(part, listed)| listed.name == test.name && !untouched.contains(&*part.id))
     };
-    let tests = || tests.iter().filter(is_started);
+    let started: Vec<&Graded> = tests.iter().filter(is_started).collect();
+    let detailed = failure_to_detail(&started);
+
     let mut out = String::new();
-    let is_real_failure =
-        |test: &&Graded| matches!(&test.verdict, Verdict::Failed(failure) if failure.unwritten.is_none());
-    let is_drawn = |test: &&Graded| matches!(&test.verdict, Verdict::Failed(failure) if failure.drawn);
-    let first = tests().filter(is_real_failure).find(is_drawn).or_else(|| tests().find(is_real_failure));
-    for test in tests() {
-        let max_lines = if first.is_some_and(|first| first.name == test.name) {
-            FIRST_FAILURE_LINES
-        } else {
-            OTHER_FAILURE_LINES
-        };
+    for test in started {
+        let max_lines =
+            if detailed == Some(test.name.as_str()) { FIRST_FAILURE_LINES } else { OTHER_FAILURE_LINES };
         let Ok(graded) = lab.test(&test.name) else { continue };
         let lines = match &test.verdict {
             Verdict::Failed(failure) if failure.unwritten.is_none() => failure.rule_first(max_lines),
@@ -233,6 +242,23 @@ fn failures(lab: &Lab, tests: &[Graded], untouched: &BTreeSet<&str>) -> String {
         }
     }
     out
+}
+
+/// Returns the name of the test whose failure is shown in detail: the first with a diagram, or else the first.
+/// Tests that stopped at a `todo!` do not count.
+fn failure_to_detail<'a>(tests: &[&'a Graded]) -> Option<&'a str> {
+    let mut first = None;
+    for &test in tests {
+        if let Verdict::Failed(failure) = &test.verdict
+            && failure.unwritten.is_none()
+        {
+            if failure.drawn {
+                return Some(&test.name);
+            }
+            first.get_or_insert(test.name.as_str());
+        }
+    }
+    first
 }
 
 /// Suggests the next part that the student's path assigns in `lab`, or else the path's next step.

@@ -25,6 +25,12 @@ pub enum Request {
     Command(String),
 }
 
+/// Returns the value of the first header called `name`, ignoring case.
+fn header_value(request: &httparse::Request<'_, '_>, name: &str) -> Option<String> {
+    let header = request.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name))?;
+    Some(String::from_utf8_lossy(header.value).into_owned())
+}
+
 /// A listening socket and its token.
 pub struct Server {
     listener: TcpListener,
@@ -111,28 +117,39 @@ impl Server {
         let httparse::Status::Complete(body_start) = request.parse(bytes).map_err(|_| BAD)? else {
             return if bytes.len() > MAX_REQUEST_BYTES { Err(TOO_LARGE) } else { Ok(None) };
         };
-        let header = |name: &str| {
-            let found = request.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name));
-            found.map(|header| String::from_utf8_lossy(header.value))
-        };
-        let is_own = |host: &str| {
-            ["127.0.0.1", "localhost"].iter().any(|name| host == format!("{name}:{}", self.port))
-        };
-        let is_allowed = header("Host").is_some_and(|host| is_own(&host))
-            && header("Origin").is_none_or(|origin| origin.strip_prefix("http://").is_some_and(is_own))
-            && request.path == Some(&self.path);
-        if !is_allowed {
+        if !self.is_authorized(&request) {
             return Err("403 Forbidden");
         }
-        let length =
-            header("Content-Length").map_or(Ok(0), |length| length.parse::<usize>()).map_err(|_| BAD)?;
+
+        let length = match header_value(&request, "Content-Length") {
+            Some(length) => length.parse::<usize>().map_err(|_| BAD)?,
+            None => 0,
+        };
+        if length > MAX_REQUEST_BYTES.saturating_sub(body_start) {
+            return Err(TOO_LARGE);
+        }
+
         match request.method {
-            _ if length > MAX_REQUEST_BYTES.saturating_sub(body_start) => Err(TOO_LARGE),
             Some("GET") => Ok(Some(Request::Page)),
-            Some("POST") => Ok(bytes[body_start..]
-                .get(..length)
-                .map(|body| Request::Command(String::from_utf8_lossy(body).into_owned()))),
+            Some("POST") => {
+                let Some(body) = bytes[body_start..].get(..length) else { return Ok(None) };
+                Ok(Some(Request::Command(String::from_utf8_lossy(body).into_owned())))
+            }
             _ => Err("405 Method Not Allowed"),
         }
+    }
+
+    /// Returns whether `request` is addressed to this server, does not come from another website, and has the token.
+    fn is_authorized(&self, request: &httparse::Request<'_, '_>) -> bool {
+        let Some(host) = header_value(request, "Host") else { return false };
+        let is_same_origin = match header_value(request, "Origin") {
+            Some(origin) => origin.strip_prefix("http://").is_some_and(|host| self.is_own_host(host)),
+            None => true,
+        };
+        self.is_own_host(&host) && is_same_origin && request.path == Some(&self.path)
+    }
+
+    fn is_own_host(&self, host: &str) -> bool {
+        ["127.0.0.1", "localhost"].iter().any(|name| host == format!("{name}:{}", self.port))
     }
 }

@@ -84,7 +84,9 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
             (_, Some(name)) => read(&puzzle(&lab, name)?)?,
             _ => new_scenario(args, workspace, &lab)?,
         };
-        if let Some(other) = scenario.lab().filter(|other| *other != lab.folder.name) {
+        if let Some(other) = scenario.lab()
+            && other != lab.folder.name
+        {
             bail!("the scenario is for lab {other}, not {}", lab.folder.name);
         }
         (lab, text, scenario)
@@ -130,22 +132,17 @@ fn puzzle(lab: &Lab, name: &str) -> Result<PathBuf> {
 
 /// Creates a scenario without steps for the cluster that the flags describe.
 fn new_scenario(args: &Args, workspace: &Workspace, lab: &Lab) -> Result<(String, Scenario)> {
-    let default = Some(lab.folder.path.join("experiments/explore.toml"));
-    let experiment =
-        args.experiment.clone().or(default.filter(|path| path.is_file() && args.protocol.is_none()));
+    let default = lab.folder.path.join("experiments/explore.toml");
+    let experiment = match &args.experiment {
+        Some(path) => Some(path.clone()),
+        None if default.is_file() && args.protocol.is_none() => Some(default),
+        None => None,
+    };
     let list = nodes::list_for(workspace, lab, experiment.as_deref(), args.protocol.as_deref())?;
     if let Some(path) = &experiment {
-        let keys: serde_json::Map<String, serde_json::Value> = experiment::read(path)?;
-        let ignored =
-            keys.keys().map(String::as_str).filter(|key| !["title", "protocol", "roles"].contains(key));
-        let ignored = ignored.collect::<Vec<_>>().join(", ");
-        if !ignored.is_empty() {
-            warn(format_args!(
-                "ignoring {ignored} in {}, because you choose every step",
-                workspace.shown(path)
-            ));
-        }
+        warn_about_ignored_keys(workspace, path)?;
     }
+
     let mut text = format!("lab {}\n", lab.folder.name);
     if let Some(protocol) = &list.protocol {
         text += &format!("protocol {protocol}\n");
@@ -157,4 +154,15 @@ fn new_scenario(args: &Args, workspace: &Workspace, lab: &Lab) -> Result<(String
     }
     let scenario = Scenario::read(&text)?;
     Ok((text, scenario))
+}
+
+/// Warns if the experiment at `path` describes more than the cluster.
+fn warn_about_ignored_keys(workspace: &Workspace, path: &Path) -> Result<()> {
+    let keys: serde_json::Map<String, serde_json::Value> = experiment::read(path)?;
+    let ignored = keys.keys().map(String::as_str).filter(|key| !["title", "protocol", "roles"].contains(key));
+    let ignored = ignored.collect::<Vec<_>>().join(", ");
+    if !ignored.is_empty() {
+        warn(format_args!("ignoring {ignored} in {}, because you choose every step", workspace.shown(path)));
+    }
+    Ok(())
 }

@@ -39,6 +39,19 @@ pub const COMMANDS: [(&str, &str, &str); 22] = [
     ("quit", "", "leave the explorer"),
 ];
 
+fn are_numbers(words: &[&str]) -> bool {
+    words.iter().all(|word| word.bytes().all(|byte| byte.is_ascii_digit()))
+}
+
+/// Parses the arguments of a command that takes one number, which defaults to 1.
+fn parse_count(arguments: &[&str]) -> Result<usize> {
+    match arguments {
+        [] => Ok(1),
+        [count] => count.parse().map_err(|_| anyhow!("expected a number, got `{count}`")),
+        _ => bail!("expected one number, got `{}`", arguments.join(" ")),
+    }
+}
+
 /// A possible next step. Choices are numbered from 1, messages first.
 enum Choice<'a> {
     Message(&'a InFlight),
@@ -99,7 +112,10 @@ impl<'a> Session<'a> {
         session.deviation = match session.go_to(origin_end) {
             Ok(deviation) => deviation,
             // The steps remain in the tree, so that `forward` can find the one that hangs or aborts.
-            Err(error) if origin_end > 0 => session.go_to(0).map(|_| Some(format!("{error:#}")))?,
+            Err(error) if origin_end > 0 => {
+                session.go_to(0)?;
+                Some(format!("{error:#}"))
+            }
             Err(error) => return Err(error),
         };
         session.previous = session.position.clone();
@@ -109,13 +125,6 @@ impl<'a> Session<'a> {
     /// Executes a command that changes the position or saves it, and returns a remark for the user.
     pub fn execute(&mut self, line: &str) -> Result<Option<String>> {
         let words: Vec<&str> = line.split_whitespace().collect();
-        let are_numbers =
-            |words: &[&str]| words.iter().all(|word| word.bytes().all(|byte| byte.is_ascii_digit()));
-        let count = |words: &[&str]| match words {
-            [] => Ok(1),
-            [count] => count.parse::<usize>().map_err(|_| anyhow!("expected a number, got `{count}`")),
-            _ => bail!("expected one number, got `{}`", words.join(" ")),
-        };
         match words[..] {
             [] => bail!("expected a command"),
             _ if are_numbers(&words) => self.choose("deliver", &words),
@@ -124,26 +133,14 @@ impl<'a> Session<'a> {
                 ref numbers @ ..,
             ] if are_numbers(numbers) => self.choose(verb, numbers),
             ["run", steps, ref among @ ..] if are_numbers(&[steps]) => {
-                self.advance(count(&[steps])?, among, true)
+                self.advance(parse_count(&[steps])?, among, true)
             }
             ["run", ref among @ ..] => self.advance(1, among, true),
             ["flush", ref among @ ..] => self.advance(MAX_STEPS, among, false),
-            ["back", ref steps @ ..] => {
-                let path = self.tree.path(self.current);
-                ensure!(!path.is_empty(), "this is the start of the run");
-                let remaining = path.len().saturating_sub(count(steps)?);
-                self.go_to(path[..remaining].last().copied().unwrap_or(0))
-            }
-            ["forward", ref steps @ ..] => {
-                ensure!(self.position.violation.is_none(), "the run has ended with a violation; next: back");
-                let later = std::iter::successors(self.tree.nodes[self.current].next, |&index| {
-                    self.tree.nodes[index].next
-                });
-                let target = later.take(count(steps)?).last().context("there is no step to redo")?;
-                self.go_to(target)
-            }
+            ["back", ref arguments @ ..] => self.back(arguments),
+            ["forward", ref arguments @ ..] => self.forward(arguments),
             ["goto", target] => {
-                let target = count(&[target])?;
+                let target = parse_count(&[target])?;
                 let last = self.tree.nodes.len() - 1;
                 ensure!(target <= last, "the position must be 0 to {last}, got {target}");
                 self.go_to(target)
@@ -161,6 +158,26 @@ impl<'a> Session<'a> {
                 ),
             },
         }
+    }
+
+    /// Undoes the number of steps in `arguments`, or all steps if there are fewer.
+    fn back(&mut self, arguments: &[&str]) -> Result<Option<String>> {
+        let path = self.tree.path(self.current);
+        ensure!(!path.is_empty(), "this is the start of the run");
+        let remaining = path.len().saturating_sub(parse_count(arguments)?);
+        self.go_to(path[..remaining].last().copied().unwrap_or(0))
+    }
+
+    /// Redoes the number of steps in `arguments`, or all steps of the branch if there are fewer.
+    fn forward(&mut self, arguments: &[&str]) -> Result<Option<String>> {
+        ensure!(self.position.violation.is_none(), "the run has ended with a violation; next: back");
+        let mut target = self.current;
+        for _ in 0..parse_count(arguments)? {
+            let Some(next) = self.tree.nodes[target].next else { break };
+            target = next;
+        }
+        ensure!(target != self.current, "there is no step to redo");
+        self.go_to(target)
     }
 
     /// Returns whether a field of the node at `index` has changed in the last command.
@@ -273,8 +290,12 @@ impl<'a> Session<'a> {
 
     /// Adds `steps` to the tree, and moves to `position`, which is at their end.
     fn append(&mut self, steps: &[String], position: Position) -> Result<Option<String>> {
-        let end = steps.iter().fold(self.current, |parent, step| self.tree.add(parent, step));
-        self.arrive(end, position).map(|()| None)
+        let mut end = self.current;
+        for step in steps {
+            end = self.tree.add(end, step);
+        }
+        self.arrive(end, position)?;
+        Ok(None)
     }
 
     fn replay(&self, end: usize, with_assertions: bool) -> Result<Response> {
@@ -287,8 +308,12 @@ impl<'a> Session<'a> {
 
     /// Moves to `target`, or as close to it as the steps apply. In that case, returns the reason.
     fn go_to(&mut self, target: usize) -> Result<Option<String>> {
-        match self.replay(target, target == self.origin_end && self.origin.test().is_some())? {
-            Ok(position) => self.arrive(target, position).map(|()| None),
+        let with_assertions = target == self.origin_end && self.origin.test().is_some();
+        match self.replay(target, with_assertions)? {
+            Ok(position) => {
+                self.arrive(target, position)?;
+                Ok(None)
+            }
             Err(deviation) => {
                 let Some(failed) = self.tree.at_line(target, deviation.line) else { bail!("{deviation}") };
                 self.go_to(self.tree.nodes[failed].parent)?;
@@ -307,9 +332,10 @@ impl<'a> Session<'a> {
         if position.violation.is_some() {
             // The client history is checked only at the end of a replay, so search for the shortest violating path.
             let path = self.tree.path(end);
-            let is_known_to_hold =
-                |index: &usize| *index == self.current && self.position.violation.is_none();
-            let mut low = path.iter().position(is_known_to_hold).map_or(0, |known| known + 1);
+            let mut low = match path.iter().position(|index| *index == self.current) {
+                Some(current) if self.position.violation.is_none() => current + 1,
+                _ => 0,
+            };
             let mut high = path.len().saturating_sub(1);
             while low < high {
                 let middle = (low + high) / 2;

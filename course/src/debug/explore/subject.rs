@@ -70,10 +70,17 @@ fn find_test(workspace: &Workspace, lab: &Lab, name: &str) -> Result<(PathBuf, S
     let package = lab.package();
     let mut arguments = vec!["test", "--no-run", "--package", &package];
     // Only lab.toml records the file of a test, and it lists only the graded ones.
-    arguments.extend(lab.test(name).map_or(vec!["--tests"], |test| vec!["--test", &test.file]));
+    match lab.test(name) {
+        Ok(test) => arguments.extend(["--test", test.file.as_str()]),
+        Err(_) => arguments.push("--tests"),
+    }
     let built = Build { root: &workspace.root, target: None, verbose: true }.run(&arguments)?;
     ensure!(built.ok, "{} does not compile; see the errors above", lab.folder.name);
-    for (_, program) in built.programs.into_iter().filter(|((kind, _), _)| kind != "bin") {
+
+    for ((kind, _), program) in built.programs {
+        if kind == "bin" {
+            continue;
+        }
         let listed = limits::run(Command::new(&program).args(["--list", "--format", "terse"]), None)?.stdout;
         let mut tests = listed.lines().filter_map(|line| line.strip_suffix(": test"));
         if let Some(test) = tests.find(|test| test.rsplit("::").next() == Some(name)) {

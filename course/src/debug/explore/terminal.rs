@@ -49,24 +49,40 @@ pub fn run(session: &mut Session<'_>, as_json: bool) -> Result<u8> {
             Err(error) => return Err(error.context(format!("line {number} of the input"))),
         }
     }
+
     if as_json {
-        let position = &session.position;
-        let report = json!({
-            "steps": session.tree.path(session.current).len(), "virtual_us": position.now_us,
-            "trace_hash": position.trace_hash, "violations": position.violation.as_slice(), "unknown": position.unknown,
-            "deviation": session.deviation, "solved": session.is_solved(), "nodes": position.nodes,
-            "messages": position.messages, "timers": position.timers, "partition": position.partition,
-        });
-        show::out(&format!("{report}\n"));
+        show::out(&format!("{}\n", json_report(session)));
     }
+    Ok(exit_status(session))
+}
+
+/// Describes the current position for `--json`.
+fn json_report(session: &Session<'_>) -> serde_json::Value {
+    let position = &session.position;
+    json!({
+        "steps": session.tree.path(session.current).len(),
+        "virtual_us": position.now_us,
+        "trace_hash": position.trace_hash,
+        "violations": position.violation.as_slice(),
+        "unknown": position.unknown,
+        "deviation": session.deviation,
+        "solved": session.is_solved(),
+        "nodes": position.nodes,
+        "messages": position.messages,
+        "timers": position.timers,
+        "partition": position.partition,
+    })
+}
+
+fn exit_status(session: &Session<'_>) -> u8 {
     let is_undecided = session.deviation.is_some()
         || session.position.unknown.is_some()
         || session.is_solved() == Some(false);
-    Ok(match session.position.violation {
+    match session.position.violation {
         Some(_) => INVARIANT_VIOLATED,
         None if is_undecided => UNDECIDED,
         None => 0,
-    })
+    }
 }
 
 /// Executes one command, and returns the text to print.
@@ -125,7 +141,9 @@ fn screen(session: &Session<'_>, remark: Option<&str>) -> Result<String> {
     }
 
     lines.push(String::new());
-    lines.extend(remark.map(|remark| sanitize(remark).into_owned()));
+    if let Some(remark) = remark {
+        lines.push(sanitize(remark).into_owned());
+    }
     let step =
         format!("step {}, at {} ms", session.tree.path(session.current).len(), position.now_us / 1_000);
     lines.push(match (&position.violation, &position.unknown) {
@@ -150,11 +168,17 @@ fn diagram_end(session: &Session<'_>) -> Result<String> {
     let mut trace = trace(session)?;
     let first_shown = trace.events.len().saturating_sub(DIAGRAM_EVENTS);
     // Of the earlier events, the diagram needs only the nodes' statuses and the sends of later deliveries.
-    let is_needed = |kind| matches!(kind, Kind::Start | Kind::Crash | Kind::Restart | Kind::Send);
-    let mut index = 0..;
-    trace.events.retain(|event| {
-        (index.next() >= Some(first_shown) || is_needed(event.kind)) && event.kind != Kind::Violation
-    });
+    for (index, event) in std::mem::take(&mut trace.events).into_iter().enumerate() {
+        let is_needed = match event.kind {
+            Kind::Start | Kind::Crash | Kind::Restart | Kind::Send => true,
+            Kind::Violation => false,
+            _ => index >= first_shown,
+        };
+        if is_needed {
+            trace.events.push(event);
+        }
+    }
+
     let diagram = picture::draw(&trace, &Size::lines(0));
     let mut lines = diagram.lines().skip_while(|line| !line.is_empty()).skip(1);
     let header = lines.next().unwrap_or_default();

@@ -55,11 +55,14 @@ impl Tree {
     /// Returns the child of `parent` with this step, and adds it if there is none.
     pub fn add(&mut self, parent: usize, step: &str) -> usize {
         let known = (1..self.nodes.len())
-            .find(|&index| (self.nodes[index].parent, &*self.nodes[index].step) == (parent, step));
-        let child = known.unwrap_or_else(|| {
-            self.nodes.push(Node { parent, step: step.to_owned(), violates: false, next: None });
-            self.nodes.len() - 1
-        });
+            .find(|&index| self.nodes[index].parent == parent && self.nodes[index].step == step);
+        let child = match known {
+            Some(child) => child,
+            None => {
+                self.nodes.push(Node { parent, step: step.to_owned(), violates: false, next: None });
+                self.nodes.len() - 1
+            }
+        };
         self.nodes[parent].next = Some(child);
         child
     }
@@ -74,19 +77,30 @@ impl Tree {
 
     /// Returns the scenario that ends at `end`.
     pub fn scenario(&self, end: usize) -> String {
-        self.path(end)
-            .into_iter()
-            .fold(format!("{}\n", self.header), |text, index| text + &self.nodes[index].step + "\n")
+        let mut text = format!("{}\n", self.header);
+        for index in self.path(end) {
+            text.push_str(&self.nodes[index].step);
+            text.push('\n');
+        }
+        text
     }
 
     /// Returns the position after the step on `line` of the scenario that ends at `end`, or `None` if that line
     /// is not one of its steps.
     pub fn at_line(&self, end: usize, line: usize) -> Option<usize> {
-        let mut lines_left = line.checked_sub(self.header.lines().count() + 1).filter(|left| *left > 0)?;
-        self.path(end).into_iter().find(|&index| {
-            lines_left = lines_left.saturating_sub(self.nodes[index].step.lines().count());
-            lines_left == 0
-        })
+        // A blank line follows the header.
+        let mut last_line = self.header.lines().count() + 1;
+        if line <= last_line {
+            return None;
+        }
+
+        for index in self.path(end) {
+            last_line += self.nodes[index].step.lines().count();
+            if line <= last_line {
+                return Some(index);
+            }
+        }
+        None
     }
 
     /// Returns the last position of each branch.

@@ -13,13 +13,13 @@ use simnet::lab::NodeInfo;
 fn stateful_set_member(node: &NodeInfo) -> Option<(&str, u32)> {
     let role = node.name.trim_end_matches(|c: char| c.is_ascii_digit());
     let number = node.name[role.len()..].parse().unwrap_or(0);
-    (!node.is_client).then_some((role, number))
+    if node.is_client { None } else { Some((role, number)) }
 }
 
 /// Returns whether two nodes have consecutive ordinals in the same StatefulSet.
 fn are_consecutive(node: &NodeInfo, next: &NodeInfo) -> bool {
-    stateful_set_member(node)
-        .is_some_and(|(role, number)| stateful_set_member(next) == Some((role, number + 1)))
+    let Some((role, number)) = stateful_set_member(node) else { return false };
+    stateful_set_member(next) == Some((role, number + 1))
 }
 
 /// Returns the labels for the objects of the component `name`.
@@ -83,13 +83,14 @@ fn escape_dollars(argument: &str) -> String {
 
 /// Returns the StatefulSet for the nodes of one role, or the Job for a client.
 fn object(cluster: &Cluster, group: &[NodeInfo]) -> Value {
-    // The pods share one template, so all get a volume if any of them needs one.
-    let node = group.iter().find(|node| node.remembers).unwrap_or(&group[0]);
-    let (component, first) = stateful_set_member(&group[0]).unzip();
-    let component = component.unwrap_or(&node.name);
-    let is_set = first.is_some();
-    let labels = labels(&cluster.name, component);
-    let name = format!("{}-{component}", cluster.name);
+    match stateful_set_member(&group[0]) {
+        Some((role, first)) => stateful_set(cluster, group, role, first),
+        None => client_job(cluster, &group[0]),
+    }
+}
+
+/// Returns the container that runs `node`. `component` is the node's role, or its name if it is a client.
+fn node_container(cluster: &Cluster, node: &NodeInfo, component: &str) -> Value {
     // All pods of a StatefulSet share one template, so the node's name is built from the pod's ordinal.
     let is_numbered = component != &*node.name;
     let node_name = if is_numbered { format!("{component}$(NUMBER)") } else { node.name.to_string() };
@@ -120,7 +121,12 @@ fn object(cluster: &Cluster, group: &[NodeInfo]) -> Value {
         let label = "metadata.labels['apps.kubernetes.io/pod-index']";
         container["env"] = json!([{"name": "NUMBER", "valueFrom": {"fieldRef": {"fieldPath": label}}}]);
     }
-    let mut pod = json!({
+    container
+}
+
+/// Returns the specification of a pod that avoids the machines of other pods with the labels `spread_labels`.
+fn pod_spec(container: &Value, spread_labels: &Value) -> Value {
+    json!({
         "automountServiceAccountToken": false,
         "securityContext": pod_security_context(),
         // Spread the pods, so that one machine failure affects as few nodes as possible.
@@ -128,26 +134,44 @@ fn object(cluster: &Cluster, group: &[NodeInfo]) -> Value {
             "maxSkew": 1,
             "topologyKey": "kubernetes.io/hostname",
             "whenUnsatisfiable": "ScheduleAnyway",
-            "labelSelector": {"matchLabels": if is_set { labels.clone() } else { json!({"app.kubernetes.io/name": cluster.name}) }},
+            "labelSelector": {"matchLabels": spread_labels},
         }],
         "containers": [container],
-    });
-    if !is_set {
-        pod["hostname"] = json!(name);
-        pod["subdomain"] = json!(cluster.name);
-        if node.remembers {
-            pod["volumes"] = json!([{"name": "data", "emptyDir": {}}]);
-        }
-        pod["restartPolicy"] = json!("OnFailure");
+    })
+}
+
+/// Returns the Job that runs a client.
+fn client_job(cluster: &Cluster, node: &NodeInfo) -> Value {
+    let labels = labels(&cluster.name, &node.name);
+    let name = format!("{}-{}", cluster.name, node.name);
+
+    let container = node_container(cluster, node, &node.name);
+    let mut pod = pod_spec(&container, &json!({"app.kubernetes.io/name": cluster.name}));
+    pod["hostname"] = json!(name);
+    pod["subdomain"] = json!(cluster.name);
+    if node.remembers {
+        pod["volumes"] = json!([{"name": "data", "emptyDir": {}}]);
     }
+    pod["restartPolicy"] = json!("OnFailure");
+
+    let template = json!({"metadata": {"labels": labels}, "spec": pod});
+    let metadata = json!({"name": name, "labels": labels});
+    // With this policy, a pod is replaced only once it has terminated.
+    let spec = json!({"backoffLimit": 6, "podReplacementPolicy": "Failed", "template": template});
+    json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": spec})
+}
+
+/// Returns the StatefulSet for the nodes of one role, whose ordinals start at `first`.
+fn stateful_set(cluster: &Cluster, group: &[NodeInfo], role: &str, first: u32) -> Value {
+    // The pods share one template, so all get a volume if any of them needs one.
+    let node = group.iter().find(|node| node.remembers).unwrap_or(&group[0]);
+    let labels = labels(&cluster.name, role);
+    let name = format!("{}-{role}", cluster.name);
+    let pod = pod_spec(&node_container(cluster, node, role), &labels);
+
     let template = json!({"metadata": {"labels": labels}, "spec": pod});
     let metadata = json!({"name": name, "labels": labels});
     let selector = json!({"matchLabels": labels});
-    if !is_set {
-        // With this policy, a pod is replaced only once it has terminated.
-        let spec = json!({"backoffLimit": 6, "podReplacementPolicy": "Failed", "template": template});
-        return json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": spec});
-    }
     let claim = json!({
         "apiVersion": "v1",
         "kind": "PersistentVolumeClaim",

@@ -69,10 +69,14 @@ impl Cluster {
         let peers: Vec<String> =
             self.list.nodes.iter().map(|node| format!("{}={}:{PORT}", node.name, host(node))).collect();
         let mut arguments = vec!["node".to_owned(), name.to_owned(), "--peers".to_owned(), peers.join(",")];
-        let more = [("--protocol", self.list.protocol.clone()), ("--roles", self.roles.clone())];
-        let data = ("--data", node.remembers.then(|| "/data".to_owned()));
-        for (flag, value) in more.into_iter().chain([data]) {
-            arguments.extend(value.into_iter().flat_map(|value| [flag.to_owned(), value]));
+        if let Some(protocol) = &self.list.protocol {
+            arguments.extend(["--protocol".to_owned(), protocol.clone()]);
+        }
+        if let Some(roles) = &self.roles {
+            arguments.extend(["--roles".to_owned(), roles.clone()]);
+        }
+        if node.remembers {
+            arguments.extend(["--data".to_owned(), "/data".to_owned()]);
         }
         arguments
     }

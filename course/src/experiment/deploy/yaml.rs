@@ -9,27 +9,39 @@ pub fn text(value: &Value) -> String {
 
 /// Formats a sequence or mapping at `indent`. Returns `None` for a scalar or an empty collection.
 fn block(value: &Value, indent: usize) -> Option<String> {
-    let field = |(key, value): (&String, &Value)| {
-        // A sequence is indented to the same level as its key.
-        let deeper = if value.is_array() { indent } else { indent + 2 };
-        let value =
-            block(value, deeper).map_or_else(|| format!(" {}", inline(value)), |lines| format!("\n{lines}"));
-        format!("{:indent$}{}:{value}", "", quoted_if_needed(key))
-    };
-    // An item starts on the same line as its dash.
-    let item = |item| {
-        format!("{:indent$}- {}", "", block(item, indent + 2).unwrap_or_else(|| inline(item)).trim_start())
-    };
     match value {
-        Value::Object(fields) if !fields.is_empty() => Some(fields.iter().map(field).collect()),
-        Value::Array(items) if !items.is_empty() => Some(items.iter().map(item).collect()),
+        Value::Object(fields) if !fields.is_empty() => {
+            Some(fields.iter().map(|(key, value)| mapping_entry(key, value, indent)).collect())
+        }
+        Value::Array(items) if !items.is_empty() => {
+            Some(items.iter().map(|item| sequence_item(item, indent)).collect())
+        }
         _ => None,
     }
 }
 
+fn mapping_entry(key: &str, value: &Value, indent: usize) -> String {
+    let key = quoted_if_needed(key);
+    // A sequence is indented to the same level as its key.
+    let value_indent = if value.is_array() { indent } else { indent + 2 };
+    match block(value, value_indent) {
+        Some(lines) => format!("{:indent$}{key}:\n{lines}", ""),
+        None => format!("{:indent$}{key}: {}", "", inline(value)),
+    }
+}
+
+fn sequence_item(item: &Value, indent: usize) -> String {
+    let lines = block(item, indent + 2).unwrap_or_else(|| inline(item));
+    // An item starts on the same line as its dash.
+    format!("{:indent$}- {}", "", lines.trim_start())
+}
+
 /// Formats a value inline, followed by a newline.
 fn inline(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), quoted_if_needed) + "\n"
+    match value {
+        Value::String(text) => format!("{}\n", quoted_if_needed(text)),
+        _ => format!("{value}\n"),
+    }
 }
 
 /// Leaves `text` unquoted if every YAML parser reads it as a string. Otherwise uses JSON quoting, which is

@@ -6,10 +6,11 @@
     reason = "floats only position the plot; they cannot affect a run"
 )]
 
-use super::points::{Point, Points};
+use super::points::Points;
 use super::style;
 use super::table::Row;
 use anyhow::{Result, ensure};
+use course_run::study::Flags;
 use simnet::lab::Times;
 use simnet::lab::measure::Scale;
 use simnet_chart::{Axis, Line};
@@ -93,44 +94,26 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
     let study = points.study;
     let metric = points.measure()?.name;
     let latency = latency_of(&metric);
-    let pool = |point: &Point<'_>| -> Vec<(u64, f64)> {
-        point.rows.iter().flat_map(|row| samples(row, latency)).collect()
-    };
-    let pooled: Vec<_> = points.all.iter().map(pool).collect();
-    let all = || pooled.iter().flatten().map(|(us, _)| *us as f64);
+
+    let mut pooled: Vec<Vec<(u64, f64)>> = Vec::new();
+    for point in &points.all {
+        pooled.push(point.rows.iter().flat_map(|row| samples(row, latency)).collect());
+    }
+    let all_us: Vec<f64> = pooled.iter().flatten().map(|(us, _)| *us as f64).collect();
     ensure!(
-        all().count() > 0,
+        !all_us.is_empty(),
         "--cdf needs a latency that has a distribution, such as `Asked to Answered`, got `{metric}`; next: select one with --measure"
     );
-    let (unit, scale) = style::unit_of(all().fold(0.0, f64::max));
-
-    // The labels and scales in an experiment file describe the plot of medians, as do the flags if both are drawn.
-    let flags = &study.args.study;
-    let settings = if flags.plot.is_none() { Some(flags) } else { None };
-    let x_label =
-        settings.and_then(|settings| settings.x_label.clone()).unwrap_or_else(|| style::label(latency, unit));
-    let across = style::axis(
-        all().map(|us| us / scale),
-        settings.and_then(|settings| settings.x_scale).unwrap_or_default(),
-        x_label,
-    )?;
-    let y_label = settings
-        .and_then(|settings| settings.y_label.clone())
-        .unwrap_or_else(|| "Cumulative fraction".to_owned());
-    ensure!(
-        settings.is_none_or(|settings| settings.y_scale != Some(Scale::Log)),
-        "the y-axis of a CDF starts at 0, so it must be linear"
-    );
+    let (unit, scale) = style::unit_of(all_us.iter().copied().fold(0.0, f64::max));
+    let axes = axes(&study.args.study, all_us.iter().map(|us| us / scale), style::label(latency, unit))?;
 
     let varies = |key: &str| study.sweeps.iter().any(|sweep| sweep.key == key && sweep.values.len() > 1);
-    let line = |(point, samples): (&Point<'_>, &Vec<(u64, f64)>)| Line {
-        name: style::legend(
-            point.swept.iter().map(|(key, value)| (&**key, &**value)).filter(|(key, _)| varies(key)),
-        ),
-        strokes: vec![steps(samples.clone(), scale)],
-        bars: Vec::new(),
-    };
-    let lines = points.all.iter().zip(&pooled).map(line).collect();
+    let mut lines = Vec::new();
+    for (point, samples) in points.all.iter().zip(pooled) {
+        let swept = point.swept.iter().map(|(key, value)| (key.as_str(), value.as_str()));
+        let name = style::legend(swept.filter(|(key, _)| varies(key)));
+        lines.push(Line { name, strokes: vec![steps(samples, scale)], bars: Vec::new() });
+    }
 
     let mut notes = vec![format!(
         "Each line pools the completed requests of {}.",
@@ -140,7 +123,27 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
     if unfinished > 0 {
         notes.push(format!("Unfinished runs: {unfinished}. Their pending requests are not included."));
     }
-    style::write(points, (across, Axis::linear(0.0, 1.0, y_label)), lines, notes, path)
+    style::write(points, axes, lines, notes, path)
+}
+
+/// Returns the x-axis, which covers `latencies`, and the y-axis. The flags may override `x_label`.
+fn axes(
+    flags: &Flags,
+    latencies: impl Iterator<Item = f64> + Clone,
+    x_label: String,
+) -> Result<(Axis, Axis)> {
+    let y_label = "Cumulative fraction".to_owned();
+    // The labels and scales in an experiment file describe the plot of medians, as do the flags if both are drawn.
+    if flags.plot.is_some() {
+        let across = style::axis(latencies, Scale::default(), x_label)?;
+        return Ok((across, Axis::linear(0.0, 1.0, y_label)));
+    }
+
+    let x_label = flags.x_label.clone().unwrap_or(x_label);
+    let y_label = flags.y_label.clone().unwrap_or(y_label);
+    let across = style::axis(latencies, flags.x_scale.unwrap_or_default(), x_label)?;
+    ensure!(flags.y_scale != Some(Scale::Log), "the y-axis of a CDF starts at 0, so it must be linear");
+    Ok((across, Axis::linear(0.0, 1.0, y_label)))
 }
 
 #[cfg(test)]

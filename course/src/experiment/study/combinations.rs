@@ -66,43 +66,31 @@ pub fn all(
     if measure.quantiles {
         sweep::set(&mut base, QUANTILES, "true", false)?;
     }
-    let mut cells = Vec::new();
+
+    let mut combinations = Vec::new();
     let mut warned = BTreeSet::new();
-    for combination in sweep::combinations(sweeps) {
-        let of = |name: &str| combination.iter().find(|(key, _)| *key == name).map(|(_, value)| *value);
-        let world = of(WORLD).unwrap_or(run::world(args, lab)).to_owned();
-        let transport = of(TRANSPORT).or(args.transport.as_deref()).map(str::to_owned);
-        let keys: Vec<_> = combination.iter().copied().filter(|(key, _)| is_experiment_key(key)).collect();
-        let swept: Vec<_> =
-            combination.iter().map(|&(key, value)| (key.to_owned(), value.to_owned())).collect();
-        let experiment = folder.join(format!("{}.json", cells.len()));
-        let (own, nodes) = match validated(&base, &keys, program, &experiment)? {
+    for values in sweep::combinations(sweeps) {
+        let value_of = |name: &str| values.iter().find(|(key, _)| *key == name).map(|(_, value)| *value);
+        let world = value_of(WORLD).unwrap_or(run::world(args, lab)).to_owned();
+        let transport = value_of(TRANSPORT).or(args.transport.as_deref()).map(str::to_owned);
+        let swept: Vec<_> = values.iter().map(|&(key, value)| (key.to_owned(), value.to_owned())).collect();
+
+        let keys: Vec<_> = values.iter().copied().filter(|(key, _)| is_experiment_key(key)).collect();
+        let experiment = folder.join(format!("{}.json", combinations.len()));
+        let (contents, list) = match validated(&base, &keys, program, &experiment)? {
             Ok(validated) => validated,
             Err(error) => bail!(sweep::explain_error(&error, file.as_deref(), &swept)),
         };
-        let mut parameters =
-            vec![("lab".to_owned(), lab.folder.name.clone()), (WORLD.to_owned(), world.clone())];
-        parameters.extend(transport.iter().map(|transport| (TRANSPORT.to_owned(), transport.clone())));
-        parameters.extend(
-            sweep::parameters(&own).into_iter().filter(|(key, value)| !value.is_empty() && key != QUANTILES),
-        );
-        // `[topology]` and `[placement]` have many keys, so a warning about ignored keys names only the
-        // table, unless the key itself is swept.
-        let named = parameters.iter().map(|(key, _)| match key.split('.').next() {
-            Some(table @ ("topology" | "placement")) if of(key).is_none() => table,
-            _ => key.as_str(),
-        });
-        let names = node_names(nodes.as_ref());
-        let effective_transport =
-            transport.clone().or(nodes.map(|nodes| nodes.transport)).unwrap_or_default();
-        for line in
-            ignored_keys::warnings(named.collect::<BTreeSet<_>>().into_iter(), &world, &effective_transport)
-        {
+
+        let parameters = csv_parameters(lab, &world, transport.as_deref(), &contents);
+        let nodes = node_names(list.as_ref());
+        let combination = Combination { swept, parameters, world, transport, experiment, nodes };
+        for line in ignored_key_warnings(&combination, list.as_ref()) {
             if warned.insert(line.clone()) {
                 warn(&line);
             }
         }
-        cells.push(Combination { swept, parameters, world, transport, experiment, nodes: names });
+        combinations.push(combination);
     }
 
     let mut unswept_nodes = Vec::new();
@@ -111,8 +99,50 @@ pub fn all(
     {
         unswept_nodes = node_names(nodes.as_ref());
     }
-    placement::prepare(&cells, &unswept_nodes)?;
-    Ok(cells)
+    placement::prepare(&combinations, &unswept_nodes)?;
+    Ok(combinations)
+}
+
+/// Returns the parameters that identify a combination in the CSV file.
+fn csv_parameters(
+    lab: &Lab,
+    world: &str,
+    transport: Option<&str>,
+    experiment: &Experiment,
+) -> Vec<(String, String)> {
+    let mut parameters =
+        vec![("lab".to_owned(), lab.folder.name.clone()), (WORLD.to_owned(), world.to_owned())];
+    if let Some(transport) = transport {
+        parameters.push((TRANSPORT.to_owned(), transport.to_owned()));
+    }
+    for (key, value) in sweep::parameters(experiment) {
+        if !value.is_empty() && key != QUANTILES {
+            parameters.push((key, value));
+        }
+    }
+    parameters
+}
+
+/// Returns the warnings about the keys that have no effect in a combination. `list` has the lab's default transport.
+fn ignored_key_warnings(combination: &Combination, list: Option<&NodeList>) -> Vec<String> {
+    let mut names = BTreeSet::new();
+    for (key, _) in &combination.parameters {
+        // `[topology]` and `[placement]` have many keys, so a warning names only the table, unless the key itself
+        // is swept.
+        let is_swept = combination.swept.iter().any(|(swept, _)| swept == key);
+        let name = match key.split('.').next() {
+            Some(table @ ("topology" | "placement")) if !is_swept => table,
+            _ => key.as_str(),
+        };
+        names.insert(name);
+    }
+
+    let transport = match (&combination.transport, list) {
+        (Some(transport), _) => transport.as_str(),
+        (None, Some(list)) => list.transport.as_str(),
+        (None, None) => "",
+    };
+    ignored_keys::warnings(names.into_iter(), &combination.world, transport)
 }
 
 fn node_names(list: Option<&NodeList>) -> Vec<Name> {
@@ -152,22 +182,34 @@ fn validated(
     program: &Path,
     path: &Path,
 ) -> Result<Result<(Experiment, Option<NodeList>), String>> {
-    let ask = |own: &Experiment| -> Result<_> {
-        let mut written = own.clone();
-        // Measure the fsync latency once, so that all runs simulate the same disk.
-        if let Some(sync) = written.get_mut("sync").filter(|sync| **sync == MEASURED) {
-            *sync = measured_sync().map_err(anyhow::Error::msg)?.to_string().into();
-        }
-        fs::write(path, serde_json::to_string(&written)?)?;
-        Ok(nodes::query(program, Some(path)).map(|line| serde_json::from_str(&line?).ok()))
-    };
-    let mut own = base.clone();
+    let mut experiment = base.clone();
     for (key, value) in keys {
-        sweep::set(&mut own, key, value, false)?;
+        sweep::set(&mut experiment, key, value, false)?;
+        let answer = query_nodes(&experiment, program, path)?;
         // Retry as a string, because the lab expects some numbers as strings, such as the frequency "50".
-        if ask(&own)?.is_err_and(|error| error.contains("invalid type")) {
-            sweep::set(&mut own, key, value, true)?;
+        if answer.is_err_and(|error| error.contains("invalid type")) {
+            sweep::set(&mut experiment, key, value, true)?;
         }
     }
-    Ok(ask(&own)?.map(|nodes| (own, nodes)))
+
+    let answer = query_nodes(&experiment, program, path)?;
+    Ok(answer.map(|nodes| (experiment, nodes)))
+}
+
+/// Writes `experiment` to `path`, and passes it to the lab's binary. The inner result holds the nodes, if the binary
+/// can list them, or its error message.
+fn query_nodes(
+    experiment: &Experiment,
+    program: &Path,
+    path: &Path,
+) -> Result<Result<Option<NodeList>, String>> {
+    let mut written = experiment.clone();
+    // Measure the fsync latency once, so that all runs simulate the same disk.
+    if let Some(sync) = written.get_mut("sync")
+        && *sync == MEASURED
+    {
+        *sync = measured_sync().map_err(anyhow::Error::msg)?.to_string().into();
+    }
+    fs::write(path, serde_json::to_string(&written)?)?;
+    Ok(nodes::query(program, Some(path)).map(|line| serde_json::from_str(&line?).ok()))
 }

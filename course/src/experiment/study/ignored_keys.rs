@@ -28,8 +28,9 @@ fn reason_ignored(key: &str, world: &str, has_links: bool, transport: &str) -> O
 pub fn warnings<'a>(keys: impl Iterator<Item = &'a str>, world: &str, transport: &str) -> Vec<String> {
     // `[weather]` is an alias of `[network]`.
     let keys: Vec<String> = keys
-        .map(|key| {
-            key.strip_prefix("weather.").map_or_else(|| key.to_owned(), |rest| format!("network.{rest}"))
+        .map(|key| match key.strip_prefix("weather.") {
+            Some(rest) => format!("network.{rest}"),
+            None => key.to_owned(),
         })
         .collect();
     let has_links = keys.iter().any(|key| key.starts_with("topology") || key.starts_with("placement"));

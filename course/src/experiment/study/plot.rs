@@ -122,19 +122,13 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
     let x = x_sweep(study.args, &study.sweeps)?;
     let (across, positions, is_connected) = x_axis(x, &study.measure)?;
 
-    // Each line is a combination of the other keys that have several values.
-    let others = study.sweeps.iter().filter(|other| other.key != x.key && other.values.len() > 1);
-    let name =
-        |point: &Point<'_>| style::legend(others.clone().map(|other| (&*other.key, point.value(&other.key))));
-    let lines = show::grouped(points.all.iter().filter_map(|point| {
-        let index = x.values.iter().position(|value| value == point.value(&x.key))?;
-        Some((name(point), (positions[index], point.quartiles(&measure.name)?)))
-    }));
+    let series = series(points, x, &positions, &measure.name);
 
-    let ends = |quartiles: &Quartiles| [quartiles.low, quartiles.median, quartiles.high];
-    let reached =
-        lines.iter().take(MAX_LINES).flat_map(|(_, line)| line).flat_map(|(_, quartiles)| ends(quartiles));
-    let reached: Vec<u64> = reached.filter(|number| *number != UNREACHED).collect();
+    let mut reached: Vec<u64> = Vec::new();
+    for (_, quartiles) in series.iter().take(MAX_LINES).flat_map(|series| &series.values) {
+        reached.extend([quartiles.low, quartiles.median, quartiles.high]);
+    }
+    reached.retain(|number| *number != UNREACHED);
     let Some(max) = reached.iter().max() else {
         bail!("there is nothing to plot, because most runs did not produce `{}`", measure.name)
     };
@@ -144,16 +138,42 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
 
     // A numeric axis is to scale, so only the dots of a category are moved apart.
     let offset = if is_connected { 0.0 } else { DOT_OFFSET };
-    let center = (lines.len().min(MAX_LINES) as f64 - 1.0) / 2.0;
-    let draw = |(index, (name, mut own)): (usize, (String, Vec<(f64, Quartiles)>))| {
-        for (x, _) in &mut own {
+    let center = (series.len().min(MAX_LINES) as f64 - 1.0) / 2.0;
+    let mut lines = Vec::new();
+    for (index, Series { name, mut values }) in series.into_iter().enumerate() {
+        for (x, _) in &mut values {
             *x += (index as f64 - center) * offset;
         }
-        own.sort_unstable_by(|(a, _), (b, _)| a.total_cmp(b));
-        line(name, &own, is_connected, scale, up.to)
-    };
-    let lines = lines.into_iter().enumerate().map(draw).collect();
+        values.sort_unstable_by(|(a, _), (b, _)| a.total_cmp(b));
+        lines.push(line(name, &values, is_connected, scale, up.to));
+    }
     style::write(points, (across, up), lines, notes(points, measure.unit), path)
+}
+
+/// The data of one line of the plot.
+struct Series {
+    /// The entry in the legend.
+    name: String,
+    /// The quartiles at each position on the x-axis.
+    values: Vec<(f64, Quartiles)>,
+}
+
+/// Returns one series of `measure` for each combination of the keys, other than `x`, that have several values.
+/// `positions` holds the position of each value of `x` on the axis.
+fn series(points: &Points<'_>, x: &Sweep, positions: &[f64], measure: &str) -> Vec<Series> {
+    let others: Vec<&Sweep> =
+        points.study.sweeps.iter().filter(|other| other.key != x.key && other.values.len() > 1).collect();
+
+    let mut named_values = Vec::new();
+    for point in &points.all {
+        let Some(index) = x.values.iter().position(|value| value == point.value(&x.key)) else { continue };
+        let Some(quartiles) = point.quartiles(measure) else { continue };
+        let name = style::legend(others.iter().map(|other| (&*other.key, point.value(&other.key))));
+        named_values.push((name, (positions[index], quartiles)));
+    }
+
+    let groups = show::grouped(named_values.into_iter());
+    groups.into_iter().map(|(name, values)| Series { name, values }).collect()
 }
 
 /// Returns the part of the caption that explains the points and bars.

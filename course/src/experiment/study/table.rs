@@ -69,58 +69,67 @@ pub fn read(path: &Path) -> Result<Vec<Row>> {
         bail!(wrong_format());
     }
 
-    let mut rows = Vec::new();
-    for record in records {
-        let cell = |column: usize| record.get(column).map_or("", |cell| cell);
-        let number = |column: usize| {
-            spreadsheet::whole_number(cell(column)).with_context(|| {
-                format!("{name}: {} must be a whole number, got `{}`", head[column], cell(column))
-            })
-        };
-        let commit = cell(seed_column + 1).trim().to_owned();
-        let result = cell(seed_column + 2).trim().to_owned();
-        if cell(seed_column).contains(['E', 'e']) {
-            bail!(
-                "{name}: a spreadsheet has rounded a seed to {}; next: restore the file, and format the column as text",
-                cell(seed_column)
-            );
+    records.iter().map(|record| parse_row(record, &head, seed_column, path)).collect()
+}
+
+/// Parses one record of the file at `path`. `head` holds the names of the columns.
+fn parse_row(record: &[String], head: &[&str], seed_column: usize, path: &Path) -> Result<Row> {
+    let name = path.display();
+    let cell = |column: usize| record.get(column).map_or("", |cell| cell);
+    let number = |column: usize| {
+        spreadsheet::whole_number(cell(column)).with_context(|| {
+            format!("{name}: {} must be a whole number, got `{}`", head[column], cell(column))
+        })
+    };
+    let commit = cell(seed_column + 1).trim().to_owned();
+    let result = cell(seed_column + 2).trim().to_owned();
+    if cell(seed_column).contains(['E', 'e']) {
+        bail!(
+            "{name}: a spreadsheet has rounded a seed to {}; next: restore the file, and format the column as text",
+            cell(seed_column)
+        );
+    }
+
+    let mut row = Row { seed: number(seed_column)?, commit, result, ..Row::default() };
+    for (column, &heading) in head.iter().enumerate() {
+        // pandas saves its index in a column without a name.
+        let is_index = heading.is_empty() || heading.starts_with("Unnamed: ");
+        if is_index || cell(column).trim().is_empty() {
+            continue;
         }
 
-        let mut row = Row { seed: number(seed_column)?, commit, result, ..Row::default() };
-        // pandas saves its index in a column without a name.
-        let is_index = |column: usize| head[column].is_empty() || head[column].starts_with("Unnamed: ");
-        for column in (0..head.len()).filter(|column| !cell(*column).trim().is_empty() && !is_index(*column))
-        {
-            let heading = head[column];
-            let text = (heading.to_owned(), cell(column).to_owned());
-            if column < seed_column {
-                row.parameters.push(text);
-            } else if column < seed_column + FIXED_COLUMNS.len() {
-                // The seed, the commit and the result were read above.
-            } else if overload::COLUMNS.contains(&heading) {
-                row.others.push(text);
-            } else if let Some(measure) = heading.strip_suffix(MICROSECONDS) {
-                row.measures.push(Measured::new(measure, Unit::Time, number(column)?));
-            } else if let Ok(count) = number(column) {
-                row.measures.push(Measured::new(heading, Unit::Count, count));
-                // This may be the user's own column, in which `1.250` is not 1,250.
-                if cell(column) != count.to_string() {
-                    row.others.push(text);
-                }
-            } else {
+        let text = (heading.to_owned(), cell(column).to_owned());
+        if column < seed_column {
+            row.parameters.push(text);
+        } else if column < seed_column + FIXED_COLUMNS.len() {
+            // The seed, the commit and the result were read above.
+        } else if overload::COLUMNS.contains(&heading) {
+            row.others.push(text);
+        } else if let Some(measure) = heading.strip_suffix(MICROSECONDS) {
+            row.measures.push(Measured::new(measure, Unit::Time, number(column)?));
+        } else if let Ok(count) = number(column) {
+            row.measures.push(Measured::new(heading, Unit::Count, count));
+            // This may be the user's own column, in which `1.250` is not 1,250.
+            if cell(column) != count.to_string() {
                 row.others.push(text);
             }
+        } else {
+            row.others.push(text);
         }
-        rows.push(row);
     }
-    Ok(rows)
+    Ok(row)
 }
 
 /// Returns the name and unit of every measure in `rows`, in order of first appearance.
 pub fn units<'a>(rows: impl Iterator<Item = &'a Row>) -> Vec<(&'a str, Unit)> {
     let mut known = BTreeSet::new();
-    let all = rows.flat_map(|row| &row.measures).map(|measured| (&*measured.name, measured.unit));
-    all.filter(|(name, _)| known.insert(*name)).collect()
+    let mut units = Vec::new();
+    for measured in rows.flat_map(|row| &row.measures) {
+        if known.insert(measured.name.as_str()) {
+            units.push((measured.name.as_str(), measured.unit));
+        }
+    }
+    units
 }
 
 /// Keeps the CSV file up to date while runs finish. Writes are batched so that they take at most 10% of the

@@ -26,23 +26,26 @@ pub fn peers(graph: &Graph, places: &[Place]) -> String {
 /// Returns the commands that start a lab's nodes. Clients start last, and the last client runs in the
 /// foreground so that its result is visible.
 pub fn of_lab(program: &str, graph: &Graph, list: &NodeList, places: &[Place], folder: &Path) -> String {
-    let file = |name: String| quoted(&folder.join(name)).into_owned();
-    let peers = file("peers".into());
-    let experiment = file("experiment.toml".into());
-    let protocol = list.protocol.as_ref().map_or_else(String::new, |name| format!(" --protocol {name}"));
-    let line = |place: &Place| {
+    let file = |name: &str| quoted(&folder.join(name)).into_owned();
+    let mut flags = format!("--peers {} --experiment {}", file("peers"), file("experiment.toml"));
+    if let Some(protocol) = &list.protocol {
+        flags.push_str(&format!(" --protocol {protocol}"));
+    }
+
+    let mut start_order: Vec<_> = list.nodes.iter().zip(places).collect();
+    start_order.sort_by_key(|(info, _)| info.is_client);
+
+    let mut commands = String::new();
+    for (index, (info, place)) in start_order.iter().enumerate() {
         let node = &place.node;
         let host = graph.mininet_name(&place.host);
-        format!("{host} {program} node {node} --peers {peers} --experiment {experiment}{protocol}")
-    };
-    let in_background =
-        |place: &Place| format!("{} >{} 2>&1 &\n", line(place), file(format!("{}.out", place.node)));
-    let (clients, others): (Vec<_>, Vec<_>) =
-        list.nodes.iter().zip(places).partition(|(node, _)| node.is_client);
-    let mut commands: String = others.iter().map(|(_, place)| in_background(place)).collect();
-    if let Some(((_, last), first)) = clients.split_last() {
-        commands.extend(first.iter().map(|(_, place)| in_background(place)));
-        commands.push_str(&format!("{} --timeout 60\n", line(last)));
+        commands.push_str(&format!("{host} {program} node {node} {flags}"));
+        if info.is_client && index + 1 == start_order.len() {
+            commands.push_str(" --timeout 60\n");
+        } else {
+            let output = file(&format!("{node}.out"));
+            commands.push_str(&format!(" >{output} 2>&1 &\n"));
+        }
     }
     commands
 }

@@ -3,7 +3,7 @@
 #![allow(clippy::float_arithmetic, reason = "the imported delays are rounded to whole microseconds")]
 
 use super::import::Sites;
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use roxmltree::{Document, Node, ParsingOptions};
 use simnet::text::{plural, warn};
 use std::collections::BTreeMap;
@@ -24,29 +24,13 @@ pub fn read(text: &str) -> Result<Sites> {
     ensure!(root == "graphml", "expected a <graphml> element, got <{root}>");
     let elements =
         |tag: &'static str| document.descendants().filter(move |element| element.tag_name().name() == tag);
-    let keys: BTreeMap<&str, &str> =
-        elements("key").filter_map(|key| Some((key.attribute("id")?, key.attribute("attr.name")?))).collect();
-    let attribute = |element: Node<'_, '_>, names: &[&str]| {
-        names.iter().find_map(|name| {
-            let is_named = |key: &str| keys.get(key).unwrap_or(&key).eq_ignore_ascii_case(name);
-            let data = element.children().find(|data| data.attribute("key").is_some_and(is_named))?;
-            Some(data.text()?.trim().to_owned()).filter(|text| !text.is_empty())
-        })
-    };
-    let number = |element: Node<'_, '_>, names: &[&str]| {
-        let parse = |text: String| {
-            let number =
-                text.trim_end_matches("ms").trim().parse().ok().filter(|number: &f64| number.is_finite());
-            number.with_context(|| {
-                format!(
-                    "line {}: {} must be a number, got `{text}`",
-                    document.text_pos_at(element.range().start).row,
-                    names[0]
-                )
-            })
-        };
-        attribute(element, names).map(parse).transpose()
-    };
+
+    let mut attributes = Attributes::default();
+    for key in elements("key") {
+        if let (Some(id), Some(name)) = (key.attribute("id"), key.attribute("attr.name")) {
+            attributes.name_of_key.insert(id, name);
+        }
+    }
 
     let mut sites = Sites::default();
     let mut points = Vec::new();
@@ -54,13 +38,10 @@ pub fn read(text: &str) -> Result<Sites> {
     for node in elements("node") {
         let id = node.attribute("id").context("a <node> has no id")?;
         ensure!(index_of.insert(id, sites.labels.len()).is_none(), "two nodes have the id `{id}`");
-        sites.labels.push(attribute(node, &["label", "name"]).unwrap_or_else(|| id.to_owned()));
-        let coordinates =
-            number(node, &["latitude", "lat"])?.zip(number(node, &["longitude", "lon", "lng"])?);
-        points.push(
-            coordinates.map(|(latitude, longitude)| point(latitude.to_radians(), longitude.to_radians())),
-        );
+        sites.labels.push(attributes.text(node, &["label", "name"]).unwrap_or_else(|| id.to_owned()));
+        points.push(attributes.location(node)?);
     }
+
     for edge in elements("edge") {
         let end = |name| {
             let id = edge.attribute(name).unwrap_or_default();
@@ -69,9 +50,63 @@ pub fn read(text: &str) -> Result<Sites> {
                 .copied()
                 .with_context(|| format!("the {name} of an edge must be a node's id, got `{id}`"))
         };
-        sites.links.push((end("source")?, end("target")?, number(edge, &["delay", "latency"])?));
+        sites.links.push((end("source")?, end("target")?, attributes.number(edge, &["delay", "latency"])?));
     }
-    let estimated = locate_by_neighbors(&mut points, &sites);
+
+    estimate_missing_delays(&mut sites, &mut points);
+    Ok(sites)
+}
+
+/// Reads the attributes of nodes and edges, which GraphML stores in `<data>` children.
+#[derive(Default)]
+struct Attributes<'a> {
+    /// Maps the ID of each `<key>` to the name of the attribute that it declares.
+    name_of_key: BTreeMap<&'a str, &'a str>,
+}
+
+impl Attributes<'_> {
+    /// Returns whether `data` holds the attribute `name`. A key that is not declared is its own name.
+    fn is_named(&self, data: Node<'_, '_>, name: &str) -> bool {
+        let Some(key) = data.attribute("key") else { return false };
+        self.name_of_key.get(key).copied().unwrap_or(key).eq_ignore_ascii_case(name)
+    }
+
+    /// Returns the value of the first attribute in `names` that is neither missing nor empty.
+    fn text(&self, element: Node<'_, '_>, names: &[&str]) -> Option<String> {
+        for name in names {
+            let Some(data) = element.children().find(|data| self.is_named(*data, name)) else { continue };
+            let text = data.text().unwrap_or_default().trim();
+            if !text.is_empty() {
+                return Some(text.to_owned());
+            }
+        }
+        None
+    }
+
+    /// Like [`Self::text`], but parses the value as a number, which may end with `ms`.
+    fn number(&self, element: Node<'_, '_>, names: &[&str]) -> Result<Option<f64>> {
+        let Some(text) = self.text(element, names) else { return Ok(None) };
+        match text.trim_end_matches("ms").trim().parse::<f64>() {
+            Ok(number) if number.is_finite() => Ok(Some(number)),
+            _ => {
+                let line = element.document().text_pos_at(element.range().start).row;
+                bail!("line {line}: {} must be a number, got `{text}`", names[0])
+            }
+        }
+    }
+
+    /// Returns the location of `node`, if it has both coordinates.
+    fn location(&self, node: Node<'_, '_>) -> Result<Option<Point>> {
+        let latitude = self.number(node, &["latitude", "lat"])?;
+        let longitude = self.number(node, &["longitude", "lon", "lng"])?;
+        let (Some(latitude), Some(longitude)) = (latitude, longitude) else { return Ok(None) };
+        Ok(Some(point(latitude.to_radians(), longitude.to_radians())))
+    }
+}
+
+/// Computes each unknown delay from the distance between the link's ends. `points` holds the location of each site.
+fn estimate_missing_delays(sites: &mut Sites, points: &mut [Option<Point>]) {
+    let estimated = locate_by_neighbors(points, sites);
     if estimated > 0 {
         warn(format_args!(
             "placing {} without coordinates between their neighbors",
@@ -79,9 +114,12 @@ pub fn read(text: &str) -> Result<Sites> {
         ));
     }
     for (a, b, delay_ms) in &mut sites.links {
-        *delay_ms = delay_ms.or(points[*a].zip(points[*b]).map(|(a, b)| distance_km(a, b) / FIBER_KM_PER_MS));
+        if delay_ms.is_none()
+            && let (Some(from), Some(to)) = (points[*a], points[*b])
+        {
+            *delay_ms = Some(distance_km(from, to) / FIBER_KM_PER_MS);
+        }
     }
-    Ok(sites)
 }
 
 fn point(latitude: f64, longitude: f64) -> Point {

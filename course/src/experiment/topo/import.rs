@@ -53,6 +53,7 @@ impl Sites {
             warn(format_args!("omitting {omitted} without a path to the rest of the network"));
         }
         let switch_of: BTreeMap<usize, usize> = kept.iter().copied().zip(1..).collect();
+
         // Of parallel links, keep the fastest.
         let mut delays_us: BTreeMap<(usize, usize), Option<u64>> = BTreeMap::new();
         for &(a, b, delay_ms) in self.links.iter().filter(|(a, b, _)| a != b && kept.contains(a)) {
@@ -66,7 +67,7 @@ impl Sites {
             );
             let delay_us = delay_ms.map(|delay_ms| (delay_ms * 1e3).round() as u64);
             let known = delays_us.entry((switch_of[&a.min(b)], switch_of[&a.max(b)])).or_default();
-            *known = known.iter().copied().chain(delay_us).min();
+            *known = [*known, delay_us].into_iter().flatten().min();
         }
         let unknown = delays_us.values().filter(|delay| delay.is_none()).count();
         if unknown > 0 && !has_default_delay {
@@ -75,19 +76,17 @@ impl Sites {
                 plural(unknown, "link")
             ));
         }
-        let link = |name: String, delay_us: Option<u64>| {
-            let delay = delay_us.map(|delay_us| ("delay".to_owned(), format_us(delay_us).into()));
-            Value::Table([("link".to_owned(), name.into())].into_iter().chain(delay).collect())
-        };
+
+        let mut links = Vec::new();
         let mut taken = BTreeSet::new();
-        let hosts = switch_of.iter().map(|(site, switch)| {
-            link(format!("{}-s{switch}", host_name(&self.labels[*site], &mut taken)), Some(0))
-        });
-        let backbone = delays_us.iter().map(|((a, b), delay_us)| link(format!("s{a}-s{b}"), *delay_us));
-        Ok(Table::from_iter([
-            ("kind".into(), "custom".into()),
-            ("links".into(), Value::Array(hosts.chain(backbone).collect())),
-        ]))
+        for (site, switch) in switch_of {
+            let host = host_name(&self.labels[site], &mut taken);
+            links.push(link_entry(format!("{host}-s{switch}"), Some(0)));
+        }
+        for ((a, b), delay_us) in delays_us {
+            links.push(link_entry(format!("s{a}-s{b}"), delay_us));
+        }
+        Ok(Table::from_iter([("kind".into(), "custom".into()), ("links".into(), Value::Array(links))]))
     }
 
     /// Returns the largest set of sites that are connected to each other.
@@ -125,10 +124,25 @@ fn host_name(label: &str, taken: &mut BTreeSet<String>) -> String {
     {
         name.insert_str(0, "site");
     }
-    let mut candidates = [name.clone()].into_iter().chain((2..).map(|number| format!("{name}-{number}")));
-    candidates
-        .find(|candidate| taken.insert(candidate.clone()))
-        .expect("there are infinitely many candidates")
+
+    let mut unique = name.clone();
+    let mut number = 1;
+    while taken.contains(&unique) {
+        number += 1;
+        unique = format!("{name}-{number}");
+    }
+    taken.insert(unique.clone());
+    unique
+}
+
+/// Returns one entry of `topology.links`.
+fn link_entry(name: String, delay_us: Option<u64>) -> Value {
+    let mut entry = Table::new();
+    entry.insert("link".to_owned(), name.into());
+    if let Some(delay_us) = delay_us {
+        entry.insert("delay".to_owned(), format_us(delay_us).into());
+    }
+    Value::Table(entry)
 }
 
 #[cfg(test)]

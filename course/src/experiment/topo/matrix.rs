@@ -16,62 +16,111 @@ const MISSING: [&str; 8] = ["", "-", "–", "—", "x", "na", "n/a", "nan"];
 /// them may be missing. The diagonal is ignored.
 pub fn read(text: &str, is_one_way: bool) -> Result<Sites> {
     let rows = spreadsheet::rows(text)?;
-    let (header, body) = rows.split_first().filter(|(_, body)| !body.is_empty()).context(
-        "expected GraphML, or a CSV file with the names of the sites in its first row and its first column",
-    )?;
-    let cell = |row: &[String], column: usize| row.get(column).map_or("", |cell| cell.trim()).to_owned();
-    let mut measurements = Vec::new();
+    ensure!(
+        rows.len() >= 2,
+        "expected GraphML, or a CSV file with the names of the sites in its first row and its first column"
+    );
+    let header = &rows[0];
+    let body = &rows[1..];
+
     let mut labels = Vec::new();
-    let is_site = |name: String| header.iter().any(|column| column.trim() == name);
-    let fits_matrix = |row: &Vec<String>| is_site(cell(row, 0)) && latency(&cell(row, 1)).is_some();
-    // The first row of a matrix names sites, so it ends with a latency only in a list without a header.
-    let is_list = header.len() == 3
-        && !cell(header, 0).is_empty()
-        && (!body.iter().all(fits_matrix)
-            || latency(&cell(header, 2)).is_some() && body.iter().all(|row| cell(row, 0) != cell(header, 2)));
-    if is_list {
-        let has_header = latency(&cell(header, 2)).is_none();
-        measurements.extend(
-            rows[usize::from(has_header)..].iter().map(|row| [0, 1, 2].map(|column| cell(row, column))),
-        );
+    let measurements = if is_list(header, body) {
+        read_list(&rows)
     } else {
-        // Some tools omit the empty cell in the corner.
-        let has_corner = body.iter().all(|row| row.len() <= header.len());
-        labels = (usize::from(has_corner)..header.len()).map(|column| cell(header, column)).collect();
-        for row in body {
-            let from = cell(row, 0);
-            ensure!(
-                labels.contains(&from),
-                "the row `{from}` has no column; the first row names these sites: {}",
-                labels.join(", ")
-            );
-            ensure!(row.len() <= labels.len() + 1, "the row `{from}` has more values than there are sites");
-            measurements.extend(
-                labels.iter().zip(1..).map(|(to, column)| [from.clone(), to.clone(), cell(row, column)]),
-            );
-        }
-    }
-    let mut samples: BTreeMap<(usize, usize), Vec<f64>> = BTreeMap::new();
-    for [from, to, text] in measurements {
-        let [a, b] = [&from, &to].map(|label| {
-            labels.iter().position(|known| known == label).unwrap_or_else(|| {
-                labels.push(label.clone());
-                labels.len() - 1
-            })
-        });
-        if a != b {
-            let invalid =
-                || format!("the latency from {from} to {to} must be a number of milliseconds, got `{text}`");
-            if let Some(latency_ms) = latency(&text).with_context(invalid)? {
-                samples.entry((a.min(b), a.max(b))).or_default().push(latency_ms);
-            }
-        }
-    }
-    let legs = if is_one_way { 1.0 } else { 2.0 };
-    let link = |((a, b), all): ((usize, usize), Vec<f64>)| {
-        (a, b, Some(all.iter().sum::<f64>() / all.len() as f64 / legs))
+        labels = column_labels(header, body);
+        read_matrix(&labels, body)?
     };
-    Ok(Sites { labels, links: samples.into_iter().map(link).collect() })
+
+    let mut samples: BTreeMap<(usize, usize), Vec<f64>> = BTreeMap::new();
+    for Measurement { from, to, text } in measurements {
+        let a = find_or_add(&mut labels, &from);
+        let b = find_or_add(&mut labels, &to);
+        if a == b {
+            continue;
+        }
+        let latency_ms = latency(&text).with_context(|| {
+            format!("the latency from {from} to {to} must be a number of milliseconds, got `{text}`")
+        })?;
+        if let Some(latency_ms) = latency_ms {
+            samples.entry((a.min(b), a.max(b))).or_default().push(latency_ms);
+        }
+    }
+
+    let legs = if is_one_way { 1.0 } else { 2.0 };
+    let mut links = Vec::new();
+    for ((a, b), latencies_ms) in samples {
+        let mean_ms = latencies_ms.iter().sum::<f64>() / latencies_ms.len() as f64;
+        links.push((a, b, Some(mean_ms / legs)));
+    }
+    Ok(Sites { labels, links })
+}
+
+/// The unparsed latency from one site to another.
+struct Measurement {
+    from: String,
+    to: String,
+    text: String,
+}
+
+/// Returns the trimmed cell in `column`, or an empty string if the row is shorter.
+fn cell(row: &[String], column: usize) -> String {
+    row.get(column).map_or("", |cell| cell.trim()).to_owned()
+}
+
+/// Returns whether a file is a list with the columns from, to and latency, as opposed to a matrix.
+fn is_list(header: &[String], body: &[Vec<String>]) -> bool {
+    if header.len() != 3 || cell(header, 0).is_empty() {
+        return false;
+    }
+    for row in body {
+        let starts_with_site = header.iter().any(|column| column.trim() == cell(row, 0));
+        if !starts_with_site || latency(&cell(row, 1)).is_none() {
+            return true;
+        }
+    }
+
+    // The first row of a matrix names sites, so it ends with a latency only in a list without a header.
+    let last = cell(header, 2);
+    latency(&last).is_some() && body.iter().all(|row| cell(row, 0) != last)
+}
+
+fn read_list(rows: &[Vec<String>]) -> Vec<Measurement> {
+    let has_header = latency(&cell(&rows[0], 2)).is_none();
+    let body = if has_header { &rows[1..] } else { rows };
+    body.iter().map(|row| Measurement { from: cell(row, 0), to: cell(row, 1), text: cell(row, 2) }).collect()
+}
+
+/// Returns the sites that the first row of a matrix names.
+fn column_labels(header: &[String], body: &[Vec<String>]) -> Vec<String> {
+    // Some tools omit the empty cell in the corner.
+    let has_corner = body.iter().all(|row| row.len() <= header.len());
+    header.iter().skip(usize::from(has_corner)).map(|label| label.trim().to_owned()).collect()
+}
+
+fn read_matrix(labels: &[String], body: &[Vec<String>]) -> Result<Vec<Measurement>> {
+    let mut measurements = Vec::new();
+    for row in body {
+        let from = cell(row, 0);
+        ensure!(
+            labels.contains(&from),
+            "the row `{from}` has no column; the first row names these sites: {}",
+            labels.join(", ")
+        );
+        ensure!(row.len() <= labels.len() + 1, "the row `{from}` has more values than there are sites");
+        for (column, to) in (1..).zip(labels) {
+            measurements.push(Measurement { from: from.clone(), to: to.clone(), text: cell(row, column) });
+        }
+    }
+    Ok(measurements)
+}
+
+/// Returns the index of `label`, which is appended to `labels` if it is new.
+fn find_or_add(labels: &mut Vec<String>, label: &str) -> usize {
+    if let Some(index) = labels.iter().position(|known| known == label) {
+        return index;
+    }
+    labels.push(label.to_owned());
+    labels.len() - 1
 }
 
 /// Parses a cell. Returns `Some(None)` for a missing latency, and `None` for an invalid one.

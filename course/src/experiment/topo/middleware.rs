@@ -34,11 +34,15 @@ impl Middleware {
     /// each node on the same host.
     pub fn names(&self) -> Vec<Name> {
         let Some(publishers) = self.publishers else { return Vec::new() };
-        let numbered =
-            |kind: &str, count: u32| (1..=count).map(|number| format!("{kind}{number}")).collect::<Vec<_>>();
-        let nodes = ["d".to_owned()].into_iter().chain(numbered("pub", publishers));
-        let nodes = nodes.chain(numbered("sub", self.subscribers.unwrap_or(1)));
-        nodes.chain(self.broker.then(|| "b".to_owned())).map(Name::from).collect()
+        let subscribers = self.subscribers.unwrap_or(1);
+
+        let mut names = vec![Name::from("d")];
+        names.extend((1..=publishers).map(|number| Name::from(format!("pub{number}"))));
+        names.extend((1..=subscribers).map(|number| Name::from(format!("sub{number}"))));
+        if self.broker {
+            names.push(Name::from("b"));
+        }
+        names
     }
 
     /// Returns the `[roles]` table for lab 01, or `None` if no middleware was requested.
@@ -69,7 +73,13 @@ impl Middleware {
         let file = |name: &str| quoted(&folder.join(name)).into_owned();
         let address = |place: &Place| graph.address(&place.host).expect("each host has an address");
         let discovery = address(&places[0]);
-        let line = |(number, place): (usize, &Place)| {
+
+        // The discovery service is already first, so move the broker directly behind it.
+        let mut start_order: Vec<&Place> = places.iter().collect();
+        start_order[1..].sort_by_key(|place| &*place.node != "b");
+
+        let mut commands = String::new();
+        for (number, place) in start_order.into_iter().enumerate() {
             let node = &place.node;
             let host = graph.mininet_name(&place.host);
             // Several nodes may share a host, so each gets its own port.
@@ -95,10 +105,8 @@ impl Middleware {
             } else {
                 format!(" >{} 2>&1 &", file(&format!("{node}.out")))
             };
-            format!("{host} zmq middleware {arguments} -c {}{end}\n", file("config.ini"))
-        };
-        let (broker, others): (Vec<_>, Vec<_>) = places.iter().partition(|place| &*place.node == "b");
-        let (discovery, others) = others.split_at(1);
-        [discovery, &broker, others].concat().into_iter().enumerate().map(line).collect()
+            commands.push_str(&format!("{host} zmq middleware {arguments} -c {}{end}\n", file("config.ini")));
+        }
+        commands
     }
 }

@@ -97,24 +97,14 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let given = lab.as_ref().and_then(|lab| lab.experiment(args.experiment.as_deref()));
     let mut experiment: Table = given.as_deref().map(experiment::read).transpose()?.unwrap_or_default();
     let seed = args.seed.or(experiment.get("seed").and_then(seed_of)).unwrap_or(crate::run::SEED);
-    experiment
-        .insert("seed".into(), i64::try_from(seed).map_or_else(|_| seed.to_string().into(), Value::from));
-    if !args.roles.is_empty() {
-        let roles = experiment.entry("roles").or_insert_with(|| Table::new().into());
-        let roles = roles.as_table_mut().context("the experiment's `roles` must be a table")?;
-        roles.extend(args.roles.iter().cloned());
-    }
-    experiment.extend(args.middleware.roles().map(|roles| ("roles".to_owned(), roles.into())));
+    experiment.insert("seed".into(), seed_value(seed));
+    override_roles(args, &mut experiment)?;
     let (topology, placement) = network(args, &mut experiment)?;
 
     let folder = std::path::absolute(&args.out)?;
     let write = |name: &str, text: &str| files::write(&folder.join(name), text);
     let file = folder.join("experiment.toml");
-    let head =
-        "# Written by `cargo course topo`. The topology keys are documented in docs/experiment-files.md";
-    let write_experiment =
-        |table: &Table| write("experiment.toml", &format!("{head}\n\n{}", toml::to_string(table)?));
-    write_experiment(&experiment)?;
+    write_experiment(&file, &experiment)?;
 
     let listed = lab.as_ref().map(|lab| nodes::list(workspace, lab, Some(&file))).transpose()?;
     let names: Vec<Name> = match &listed {
@@ -131,19 +121,11 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
             );
         } else {
             experiment.insert("placement".into(), pinned(&places).into());
-            write_experiment(&experiment)?;
+            write_experiment(&file, &experiment)?;
         }
     }
-    let mut network = graph.to_mininet_json();
-    if let (Some(_), Some(network)) = (&args.controller, network.as_object_mut()) {
-        // The controller does the routing.
-        network.remove("routes");
-    }
-    write("network.json", &network.to_string())?;
-    write("network.dot", &network::dot(graph, &places))?;
-    let diagram =
-        if args.import.is_some() { sites::svg(graph, &places) } else { network::svg(graph, &places) };
-    write("network.svg", &diagram)?;
+    write_network(args, graph, &places, &folder)?;
+
     // Mininet is started in the workspace root, so paths are relative to it.
     let shown = folder.strip_prefix(&workspace.root).unwrap_or(&folder);
     let commands = match (&lab, &listed) {
@@ -158,15 +140,18 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         }
     };
     write("commands", &commands)?;
+
     let switches = match &args.controller {
         Some(remote) => format!("--switch ovsk --controller {remote}"),
         None => "--switch lxbr --controller none".to_owned(),
     };
-    // If the user named no lab but placed publishers or subscribers on hosts, those nodes run lab 01's
-    // middleware, so the summary refers to that lab.
-    let of_middleware = || (!places.is_empty()).then(|| "01".to_owned());
-    let lab = lab.as_ref().map(|lab| lab.short()).or_else(of_middleware);
-    show::out(&summary(graph, &places, lab, shown, &switches));
+    let lab = match &lab {
+        Some(lab) => lab.short(),
+        None if places.is_empty() => "LAB".to_owned(),
+        // Publishers and subscribers run lab 01's middleware.
+        None => "01".to_owned(),
+    };
+    show::out(&summary(graph, &places, &lab, shown, &switches));
     let limit = experiment.get("limit").and_then(Value::as_str).unwrap_or_default();
     if parse_us(limit).is_ok_and(|limit| limit > LONG_LIMIT_US) {
         show::out(&format!(
@@ -174,6 +159,41 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         ));
     }
     Ok(0)
+}
+
+/// Applies `--role` and the middleware's flags to the experiment's `[roles]` table.
+fn override_roles(args: &Args, experiment: &mut Table) -> Result<()> {
+    if !args.roles.is_empty() {
+        let roles = experiment.entry("roles").or_insert_with(|| Table::new().into());
+        let roles = roles.as_table_mut().context("the experiment's `roles` must be a table")?;
+        roles.extend(args.roles.iter().cloned());
+    }
+    if let Some(roles) = args.middleware.roles() {
+        experiment.insert("roles".to_owned(), roles.into());
+    }
+    Ok(())
+}
+
+fn write_experiment(path: &Path, experiment: &Table) -> Result<()> {
+    let head =
+        "# Written by `cargo course topo`. The topology keys are documented in docs/experiment-files.md";
+    files::write(path, format!("{head}\n\n{}", toml::to_string(experiment)?))
+}
+
+/// Writes the network into `folder`: as JSON for Mininet, and as DOT and SVG diagrams.
+fn write_network(args: &Args, graph: &Graph, places: &[Place], folder: &Path) -> Result<()> {
+    let mut json = graph.to_mininet_json();
+    if args.controller.is_some()
+        && let Some(fields) = json.as_object_mut()
+    {
+        // The controller does the routing.
+        fields.remove("routes");
+    }
+    files::write(&folder.join("network.json"), json.to_string())?;
+
+    files::write(&folder.join("network.dot"), network::dot(graph, places))?;
+    let diagram = if args.import.is_some() { sites::svg(graph, places) } else { network::svg(graph, places) };
+    files::write(&folder.join("network.svg"), diagram)
 }
 
 /// Returns a `[placement]` table that pins each node to its host. Unpinned nodes fill the hosts in order, so
@@ -188,7 +208,19 @@ fn pinned(places: &[Place]) -> Table {
 }
 
 fn seed_of(seed: &Value) -> Option<u64> {
-    seed.as_integer().and_then(|seed| u64::try_from(seed).ok()).or_else(|| seed::parse(seed.as_str()?).ok())
+    match seed {
+        Value::Integer(number) => u64::try_from(*number).ok(),
+        Value::String(text) => seed::parse(text).ok(),
+        _ => None,
+    }
+}
+
+/// Converts a seed to TOML. A seed that is too large for a TOML integer becomes a string.
+fn seed_value(seed: u64) -> Value {
+    match i64::try_from(seed) {
+        Ok(number) => Value::Integer(number),
+        Err(_) => Value::String(seed.to_string()),
+    }
 }
 
 /// Adds the topology to the experiment, and validates it with the same parser that reads it when the
@@ -199,7 +231,9 @@ fn network(args: &Args, experiment: &mut Table) -> Result<(Topology, Placement)>
         None => args.shape.topology(),
     };
     for (key, value) in [("delay", &args.delay), ("loss", &args.loss), ("rate", &args.rate)] {
-        topology.extend(value.as_ref().map(|value| (key.to_owned(), Value::from(value.as_str()))));
+        if let Some(value) = value {
+            topology.insert(key.to_owned(), Value::from(value.as_str()));
+        }
     }
     experiment.insert("topology".into(), topology.clone().into());
     // The old placement refers to hosts that no longer exist.
@@ -213,7 +247,7 @@ fn network(args: &Args, experiment: &mut Table) -> Result<(Topology, Placement)>
 }
 
 /// Formats a summary of the topology, and the commands that use the generated files.
-fn summary(graph: &Graph, places: &[Place], lab: Option<String>, folder: &Path, switches: &str) -> String {
+fn summary(graph: &Graph, places: &[Place], lab: &str, folder: &Path, switches: &str) -> String {
     let file = |name: &str| simnet::text::quoted(&folder.join(name)).into_owned();
     let routers = match graph.routers.len() {
         0 => String::new(),
@@ -223,7 +257,6 @@ fn summary(graph: &Graph, places: &[Place], lab: Option<String>, folder: &Path, 
         0 => String::new(),
         count => format!("; {} placed", show::count(count, "node")),
     };
-    let lab = lab.unwrap_or_else(|| "LAB".to_owned());
     let is_slow = |link: &Link| {
         link.delay_us + link.jitter_us + u64::from(link.loss_ppm) > 0 || link.bits_per_second.is_some()
     };

@@ -53,7 +53,9 @@ impl Binary {
             self.is_in_report = true;
             self.listed_failures.clear();
         } else if self.is_in_report {
-            self.listed_failures.extend(line.strip_prefix("    ").map(str::to_owned));
+            if let Some(name) = line.strip_prefix("    ") {
+                self.listed_failures.insert(name.to_owned());
+            }
         } else if let Some((before, result)) = line.split_once(" ... ")
             && let Some((_, name)) = before.rsplit_once("test ")
         {

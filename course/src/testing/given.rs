@@ -191,8 +191,9 @@ fn is_name(word: &str) -> bool {
 
 /// Removes a leading `pub` or `pub(…)`.
 fn without_visibility(line: &str) -> &str {
-    if line.starts_with("pub(")
-        && let Some((_, item)) = line.split_once(") ")
+    if let Some(rest) = line.strip_prefix("pub(")
+        && let Some((scope, item)) = rest.split_once(") ")
+        && scope.trim_start_matches("in ").split("::").all(is_name)
     {
         return item.trim_start();
     }
@@ -374,6 +375,14 @@ impl Member {
         expect(import, &format!("{import}use crate::util::assert;\n"), false);
         expect(import, &format!("{import}use crate::util::cheat as assert;\n"), false);
         expect(import, "use crate::util::BTreeSet;\n", false);
+    }
+
+    #[test]
+    fn visibility_cannot_hide_other_code() {
+        let module = "mod member;\n";
+        expect(module, &format!("{module}pub(in crate::member) mod util;\n"), true);
+        expect(module, &format!("{module}pub(crate)fn more(){{}}pub(crate) mod util;\n"), false);
+        expect(module, &format!("{module}pub(crate/*) mod util;\n"), false);
     }
 
     #[test]

@@ -197,7 +197,7 @@ impl Cost {
             }
         }
         figures.sort_unstable();
-        Some(figures[figures.len() / 2])
+        simnet::report::percentile(&figures, 50)
     }
 }
 

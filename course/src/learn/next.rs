@@ -31,7 +31,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 
     let all = lab::all(workspace)?;
     let lab = match &args.lab {
-        Some(read) => lab::find(workspace, read)?,
+        Some(name) => lab::find(workspace, name)?,
         None if all.is_empty() => {
             bail!(
                 "{} has no labs (a lab is a directory such as 07-paxos with a lab.toml)",

@@ -1,7 +1,7 @@
 //! Parses the output of a failing graded test: the violated invariant, the seed, and the replay command.
 //!
 //! ```text
-//! rule broken: at max_lines one value is chosen
+//! rule broken: at most one value is chosen
 //!   expected: …
 //!   got: …
 //!   seed: 17 (tried 18 of 200)

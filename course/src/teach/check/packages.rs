@@ -76,7 +76,7 @@ fn check_docker_image(linter: &mut Linter, folder: &Folder) {
     if PROGRAMS.get(folder.number as usize) != Some(&&*folder.topic) {
         let found = format!("PROGRAMS without `{}` at {}", folder.topic, folder.number);
         let expected = "every lab's program, at the index of the lab's number";
-        linter.file("course/src/installed.rs").at_line(1, &found, expected, "add it");
+        linter.file("course/src/experiment/installed.rs").at_line(1, &found, expected, "add it");
     }
 }
 

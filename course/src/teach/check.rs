@@ -10,6 +10,7 @@ mod lab_table;
 mod packages;
 mod parts;
 mod paths;
+mod recorded_times;
 mod solution;
 mod sources;
 mod starter;
@@ -129,6 +130,10 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     if let Some(requested) = &args.parts {
         let requested = requested.iter().map(|lab| lab::find(workspace, lab)).collect::<Result<Vec<_>>>()?;
         parts::check(&mut linter, if requested.is_empty() { &labs } else { &requested }, args.times)?;
+    }
+    // This comes last, because `--times` rewrites the files that it checks.
+    for lab in &labs {
+        recorded_times::check(&mut linter, lab);
     }
 
     let mut findings = linter.findings;

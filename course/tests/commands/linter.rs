@@ -32,6 +32,29 @@ fn incomplete_lab_gets_findings_for_all_missing_files() {
 }
 
 #[test]
+fn recorded_times_must_list_exactly_the_graded_tests() {
+    let course = Fixture::new();
+    let file = "01-counter/times.json";
+    let times = r#"{"part_a_begins_at_zero": 1, "part_a_counts_every_step": 1, "part_b_undo_is_exact": 2}"#;
+    course.write(file, times);
+    course.course(&["check"]).expect(0, &["no problems found"]);
+
+    course.replace(file, "part_b_undo_is_exact", "part_b_removed");
+    course.course(&["check"]).expect(
+        1,
+        &[
+            "no time for `part_b_undo_is_exact`",
+            "a time for `part_b_removed`, which is not a graded test",
+            "cargo course check --parts 01 --times",
+            ": 2 problems\n",
+        ],
+    );
+
+    course.write(file, &times.replace('2', "2.5"));
+    course.course(&["check"]).expect(1, &["01-counter/times.json:1", "`2.5`", ": 1 problem\n"]);
+}
+
+#[test]
 fn docker_image_must_include_every_lab() {
     expect_findings(
         |course| course.write("docker/programs/src/main.rs", "programs! {\n}\n"),

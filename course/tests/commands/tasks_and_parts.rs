@@ -54,6 +54,7 @@ fn wrong_solution_in_a_nested_package_runs_that_packages_tests() {
 #[ignore = "slow; `.ci/run tool` runs it"]
 fn part_must_pass_without_later_tasks() {
     let course = Fixture::new();
+    course.write("01-counter/times.json", r#"{"part_a_removed": 1}"#);
     course.course(&["check", "--parts", "01", "--times"]).expect(0, &["no problems found"]);
     assert!(course.read("01-counter/times.json").contains("\"part_b_undo_is_exact\": 1\n"));
     course.replace(

@@ -68,6 +68,8 @@ impl Accounting {
         }
     }
 
+    /// Records a published sample or a join. If `output` reports a range of samples, checks that the range
+    /// directly follows the previous one, and that there is a reason for each shadowed or missed sample.
     fn check_output(
         &mut self,
         node: NodeId,
@@ -92,13 +94,16 @@ impl Accounting {
 
         let name = nodes.name(node);
         let of = nodes.name(publisher);
-        let first = match self.reported.insert((node, publisher), (session, last)) {
+        let previous = self.reported.insert((node, publisher), (session, last));
+        let first = match previous {
             Some((known, number)) if known == session => number + 1,
             _ => 1,
         };
         let published = self.published.get(&publisher).copied().unwrap_or_default();
         let (latest_session, latest_number) = published;
-        if count == 0 || last.checked_sub(count) != Some(first - 1) || (session, last) > published {
+        let starts_at_first = last.checked_sub(count) == Some(first - 1);
+        let is_published = (session, last) <= published;
+        if count == 0 || !starts_at_first || !is_published {
             let expected = format!(
                 "{name} continues at sample {first} of {of}, whose latest is session {latest_session}, \
                  sample {latest_number}"

@@ -62,7 +62,8 @@ fn can_agree(roles: &Roles, running: Running<'_, '_>) -> bool {
     let nodes = roles.directories().count();
     let max_down = match roles.directory {
         Kind::Central | Kind::Coordination => (nodes - 1) / 2,
-        Kind::Chord | Kind::Kademlia => usize::from(nodes >= 3),
+        Kind::Chord | Kind::Kademlia if nodes >= 3 => 1,
+        Kind::Chord | Kind::Kademlia => 0,
     };
     let down = roles.directories().filter(|node| running(*node).is_none()).count();
     if down > max_down || !is_one_ring(roles, running) {
@@ -222,13 +223,28 @@ fn describe_disputes(roles: &Roles, sim: &Sim<Node>, rule: &str) -> String {
     format!("{}\n{}", lines.join("\n"), sim.stall_report())
 }
 
+/// The time during which a fault is active.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct FaultPeriod {
+    start: Time,
+    /// It is `None` if the fault never ends.
+    end: Option<Time>,
+}
+
+impl FaultPeriod {
+    /// Returns whether the fault is active at any time from `from` to `to`, inclusive.
+    fn overlaps(&self, from: Time, to: Time) -> bool {
+        self.start <= to && self.end.is_none_or(|end| from <= end)
+    }
+}
+
 /// Checks during an experiment, twice per lease period, that no disagreement about directory records, broker
 /// groups, topic owners or leaders lasts too long.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Watch {
     roles: Roles,
     /// The start and end of every fault other than a crash, which the monitor observes directly.
-    faults: Vec<(Time, Option<Time>)>,
+    faults: Vec<FaultPeriod>,
     /// The time of the last check.
     last_check: Time,
     /// For each invariant and node, the time since which every check has found a disagreement.
@@ -246,16 +262,21 @@ impl Watch {
     pub fn new(roles: &Roles, storm: &Storm) -> Self {
         let mut faults = Vec::new();
         for planned in &storm.plan.faults {
-            let from = Time(planned.at.0);
-            let until = match planned.fault {
-                Fault::Crash { .. } | Fault::CrashAmid { .. } | Fault::DiskFull { .. } => continue,
-                Fault::Replay { .. } => Some(from),
-                _ => planned.lasts.map(|lasts| Time(from.0.saturating_add(lasts.0))),
-            };
-            faults.push((from, until));
+            let start = Time(planned.at.0);
+            match planned.fault {
+                // These faults need no period, because `check` observes each crash and restart directly.
+                Fault::Crash { .. } | Fault::CrashAmid { .. } | Fault::DiskFull { .. } => {}
+                Fault::Replay { .. } => faults.push(FaultPeriod { start, end: Some(start) }),
+                _ => {
+                    let end = planned.lasts.map(|lasts| Time(start.0.saturating_add(lasts.0)));
+                    faults.push(FaultPeriod { start, end });
+                }
+            }
         }
+
+        // Heavy loss and straggling messages count as a fault that never ends.
         if storm.weather.loss > MAX_LOSS || storm.weather.straggling != Chance::NEVER {
-            faults.push((Time::ZERO, None));
+            faults.push(FaultPeriod { start: Time::ZERO, end: None });
         }
         Watch { roles: roles.clone(), faults, last_check: Time::ZERO, since: BTreeMap::new() }
     }
@@ -278,15 +299,16 @@ impl Watch {
             _ => return Ok(()),
         }
 
-        let before = std::mem::replace(&mut self.last_check, at);
-        let since = std::mem::take(&mut self.since);
-        let has_fault = self.faults.iter().any(|(from, to)| *from <= at && to.is_none_or(|to| before <= to));
+        let previous_check = std::mem::replace(&mut self.last_check, at);
+        // A dispute keeps its start time only if this check finds it again.
+        let earlier_disputes = std::mem::take(&mut self.since);
+        let has_fault = self.faults.iter().any(|fault| fault.overlaps(previous_check, at));
         if has_fault || !can_agree(roles, running) {
             return Ok(());
         }
 
         for Dispute { rule, node, state, other } in disputes(roles, running) {
-            let since = since.get(&(rule, node)).copied().unwrap_or(at);
+            let since = earlier_disputes.get(&(rule, node)).copied().unwrap_or(at);
             self.since.insert((rule, node), since);
             let mut within = roles.agreement();
             if rule == AGREED && roles.contract == Contract::Exclusive {

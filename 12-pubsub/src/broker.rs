@@ -261,6 +261,7 @@ impl Broker {
         let mut loads = BTreeMap::new();
         for record in records {
             if let Entry::Leader { group, load, .. } = record.entry {
+                // The pairs compare by epoch first, so the latest leader's load wins.
                 let known = loads.entry(group).or_insert((record.session, load));
                 *known = (*known).max((record.session, load));
             }

@@ -206,7 +206,8 @@ impl Roles {
     pub fn request(&self, index: u32) -> Request {
         let request = self.offer(0).as_it_is();
         let is_demanding = index >= self.subscribers.saturating_sub(self.demanding);
-        Request { history: request.history + u32::from(is_demanding), lease_ms: None, ..request }
+        let history = if is_demanding { request.history + 1 } else { request.history };
+        Request { history, lease_ms: None, ..request }
     }
 
     /// Returns the timeouts that all nodes use.

@@ -99,7 +99,9 @@ impl Harness {
     /// timer is not set.
     pub fn fire_timer(&mut self, timer: &Timer) -> Vec<Sent<Message>> {
         while self.solo.timers().any(|(set, _)| set == timer) {
-            if let Some((_, sent)) = self.solo.fire_next_timer().filter(|(due, _)| due == timer) {
+            if let Some((fired, sent)) = self.solo.fire_next_timer()
+                && fired == *timer
+            {
                 return sent;
             }
         }

@@ -91,7 +91,7 @@ pub(crate) fn main() -> ExitCode {
             if let Some(dht) = &dht {
                 roles.directories = Some(dht.node_count());
             }
-            if experiment.is_none() && roles.directories > Some(1) {
+            if experiment.is_none() && roles.directories.is_some_and(|count| count > 1) {
                 roles.directory = Kind::Chord;
             }
             roles.check().map_err(anyhow::Error::msg)?;

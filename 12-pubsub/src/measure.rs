@@ -34,18 +34,22 @@ impl Measures {
     pub fn of(outputs: &[TimedOutput<Output>]) -> Self {
         let mut measures = Measures::default();
         let mut published = BTreeMap::new();
+        // The number of deliveries, by subscriber, publisher, session and sequence number.
         let mut heard: BTreeMap<(NodeId, NodeId, u64, u64), u64> = BTreeMap::new();
-        let mut last = BTreeMap::new();
+        let mut last_delivery = BTreeMap::new();
         for TimedOutput { at, node, output } in outputs {
             match *output {
-                Output::Published { session, number } => _ = published.insert((*node, session, number), *at),
+                Output::Published { session, number } => {
+                    published.insert((*node, session, number), *at);
+                }
                 Output::Heard { publisher, session, number, .. } => {
                     *heard.entry((*node, publisher, session, number)).or_default() += 1;
                     if let Some(sent) = published.get(&(publisher, session, number)) {
                         measures.latencies_us.push((*at - *sent).as_micros() as u64);
                     }
-                    if let Some(before) = last.insert(*node, *at) {
-                        measures.takeover_us = measures.takeover_us.max((*at - before).as_micros() as u64);
+                    if let Some(previous) = last_delivery.insert(*node, *at) {
+                        let gap_us = (*at - previous).as_micros() as u64;
+                        measures.takeover_us = measures.takeover_us.max(gap_us);
                     }
                 }
                 Output::Missed { count, .. } => measures.missed += count,

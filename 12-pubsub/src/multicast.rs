@@ -69,7 +69,13 @@ impl Multicast {
         react: impl FnOnce(&mut mcast::Node, &mut mcast::node::Ctx<'_>),
     ) -> Vec<(NodeId, Message)> {
         let effects = ctx.host(&mut Contents::default(), |ctx| react(&mut self.0, ctx));
-        effects.into_iter().filter_map(|effect| apply_effect(effect, ctx)).collect()
+        let mut delivered = Vec::new();
+        for effect in effects {
+            if let Some(delivery) = apply_effect(effect, ctx) {
+                delivered.push(delivery);
+            }
+        }
+        delivered
     }
 }
 
@@ -80,7 +86,11 @@ fn apply_effect(
 ) -> Option<(NodeId, Message)> {
     match effect {
         Effect::Output(Output::Delivered { tsi, message }) => {
-            return Some((NodeId(tsi.port.into()), postcard::from_bytes(&message.first()?.0).ok()?));
+            // `Multicast::source` uses the publisher's node ID as the port.
+            let publisher = NodeId(tsi.port.into());
+            let frame = message.first()?;
+            let decoded = postcard::from_bytes(&frame.0).ok()?;
+            return Some((publisher, decoded));
         }
         Effect::Send { to, message } => ctx.send(to, Message::Multicast(message)),
         Effect::SetTimer { timer, after_us } => {

@@ -169,7 +169,7 @@ impl Node {
     }
 
     /// Runs a handler of the directory component, and passes its replies to this node's publisher, broker or
-    /// subscriber.
+    /// subscriber. Then submits the requests that this role has queued.
     fn run_directory(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -182,6 +182,7 @@ impl Node {
         self.ask(ctx);
     }
 
+    /// Records what the directory has stored or found, and passes its reply to the broker or subscriber.
     fn hear(&mut self, answer: Answer, ctx: &mut Ctx<'_>) {
         match &answer {
             Answer::Stored(_) if self.first_record != FirstRecord::Stored => {
@@ -222,6 +223,7 @@ impl Node {
         }
     }
 
+    /// Sends the node's first record again, unless it has been stored or the regular renewal is due.
     fn put_again(&mut self, ctx: &mut Ctx<'_>) {
         if let FirstRecord::Put(record, until) = self.first_record.clone()
             && ctx.steady() < until
@@ -298,7 +300,8 @@ impl Process for Node {
                 self.run_multicast(ctx, |multicast, ctx| multicast.receive(from, packet, ctx));
             }
             (_, Message::Directory(message)) => {
-                return self.run_directory(ctx, |directory, ctx| directory.receive(from, message, ctx));
+                self.run_directory(ctx, |directory, ctx| directory.receive(from, message, ctx));
+                return;
             }
             (Role::Publisher(publisher), message) => publisher.receive(from, message, ctx),
             (Role::Subscriber(subscriber), message) => subscriber.receive(from, message, ctx),
@@ -318,7 +321,8 @@ impl Process for Node {
             }
             (_, Timer::PutAgain) => self.put_again(ctx),
             (_, Timer::Directory(timer)) => {
-                return self.run_directory(ctx, |directory, ctx| directory.alarm(timer, ctx));
+                self.run_directory(ctx, |directory, ctx| directory.alarm(timer, ctx));
+                return;
             }
             (Role::Publisher(publisher), Timer::Publish) => publisher.publish(ctx),
             (Role::Publisher(publisher), _) => publisher.renew(ctx),

@@ -292,8 +292,8 @@ impl Rules {
             return Ok(());
         }
 
-        for (other, (of, stronger)) in &self.offers {
-            if of != topic || rank(*other, stronger) <= rank(publisher, offer) {
+        for (other, (other_topic, stronger)) in &self.offers {
+            if other_topic != topic || rank(*other, stronger) <= rank(publisher, offer) {
                 continue;
             }
             // Treat the stronger publisher as alive for only a third of its lease or deadline, because a
@@ -310,12 +310,12 @@ impl Rules {
             }
         }
 
-        let before = self.owners.insert((node, topic.clone()), publisher);
-        if let Some(before) = before
-            && before != publisher
-            && let Some((_, earlier)) = self.offers.get(&before)
+        let old_owner = self.owners.insert((node, topic.clone()), publisher);
+        if let Some(old_owner) = old_owner
+            && old_owner != publisher
+            && let Some((_, old_offer)) = self.offers.get(&old_owner)
         {
-            let is_weaker = rank(publisher, offer) < rank(before, earlier);
+            let is_weaker = rank(publisher, offer) < rank(old_owner, old_offer);
             coverage.reach(if is_weaker { situation::TAKEOVER } else { situation::RETURN });
         }
         Ok(())
@@ -374,7 +374,7 @@ fn cover_arrival(
 
 /// Checks invariant 4 (every sample is counted once): a subscriber's counts of delivered, missed and shadowed
 /// samples add up to the distance that its position has advanced.
-fn counted(node: &Node, name: &str) -> Result<(), Violation> {
+fn check_counters(node: &Node, name: &str) -> Result<(), Violation> {
     let Role::Subscriber(subscriber) = node.role() else { return Ok(()) };
     for incoming in subscriber.reader().publishers.values() {
         let counted = incoming.heard + incoming.missed + incoming.shadowed;
@@ -432,7 +432,7 @@ impl Rules {
                     self.arrived
                         .retain(|(reader, publisher), _| reader != node || known.contains_key(publisher));
                 }
-                counted(process, nodes.name(*node))
+                check_counters(process, nodes.name(*node))
             }
             MonitorEvent::Sent { from, message: Message::History { history, .. }, to } => {
                 self.check_history(nodes.name(*from), *to, history)

@@ -135,8 +135,11 @@ impl Roles {
             Output::Published { session, number } => Some((*session, *number)),
             _ => None,
         });
-        let Some((_, number)) = published else { return false };
-        number >= self.samples && reached(progress, subscriber, publisher) >= published
+        let Some((session, number)) = published else { return false };
+        if number < self.samples {
+            return false;
+        }
+        reached(progress, subscriber, publisher).is_some_and(|accounted| accounted >= (session, number))
     }
 }
 

@@ -130,7 +130,8 @@ impl Subscriber {
     pub fn hear(&mut self, answer: Answer, ctx: &mut Ctx<'_>) {
         let Answer::Found(topic, records) = answer else { return };
         if !self.behind_broker {
-            return self.search.found(&topic, &records, Some(self.request), &self.reader, ctx);
+            self.search.found(&topic, &records, Some(self.request), &self.reader, ctx);
+            return;
         }
         let leaders_changed = self.learn_leaders(&records);
         let count_changed = self.learn_group_count(&records);
@@ -234,7 +235,8 @@ impl Subscriber {
     }
 
     /// Returns whether to accept a message sent in the epoch `by`, which is false if it comes from a deposed
-    /// leader. Messages that come directly from a publisher are always accepted.
+    /// leader. Messages that come directly from a publisher are always accepted. A later epoch than the known
+    /// one also makes `from` the known leader of its group.
     fn accepts(&mut self, by: Epoch, from: NodeId) -> bool {
         by == Epoch::PUBLISHER || self.leaders.accept(by, from)
     }

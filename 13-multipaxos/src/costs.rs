@@ -56,6 +56,7 @@ impl Figure {
         Figure(number * 10)
     }
 
+    /// Returns `total / count`, rounded to the nearest tenth.
     fn ratio(total: u64, count: u64) -> Self {
         Figure((total * 10 + count / 2) / count)
     }
@@ -173,10 +174,10 @@ impl Cost {
     /// Measures this cost in a cluster that has a leader.
     fn figure<D: Design>(self, cluster: &mut Harness<'_, D>) -> Figure {
         match self {
-            Cost::MessagesPerRequest => Figure::ratio(sample(cluster).0.count, SAMPLE.into()),
-            Cost::BytesPerRequest => Figure::ratio(sample(cluster).0.bytes, SAMPLE.into()),
+            Cost::MessagesPerRequest => Figure::ratio(sample(cluster).sent.count, SAMPLE.into()),
+            Cost::BytesPerRequest => Figure::ratio(sample(cluster).sent.bytes, SAMPLE.into()),
             Cost::Latency | Cost::LatencyUnderLoad => {
-                Figure::ratio(sample(cluster).1, 1_000 * u64::from(SAMPLE))
+                Figure::ratio(sample(cluster).duration_us, 1_000 * u64::from(SAMPLE))
             }
             Cost::IdleMessages => idle_messages(cluster),
             Cost::Failover => failover(cluster),
@@ -225,14 +226,20 @@ fn traffic<D: Design>(cluster: &Harness<'_, D>, is_receiver: impl Fn(NodeId) -> 
     total
 }
 
-/// Runs [`SAMPLE`] commands per client, and returns their traffic and their duration in microseconds.
-fn sample<D: Design>(cluster: &mut Harness<'_, D>) -> (Count, u64) {
+/// The traffic and the duration of [`SAMPLE`] commands per client.
+struct Measurement {
+    sent: Count,
+    duration_us: u64,
+}
+
+/// Runs and measures [`SAMPLE`] commands per client.
+fn sample<D: Design>(cluster: &mut Harness<'_, D>) -> Measurement {
     let before = traffic(cluster, |_| true);
     let start = cluster.sim.now();
     cluster.must_answer_all(SAMPLE);
     let after = traffic(cluster, |_| true);
     let sent = Count { count: after.count - before.count, bytes: after.bytes - before.bytes };
-    (sent, cluster.sim.now().as_micros() - start.as_micros())
+    Measurement { sent, duration_us: cluster.sim.now().as_micros() - start.as_micros() }
 }
 
 fn idle_messages<D: Design>(cluster: &mut Harness<'_, D>) -> Figure {
@@ -256,10 +263,12 @@ fn disk_bytes<D: Design>(cluster: &mut Harness<'_, D>) -> Figure {
     let leader = cluster.must_have_leader();
     let follower = cluster.others(leader)[0];
     cluster.crash(follower);
-    let mut peak = 0;
+    let mut peak: usize = 0;
     for _ in 0..LONG_LOG / 10 {
         cluster.must_answer_all(10);
-        peak = cluster.servers.iter().map(|server| cluster.sim.stored_bytes(*server)).fold(peak, usize::max);
+        for server in &cluster.servers {
+            peak = peak.max(cluster.sim.stored_bytes(*server));
+        }
     }
     Figure::whole(peak as u64)
 }

@@ -143,6 +143,7 @@ impl<'a, D: Design> Harness<'a, D> {
             }
             self.has_relieved_congestion = true;
             reconfigure(self.sim, |sim| sim.with_hub(NetworkConditions::default().hub()));
+            // An empty list stands for all nodes, so this fault blocks every link.
             let outage = self.sim.begin(Fault::OneWay { from: Vec::new(), to: Vec::new() });
             self.sim.run_for(Duration::from_millis(100));
             self.sim.end(outage);
@@ -162,12 +163,15 @@ impl<'a, D: Design> Harness<'a, D> {
     }
 
     pub(crate) fn must_answer_within(&mut self, clients: &[NodeId], count: u32, deadline: Duration) {
-        let before: Vec<u32> = clients.iter().map(|client| answered(self.sim, *client)).collect();
+        let initial_counts: Vec<u32> = clients.iter().map(|client| answered(self.sim, *client)).collect();
         let requests = self.roles.requests;
+        // Wait for one more response at a time, so that each has its own deadline.
         for more in 1..=count {
             let has_more = |sim: &Sim<Observed<D>>| {
-                let mut progress = clients.iter().zip(&before);
-                progress.all(|(client, before)| answered(sim, *client) >= requests.min(before + more))
+                clients.iter().zip(&initial_counts).all(|(client, initial)| {
+                    let target = requests.min(initial + more);
+                    answered(sim, *client) >= target
+                })
             };
             if !self.must_reach(PROGRESS, deadline, has_more) {
                 return;
@@ -198,7 +202,10 @@ impl<'a, D: Design> Harness<'a, D> {
     /// the result is the first server.
     pub fn must_have_leader(&mut self) -> NodeId {
         self.must_reach(HAS_LEADER, DEADLINE, |sim| leader(sim).is_some());
-        leader(self.sim).map_or(self.servers[0], |(node, _)| node)
+        match leader(self.sim) {
+            Some((node, _)) => node,
+            None => self.servers[0],
+        }
     }
 
     /// Ends the run with a violation of `rule` unless `holds` is true.
@@ -329,7 +336,9 @@ fn reconfigure<D: Design>(
     sim: &mut Sim<Observed<D>>,
     change: impl FnOnce(Sim<Observed<D>>) -> Sim<Observed<D>>,
 ) {
-    *sim = change(std::mem::replace(sim, Sim::new(0, &simnet::Cluster::new())));
+    let placeholder = Sim::new(0, &simnet::Cluster::new());
+    let current = std::mem::replace(sim, placeholder);
+    *sim = change(current);
 }
 
 /// Returns whether the network has duplicated messages, and has too many in flight or has used a quarter of

@@ -30,7 +30,9 @@ use std::time::Duration;
 
 /// Runs an attack that suits any cluster and any moment, chosen at random among those that the run allows.
 pub(crate) fn attack<D: Design>(cluster: &mut Harness<'_, D>) {
-    match cluster.random.below(if cluster.roles.crashes { 6 } else { 4 }) {
+    // The choices 4 and 5 crash servers.
+    let choices = if cluster.roles.crashes { 6 } else { 4 };
+    match cluster.random.below(choices) {
         0 | 1 => depose_leaders(cluster),
         2 => contest_elections(cluster),
         3 => delay_followers(cluster),
@@ -86,17 +88,26 @@ pub fn contest_elections<D: Design>(cluster: &mut Harness<'_, D>) {
     // The simulator collects messages for a replay only after the first fault of this kind.
     cluster.sim.begin(Fault::Replay { messages: 0 });
     for _ in 0..cluster.random.between(2..5) {
+        // The network fault that is active, if any. At first, it disconnects the leader.
+        let mut blocked = None;
+        if let Some((old_leader, _)) = leader(cluster.sim) {
+            blocked = Some(cluster.partition(&[old_leader]));
+        }
+
         // The election timers of paused servers expire, and fire together when the servers resume.
-        let old_leader = leader(cluster.sim).map(|(node, _)| cluster.partition(&[node]));
-        let pauses: Vec<FaultId> =
-            cluster.servers.clone().into_iter().map(|node| cluster.pause(node)).collect();
+        let mut pauses = Vec::new();
+        for server in cluster.servers.clone() {
+            pauses.push(cluster.pause(server));
+        }
         cluster.run_for(Duration::from_secs(1));
         cluster.end_all(pauses);
-        let mut blocked = old_leader;
+
         for _ in 0..cluster.random.between(1..6) {
             let Some(node) = await_new_epoch(cluster) else { break };
             match cluster.random.below(4) {
-                0 => _ = cluster.sim.begin(Fault::Replay { messages: 30 }),
+                0 => {
+                    cluster.sim.begin(Fault::Replay { messages: 30 });
+                }
                 1 => {
                     let deaf =
                         Fault::Deaf { node: cluster.name(node), from: Vec::new(), chance: Chance::ALWAYS };
@@ -118,9 +129,10 @@ pub fn delay_followers<D: Design>(cluster: &mut Harness<'_, D>) {
     for _ in 0..cluster.random.between(3..8) {
         cluster.run_until(MAX_WAIT, |sim| leader(sim).is_some());
         let Some((node, _)) = leader(cluster.sim) else { continue };
-        let followers = cluster.others(node);
+        let mut followers = cluster.others(node);
+        followers.truncate(1);
         let leader = cluster.names(&[node]);
-        let follower = cluster.names(&followers[..followers.len().min(1)]);
+        let follower = cluster.names(&followers);
         let chance = Chance::percent(*cluster.random.pick(&[50, 100]));
         let kinds: Vec<&str> = cluster.sim.tally().by_name().into_keys().collect();
         let fault = match cluster.random.below(4) {
@@ -147,8 +159,12 @@ pub fn crash_servers<D: Design>(cluster: &mut Harness<'_, D>) {
             victims.truncate(1 + cluster.random.below(victims.len() as u64) as usize);
         }
         match cluster.random.below(5) {
-            0 => _ = await_new_epoch(cluster),
-            1 => _ = cluster.run_until(MAX_WAIT, |sim| leader(sim).is_some()),
+            0 => {
+                await_new_epoch(cluster);
+            }
+            1 => {
+                cluster.run_until(MAX_WAIT, |sim| leader(sim).is_some());
+            }
             2 => await_response(cluster),
             3 => {
                 await_response(cluster);

@@ -146,6 +146,7 @@ impl<D: Design> Observed<D> {
         self.record_status(ctx);
     }
 
+    /// Outputs a client's response, and schedules its next command if it has one.
     fn record_response(&mut self, response: Response, ctx: &mut Context<'_, Self>) {
         let Role::Client { roles, submitted, answered, .. } = &mut self.role else {
             panic!("{ONE_RESPONSE}: a server called `output` with {response:?}, which only a client may do");
@@ -163,6 +164,7 @@ impl<D: Design> Observed<D> {
         }
     }
 
+    /// Checks a server's status (invariant 9), and outputs a new leadership and any newly applied slots.
     fn record_status(&mut self, ctx: &mut Context<'_, Self>) {
         let Role::Server { leads, applied } = &mut self.role else { return };
         let Some(status) = self.design.status() else {

@@ -99,6 +99,7 @@ impl Rules {
         self.check_epoch_quorum(nodes)
     }
 
+    /// Records that `node` leads `epoch`, and checks that no other server has led it (invariant 1).
     fn check_leader<D: Design>(
         &mut self,
         node: NodeId,
@@ -126,6 +127,8 @@ impl Rules {
         ))
     }
 
+    /// Checks that `value` agrees with the earlier decision for the slot `index` (invariant 4). If there is
+    /// none, records this one, and checks that a majority holds the value (invariant 5).
     fn check_decision<D: Design>(
         &mut self,
         node: NodeId,
@@ -224,7 +227,9 @@ impl Rules {
         }
         let Some(before) = self.servers[node.index()].replace(log) else { return Ok(()) };
 
-        if status.applied > before.last_slot + 1 && server.slot(before.last_slot + 2) == Slot::Compacted {
+        // A server may receive, apply and compact its next slot in one event, so check the slot after that.
+        let skipped_slot = before.last_slot + 2;
+        if status.applied >= skipped_slot && server.slot(skipped_slot) == Slot::Compacted {
             coverage.reach(SNAPSHOT_INSTALLED);
         }
         for AcceptedSlot { index, epoch, value } in before.accepted {

@@ -117,7 +117,8 @@ pub(crate) fn features<D: Design>(nodes: &dyn Nodes<Observed<D>>) -> u64 {
                 Some(epoch) if epoch < latest_epoch => Role::DeposedLeader,
                 Some(_) => Role::Leader,
             };
-            relations.insert((role, relation(*slot, server.status.epoch, &slots, index <= applied)));
+            let is_applied_somewhere = index <= applied;
+            relations.insert((role, relation(*slot, server.status.epoch, &slots, is_applied_somewhere)));
         }
     }
 

@@ -25,7 +25,9 @@ pub enum Workload {
 pub fn command(roles: &Roles, client: u32, number: u32) -> Command {
     let seed = roles.workload_seed ^ (u64::from(client) << 32 | u64::from(number));
     let mut random = Random::new(seed, Purpose::Workload);
-    let value = format!("{:.<1$}", format!("c{client}.{number};"), roles.value_bytes as usize);
+    // The client and the number make the value unique, and dots pad it to its minimum size.
+    let label = format!("c{client}.{number};");
+    let value = format!("{label:.<width$}", width = roles.value_bytes as usize);
     match roles.workload {
         // Every third command reads one of the keys that the commands 1, 4, 7, … have written.
         Workload::Idempotent if number.is_multiple_of(3) => {

@@ -77,7 +77,10 @@ impl Server for RustNode {
             AnyNode::Counter(node) => handle(node, input, ctx),
             AnyNode::Transactions(node) => handle(node, input, ctx),
         }?;
-        Ok(Step { lines: std::mem::take(&mut ctx.outbox), wake: ctx.timers.values().min().copied() })
+
+        let lines = std::mem::take(&mut ctx.outbox);
+        let earliest_deadline = ctx.timers.values().min().copied();
+        Ok(Step { lines, wake: earliest_deadline })
     }
 }
 
@@ -93,6 +96,7 @@ struct Init {
     node_ids: Vec<String>,
 }
 
+/// Passes `input` to `node`, which is created when `init` arrives.
 fn handle<N: Node>(node: &mut Option<N>, input: Input<'_>, ctx: &mut Context) -> Result<(), Violation> {
     match input {
         Input::Start { seed } => ctx.seed = seed,

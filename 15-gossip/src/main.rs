@@ -32,19 +32,21 @@ pub(crate) fn main() -> ExitCode {
     simtest::run_launcher_if_requested();
     gossip::shell().main(|command| match command {
         Command::Test { mut options } => {
-            options.convergence |= options.workload == simtest::Workload::TxnRwRegister;
+            if options.workload == simtest::Workload::TxnRwRegister {
+                options.convergence = true;
+            }
             options.allow_extra_fields = true;
             options.store.get_or_insert_with(|| failures_dir("15-gossip"));
             let report = gossip::runner::test(&options, &std::env::current_exe()?)?;
             print_line(&report);
-            Ok(ExitCode::from(match report.verdict {
+            match report.verdict {
                 Judgement::Held => {
                     print_line(format_args!("no rule was broken in {}", text::plural(options.seeds, "seed")));
-                    0
+                    Ok(ExitCode::SUCCESS)
                 }
-                Judgement::Broken(_) => 1,
-                Judgement::Unknown(_) => 3,
-            }))
+                Judgement::Broken(_) => Ok(ExitCode::FAILURE),
+                Judgement::Unknown(_) => Ok(ExitCode::from(3)),
+            }
         }
         Command::Serve { service } => gossip::stdio::serve(service).map(|()| ExitCode::SUCCESS),
     })

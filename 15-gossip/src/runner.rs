@@ -24,7 +24,10 @@ pub fn test(options: &Options, launcher: &Path) -> Result<Report> {
     options.validate().map_err(|error| anyhow!(error))?;
     let file = commands_file();
     let workload = name(&options.workload);
-    if let Some([program, arguments @ ..]) = read_commands(&file)?.get(&workload).map(Vec::as_slice) {
+    let commands = read_commands(&file)?;
+    if let Some(command) = commands.get(&workload)
+        && let Some((program, arguments)) = command.split_first()
+    {
         let program = ProgramOptions::new(program, arguments, Mode::Deterministic, launcher);
         return simtest::test_program(options, &program).map_err(|error| {
             anyhow!("cannot run the command for {workload} in {}: {error}", file.display())

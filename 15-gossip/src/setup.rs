@@ -181,6 +181,7 @@ impl Setup for Roles {
     }
 
     fn clients(&self) -> Vec<NodeId> {
+        // There is one client per node. Their IDs follow those of the nodes and the coordinator.
         (self.nodes + 1..=2 * self.nodes).map(|id| NodeId(id as u32)).collect()
     }
 

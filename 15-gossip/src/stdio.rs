@@ -39,6 +39,7 @@ pub fn serve(service: Service) -> Result<()> {
     let lines = read_lines();
     let Ok(first) = lines.recv() else { return Ok(()) };
     let first = first?;
+    // Only the step protocol supplies the time, so without it the node needs the real clock.
     if Header::parse(&first)?.now.is_none() {
         return serve_in_real_time(&mut node, &first, &lines);
     }
@@ -50,7 +51,8 @@ pub fn serve(service: Service) -> Result<()> {
             (None, Some(seed)) => Input::Start { seed },
             (None, None) => Input::Wake,
         };
-        let wake = step(&mut node, now.with_context(|| format!("`now` is missing in `{line}`"))?, input)?;
+        let now = now.with_context(|| format!("`now` is missing in `{line}`"))?;
+        let wake = step(&mut node, now, input)?;
         writeln!(io::stdout(), "{}", json!({"done": true, "wake": wake}))?;
     }
     Ok(())

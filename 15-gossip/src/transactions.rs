@@ -85,6 +85,7 @@ impl TransactionNode {
         *value
     }
 
+    /// Advances the Lamport clock, and stores each write unless its register has a later one.
     fn apply(&mut self, Commit { timestamp, writes }: &Commit) {
         self.clock = self.clock.max(timestamp.0);
         for &(key, value) in writes {

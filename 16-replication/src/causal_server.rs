@@ -118,6 +118,7 @@ impl CausalServer {
         self.latest.get_mut(&client).expect("the client has a request").reply = Some(reply);
     }
 
+    /// Executes `request`, and broadcasts the update of a write. Returns `None` if the session must wait.
     fn execute(&mut self, request: Request, token: &mut Token, ctx: &mut Ctx<'_>) -> Option<Response> {
         match request {
             Request::Read { key } => self.replica.read(key, token).map(Response::Value),
@@ -129,6 +130,8 @@ impl CausalServer {
         }
     }
 
+    /// Sends `update` to all peers, and stores it for retransmission. The timer for that is already set unless
+    /// all earlier updates have been acknowledged.
     fn broadcast(&mut self, update: &Update, ctx: &mut Ctx<'_>) {
         if self.unacknowledged.is_empty() && !self.peers.is_empty() {
             ctx.set_timer(Timer::Tick, self.retransmit);

@@ -81,7 +81,8 @@ impl Search<'_> {
     /// Completes `order`, which has the operations `placed` and ends in `state`. If that is impossible,
     /// returns `false` and leaves `order` unchanged.
     fn extend(&mut self, placed: Set, state: &State) -> bool {
-        if self.required & !placed == 0 {
+        let is_complete = self.required & !placed == 0;
+        if is_complete {
             return true;
         }
         if !self.visited.insert((placed, state.clone())) {
@@ -90,7 +91,8 @@ impl Search<'_> {
 
         for (index, operation) in self.history.iter().enumerate() {
             let is_placed = placed & (1 << index) != 0;
-            if is_placed || self.predecessors[index] & !placed != 0 {
+            let lacks_predecessor = self.predecessors[index] & !placed != 0;
+            if is_placed || lacks_predecessor {
                 continue;
             }
             let Some(next) = self.memory.apply(state, operation) else { continue };

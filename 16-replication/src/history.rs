@@ -144,6 +144,7 @@ fn layout(history: &[Operation]) -> Vec<Bar> {
         events.push((operation.start, START, index));
         events.push((operation.end.unwrap_or(u64::MAX), END, index));
     }
+    // At equal times, starts come first, so that such operations are drawn as overlapping.
     events.sort_unstable();
 
     let mut bars: BTreeMap<usize, Bar> = BTreeMap::new();
@@ -151,7 +152,9 @@ fn layout(history: &[Operation]) -> Vec<Bar> {
     for (_, _, index) in events {
         let operation = history[index];
         if let Some(bar) = bars.get_mut(&index) {
-            column = column.max(bar.left + format!("├─ {} ─", operation.label()).chars().count());
+            // The operation already has a bar, so this event is its end.
+            let min_width = format!("├─ {} ─", operation.label()).chars().count();
+            column = column.max(bar.left + min_width);
             bar.right = column;
         } else {
             bars.insert(index, Bar { operation, left: column, right: column });

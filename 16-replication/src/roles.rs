@@ -159,9 +159,9 @@ impl Roles {
 
         let mut written = BTreeSet::new();
         for request in self.scripts.iter().flat_map(Script::requests) {
-            if let Request::Write { key, value } = request
-                && !written.insert((key, value))
-            {
+            let Request::Write { key, value } = request else { continue };
+            let is_new = written.insert((key, value));
+            if !is_new {
                 return Err(format!("the scripts have {request} twice; next: give each write its own value"));
             }
         }

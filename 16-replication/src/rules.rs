@@ -220,6 +220,7 @@ impl Invariants {
         Invariants { model, ..self }
     }
 
+    /// Records the value of a new tag, or checks that a known tag still has the same value (invariant 2).
     fn check_tag(&mut self, sender: &str, key: Key, version: Version) -> Result<(), Violation> {
         let value = *self.values.entry((key, version.tag)).or_insert(version.value);
         if value == version.value {
@@ -247,6 +248,7 @@ impl Invariants {
         }
     }
 
+    /// Checks invariant 6, but only if all causal replicas are up and all their updates are acknowledged.
     fn check_convergence(&self, nodes: &dyn Nodes<Node>) -> Result<(), Violation> {
         let mut servers = Vec::new();
         for replica in (0..self.replicas).map(NodeId) {

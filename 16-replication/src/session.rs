@@ -82,11 +82,13 @@ impl Session {
                 }
                 ctx.set_timer(Timer::Tick, self.settings.retransmit);
             }
-            // The last operation is never abandoned, because only the next invocation would end it.
-            Timer::Abandon if self.settings.workload.pause_before(self.started, ctx).is_none() => {}
             Timer::Abandon => {
-                self.has_just_abandoned = true;
-                self.invoke_next(ctx);
+                // The last operation is never abandoned, because only the next invocation would end it.
+                let has_next = self.settings.workload.pause_before(self.started, ctx).is_some();
+                if has_next {
+                    self.has_just_abandoned = true;
+                    self.invoke_next(ctx);
+                }
             }
         }
     }
@@ -99,6 +101,7 @@ impl Session {
     }
 
     fn invoke_next(&mut self, ctx: &mut Ctx<'_>) {
+        // For example, the third operation of client 2 has the ID 302.
         let id = OperationId((self.started + 1) * (MAX_CLIENTS + 1) + self.settings.number);
         let request = self.settings.workload.request(self.started, id.0, ctx);
 

@@ -85,7 +85,10 @@ impl Node {
 
     /// Starts a join if a member is known, and otherwise asks the initial members again.
     pub(super) fn arrive(&mut self, ctx: &mut Ctx<'_>) {
-        let Some(member) = self.found.take() else { return self.look_around(ctx) };
+        let Some(member) = self.found.take() else {
+            self.look_around(ctx);
+            return;
+        };
         ctx.set_timer(Timer::Arrive, self.settings.period);
         self.search(Goal::Join(member), ctx);
     }

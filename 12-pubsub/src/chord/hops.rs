@@ -12,18 +12,22 @@ pub fn ring(nodes: u32, settings: Settings) -> Cluster<Node> {
     let contact = |node: u32| Contact { id: Id::of(&format!("n{}", node + 1)), node: NodeId(node), life: 0 };
     let mut ring: Vec<Contact> = (0..nodes).map(contact).collect();
     ring.sort();
-    let mut indices = vec![0; ring.len()];
+
+    // The cluster needs the nodes in the order of their node IDs, which differs from their order on the ring.
+    let mut positions = vec![0; ring.len()];
     for (position, contact) in ring.iter().enumerate() {
-        indices[contact.node.index()] = position;
+        positions[contact.node.index()] = position;
     }
+
     let ring: Arc<[Contact]> = ring.into();
     let mut cluster = Cluster::new();
-    for position in indices {
+    for position in positions {
         let ring = ring.clone();
         cluster.node(format!("n{}", cluster.names().len() + 1), move || {
             let after = |step: usize| ring[(position + step) % ring.len()];
             let successors = (1..=settings.successors.min(ring.len())).map(after).collect();
-            Node::settled(ring[position], after(ring.len() - 1), successors, settings)
+            let predecessor = after(ring.len() - 1);
+            Node::settled(ring[position], predecessor, successors, settings)
         });
     }
     cluster.outsider("program");
@@ -33,12 +37,14 @@ pub fn ring(nodes: u32, settings: Settings) -> Cluster<Node> {
 /// Looks up `keys` keys, starting at each node in turn, and returns the hop count of every lookup that
 /// completes.
 pub fn measure(sim: &mut Sim<Node>, nodes: u32, keys: u32) -> Vec<u32> {
-    let before = sim.outputs().len();
+    let earlier_outputs = sim.outputs().len();
+    let sender = NodeId(nodes);
     for key in 0..keys {
-        sim.inject(NodeId(nodes), NodeId(key % nodes), Message::Get(Id::of(&format!("key {key}"))));
+        sim.inject(sender, NodeId(key % nodes), Message::Get(Id::of(&format!("key {key}"))));
     }
     sim.run_for(Settings::default().period * 5);
-    let found = sim.outputs()[before..].iter().filter_map(|timed| match timed.output {
+
+    let found = sim.outputs()[earlier_outputs..].iter().filter_map(|timed| match timed.output {
         Output::Found { hops, .. } => Some(hops),
         _ => None,
     });

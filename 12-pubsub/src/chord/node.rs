@@ -305,8 +305,10 @@ impl Process for Node {
         // Start at a random ID, because replies to an earlier incarnation may still be in flight.
         self.numbers = ctx.random(1 << 60);
         if self.is_member {
-            return self.enter(ctx);
+            self.enter(ctx);
+            return;
         }
+        // The incarnation must not be 0, which stands for an unknown one.
         self.me.life = 1 + ctx.random(u32::MAX.into()) as u32;
         if !self.is_client {
             self.look_around(ctx);

@@ -72,14 +72,16 @@ impl Rules {
         nodes: &dyn Nodes<Node>,
         coverage: &mut Coverage,
     ) -> Result<(), Violation> {
-        let now = nodes.process(changed).filter(|node| node.is_member());
-        if self.seen.get(&changed).map(Vec::as_slice) == now.map(Node::successors) {
+        let member = nodes.process(changed).filter(|node| node.is_member());
+        let old_successors = self.seen.get(&changed).map(Vec::as_slice);
+        if old_successors == member.map(Node::successors) {
             return Ok(());
         }
 
-        match now {
+        match member {
             Some(node) => {
-                if !self.seen.contains_key(&changed) {
+                let has_just_joined = old_successors.is_none();
+                if has_just_joined {
                     if self.crashed.contains(&changed) {
                         coverage.reach(situation::RETURNED);
                     }
@@ -232,6 +234,7 @@ fn find_defect(members: &BTreeMap<NodeId, &Node>, name: &dyn Fn(NodeId) -> Strin
     }
 
     let outsider = members.keys().find(|node| !ring.contains(&node_on_cycle(&next, **node)));
+    // In an ordered ring, exactly one step does not lead to a higher ID.
     let wraps = ring.iter().filter(|node| members[&next[*node]].id() <= members[*node].id()).count();
     let defect = match outsider {
         Some(other) => format!("and a second ring that {} leads to", name(*other)),

@@ -77,17 +77,20 @@ impl Central {
         ctx.send(self.server, message);
     }
 
+    /// Stores or renews `record`, unless its node has already stored one of a later session.
     fn put(&mut self, record: Record, now: Time) -> Answer {
         let topic = record.topic.clone();
         let until = now + Duration::from_millis(record.lease_ms.into());
-        let known =
+        let (known, known_until) =
             self.records.entry((topic.clone(), record.node)).or_insert_with(|| (record.clone(), until));
-        if record.session >= known.0.session {
-            *known = (record, until);
+        if record.session >= known.session {
+            *known = record;
+            *known_until = until;
         }
         Answer::Stored(topic)
     }
 
+    /// Removes all expired records, and returns the remaining ones of `topic`.
     fn find(&mut self, topic: Name, now: Time) -> Answer {
         self.records.retain(|_, (_, until)| now < *until);
         let of_topic = self.records.values().filter(|(record, _)| record.topic == topic);

@@ -92,6 +92,7 @@ impl Layout {
     pub fn servers(&self) -> &[NodeId] {
         match self.kind {
             Kind::Coordination => &self.members,
+            // The first three members elect the leaders. With fewer members, the service is not used.
             Kind::Chord | Kind::Kademlia if self.has_brokers => self.members.get(..3).unwrap_or_default(),
             _ => &[],
         }
@@ -301,7 +302,8 @@ impl Directory {
     pub fn ask(&mut self, ask: Ask, ctx: &mut Ctx<'_>) {
         if let Some(sessions) = &mut self.sessions {
             if self.part == Part::Coordination || matches!(ask, Ask::Lead { .. }) {
-                return sessions.ask(ask, ctx);
+                sessions.ask(ask, ctx);
+                return;
             }
             // Also store a leader's record in the coordination service, where its backups look for it.
             if matches!(&ask, Ask::Put(record) if &*record.topic == BROKERS) {
@@ -317,6 +319,7 @@ impl Directory {
         }
     }
 
+    /// Runs a handler of the central directory's component, and outputs its replies.
     fn central(&mut self, ctx: &mut Ctx<'_>, react: impl FnOnce(&mut Central, &mut Context<'_, Central>)) {
         let never = |timer: central::Timer| match timer {};
         let answers = ctx.part(Message::Central, never, |ctx| react(&mut self.central, ctx));

@@ -54,13 +54,17 @@ fn path(record: &Record) -> String {
     format!("{}/{}", parent(&record.topic), record.node.0)
 }
 
+/// Stores `record` in an ephemeral znode of the current session.
 fn put(zk: &mut dyn Zk, record: &Record) -> Step<()> {
     let path = path(record);
     let data = record.text().into_bytes();
     let session = zk.session();
     match zk.get(&path) {
         Ok((old, stat)) if stat.ephemeral_owner == session => {
-            return if old == data { Ok(()) } else { zk.set(&path, &data, stat.version).map(drop) };
+            if old != data {
+                zk.set(&path, &data, stat.version)?;
+            }
+            return Ok(());
         }
         // Replace the znode of an earlier incarnation, which would disappear when that session expires.
         Ok(_) => zk.delete(&path)?,

@@ -66,7 +66,7 @@ impl Ring {
 
     pub(super) fn put(&mut self, record: &Record, ctx: &mut Ctx<'_>) {
         let item = Item {
-            key: self.key(&record.topic),
+            key: self.register_topic(&record.topic),
             name: record.node.to_string(),
             version: record.session,
             value: record.text(),
@@ -76,7 +76,7 @@ impl Ring {
     }
 
     pub(super) fn find(&mut self, topic: &Name, ctx: &mut Ctx<'_>) {
-        let key = self.key(topic);
+        let key = self.register_topic(topic);
         // Do not start a second lookup of the same key, which would wait for the same dead nodes as the
         // first.
         if !self.node.is_finding(key) {
@@ -84,7 +84,8 @@ impl Ring {
         }
     }
 
-    fn key(&mut self, topic: &Name) -> Id {
+    /// Returns the key of `topic`, and records it so that Chord's results can be translated back.
+    fn register_topic(&mut self, topic: &Name) -> Id {
         let key = Id::of(topic);
         self.topics.insert(key, topic.clone());
         key

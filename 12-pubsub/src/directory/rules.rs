@@ -53,6 +53,7 @@ impl RingRules {
         if let Some(suspected) = part.and_then(|part| part.node.suspected()) {
             self.pending_gets.retain(|(asker, _), _| *asker != node);
             let is_alive = self.members(nodes).any(|member| member.contact() == suspected);
+            // The ring may split if a member presumes a live member dead, so suspend invariant 1.
             if is_alive && self.seen.contains_key(&node) {
                 self.crash_budget = None;
             }
@@ -91,8 +92,9 @@ impl RingRules {
         if let Some(pointers) = pointers {
             self.seen.insert(node, pointers);
         } else {
+            // A member has crashed. If that exceeds the budget, invariant 1 is suspended.
             self.seen.remove(&node);
-            self.crash_budget = self.crash_budget.and_then(|crash_budget| crash_budget.checked_sub(1));
+            self.crash_budget = self.crash_budget.and_then(|budget| budget.checked_sub(1));
         }
 
         self.pending_gets.clear();
@@ -119,7 +121,10 @@ impl RingRules {
         match output {
             Output::Asked(key) if self.is_whole => {
                 // The owner is the first member at or after the key, or else the member with the lowest ID.
-                let owner = self.members(nodes).min_by_key(|member| (member.id() < *key, member.id()));
+                let owner = self.members(nodes).min_by_key(|member| {
+                    let wraps_around = member.id() < *key;
+                    (wraps_around, member.id())
+                });
                 let Some(owner) = owner else { return Ok(()) };
                 // Read the records as of time zero, so that each one's remaining time to live equals its
                 // expiry time on the owner's clock.

@@ -22,6 +22,7 @@ impl Service {
         // The server allows session timeouts of 2 to 20 ticks. Choose the tick so that the shortest timeout
         // equals the brokers' leadership lease, `election`.
         let settings = Settings { tick_ms: (election.as_millis() / 2) as u32, ..Settings::default() };
+        // An ensemble needs at least two servers.
         let [_, .., last] = layout.servers()[..] else {
             return Service::Alone(coordination::node::Node::Server(Box::new(Server::new(settings))));
         };

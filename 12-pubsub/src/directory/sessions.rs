@@ -86,6 +86,8 @@ impl Sessions {
         }
     }
 
+    /// Passes `message` to the session whose connection it belongs to. A session uses the first server that
+    /// accepts its connection, and ignores the others.
     pub(super) fn receive(&mut self, from: NodeId, message: ClientMessage, ctx: &mut Ctx<'_>) {
         let mut sessions = self.sessions.iter_mut();
         let Some((&purpose, session)) = sessions.find(|(_, one)| message.to_client() == Some(one.connection))
@@ -107,8 +109,10 @@ impl Sessions {
     /// Enqueues a job. It replaces a queued job of the same kind, so that the queue stays short while the
     /// service is unavailable.
     fn queue(&mut self, job: Job, ctx: &mut Ctx<'_>) {
-        let writes = |job: &Job| matches!(job, Job::Put(_) | Job::Withdraw(_));
-        match self.jobs.iter_mut().skip(1).find(|other| **other == job || writes(other) && writes(&job)) {
+        let is_write = |job: &Job| matches!(job, Job::Put(_) | Job::Withdraw(_));
+        // The first job is already running, so it cannot be replaced.
+        let mut waiting = self.jobs.iter_mut().skip(1);
+        match waiting.find(|other| **other == job || (is_write(other) && is_write(&job))) {
             Some(other) => *other = job.clone(),
             None => self.jobs.push_back(job.clone()),
         }
@@ -120,7 +124,8 @@ impl Sessions {
     /// Runs a job, and opens the session first if necessary.
     fn run(&mut self, purpose: Purpose, job: Job, ctx: &mut Ctx<'_>) {
         if self.sessions.contains_key(&purpose) {
-            return self.react(purpose, Event::Run(job), ctx);
+            self.react(purpose, Event::Run(job), ctx);
+            return;
         }
         let Layout { members, pace, .. } = &self.layout;
         // The service's maximum session timeout is 10 times `election`.
@@ -208,6 +213,7 @@ impl Sessions {
         }
     }
 
+    /// Outputs the directory's reply that `leader` leads `group` in `epoch`.
     fn led(&self, group: u32, epoch: u64, leader: NodeId, ctx: &mut Ctx<'_>) {
         let left_ms = self.layout.pace.election.as_millis() as u32;
         ctx.output(Answer::Led { group, epoch, leader, left_ms });

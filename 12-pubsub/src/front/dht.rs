@@ -142,7 +142,8 @@ fn simulate(ring: &[&Member], topics: &[String]) -> Sim<chord::Node> {
     for (index, &me) in contacts.iter().enumerate() {
         let after = |step: usize| contacts[(index + step) % contacts.len()];
         let successors = (1..=settings.successors.min(contacts.len())).map(after).collect();
-        let node = chord::Node::settled(me, after(contacts.len() - 1), successors, settings);
+        let predecessor = after(contacts.len() - 1);
+        let node = chord::Node::settled(me, predecessor, successors, settings);
         cluster.node(format!("n{index}"), move || node.clone());
     }
     let program = cluster.outsider("program");
@@ -166,7 +167,9 @@ fn simulate(ring: &[&Member], topics: &[String]) -> Sim<chord::Node> {
 
 /// Lists the names of `nodes` in the order in which they follow `start` on the ring.
 fn names_in_ring_order(ring: &[&Member], mut nodes: Vec<Contact>, start: Id) -> String {
-    nodes.sort_by_key(|contact| (contact.id < start, contact.id));
+    nodes.sort_by_key(|contact| contact.id);
+    let before_start = nodes.partition_point(|contact| contact.id < start);
+    nodes.rotate_left(before_start);
     let names: Vec<&str> = nodes.iter().map(|contact| ring[contact.node.index()].name.as_str()).collect();
     names.join(" ")
 }

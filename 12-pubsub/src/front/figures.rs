@@ -99,10 +99,11 @@ fn total(rows: &[Row], values: &[(&str, &str)], measure: &str) -> u64 {
 /// Returns the minimum, median and maximum of a time metric, in milliseconds.
 fn spread(rows: &[Row], values: &[(&str, &str)], measure: &str) -> Result<[f64; 3]> {
     let us = sorted_metric(rows, values, &format!("{measure} [us]"));
-    let Some(last) = us.len().checked_sub(1) else {
-        bail!("a figure needs runs with {values:?}; next: add these values to the experiment's sweep")
-    };
-    Ok([0, last / 2, last].map(|index| ms(us[index])))
+    if us.is_empty() {
+        bail!("a figure needs runs with {values:?}; next: add these values to the experiment's sweep");
+    }
+    let last = us.len() - 1;
+    Ok([ms(us[0]), ms(us[last / 2]), ms(us[last])])
 }
 
 /// Simulates an experiment once.
@@ -125,8 +126,11 @@ fn run(file: File<Roles>) -> Result<Sim<Node>> {
 /// Draws all figures, and returns each with its file name. `rows` is the main table.
 pub(super) fn all(studies: &Studies, rows: &[Row], hops: &[Hops]) -> Result<[(&'static str, Chart); 7]> {
     let load: File<Roles> = experiment::read_file(&studies.root.join(MATRIX))?;
-    let [by_subscribers, owners, leaders] =
-        TABLES.map(|table| studies.run(&MATRIX.replace("matrix", table.trim_end_matches(".csv")), table));
+    let [by_subscribers, owners, leaders] = TABLES.map(|table| {
+        // Each table comes from the experiment of the same name, in the directory of the main one.
+        let experiment = MATRIX.replace("matrix", table.trim_end_matches(".csv"));
+        studies.run(&experiment, table)
+    });
     Ok([
         ("1-latency.svg", latency(&load)?),
         ("2-subscribers.svg", subscribers(&by_subscribers?)?),
@@ -303,8 +307,9 @@ fn groups(load: &File<Roles>) -> Result<Chart> {
     let first = Micros(roles.begins.0 + roles.every.0);
     let run = run(File { roles, faults: Plan::new(), weather: None, ..load.clone() })?;
     let lines = [1, 2].map(|group| {
-        let heard = heard_over_time(&run, first, 0..20, 100, &|by| by.group == group);
-        line(format!("group {group}"), heard.into_iter().map(|(at, count)| (at, 10.0 * count)).collect())
+        let per_100_ms = heard_over_time(&run, first, 0..20, 100, &|by| by.group == group);
+        let per_second = per_100_ms.into_iter().map(|(at, count)| (at, 10.0 * count)).collect();
+        line(format!("group {group}"), per_second)
     });
     let note = "Four topics with 50 samples per second each. A group is added above 120 per second.";
     let notes = vec![note.to_string(), counts_of_run("both groups", &run)];

@@ -71,7 +71,9 @@ impl Hops {
         for timed in sim.outputs() {
             if let Output::Stored { steps, .. } = &timed.output {
                 // The steps are sorted by distance, so the first live one is the closest node.
-                hops.extend(steps.iter().find(|step| !step.failed).map(|step| u32::from(step.hop)));
+                if let Some(closest) = steps.iter().find(|step| !step.failed) {
+                    hops.push(u32::from(closest.hop));
+                }
                 requests += steps.len();
             }
         }
@@ -87,9 +89,10 @@ impl Hops {
     pub fn row(&self) -> String {
         let Hops { table, nodes, hops, requests } = self;
         let lookups = hops.len();
-        let [mean, requests] = [self.hundredths(), 100 * requests / lookups]
-            .map(|mean| format!("{}.{:02}", mean / 100, mean % 100));
+        let decimal = |hundredths: usize| format!("{}.{:02}", hundredths / 100, hundredths % 100);
+        let mean_hops = decimal(self.hundredths());
+        let mean_requests = decimal(100 * requests / lookups);
         let p99 = simnet::report::percentile(hops, 99).expect("there is a lookup");
-        format!("{table},{nodes},{lookups},{mean},{p99},{requests}\n")
+        format!("{table},{nodes},{lookups},{mean_hops},{p99},{mean_requests}\n")
     }
 }

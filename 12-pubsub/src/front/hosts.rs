@@ -46,13 +46,14 @@ pub fn write_with_dht(
         nodes.push(place(roles, NodeId(node), name, listed));
     }
 
-    let dht = Dht { nodes: roles.directories().map(|node| nodes[node.index()].clone()).collect() };
-    let dht = serde_json::to_string(&dht)?;
+    let directory = Dht { nodes: roles.directories().map(|node| nodes[node.index()].clone()).collect() };
+    let json = serde_json::to_string(&directory)?;
     let peers: Vec<String> = nodes.iter().map(|node| format!("{}={}\n", node.name, node.address())).collect();
     let commands = mininet_commands(roles, &nodes, experiment, out)?;
 
     fs::create_dir_all(out)?;
-    let files = [("dht.json", format!("{dht}\n")), ("peers", peers.concat()), ("mnexperiment.txt", commands)];
+    let files =
+        [("dht.json", format!("{json}\n")), ("peers", peers.concat()), ("mnexperiment.txt", commands)];
     for (name, text) in &files {
         fs::write(out.join(name), text)?;
     }

@@ -59,9 +59,12 @@ impl Studies {
         let command = arguments.join(" ");
         let stdout = String::from_utf8_lossy(&output.stdout);
         ensure!(output.status.success(), "`cargo {command}` failed with {}\n{stdout}", output.status);
-        let rows: Result<Vec<Row>, _> =
-            csv::Reader::from_path(&table)?.deserialize().map(|row| row.map(Row)).collect();
-        Ok(rows?)
+
+        let mut rows = Vec::new();
+        for cells in csv::Reader::from_path(&table)?.deserialize() {
+            rows.push(Row(cells?));
+        }
+        Ok(rows)
     }
 }
 

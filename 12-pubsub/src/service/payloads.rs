@@ -71,8 +71,9 @@ impl Payloads {
                 }
 
                 let evicted = history.samples.len() - payloads.len();
-                if let Some(last) = history.samples.drain(..evicted).next_back() {
-                    history.first = last.number + 1;
+                if evicted > 0 {
+                    history.first = history.samples[evicted - 1].number + 1;
+                    history.samples.drain(..evicted);
                 }
                 Some(payloads)
             }

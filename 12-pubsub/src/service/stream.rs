@@ -80,7 +80,11 @@ pub(super) struct Link {
 impl Link {
     /// Returns the first sample that cannot settle yet because of this subscriber.
     fn needs(&self) -> u64 {
-        self.unacknowledged.front().copied().or(self.next).unwrap_or(0).max(self.first_live)
+        let oldest = match self.unacknowledged.front() {
+            Some(number) => *number,
+            None => self.next.unwrap_or(self.first_live),
+        };
+        oldest.max(self.first_live)
     }
 
     /// Returns whether the stream waits for this subscriber.
@@ -185,14 +189,16 @@ impl Stream {
         self.unsettled.push_back(Unsettled { client, cost, receivers: 0, loss: None });
         self.unsettled_bytes += cost;
         self.used_at = now;
+        let number = self.next;
         self.next += 1;
-        self.next - 1
+        number
     }
 
     fn first_unsettled(&self) -> u64 {
         self.next - self.unsettled.len() as u64
     }
 
+    /// Returns the unsettled samples among `numbers`, which may include settled and unpublished ones.
     fn unsettled_in(&mut self, numbers: RangeInclusive<u64>) -> impl Iterator<Item = &mut Unsettled> {
         let first = self.first_unsettled();
         let length = self.unsettled.len();
@@ -218,11 +224,12 @@ impl Stream {
     pub fn settle(&mut self) -> Vec<(ClientId, Event)> {
         let needed = self.awaited_links().map(Link::needs).fold(self.next, u64::min);
         let count = needed.saturating_sub(self.first_unsettled()) as usize;
-        let settled = self.unsettled.drain(..count).map(|Unsettled { client, cost, receivers, loss }| {
+        let mut events = Vec::with_capacity(count);
+        for Unsettled { client, cost, receivers, loss } in self.unsettled.drain(..count) {
             self.unsettled_bytes -= cost;
-            (client, Event::Settled { cost, receivers, loss })
-        });
-        settled.collect()
+            events.push((client, Event::Settled { cost, receivers, loss }));
+        }
+        events
     }
 
     /// Returns whether `client` has an unsettled sample in this stream.

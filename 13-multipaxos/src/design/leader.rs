@@ -103,13 +103,16 @@ impl Server {
     /// Handles a client's request. Reads go through the log too, which makes them linearizable.
     pub(super) fn on_request(&mut self, request: Request, ctx: &mut Ctx<'_>) {
         let Role::Leader(leadership) = &self.role else {
-            if let Some(leader) = self.promised.owner().filter(|owner| *owner != ctx.me()) {
+            if let Some(leader) = self.promised.owner()
+                && leader != ctx.me()
+            {
                 ctx.send(request.client, Message::Redirect { number: request.number, leader });
             }
             return;
         };
         if self.state.has_executed(&request) {
-            return self.reply(&request, ctx);
+            self.reply(&request, ctx);
+            return;
         }
         let value = Value::Request(request);
         if leadership.in_flight.values().all(|proposed| proposed.value != value) {
@@ -158,12 +161,13 @@ impl Server {
         let Role::Leader(Leadership { in_flight }) = &mut self.role else { return };
         ctx.broadcast(&self.config.servers, Message::Heartbeat { ballot, decided });
         for (&slot, proposed) in in_flight {
-            if std::mem::replace(&mut proposed.is_overdue, true) {
+            if proposed.is_overdue {
                 let mut missing = self.config.servers.clone();
                 missing.retain(|server| !proposed.acceptors.contains(server));
                 let proposal = Proposal { ballot, value: proposed.value.clone() };
                 ctx.broadcast(&missing, Message::Accept { slot, proposal, decided });
             }
+            proposed.is_overdue = true;
         }
         ctx.set_timer(Timer::Heartbeat, HEARTBEAT_INTERVAL);
     }

@@ -45,6 +45,7 @@ impl Server {
         }
     }
 
+    /// Sends a batch of the decided values after the slot `applied`, with the snapshot if it has replaced any.
     pub(super) fn on_fetch(&self, from: NodeId, applied: u64, ctx: &mut Ctx<'_>) {
         let known = applied.max(self.snapshot.slot);
         let values = self.decided.iter().skip((known - self.snapshot.slot) as usize).take(MAX_BATCH);

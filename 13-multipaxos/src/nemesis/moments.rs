@@ -13,7 +13,8 @@ pub(super) const MAX_DELAY: Duration = Duration::from_millis(15);
 
 /// Returns whether `node` leads an epoch after `epoch`.
 pub(super) fn leads_after<D: Design>(sim: &Sim<Observed<D>>, node: NodeId, epoch: u64) -> bool {
-    status(sim, node).is_some_and(|status| status.leads > Some(epoch))
+    let Some(status) = status(sim, node) else { return false };
+    status.leads.is_some_and(|led| led > epoch)
 }
 
 /// Returns whether `node` has an undecided value of an epoch after `epoch`.
@@ -26,10 +27,12 @@ pub(super) fn has_accepted_after<D: Design>(sim: &Sim<Observed<D>>, node: NodeId
 
 /// Returns whether `node` has accepted a value in its last slot that no other running server has.
 pub(super) fn has_unreplicated_value<D: Design>(sim: &Sim<Observed<D>>, node: NodeId) -> bool {
-    let Some(index) = status(sim, node).map(|status| status.last_slot.max(1)) else { return false };
-    let slot = |node| sim.process(node).map(|server| server.slot(index));
-    matches!(slot(node), Some(Slot::Accepted { .. }))
-        && statuses(sim).all(|(other, _)| other == node || slot(other) != slot(node))
+    let Some(status) = status(sim, node) else { return false };
+    // Slots are numbered from 1, but `last_slot` is 0 for an empty log.
+    let index = status.last_slot.max(1);
+    let slot_at = |id| sim.process(id).map(|server| server.slot(index));
+    matches!(slot_at(node), Some(Slot::Accepted { .. }))
+        && statuses(sim).all(|(other, _)| other == node || slot_at(other) != slot_at(node))
 }
 
 /// Runs until `node` has applied a slot that no running server has applied yet.
@@ -82,7 +85,10 @@ pub(super) fn await_first_candidate<D: Design>(cluster: &mut Harness<'_, D>) -> 
 /// Runs until `node` joins a later epoch.
 pub(super) fn await_next_epoch<D: Design>(cluster: &mut Harness<'_, D>, node: NodeId) {
     let before = cluster.status(node).map(|status| status.epoch);
-    cluster.run_until(MAX_WAIT, |sim| status(sim, node).map(|status| status.epoch) > before);
+    cluster.run_until(MAX_WAIT, |sim| {
+        let Some(status) = status(sim, node) else { return false };
+        before.is_none_or(|epoch| status.epoch > epoch)
+    });
 }
 
 /// Runs until some server leads an epoch after `epoch`, and returns that server.

@@ -64,7 +64,8 @@ impl<T: Clone + Eq + Hash + Serialize> Replicator<T> {
         match gossip {
             Gossip::Push { entries } => {
                 for entry in entries {
-                    if self.accept(&entry, Some(&from.name), ctx) {
+                    let is_new = self.accept(&entry, Some(&from.name), ctx);
+                    if is_new {
                         let Entry(_, _, item) = entry;
                         new_items.push(item);
                     }
@@ -81,6 +82,7 @@ impl<T: Clone + Eq + Hash + Serialize> Replicator<T> {
         new_items
     }
 
+    /// Sends the batches, or starts a round of anti-entropy with a random peer if there is one.
     pub(crate) fn timer(&mut self, name: &str, ctx: &mut Context) {
         if name == FLUSH {
             for (neighbor, batch) in &mut self.batches {

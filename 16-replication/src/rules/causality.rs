@@ -16,6 +16,7 @@ use super::{Anomaly, Writes};
 use crate::history::{Key, Kind, Operation};
 use std::collections::{BTreeMap, VecDeque};
 
+/// Builds the graph of the constraints on the order of the operations, and checks that it has no cycle.
 pub(super) fn check(writes: &Writes<'_>) -> Result<(), Anomaly> {
     let history = writes.history;
     let sessions = sessions(history);
@@ -37,6 +38,7 @@ pub(super) fn check(writes: &Writes<'_>) -> Result<(), Anomaly> {
         }
     }
 
+    // The write that a read returns must follow every other write to that key in the read's causal past.
     let pasts = CausalPasts::new(&graph, &sessions)?;
     for (read, source) in sources {
         for write in pasts.last_writes(read, history[read].key) {
@@ -47,7 +49,8 @@ pub(super) fn check(writes: &Writes<'_>) -> Result<(), Anomaly> {
             }
         }
     }
-    graph.topological_order().map(drop)
+    graph.topological_order()?;
+    Ok(())
 }
 
 /// Returns the indices of each session's operations, in session order.
@@ -90,6 +93,7 @@ impl CausalPasts {
             }
         }
 
+        // In topological order, each clock is complete before it is merged into those of its successors.
         for from in graph.topological_order()? {
             let past = clocks[from].clone();
             for edge in &graph.edges[from] {
@@ -159,6 +163,7 @@ impl Graph<'_> {
             }
         }
 
+        // An operation that still has incoming edges is on a cycle, or can be reached from one.
         let mut unsorted = (0..incoming.len()).filter(|index| incoming[*index] > 0);
         match unsorted.find_map(|index| self.shortest_path(index, index, |_| true)) {
             Some(cycle) => Err(self.explain_cycle(&cycle)),
@@ -171,7 +176,8 @@ impl Graph<'_> {
         let mut reached_by: BTreeMap<usize, Edge> = BTreeMap::new();
         let mut queue = VecDeque::from([from]);
         while !reached_by.contains_key(&to) {
-            for edge in &self.edges[queue.pop_front()?] {
+            let current = queue.pop_front()?;
+            for edge in &self.edges[current] {
                 if is_allowed(edge.label) && !reached_by.contains_key(&edge.to) {
                     reached_by.insert(edge.to, *edge);
                     queue.push_back(edge.to);

@@ -46,7 +46,8 @@ impl LateWrites {
     }
 
     fn on_invocation(&mut self, client: NodeId, request: Request, coverage: &mut Coverage) {
-        if let Some(Request::Write { .. }) = self.in_progress.insert(client, request) {
+        let abandoned = self.in_progress.insert(client, request);
+        if let Some(Request::Write { .. }) = abandoned {
             coverage.reach(goal::ABANDONED_WRITE);
         }
         for write in &mut self.interrupted {
@@ -61,7 +62,8 @@ impl LateWrites {
     fn on_response(&mut self, client: NodeId, response: Response, coverage: &mut Coverage) {
         self.in_progress.remove(&client);
         for write in &mut self.interrupted {
-            if !write.readers.remove(&client) {
+            let was_reading = write.readers.remove(&client);
+            if !was_reading {
                 continue;
             }
             let has_observed = response == Response::Value(write.value);

@@ -20,12 +20,21 @@ const EXPECTED: &str = "a legal order of the operations that respects real time"
 pub(super) fn check(history: &[Operation]) -> Judgement {
     let verdict = linearizability::check(&Keyed::new(Register::new(INITIAL)), &convert(history), BUDGET);
     if verdict.is_not_linearizable()
-        && let Some(writes) = Writes::of(history)
-        && let Some(anomaly) = regularity::check(&writes).err().or_else(|| find_conflict(history))
+        && let Some(anomaly) = find_anomaly(history)
     {
         return Judgement::Broken(Violation::new(LINEARIZABLE, EXPECTED, anomaly.describe()));
     }
     verdict.judge(LINEARIZABLE, EXPECTED)
+}
+
+/// Looks for a few operations that show why `history` is not linearizable. That is possible only if each
+/// value identifies its write.
+fn find_anomaly(history: &[Operation]) -> Option<Anomaly> {
+    let writes = Writes::of(history)?;
+    match regularity::check(&writes) {
+        Err(anomaly) => Some(anomaly),
+        Ok(()) => find_conflict(history),
+    }
 }
 
 fn convert(history: &[Operation]) -> History<(Key, RegisterOp<Value>), RegisterRet<Value>> {

@@ -79,7 +79,8 @@ impl CompletedWrites {
     /// value.
     fn overwriting(&self, source: Option<&Operation>, read: &Operation) -> Option<Operation> {
         let writes = self.0.get(&read.key)?;
-        let latest = writes[..writes.partition_point(|write| ends_before(write, read))].last()?;
+        let ended_before_read = writes.partition_point(|write| ends_before(write, read));
+        let latest = writes[..ended_before_read].last()?;
         match source {
             Some(source) if !ends_before(source, latest) => None,
             _ => Some(*latest),

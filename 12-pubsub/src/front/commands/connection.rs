@@ -73,10 +73,12 @@ pub fn decode<T: DeserializeOwned>(frames: &[Vec<u8>]) -> anyhow::Result<T> {
 
 /// Returns the value of the `Socket-Type` property in a READY command that the parser has validated.
 fn socket_type(ready: &[u8]) -> Option<String> {
+    // A property consists of a 1-byte length, the name, a 4-byte length and the value.
     const PROPERTY: &[u8] = b"\x0bSocket-Type";
     let at = ready.windows(PROPERTY.len()).position(|name| name.eq_ignore_ascii_case(PROPERTY))?;
     let (length, value) = ready[at + PROPERTY.len()..].split_first_chunk()?;
-    String::from_utf8(value.get(..u32::from_be_bytes(*length) as usize)?.to_vec()).ok()
+    let length = u32::from_be_bytes(*length) as usize;
+    String::from_utf8(value.get(..length)?.to_vec()).ok()
 }
 
 impl Connection {
@@ -182,7 +184,12 @@ impl Connection {
             },
             written = writer.write(self.output.as_slices().0), if !self.output.is_empty() => {
                 self.is_broken = written.is_err();
-                self.output.drain(..written.unwrap_or(self.output.len()));
+                match written {
+                    Ok(length) => {
+                        self.output.drain(..length);
+                    }
+                    Err(_) => self.output.clear(),
+                }
             }
             else => std::future::pending().await,
         }

@@ -73,8 +73,10 @@ impl Qos {
 
 fn milliseconds(text: &str) -> Result<u32, String> {
     let Micros(us) = text.parse()?;
-    let ms = u32::try_from(us / 1_000).ok().filter(|ms| (1..=86_400_000).contains(ms));
-    ms.ok_or_else(|| "the time must be between 1ms and 86400s".to_string())
+    match u32::try_from(us / 1_000) {
+        Ok(ms @ 1..=86_400_000) => Ok(ms),
+        _ => Err("the time must be between 1ms and 86400s".to_string()),
+    }
 }
 
 /// Returns the parser of a history depth.

@@ -39,7 +39,9 @@ impl Identity {
     pub fn open(data: &Path, brokers: Option<u8>) -> anyhow::Result<Self> {
         let new = Identity { version: VERSION, id: unix_us(), brokers: brokers.unwrap_or(DEFAULT_BROKERS) };
         let stored = new.read_or_write(data)?;
-        if let Some(brokers) = brokers.filter(|brokers| *brokers != stored.brokers) {
+        if let Some(brokers) = brokers
+            && brokers != stored.brokers
+        {
             bail!(
                 "{} belongs to a cluster with --brokers {}, got --brokers {brokers}; next: omit the flag, or pass another --data",
                 data.display(),
@@ -52,15 +54,17 @@ impl Identity {
     /// Reads the identity that is stored in `dir`.
     pub fn read(dir: &Path) -> anyhow::Result<Self> {
         let path = dir.join(FILE);
-        let stored = serde_json::from_str::<Identity>(&simnet::text::read(&path)?).ok();
-        let stored =
-            stored.filter(|stored| stored.version == VERSION && (1..=MAX_BROKERS).contains(&stored.brokers));
-        stored.with_context(|| {
-            format!(
-                "{} is damaged, or was not written by this version of `pubsub up`; next: pass another --data",
-                path.display()
-            )
-        })
+        let text = simnet::text::read(&path)?;
+        if let Ok(stored) = serde_json::from_str::<Identity>(&text)
+            && stored.version == VERSION
+            && (1..=MAX_BROKERS).contains(&stored.brokers)
+        {
+            return Ok(stored);
+        }
+        bail!(
+            "{} is damaged, or was not written by this version of `pubsub up`; next: pass another --data",
+            path.display()
+        )
     }
 
     /// Returns the directory in `data` for the storage of the server `name`.

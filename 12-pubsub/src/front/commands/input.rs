@@ -19,7 +19,9 @@ pub fn read_lines(lines: &mpsc::Sender<Bytes>) -> anyhow::Result<()> {
     let mut stdin = io::stdin().lock();
     let start = read_start(&mut stdin).context("cannot read standard input")?;
     let is_bom = [UTF8_BOM, UTF16_LE_BOM, UTF16_BE_BOM].contains(&&start[..]);
-    let mut input = Cursor::new(if is_bom { &[] } else { &start[..] }).chain(stdin);
+    // Unless they are a byte-order mark, the bytes that have been read belong to the first line.
+    let already_read: &[u8] = if is_bom { &[] } else { &start };
+    let mut input = Cursor::new(already_read).chain(stdin);
     for number in 1_u64.. {
         let line = match &start[..] {
             UTF16_LE_BOM => read_utf16_line(&mut input, u16::from_le_bytes),
@@ -38,8 +40,10 @@ pub fn read_lines(lines: &mpsc::Sender<Bytes>) -> anyhow::Result<()> {
         if number == 1 && start == UTF16_LE_BOM && line[0] == 0 {
             bail!("standard input is UTF-32, which is not supported; next: convert it to UTF-8");
         }
-        if line.pop_if(|last| *last == b'\n').is_some() {
-            line.pop_if(|last| *last == b'\r');
+        if line.ends_with(b"\r\n") {
+            line.truncate(line.len() - 2);
+        } else if line.ends_with(b"\n") {
+            line.pop();
         }
         if line.len() > MAX_PAYLOAD_BYTES {
             bail!(
@@ -59,7 +63,12 @@ fn read_start(input: &mut impl BufRead) -> io::Result<Vec<u8>> {
         [UTF8_BOM, UTF16_LE_BOM, UTF16_BE_BOM].iter().any(|bom| bom.starts_with(start) && *bom != start)
     };
     let mut start = Vec::new();
-    while is_partial_bom(&start) && input.take(1).read_to_end(&mut start)? > 0 {}
+    while is_partial_bom(&start) {
+        let bytes_read = input.take(1).read_to_end(&mut start)?;
+        if bytes_read == 0 {
+            break;
+        }
+    }
     Ok(start)
 }
 
@@ -79,7 +88,9 @@ fn read_utf16_line(input: &mut impl BufRead, to_unit: fn([u8; 2]) -> u16) -> any
     while units.last() != Some(&u16::from(b'\n'))
         && let Some(first) = bytes.next()
     {
-        units.push(to_unit([first?, bytes.next().context(INVALID)??]));
+        let first = first?;
+        let second = bytes.next().context(INVALID)??;
+        units.push(to_unit([first, second]));
         if units.len() > MAX_LINE_LENGTH {
             // The caller rejects this line, which may have been truncated within a surrogate pair.
             return Ok(String::from_utf16_lossy(&units).into_bytes());

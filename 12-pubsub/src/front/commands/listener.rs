@@ -187,6 +187,8 @@ impl Client {
         Ok(Some(kind))
     }
 
+    /// Forwards requests and events until the connection ends. Reading pauses while the client's unsettled
+    /// messages are at the limit.
     async fn serve(&mut self, kind: Kind, events: &mut mpsc::UnboundedReceiver<Event>) -> anyhow::Result<()> {
         let mut heartbeats = ticker(HEARTBEAT);
         let mut pongs = ticker(PONG_INTERVAL);
@@ -248,6 +250,7 @@ impl Client {
         Ok(())
     }
 
+    /// Passes `request` to the gateway's process, and counts a published message as unsettled.
     async fn request(&mut self, request: Request) {
         if let Request::Publish { topic, payload } = &request {
             self.unsettled_bytes += cost(topic) + cost(payload);
@@ -304,6 +307,7 @@ fn translate(kind: Kind, mut frames: Vec<Vec<u8>>) -> anyhow::Result<Option<Requ
             let payload = parts.next().unwrap_or_default();
             Some(Request::Publish { topic, payload })
         }
+        // In ZMTP, the first byte is 1 to subscribe and 0 to unsubscribe.
         (Kind::ZmqSubscriber, [frame]) => match frame.split_first() {
             Some((1, prefix)) => Some(Request::Subscribe(Filter::Prefix(Bytes::from(prefix)))),
             Some((0, prefix)) => Some(Request::Unsubscribe(Filter::Prefix(Bytes::from(prefix)))),

@@ -195,7 +195,9 @@ impl Counts {
     fn settle(&mut self, receivers: u32, loss: Option<Loss>, min_receivers: u32) {
         self.settled += 1;
         self.max_receivers = self.max_receivers.max(receivers);
-        self.abandoned += u64::from(loss == Some(Loss::Disconnected));
+        if loss == Some(Loss::Disconnected) {
+            self.abandoned += 1;
+        }
         match loss {
             Some(Loss::Shadowed) => self.shadowed += 1,
             Some(Loss::Missed) => self.missed += 1,

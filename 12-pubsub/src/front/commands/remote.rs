@@ -19,8 +19,10 @@ impl Remote {
     /// Connects to the gateway, and returns once it has accepted `first`, the request that starts a session.
     pub async fn open(gateway: &Host, first: &Request) -> anyhow::Result<Self> {
         let connect = TcpStream::connect((gateway.name.as_str(), gateway.port));
-        let stream =
-            timeout(MAX_SILENT_HEARTBEATS * HEARTBEAT, connect).await.unwrap_or_else(|late| Err(late.into()));
+        let stream = match timeout(MAX_SILENT_HEARTBEATS * HEARTBEAT, connect).await {
+            Ok(connected) => connected,
+            Err(elapsed) => Err(elapsed.into()),
+        };
         let stream = stream.map_err(|error| {
             anyhow!("cannot connect to {gateway}: {error}; next: start `pubsub up`, or pass its address with --gateway")
         })?;
@@ -28,6 +30,7 @@ impl Remote {
         connection.write(&zmtp::handshake("DEALER"));
         connection.send(first);
         let mut remote = Remote { connection, gateway: gateway.clone(), heartbeats: ticker(HEARTBEAT) };
+        // The first event shows that the gateway has accepted the request, because a refusal is an error.
         while remote.next().await?.is_none() {}
         Ok(remote)
     }

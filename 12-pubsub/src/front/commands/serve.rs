@@ -88,6 +88,7 @@ impl Serve {
         let me = cluster.find(name).with_context(unknown_name)?;
         let server = cluster.build(me).with_context(unknown_name)?;
 
+        // The last node represents the clients, and has no address. The servers use the ports after `port`.
         let clients = NodeId(cluster.names().len() as u32 - 1);
         let address = |node: u32| SocketAddr::from((Ipv4Addr::LOCALHOST, port + 1 + node as u16));
         let (_address_book, addresses) =

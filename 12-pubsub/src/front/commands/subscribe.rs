@@ -74,7 +74,10 @@ impl Subscribe {
                         Some(count) => remote.connection.send(&Request::Ack(count)),
                         None => match printer.await? {
                             Err(error) if error.kind() == ErrorKind::BrokenPipe => break,
-                            done => break done.context("cannot write to standard output")?,
+                            result => {
+                                result.context("cannot write to standard output")?;
+                                break;
+                            }
                         },
                     },
                     event = remote.next(), if events_tx.is_some() => match (event, &events_tx) {
@@ -99,13 +102,12 @@ impl Subscribe {
             }
 
             remote.connection.close().await;
-            Ok(match missed.load(Ordering::Relaxed) {
-                0 => status,
-                missed => {
-                    warn(format_args!("missed {} in total", plural(missed, "message")));
-                    ExitCode::FAILURE
-                }
-            })
+            let missed = missed.load(Ordering::Relaxed);
+            if missed > 0 {
+                warn(format_args!("missed {} in total", plural(missed, "message")));
+                return Ok(ExitCode::FAILURE);
+            }
+            Ok(status)
         })
     }
 }
@@ -126,8 +128,13 @@ impl Printer {
     ) -> io::Result<()> {
         let mut out = BufWriter::new(io::stdout().lock());
         let mut batch = Vec::new();
-        while events.blocking_recv_many(&mut batch, self.remaining.min(BATCH as u64) as usize) > 0 {
-            let count = batch.len();
+        loop {
+            let limit = self.remaining.min(BATCH as u64) as usize;
+            let count = events.blocking_recv_many(&mut batch, limit);
+            if count == 0 {
+                // The channel is closed, or `remaining` has reached 0.
+                break;
+            }
             for event in batch.drain(..) {
                 match event {
                     Event::Message { payload, .. } => {

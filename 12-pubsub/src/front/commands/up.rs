@@ -26,8 +26,13 @@ pub struct Up {
     cluster: ClusterArgs,
 }
 
-/// A line that the server with this index has printed, or `None` if it has exited.
-type Report = (usize, Option<String>);
+/// A line of output from a server, or its exit.
+struct Report {
+    /// The server's position in the list of servers.
+    index: usize,
+    /// The line that the server has printed, or `None` if it has exited.
+    line: Option<String>,
+}
 
 impl Up {
     /// Runs the servers until a termination signal arrives.
@@ -66,7 +71,7 @@ impl Up {
         // Start one server at a time, so that a problem that all of them have is reported once.
         servers.push(self.spawn(&names[0], 0, reports_tx.clone())?);
         loop {
-            let (index, line) = reports.recv().await.expect("this function has a sender");
+            let Report { index, line } = reports.recv().await.expect("this function has a sender");
             let name = &names[index];
             match line.as_deref() {
                 Some(STARTED) => {
@@ -120,9 +125,9 @@ impl Up {
             BufReader::new(server.stdout.take().context("the server's output is not piped")?).lines();
         tokio::spawn(async move {
             while let Ok(Some(line)) = lines.next_line().await {
-                let _ = reports.send((index, Some(line))).await;
+                let _ = reports.send(Report { index, line: Some(line) }).await;
             }
-            let _ = reports.send((index, None)).await;
+            let _ = reports.send(Report { index, line: None }).await;
         });
         Ok(server)
     }

@@ -64,20 +64,24 @@ impl Gateway {
         let mut turns: VecDeque<ClientId> = waiting.map(|(client, _)| *client).collect();
         turns.rotate_left(ctx.random(turns.len() as u64) as usize);
         while let Some(client) = turns.pop_front() {
-            if self.publish_next(client, ctx).is_some() {
+            let has_published = self.publish_next(client, ctx);
+            if has_published {
                 turns.push_back(client);
             }
         }
     }
 
-    /// Publishes the first queued message of `client`. Returns `None` if there is none, or if it has to wait.
-    fn publish_next(&mut self, client: ClientId, ctx: &mut Ctx<'_>) -> Option<()> {
+    /// Publishes the first queued message of `client`. Returns `false` if there is none, or if it has to wait.
+    ///
+    /// Even a message that has to wait opens its stream, and has incompatible subscribers reported.
+    fn publish_next(&mut self, client: ClientId, ctx: &mut Ctx<'_>) -> bool {
         let id = match self.find_stream(client) {
-            Some(id) => id,
-            None => self.open_stream(client, ctx)?,
+            Some(id) => Some(id),
+            None => self.open_stream(client, ctx),
         };
-        let publisher = self.publishers.get_mut(&client)?;
-        let stream = self.streams.get_mut(&id)?;
+        let Some(id) = id else { return false };
+        let Some(publisher) = self.publishers.get_mut(&client) else { return false };
+        let Some(stream) = self.streams.get_mut(&id) else { return false };
         if publisher.offer.ownership == Ownership::Exclusive {
             stream.owner = Some(client);
         }
@@ -90,16 +94,16 @@ impl Gateway {
             }
         }
         if stream.links.len() < publisher.min_subscribers as usize || !stream.has_capacity() {
-            return None;
+            return false;
         }
 
-        let (topic, payload) = publisher.queue.pop_front()?;
+        let Some((topic, payload)) = publisher.queue.pop_front() else { return false };
         let number = stream.push(client, cost(&topic) + cost(&payload), ctx.steady());
         self.payloads.insert(id, stream.session, number, payload);
         let effects = stream.node.run(ctx, |node, ctx| node.alarm(Timer::Publish, ctx));
         stream.node.send(effects.messages, &self.payloads, ctx);
         self.settle(id, ctx);
-        Some(())
+        true
     }
 
     /// Returns the stream for the first queued message of `client`, if both exist.
@@ -111,7 +115,8 @@ impl Gateway {
                 && stream.offer == publisher.offer
                 && stream.owner.is_none_or(|owner| owner == client)
         });
-        usable.max_by_key(|(_, stream)| stream.owner).map(|(id, _)| *id)
+        // Prefer a stream that the client already owns.
+        usable.max_by_key(|(_, stream)| stream.owner == Some(client)).map(|(id, _)| *id)
     }
 
     /// Starts a stream for the first queued message of `client`. Returns `None` if there is no such message,

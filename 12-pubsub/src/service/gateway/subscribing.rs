@@ -23,11 +23,19 @@ const MAX_BEST_EFFORT_BYTES: usize = 8 << 20;
 pub(super) struct SubscribingClient {
     request: Request,
     filters: BTreeSet<Filter>,
-    /// The cost of each unacknowledged event, oldest first, and the sample that waits for it, if any.
-    unacknowledged: VecDeque<(usize, Option<Delivery>)>,
+    /// The events that the client has not acknowledged, oldest first.
+    unacknowledged: VecDeque<SentEvent>,
     unacknowledged_bytes: usize,
     /// The number of missed messages of each topic that have not been reported yet.
     gaps: BTreeMap<Bytes, u64>,
+}
+
+/// An event that has been sent to a client.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct SentEvent {
+    cost: usize,
+    /// The link of the sample that waits for the acknowledgment, if there is one.
+    delivery: Option<Delivery>,
 }
 
 /// Identifies the link through which a sample was sent to a reliable client.
@@ -60,7 +68,7 @@ impl SubscribingClient {
     }
 
     fn await_ack(&mut self, cost: usize, delivery: Option<Delivery>) {
-        self.unacknowledged.push_back((cost, delivery));
+        self.unacknowledged.push_back(SentEvent { cost, delivery });
         self.unacknowledged_bytes += cost;
     }
 
@@ -144,7 +152,8 @@ impl Gateway {
     pub(super) fn link_stream(&mut self, publisher: NodeId, ctx: &mut Ctx<'_>) {
         let topic = &self.streams[&publisher].topic;
         let matching = self.subscribers.iter().filter(|(_, subscriber)| subscriber.matches(topic));
-        for client in matching.map(|(client, _)| *client).collect::<Vec<_>>() {
+        let clients: Vec<ClientId> = matching.map(|(client, _)| *client).collect();
+        for client in clients {
             if let Err(reason) = self.link(client, publisher, ctx) {
                 self.refuse(client, reason, ctx);
             }
@@ -216,24 +225,25 @@ impl Gateway {
         message: Message,
         mut payloads: BTreeMap<u64, Bytes>,
         ctx: &mut Ctx<'_>,
-    ) -> Option<()> {
-        let Subscription { node, client, topic } = self.subscriptions.get_mut(&to)?;
+    ) {
+        let Some(Subscription { node, client, topic }) = self.subscriptions.get_mut(&to) else { return };
         let origin = origin(&message);
         let effects = node.run(ctx, |node, ctx| node.receive(from, message, ctx));
         node.send(effects.messages, &self.payloads, ctx);
 
         // A broker may still send the samples of a stream that has been removed. They are not delivered.
-        let (publisher, session) = origin?;
-        let stream = self.streams.get_mut(&publisher)?;
+        let Some((publisher, session)) = origin else { return };
+        let Some(stream) = self.streams.get_mut(&publisher) else { return };
         if stream.session != session {
-            return None;
+            return;
         }
-        let &Link { first, first_live, .. } = stream.links.get(&to)?;
-        let subscriber = self.subscribers.get_mut(client)?;
+        let Some(&Link { first, first_live, .. }) = stream.links.get(&to) else { return };
+        let Some(subscriber) = self.subscribers.get_mut(client) else { return };
 
         let mut emit = |event| ctx.send(self.clients, Packet::Event(*client, event));
         let mut awaiting_ack = Vec::new();
         for output in effects.outputs {
+            // An output that leaves no gap for the client is handled completely in its arm.
             let missed = match output {
                 Output::Heard { number, .. } if number >= first => match payloads.remove(&number) {
                     Some(payload) if !subscriber.is_full() => {
@@ -249,6 +259,7 @@ impl Gateway {
                         emit(Event::Message { topic: topic.clone(), payload });
                         continue;
                     }
+                    // The payload is missing, or the client's queue is full.
                     _ => number..=number,
                 },
                 Output::Missed { number, count, .. } if number >= first => {
@@ -269,15 +280,14 @@ impl Gateway {
             }
         }
 
-        let Role::Subscriber(role) = node.node.role() else { return None };
-        let link = stream.links.get_mut(&to)?;
+        let Role::Subscriber(role) = node.node.role() else { return };
+        let Some(link) = stream.links.get_mut(&to) else { return };
         link.next = match role.reader().publishers.get(&publisher) {
             Some(incoming) if incoming.session == session => Some(incoming.next),
             _ => None,
         };
         link.unacknowledged.extend(awaiting_ack);
         self.settle(publisher, ctx);
-        Some(())
     }
 
     /// Handles the client's acknowledgment of its `count` oldest unacknowledged events.
@@ -294,7 +304,7 @@ impl Gateway {
         }
 
         let mut advanced = BTreeSet::new();
-        for (cost, delivery) in subscriber.unacknowledged.drain(..count) {
+        for SentEvent { cost, delivery } in subscriber.unacknowledged.drain(..count) {
             subscriber.unacknowledged_bytes -= cost;
             let Some(delivery) = delivery else { continue };
             let Some(stream) = self.streams.get_mut(&delivery.publisher) else { continue };

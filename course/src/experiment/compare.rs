@@ -154,9 +154,8 @@ fn svg(title: &str, worlds: &[String; 2], rows: &[&Row], note: &str) -> String {
         let max = row.numbers().iter().flatten().max().copied().unwrap_or(0).max(1);
         let [predicted, measured, ratio] = row.shown();
         bars.push_str(&format!("<text x=\"290\" y=\"{}\" text-anchor=\"end\">{}</text>\n", y + 17, row.name));
-        for (world_index, (number, text)) in
-            row.numbers().iter().zip([predicted, format!("{measured}  ({ratio})")]).enumerate()
-        {
+        let bar_labels = [predicted, format!("{measured}  ({ratio})")];
+        for (world_index, (number, text)) in row.numbers().iter().zip(bar_labels).enumerate() {
             let width = u128::from(number.unwrap_or(0)) * u128::from(WIDTH) / u128::from(max);
             let y = y + world_index * 14;
             bars.push_str(&format!(

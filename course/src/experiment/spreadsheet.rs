@@ -16,7 +16,9 @@ pub fn rows(text: &str) -> Result<Vec<Vec<String>>> {
     let mut rows = Vec::new();
     for record in reader.from_reader(text.as_bytes()).records() {
         let mut row: Vec<String> = record?.iter().map(str::to_owned).collect();
-        while row.pop_if(|cell| cell.trim().is_empty()).is_some() {}
+        while row.last().is_some_and(|cell| cell.trim().is_empty()) {
+            row.pop();
+        }
         if !row.is_empty() {
             rows.push(row);
         }
@@ -28,6 +30,7 @@ pub fn rows(text: &str) -> Result<Vec<Vec<String>>> {
 fn guess_separator(text: &str) -> u8 {
     let first =
         text.lines().find(|line| !line.trim().is_empty() && !line.starts_with('#')).unwrap_or_default();
+    // The pieces between quotation marks are alternately outside and inside quotes.
     let unquoted: String = first.split('"').step_by(2).collect();
     [b'\t', b';', b',']
         .into_iter()
@@ -37,7 +40,8 @@ fn guess_separator(text: &str) -> u8 {
 
 /// Parses a finite number that has a decimal point or a decimal comma.
 pub fn number(cell: &str) -> Option<f64> {
-    cell.trim().replace(',', ".").parse().ok().filter(|number: &f64| number.is_finite())
+    let number: f64 = cell.trim().replace(',', ".").parse().ok()?;
+    if number.is_finite() { Some(number) } else { None }
 }
 
 /// Parses a cell that held a whole number, which a spreadsheet may have rewritten as `1234.0`, `1,234` or `1.234E+03`.

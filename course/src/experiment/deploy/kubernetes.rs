@@ -95,6 +95,7 @@ fn node_container(cluster: &Cluster, node: &NodeInfo, component: &str) -> Value 
     let is_numbered = component != &*node.name;
     let node_name = if is_numbered { format!("{component}$(NUMBER)") } else { node.name.to_string() };
     let arguments = cluster.arguments(&node_name, node, |node| host(&cluster.name, node));
+    // The name is not escaped, because Kubernetes must expand its `$(NUMBER)`.
     let arguments: Vec<String> = arguments
         .iter()
         .map(|argument| if *argument == node_name { node_name.clone() } else { escape_dollars(argument) })

@@ -8,6 +8,7 @@ use crate::experiment::nodes;
 use crate::workspace::{Workspace, files};
 use crate::{lab, show};
 use anyhow::{Result, bail};
+use serde_json::{Map, Value};
 use simnet::lab::{NodeInfo, NodeList, experiment};
 use simnet::text::warn;
 use std::path::PathBuf;
@@ -105,14 +106,11 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     } else {
         let file = lab.experiment(args.experiment.as_deref()).map(std::path::absolute).transpose()?;
         let list = nodes::list(workspace, &lab, file.as_deref())?;
-        let experiment: serde_json::Map<String, serde_json::Value> =
-            file.as_deref().map(experiment::read).transpose()?.unwrap_or_default();
-        let ignored =
-            ["network", "weather", "topology", "placement", "faults", "sync", "limit", "measure", "hold"];
-        let ignored: Vec<&str> = ignored.into_iter().filter(|key| experiment.contains_key(*key)).collect();
-        if !ignored.is_empty() {
-            warn(format_args!("ignored: {}, because a manifest only starts the nodes", ignored.join(", ")));
-        }
+        let experiment: Map<String, Value> = match file.as_deref() {
+            Some(file) => experiment::read(file)?,
+            None => Map::new(),
+        };
+        warn_of_ignored_keys(&experiment);
         if list.nodes.len() > MAX_CONTAINERS_PER_MACHINE && args.to == Orchestrator::Compose {
             warn(format_args!(
                 "{} containers may exhaust one machine's memory and IP addresses; next: pass an --experiment file with smaller [roles]",
@@ -132,4 +130,14 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         Some(file) => files::write(file, text)?,
     }
     Ok(0)
+}
+
+/// Warns if `experiment` has keys that a manifest cannot express.
+fn warn_of_ignored_keys(experiment: &Map<String, Value>) {
+    let unsupported =
+        ["network", "weather", "topology", "placement", "faults", "sync", "limit", "measure", "hold"];
+    let ignored: Vec<&str> = unsupported.into_iter().filter(|key| experiment.contains_key(*key)).collect();
+    if !ignored.is_empty() {
+        warn(format_args!("ignored: {}, because a manifest only starts the nodes", ignored.join(", ")));
+    }
 }

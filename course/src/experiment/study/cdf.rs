@@ -29,6 +29,7 @@ fn latency_of(metric: &str) -> &str {
 /// Returns the CSV cells for a run's distributions. Each has the number of samples and their quantiles in
 /// microseconds, as in `n=3 10 12 40`. A per-node or per-site latency is stored only if it is the `selected` metric.
 pub fn cells(times: &Times, selected: Option<&str>) -> Vec<(String, String)> {
+    // The name of a per-node or per-site latency extends that of the overall one.
     let is_overall =
         |name: &str| !times.latencies.keys().any(|other| name.len() > other.len() && name.starts_with(other));
     let selected = selected.map(latency_of);
@@ -50,12 +51,17 @@ pub fn cells(times: &Times, selected: Option<&str>) -> Vec<(String, String)> {
 
 /// Returns whether `row` has a latency whose distribution was not saved, so that its run must be repeated.
 pub fn lacks_distribution(row: &Row, selected: Option<&str>) -> bool {
-    let has = |name: &str| row.measures.iter().any(|measured| measured.name == name);
+    // A latency is recognized by its `longest` metric.
     match selected.map(latency_of) {
-        Some(latency) => has(&format!("{latency} longest")) && samples(row, latency).is_empty(),
+        Some(latency) => {
+            let longest = format!("{latency} longest");
+            let has_latency = row.measures.iter().any(|measured| measured.name == longest);
+            has_latency && samples(row, latency).is_empty()
+        }
         None => {
-            row.measures.iter().any(|measured| measured.name.ends_with(" longest"))
-                && !row.others.iter().any(|(column, _)| column.ends_with(COLUMN_SUFFIX))
+            let has_latency = row.measures.iter().any(|measured| measured.name.ends_with(" longest"));
+            let has_distribution = row.others.iter().any(|(column, _)| column.ends_with(COLUMN_SUFFIX));
+            has_latency && !has_distribution
         }
     }
 }
@@ -74,16 +80,17 @@ fn steps(mut samples: Vec<(u64, f64)>, scale: f64) -> Vec<(f64, f64)> {
     samples.sort_by_key(|(us, _)| *us);
     let total: f64 = samples.iter().map(|(_, weight)| weight).sum();
     let mut corners = Vec::new();
-    let mut drawn = 0.0;
-    let mut seen = 0.0;
-    for equal in samples.chunk_by(|a, b| a.0 == b.0) {
-        seen += equal.iter().map(|(_, weight)| weight).sum::<f64>();
-        let x = equal[0].0 as f64 / scale;
-        let fraction = seen / total;
+    let mut drawn_fraction = 0.0;
+    let mut cumulative_weight = 0.0;
+    for same_latency in samples.chunk_by(|(a_us, _), (b_us, _)| a_us == b_us) {
+        cumulative_weight += same_latency.iter().map(|(_, weight)| weight).sum::<f64>();
+        let (latency_us, _) = same_latency[0];
+        let x = latency_us as f64 / scale;
+        let fraction = cumulative_weight / total;
         // The last 1% is drawn in full, because the tail is what a CDF is for.
-        if corners.is_empty() || fraction - drawn >= MIN_STEP || fraction > 0.99 {
-            corners.extend([(x, drawn), (x, fraction)]);
-            drawn = fraction;
+        if corners.is_empty() || fraction - drawn_fraction >= MIN_STEP || fraction > 0.99 {
+            corners.extend([(x, drawn_fraction), (x, fraction)]);
+            drawn_fraction = fraction;
         }
     }
     corners

@@ -146,7 +146,8 @@ fn ignored_key_warnings(combination: &Combination, list: Option<&NodeList>) -> V
 }
 
 fn node_names(list: Option<&NodeList>) -> Vec<Name> {
-    list.iter().flat_map(|list| &list.nodes).map(|node| node.name.clone()).collect()
+    let Some(list) = list else { return Vec::new() };
+    list.nodes.iter().map(|node| node.name.clone()).collect()
 }
 
 fn is_experiment_key(key: &str) -> bool {
@@ -164,7 +165,8 @@ fn base(args: &Args, file: Option<&Path>, sweeps: &[Sweep]) -> Result<Experiment
     let drops_faults = args.experiment.is_none()
         && args.study.sweep.iter().any(|sweep| is_experiment_key(&sweep.key))
         && !sweeps.iter().any(|sweep| sweep.key.starts_with("faults"));
-    if drops_faults && base.remove("faults").is_some() {
+    if drops_faults && base.contains_key("faults") {
+        base.remove("faults");
         warn(format_args!(
             "ignored: the faults of the lab's default experiment, because they refer to specific nodes and times; pass --experiment {} to keep them",
             quoted(file)
@@ -211,5 +213,11 @@ fn query_nodes(
         *sync = measured_sync().map_err(anyhow::Error::msg)?.to_string().into();
     }
     fs::write(path, serde_json::to_string(&written)?)?;
-    Ok(nodes::query(program, Some(path)).map(|line| serde_json::from_str(&line?).ok()))
+
+    let answer = match nodes::query(program, Some(path)) {
+        Ok(Some(line)) => Ok(serde_json::from_str(&line).ok()),
+        Ok(None) => Ok(None),
+        Err(message) => Err(message),
+    };
+    Ok(answer)
 }

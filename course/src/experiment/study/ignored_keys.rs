@@ -34,15 +34,17 @@ pub fn warnings<'a>(keys: impl Iterator<Item = &'a str>, world: &str, transport:
         })
         .collect();
     let has_links = keys.iter().any(|key| key.starts_with("topology") || key.starts_with("placement"));
-    let reasons = show::grouped(
-        keys.iter()
-            .map(String::as_str)
-            .filter_map(|key| Some((reason_ignored(key, world, has_links, transport)?, key))),
-    );
-    let line = |(reason, keys): (&str, Vec<&str>)| {
-        format!("ignored in world {world}: {}, because {reason}", keys.join(", "))
-    };
-    reasons.into_iter().map(line).collect()
+
+    let mut ignored = Vec::new();
+    for key in &keys {
+        if let Some(reason) = reason_ignored(key, world, has_links, transport) {
+            ignored.push((reason, key.as_str()));
+        }
+    }
+    show::grouped(ignored.into_iter())
+        .into_iter()
+        .map(|(reason, keys)| format!("ignored in world {world}: {}, because {reason}", keys.join(", ")))
+        .collect()
 }
 
 #[cfg(test)]

@@ -26,7 +26,7 @@ use course_run::sweep::{self, Sweep, WORLD};
 use simnet::delay::Micros;
 use simnet::lab::experiment::Claims;
 use simnet::lab::measure::Measure;
-use simnet::report::wall_clock;
+use simnet::report::{INVARIANT_VIOLATED, USAGE_ERROR, wall_clock};
 use simnet::text::warn;
 use std::collections::BTreeSet;
 use std::fs;
@@ -144,7 +144,9 @@ fn requested_sweeps(args: &Args, claims: &Claims) -> Result<Vec<Sweep>> {
 fn measure_with_flags(args: &Args, claims: &Claims) -> Measure {
     let flags = &args.study;
     let mut measure = claims.measure.clone();
-    measure.warmup = flags.warmup.map_or(measure.warmup, Micros);
+    if let Some(warmup_us) = flags.warmup {
+        measure.warmup = Micros(warmup_us);
+    }
     measure.quantiles = flags.cdf.is_some();
     measure.x_label = flags.x_label.clone().or(measure.x_label);
     measure.y_label = flags.y_label.clone().or(measure.y_label);
@@ -176,9 +178,8 @@ impl Study<'_> {
         for (key, cell) in rows.iter_mut().flat_map(|row| &mut row.parameters) {
             let mut values =
                 self.combinations.iter().map(|combination| sweep::value(&combination.parameters, key));
-            if !values.clone().any(|value| value == cell)
-                && let Some(value) = values.find(|value| spreadsheet::is_same(cell, value))
-            {
+            let is_intact = values.clone().any(|value| value == cell);
+            if !is_intact && let Some(value) = values.find(|value| spreadsheet::is_same(cell, value)) {
                 *cell = value.to_owned();
             }
         }
@@ -259,6 +260,7 @@ impl Study<'_> {
 
         let progress = Progress { started: wall_clock(), all: missing.len() };
         let mut file = table::CsvWriter::at(self.args.study.csv.as_deref());
+        // This is a closure so that the finished runs are saved below, even after an early return.
         let run_all = || {
             for (done, (seed, combination)) in missing.into_iter().enumerate() {
                 // Once every combination has run with the first seed, warn if the requested metric is
@@ -314,7 +316,7 @@ impl Study<'_> {
         let (status, line) = match run.of(self.workspace, self.lab, &self.program)? {
             Ended::Reported { status, line } => (status, line),
             Ended::Refused { status, said } => {
-                if status == 2 {
+                if status == USAGE_ERROR {
                     let file = self.lab.experiment(self.args.experiment.as_deref());
                     warn(format_args!(
                         "\nerror: {}",
@@ -327,7 +329,7 @@ impl Study<'_> {
         let outcome = outcome::parse(&line)?;
         if status == 0 {
             measures::check_warmup(self.measure.warmup, &outcome)?;
-        } else if status == 1 {
+        } else if status == INVARIANT_VIOLATED {
             self.report_violation(combination, seed, &outcome)?;
         }
         let mut others = cdf::cells(&outcome.times, self.selected());
@@ -402,6 +404,11 @@ fn is_newer(file: &Path, other: &Path) -> bool {
     }
 }
 
+/// Moves a terminal's cursor to the start of its line, and erases that line.
+const CLEAR_LINE: &str = "\r\x1b[2K";
+/// The maximum number of progress lines, if they cannot overwrite each other.
+const MAX_PROGRESS_LINES: usize = 20;
+
 /// Prints how many of the planned runs have finished, and the estimated remaining time, to standard error.
 struct Progress {
     started: Duration,
@@ -411,6 +418,7 @@ struct Progress {
 impl Progress {
     fn print(&self, done: usize, combination: &Combination, seed: u64) {
         let took_us = wall_clock().saturating_sub(self.started).as_micros();
+        // There is no estimate until one run has finished.
         let left_us = (took_us * (self.all - done) as u128).checked_div(done as u128);
         let left_seconds = left_us.map(|us| us / 1_000_000 + 1);
         let left = match left_seconds {
@@ -422,15 +430,15 @@ impl Progress {
         let line = format!("{done} of {} runs{left};{what} seed {seed}", self.all);
         if terminal::supports_ansi(&stderr()) {
             let line: String = line.chars().take(terminal::width() - 1).collect();
-            eprint!("\r\x1b[2K{line}");
-        } else if done.is_multiple_of(self.all.div_ceil(20)) {
+            eprint!("{CLEAR_LINE}{line}");
+        } else if done.is_multiple_of(self.all.div_ceil(MAX_PROGRESS_LINES)) {
             eprintln!("{line}");
         }
     }
 
     fn end(&self) {
         if self.all > 0 && terminal::supports_ansi(&stderr()) {
-            eprint!("\r\x1b[2K");
+            eprint!("{CLEAR_LINE}");
         }
     }
 }

@@ -52,17 +52,16 @@ pub fn report(points: &Points<'_>) -> String {
         let runs = point.runs();
         text += &format!("warning: {name}the host was overloaded in {overloaded} of {runs} runs\n");
     }
-    match count(points) {
-        (_, 0) => {}
-        (0, _) => text += "the host was not overloaded in any measured run\n",
-        _ => {
-            text += &format!("the times of those runs may be too high; {OVERLOAD_REMEDY}\n");
-            if points.study.args.study.csv.is_some() {
-                text += &format!(
-                    "to repeat them, delete the rows whose `{OVERLOADED}` is `yes` from the CSV file\n"
-                );
-            }
+
+    let (overloaded, measured) = count(points);
+    if overloaded > 0 {
+        text += &format!("the times of those runs may be too high; {OVERLOAD_REMEDY}\n");
+        if points.study.args.study.csv.is_some() {
+            text +=
+                &format!("to repeat them, delete the rows whose `{OVERLOADED}` is `yes` from the CSV file\n");
         }
+    } else if measured > 0 {
+        text += "the host was not overloaded in any measured run\n";
     }
     text
 }

@@ -32,7 +32,9 @@ pub fn prepare(combinations: &[Combination], other_nodes: &[Name]) -> Result<()>
         if !["sim", "mininet"].contains(&combination.world.as_str()) {
             continue;
         }
-        warnings.extend(ineffective_sweep(combination, &settings));
+        if let Some(warning) = ineffective_sweep(combination, &settings) {
+            warnings.insert(warning);
+        }
         if settings.order == Order::Listed && !is_uniform(placed.graph()) {
             sites.add(combination, &placed);
         }
@@ -101,6 +103,7 @@ struct Sites {
 }
 
 impl Sites {
+    /// Records each node's host, and a move if a combination that differs only in its roles used another host.
     fn add(&mut self, combination: &Combination, placed: &Placed) {
         let mut setting = combination.swept.clone();
         setting.retain(|(key, _)| !key.starts_with("roles"));

@@ -28,36 +28,50 @@ const SUFFIX_UNITS: [(&str, &str); 5] =
 
 /// Parses values such as `10%`, `2.5ms` or `7` into numbers and their common unit. Returns `None` if they
 /// have no common unit.
-fn numbers(values: &[String]) -> Option<(Vec<f64>, &'static str)> {
-    let number = |value: &str, end: &str| {
-        value.strip_suffix(end)?.parse().ok().filter(|number: &f64| number.is_finite())
-    };
-    for (end, unit) in SUFFIX_UNITS {
-        if let Some(numbers) = values.iter().map(|value| number(value, end)).collect() {
+fn parse_quantities(values: &[String]) -> Option<(Vec<f64>, &'static str)> {
+    for (suffix, unit) in SUFFIX_UNITS {
+        if let Some(numbers) = parse_with_suffix(values, suffix) {
             return Some((numbers, unit));
         }
     }
-    let times: Option<Vec<f64>> = values.iter().map(|value| Some(parse_us(value).ok()? as f64)).collect();
-    let times = times?;
-    let (unit, scale) = unit_of(times.iter().copied().fold(0.0, f64::max));
-    Some((times.into_iter().map(|us| us / scale).collect(), unit))
+
+    // Times may have different suffixes, so convert them all to the unit that suits the longest.
+    let mut times_us = Vec::new();
+    for value in values {
+        let us = parse_us(value).ok()?;
+        times_us.push(us as f64);
+    }
+    let longest_us = times_us.iter().copied().fold(0.0, f64::max);
+    let (unit, scale) = unit_of(longest_us);
+    Some((times_us.into_iter().map(|us| us / scale).collect(), unit))
+}
+
+/// Returns the numbers in `values`, or `None` unless each value is a finite number followed by `suffix`.
+fn parse_with_suffix(values: &[String], suffix: &str) -> Option<Vec<f64>> {
+    let mut numbers = Vec::new();
+    for value in values {
+        let number: f64 = value.strip_suffix(suffix)?.parse().ok()?;
+        if !number.is_finite() {
+            return None;
+        }
+        numbers.push(number);
+    }
+    Some(numbers)
 }
 
 /// Returns the x-axis, the position of each value on it, and whether the points should be connected.
 fn x_axis(Sweep { key, values }: &Sweep, settings: &Measure) -> Result<(Axis, Vec<f64>, bool)> {
     let label =
         |unit| settings.x_label.clone().unwrap_or_else(|| style::label(&style::key_in_words(key), unit));
-    let Some((numbers, unit)) = numbers(values) else {
+    let Some((numbers, unit)) = parse_quantities(values) else {
         ensure!(
             settings.x_scale == Scale::Linear,
             "the x-axis cannot be logarithmic, because the values of {key} are not numbers"
         );
-        return Ok((
-            Axis::categorical(values, label("")),
-            (0..values.len()).map(|index| index as f64).collect(),
-            false,
-        ));
+        let positions = (0..values.len()).map(|index| index as f64).collect();
+        return Ok((Axis::categorical(values, label("")), positions, false));
     };
+
     let mut sorted = numbers.clone();
     sorted.sort_unstable_by(f64::total_cmp);
     let mut axis = style::axis(sorted.iter().copied(), settings.x_scale, label(unit))?;
@@ -85,9 +99,12 @@ fn line(name: String, points: &[(f64, Quartiles)], is_connected: bool, scale: f6
         dots.push(vec![point]);
         strokes.last_mut().expect("`strokes` starts with one element").push(point);
         if low < high {
-            bars.push((x, low as f64 / scale, if high == UNREACHED { top } else { high as f64 / scale }));
+            let bar_top = if high == UNREACHED { top } else { high as f64 / scale };
+            bars.push((x, low as f64 / scale, bar_top));
         }
     }
+
+    // A stroke of one point is a dot, and `dots` already has one for each median.
     strokes.retain(|stroke| is_connected && stroke.len() > 1);
     strokes.extend(dots);
     Line { name, strokes, bars }

@@ -1,13 +1,14 @@
 //! Summarizes the runs of each parameter combination as medians and quartiles.
 
 use super::table::{HELD, Row, units};
-use super::{Combination, Study, overload, sweep};
+use super::{Study, overload, sweep};
 use crate::measures::{self, Measured, UNREACHED, rank};
 use crate::{show, table};
 use anyhow::{Context, Result};
 use serde_json::{Map, Value, json};
 use simnet::lab::measure::Unit;
 use simnet::lab::result::timeline::rounded;
+use simnet::report::{INVARIANT_VIOLATED, UNDECIDED};
 
 /// The results of all runs of a parameter sweep, grouped by parameter combination.
 pub struct Points<'a> {
@@ -100,9 +101,13 @@ impl Point<'_> {
 
     /// Returns the median of every measure, in order of first appearance.
     pub fn medians(&self) -> Vec<Measured> {
-        let median =
-            |&(name, unit): &(&str, Unit)| Some(Measured::new(name, unit, self.quartiles(name)?.median));
-        self.units.iter().filter_map(median).collect()
+        let mut medians = Vec::new();
+        for &(name, unit) in &self.units {
+            if let Some(quartiles) = self.quartiles(name) {
+                medians.push(Measured::new(name, unit, quartiles.median));
+            }
+        }
+        medians
     }
 
     /// Returns this combination's entry in the JSON report.
@@ -145,12 +150,13 @@ fn ranked_value(row: &Row, measure: &str, unit: Unit) -> u64 {
 
 impl<'a> Points<'a> {
     pub(super) fn new(study: &'a Study<'a>, rows: &'a [Row]) -> Self {
-        let point = |combination: &'a Combination| {
-            let rows =
+        let mut all: Vec<Point<'a>> = Vec::new();
+        for combination in &study.combinations {
+            let own_rows =
                 study.seeds().filter_map(|seed| rows.iter().find(|row| combination.has(seed, row))).collect();
-            Point { swept: &combination.swept, rows, units: Vec::new() }
-        };
-        let mut all: Vec<Point<'a>> = study.combinations.iter().map(point).collect();
+            all.push(Point { swept: &combination.swept, rows: own_rows, units: Vec::new() });
+        }
+
         let units = units(all.iter().flat_map(|point| point.rows.iter().copied()));
         for point in &mut all {
             point.units.clone_from(&units);
@@ -162,10 +168,10 @@ impl<'a> Points<'a> {
     /// verdict (3).
     pub fn status(&self) -> u8 {
         let results = || self.all.iter().flat_map(|point| &point.rows).map(|row| &*row.result);
-        if results().any(|result| result == crate::outcome::status(1)) {
-            1
+        if results().any(|result| result == crate::outcome::status(INVARIANT_VIOLATED)) {
+            INVARIANT_VIOLATED
         } else if results().any(|result| result != HELD) {
-            3
+            UNDECIDED
         } else {
             0
         }
@@ -173,6 +179,7 @@ impl<'a> Points<'a> {
 
     /// Returns every measure that at least one run has.
     pub fn measures(&self) -> Vec<Measured> {
+        // Each point lists the measures of all combinations, so the first one suffices.
         self.all.first().map(Point::medians).unwrap_or_default()
     }
 
@@ -188,9 +195,16 @@ impl<'a> Points<'a> {
         let named = |name: &str| all.iter().find(|measured| measured.name == name);
         // Recognize a latency by its `p99` metric, and select its median. The median has either no suffix or,
         // in a lab-specific outcome, the suffix `p50`.
-        let mut latencies = all.iter().filter_map(|measured| measured.name.strip_suffix("p99"));
-        let median = latencies.find_map(|of| named(of.trim_end()).or_else(|| named(&format!("{of}p50"))));
-        median.or_else(|| named("end")).cloned().context("no run has a measure")
+        for measured in &all {
+            let Some(latency) = measured.name.strip_suffix("p99") else { continue };
+            if let Some(median) = named(latency.trim_end()) {
+                return Ok(median.clone());
+            }
+            if let Some(median) = named(&format!("{latency}p50")) {
+                return Ok(median.clone());
+            }
+        }
+        named("end").cloned().context("no run has a measure")
     }
 
     /// Prints one row per parameter combination, and returns whether the metrics meet all bounds in the
@@ -242,10 +256,17 @@ impl<'a> Points<'a> {
     fn holds(&self) -> Result<(bool, String)> {
         let medians = self.all.iter().map(|point| (point.named(), point.medians()));
         measures::hold_all(&self.study.claims.hold, medians, ", largest to smallest", |name| {
-            let medians =
-                self.all.iter().filter_map(|point| point.quartiles(name)).map(|quartiles| quartiles.median);
-            medians.clone().max()?.checked_mul(100)?.checked_div(medians.min()?)
+            self.spread_percent(name)
         })
+    }
+
+    /// Returns the largest median of `measure` as a percentage of the smallest, if that can be computed.
+    fn spread_percent(&self, measure: &str) -> Option<u64> {
+        let medians =
+            self.all.iter().filter_map(|point| point.quartiles(measure)).map(|quartiles| quartiles.median);
+        let largest = medians.clone().max()?;
+        let smallest = medians.min()?;
+        largest.checked_mul(100)?.checked_div(smallest)
     }
 }
 

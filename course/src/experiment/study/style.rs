@@ -23,8 +23,11 @@ pub fn unit_of(us: f64) -> (&'static str, f64) {
 /// Formats an axis label, such as `Election (ms)`.
 pub fn label(name: &str, unit: &str) -> String {
     let mut characters = name.chars();
-    let name: String = characters.next().into_iter().flat_map(char::to_uppercase).chain(characters).collect();
-    if unit.is_empty() { name } else { format!("{name} ({unit})") }
+    let capitalized: String = match characters.next() {
+        Some(first) => first.to_uppercase().chain(characters).collect(),
+        None => String::new(),
+    };
+    if unit.is_empty() { capitalized } else { format!("{capitalized} ({unit})") }
 }
 
 /// Returns an experiment key in words: `topology.loss` is `link loss`, and `roles.back_off` is `back off`.
@@ -97,15 +100,21 @@ pub fn write(
     }
     shared.push(format!("seeds from {seed}"));
 
-    notes.extend(overload::caption(points));
+    if let Some(caption) = overload::caption(points) {
+        notes.push(caption);
+    }
     notes.push(shared.join(", "));
     if args.study.no_caption {
         notes.clear();
     }
 
     // Do not use the default experiment's title, which describes a single run.
-    let title = args.experiment.as_deref().map(picture::title).transpose()?.flatten();
-    let title = args.study.title.clone().or(title).unwrap_or_else(|| lab.title());
+    let experiment_title = match args.experiment.as_deref() {
+        Some(file) => picture::title(file)?,
+        None => None,
+    };
+    let title = args.study.title.clone().or(experiment_title).unwrap_or_else(|| lab.title());
+
     let left_out = lines.len().saturating_sub(MAX_LINES);
     lines.truncate(MAX_LINES);
     let svg = Chart { title, across, up, lines, left_out, notes }.draw().map_err(anyhow::Error::msg)?;

@@ -83,6 +83,7 @@ fn parse_row(record: &[String], head: &[&str], seed_column: usize, path: &Path) 
     };
     let commit = cell(seed_column + 1).trim().to_owned();
     let result = cell(seed_column + 2).trim().to_owned();
+    // Scientific notation, such as `1.8E+19`, drops the last digits.
     if cell(seed_column).contains(['E', 'e']) {
         bail!(
             "{name}: a spreadsheet has rounded a seed to {}; next: restore the file, and format the column as text",
@@ -160,7 +161,9 @@ impl<'a> CsvWriter<'a> {
             let started = wall_clock();
             write(path, rows)?;
             self.is_dirty = false;
-            self.next_write_at = started + 10 * wall_clock().saturating_sub(started);
+            // Space the writes so that they take at most 10% of the time.
+            let write_time = wall_clock().saturating_sub(started);
+            self.next_write_at = started + 10 * write_time;
         }
         Ok(())
     }
@@ -173,7 +176,10 @@ fn write(path: &Path, rows: &[Row]) -> Result<()> {
 }
 
 fn write_records(path: &Path, columns: &Columns<'_>, rows: &[Row]) -> Result<()> {
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let folder = match path.parent() {
+        Some(parent) if !parent.as_os_str().is_empty() => parent,
+        _ => Path::new("."),
+    };
     fs::create_dir_all(folder)?;
     let file = tempfile::Builder::new().prefix(".rows-").tempfile_in(folder)?;
 

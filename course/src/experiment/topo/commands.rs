@@ -12,13 +12,13 @@ const PORT: u16 = 5555;
 
 /// Returns the peers file, with one line per node, such as `a1=10.0.0.2:5555`.
 pub fn peers(graph: &Graph, places: &[Place]) -> String {
-    let mut taken: BTreeMap<&str, u16> = BTreeMap::new();
+    let mut nodes_per_host: BTreeMap<&str, u16> = BTreeMap::new();
     let mut peers = String::new();
     for Place { node, host } in places {
-        let before = taken.entry(host).or_default();
+        let earlier_nodes = nodes_per_host.entry(host).or_default();
         let address = graph.address(host).expect("each host has an address");
-        peers.push_str(&format!("{node}={address}:{}\n", PORT + *before));
-        *before += 1;
+        peers.push_str(&format!("{node}={address}:{}\n", PORT + *earlier_nodes));
+        *earlier_nodes += 1;
     }
     peers
 }

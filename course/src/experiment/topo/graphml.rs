@@ -34,10 +34,11 @@ pub fn read(text: &str) -> Result<Sites> {
 
     let mut sites = Sites::default();
     let mut points = Vec::new();
-    let mut index_of = BTreeMap::new();
+    let mut index_of: BTreeMap<&str, usize> = BTreeMap::new();
     for node in elements("node") {
         let id = node.attribute("id").context("a <node> has no id")?;
-        ensure!(index_of.insert(id, sites.labels.len()).is_none(), "two nodes have the id `{id}`");
+        ensure!(!index_of.contains_key(id), "two nodes have the id `{id}`");
+        index_of.insert(id, sites.labels.len());
         sites.labels.push(attributes.text(node, &["label", "name"]).unwrap_or_else(|| id.to_owned()));
         points.push(attributes.location(node)?);
     }
@@ -50,7 +51,10 @@ pub fn read(text: &str) -> Result<Sites> {
                 .copied()
                 .with_context(|| format!("the {name} of an edge must be a node's id, got `{id}`"))
         };
-        sites.links.push((end("source")?, end("target")?, attributes.number(edge, &["delay", "latency"])?));
+        let source = end("source")?;
+        let target = end("target")?;
+        let delay_ms = attributes.number(edge, &["delay", "latency"])?;
+        sites.links.push((source, target, delay_ms));
     }
 
     estimate_missing_delays(&mut sites, &mut points);
@@ -128,10 +132,11 @@ fn point(latitude: f64, longitude: f64) -> Point {
 
 /// Returns the great-circle distance. The lengths of the vectors do not matter.
 fn distance_km(a: Point, b: Point) -> f64 {
-    let cross =
-        [0, 1, 2].map(|axis| a[(axis + 1) % 3] * b[(axis + 2) % 3] - a[(axis + 2) % 3] * b[(axis + 1) % 3]);
+    let cross = [a[1] * b[2] - a[2] * b[1], a[2] * b[0] - a[0] * b[2], a[0] * b[1] - a[1] * b[0]];
     let dot = |a: Point, b: Point| (0..3).map(|axis| a[axis] * b[axis]).sum::<f64>();
-    dot(cross, cross).sqrt().atan2(dot(a, b)) * EARTH_RADIUS_KM
+    // The length of the cross product and the dot product are proportional to the angle's sine and cosine.
+    let angle = dot(cross, cross).sqrt().atan2(dot(a, b));
+    angle * EARTH_RADIUS_KM
 }
 
 /// Places each site without coordinates at the center of its located neighbors, and returns how many it placed.

@@ -45,6 +45,7 @@ pub fn topology(path: &Path, is_one_way: bool, has_default_delay: bool) -> Resul
 }
 
 impl Sites {
+    /// Returns the `[topology]` table for the largest connected part of the network.
     fn table(&self, has_default_delay: bool) -> Result<Table> {
         ensure!(!self.labels.is_empty(), "the network has no sites");
         let kept = self.largest_component();
@@ -66,8 +67,13 @@ impl Sites {
                 delay_ms.unwrap_or_default()
             );
             let delay_us = delay_ms.map(|delay_ms| (delay_ms * 1e3).round() as u64);
-            let known = delays_us.entry((switch_of[&a.min(b)], switch_of[&a.max(b)])).or_default();
-            *known = [*known, delay_us].into_iter().flatten().min();
+            let switches = (switch_of[&a.min(b)], switch_of[&a.max(b)]);
+            let fastest_us = delays_us.entry(switches).or_default();
+            if let Some(delay_us) = delay_us
+                && fastest_us.is_none_or(|known_us| delay_us < known_us)
+            {
+                *fastest_us = Some(delay_us);
+            }
         }
         let unknown = delays_us.values().filter(|delay| delay.is_none()).count();
         if unknown > 0 && !has_default_delay {
@@ -102,6 +108,7 @@ impl Sites {
             let mut open = vec![start];
             while let Some(site) = open.pop() {
                 if component.insert(site) {
+                    // This empties the site's list, so that a later start does not explore the component again.
                     open.append(&mut neighbors[site]);
                 }
             }

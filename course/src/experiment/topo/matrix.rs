@@ -72,6 +72,7 @@ fn is_list(header: &[String], body: &[Vec<String>]) -> bool {
     if header.len() != 3 || cell(header, 0).is_empty() {
         return false;
     }
+    // Each row of a matrix starts with a site of the header, followed by a latency.
     for row in body {
         let starts_with_site = header.iter().any(|column| column.trim() == cell(row, 0));
         if !starts_with_site || latency(&cell(row, 1)).is_none() {
@@ -94,7 +95,8 @@ fn read_list(rows: &[Vec<String>]) -> Vec<Measurement> {
 fn column_labels(header: &[String], body: &[Vec<String>]) -> Vec<String> {
     // Some tools omit the empty cell in the corner.
     let has_corner = body.iter().all(|row| row.len() <= header.len());
-    header.iter().skip(usize::from(has_corner)).map(|label| label.trim().to_owned()).collect()
+    let corner_cells = if has_corner { 1 } else { 0 };
+    header.iter().skip(corner_cells).map(|label| label.trim().to_owned()).collect()
 }
 
 fn read_matrix(labels: &[String], body: &[Vec<String>]) -> Result<Vec<Measurement>> {
@@ -128,7 +130,8 @@ fn latency(cell: &str) -> Option<Option<f64>> {
     if MISSING.iter().any(|missing| cell.eq_ignore_ascii_case(missing)) {
         return Some(None);
     }
-    spreadsheet::number(cell.trim_end_matches("ms")).filter(|latency_ms| *latency_ms >= 0.0).map(Some)
+    let latency_ms = spreadsheet::number(cell.trim_end_matches("ms"))?;
+    if latency_ms >= 0.0 { Some(Some(latency_ms)) } else { None }
 }
 
 #[cfg(test)]

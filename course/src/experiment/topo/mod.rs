@@ -72,13 +72,13 @@ pub struct Args {
 
 /// Converts a controller's address into an argument for `mn --controller`.
 fn controller(text: &str) -> Result<String, String> {
-    let wrong =
-        || format!("a controller must be ADDRESS or ADDRESS:PORT, such as 10.0.0.9:6653, got `{text}`");
-    let (address, port) = match text.parse::<SocketAddrV4>() {
-        Ok(whole) => (*whole.ip(), format!(",port={}", whole.port())),
-        Err(_) => (text.parse::<Ipv4Addr>().map_err(|_| wrong())?, String::new()),
-    };
-    Ok(format!("remote,ip={address}{port}"))
+    if let Ok(address) = text.parse::<SocketAddrV4>() {
+        return Ok(format!("remote,ip={},port={}", address.ip(), address.port()));
+    }
+    if let Ok(ip) = text.parse::<Ipv4Addr>() {
+        return Ok(format!("remote,ip={ip}"));
+    }
+    Err(format!("a controller must be ADDRESS or ADDRESS:PORT, such as 10.0.0.9:6653, got `{text}`"))
 }
 
 fn role(text: &str) -> Result<(String, Value), String> {
@@ -152,13 +152,18 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         None => "01".to_owned(),
     };
     show::out(&summary(graph, &places, &lab, shown, &switches));
+    print_note_on_long_limit(&experiment);
+    Ok(0)
+}
+
+/// Prints a note if the experiment's time limit exceeds [`LONG_LIMIT_US`].
+fn print_note_on_long_limit(experiment: &Table) {
     let limit = experiment.get("limit").and_then(Value::as_str).unwrap_or_default();
     if parse_us(limit).is_ok_and(|limit| limit > LONG_LIMIT_US) {
         show::out(&format!(
             "with real sockets, a run may take up to {limit}, the experiment's time limit; a simulated run is much faster\n"
         ));
     }
-    Ok(0)
 }
 
 /// Applies `--role` and the middleware's flags to the experiment's `[roles]` table.
@@ -257,18 +262,19 @@ fn summary(graph: &Graph, places: &[Place], lab: &str, folder: &Path, switches: 
         0 => String::new(),
         count => format!("; {} placed", show::count(count, "node")),
     };
-    let is_slow = |link: &Link| {
-        link.delay_us + link.jitter_us + u64::from(link.loss_ppm) > 0 || link.bits_per_second.is_some()
+    let is_impaired = |link: &Link| {
+        link.delay_us > 0 || link.jitter_us > 0 || link.loss_ppm > 0 || link.bits_per_second.is_some()
     };
-    let ideal = match graph.links.iter().any(is_slow) {
-        true => "\n  (these links have no delay, loss or rate limit; `--on mininet` applies them)",
-        false => "",
+    let cli_note = if graph.links.iter().any(is_impaired) {
+        "\n  (these links have no delay, loss or rate limit; `--on mininet` applies them)"
+    } else {
+        ""
     };
     format!(
         "{}, {} {}{routers}{nodes}\n\n\
          as an experiment, in any world:\n  cargo course run {lab} --on sim --experiment {}\n\
          in the Mininet CLI, from the workspace root:\n  sudo mn --custom mininet/topo.py --topo experiment,{} {switches}\n  \
-         mininet> source {}{ideal}\n\
+         mininet> source {}{cli_note}\n\
          as a diagram:\n  {}\n  {}\n",
         show::count(graph.hosts.len(), "host"),
         graph.switches.len(),

@@ -62,9 +62,10 @@ fn read(text: &str) -> Result<Table, String> {
             None => (*names.get(index).ok_or_else(wrong)?, part),
         };
         let number: u32 = number.parse().map_err(|_| wrong())?;
-        if !names.contains(&name) || shape.insert(name.to_owned(), number.into()).is_some() {
+        if !names.contains(&name) || shape.contains_key(name) {
             return Err(wrong());
         }
+        shape.insert(name.to_owned(), number.into());
     }
     if names.contains(&"hosts") && !shape.contains_key("hosts") { Err(wrong()) } else { Ok(shape) }
 }

@@ -144,6 +144,7 @@ fn ring(sites: &[Site], connections: &[Connection], margin: usize) -> String {
 
         // All links between opposite sites have their middle at the center, so their labels go elsewhere.
         let share = if 2 * steps == sites.len() { 0.38 } else { 0.5 };
+        // Repeated interpolation gives a point on the quadratic Bézier curve (De Casteljau's algorithm).
         let on_curve = start.toward(control, share).toward(control.toward(end, share), share);
         let delay = delay(link);
         labels.push_str(&format!(

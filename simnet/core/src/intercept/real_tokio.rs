@@ -148,7 +148,13 @@ impl Metadata {
     fn users_of_real_tokio(&self) -> Vec<&Package> {
         let mut users = Vec::new();
         let mut seen = BTreeSet::new();
-        let mut pending = Vec::from_iter(self.resolve.root.as_deref().and_then(|id| self.package(id)));
+        let mut pending = Vec::new();
+        if let Some(id) = &self.resolve.root
+            && let Some(root) = self.package(id)
+        {
+            pending.push(root);
+        }
+
         while let Some(package) = pending.pop() {
             if package.is_simulator() || !seen.insert(&package.id) {
                 continue;

@@ -50,7 +50,7 @@ impl Hosts {
             IpAddr::V4(address) => u32::from(address).checked_sub(FIRST_ADDRESS)?,
             IpAddr::V6(_) => return None,
         };
-        ((index as usize) < self.0.len()).then_some(NodeId(index))
+        if (index as usize) < self.0.len() { Some(NodeId(index)) } else { None }
     }
 
     /// Returns the node, if there is one, that receives what a socket of `me`, bound to `bound`, sends to `to`,
@@ -71,7 +71,11 @@ impl Hosts {
             return Err(no_node(to));
         }
 
-        let from = bound.unwrap_or(if to.is_loopback() { loopback } else { address(me) });
+        let from = match bound {
+            Some(bound) => bound,
+            None if to.is_loopback() => loopback,
+            None => address(me),
+        };
         if node != Some(me) && from.is_loopback() {
             let text = format!("a socket bound to {from} cannot reach {to}; bind it to 0.0.0.0");
             return Err(Error::new(ErrorKind::InvalidInput, text));
@@ -107,7 +111,8 @@ pub(super) fn check_local(me: NodeId, wanted: IpAddr) -> Result<()> {
 
 /// Returns whether a socket bound to `bound` receives packets for `to`. The IPv6 wildcard includes IPv4.
 pub(super) fn covers(bound: IpAddr, to: IpAddr) -> bool {
-    bound == to || bound.is_unspecified() && (bound.is_ipv6() || to.is_ipv4())
+    let is_matching_wildcard = bound.is_unspecified() && (bound.is_ipv6() || to.is_ipv4());
+    bound == to || is_matching_wildcard
 }
 
 /// Returns whether two sockets with these addresses would compete for some packets.

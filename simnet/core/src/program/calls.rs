@@ -74,10 +74,17 @@ pub fn history<Op: Clone + 'static, Ret: Clone + 'static>(sim: &Sim<Program>) ->
 
 /// Assigns a client number to each of `nodes`, as [`history`] describes.
 fn client_numbers(sim: &Sim<Program>, nodes: BTreeSet<NodeId>) -> BTreeMap<NodeId, u32> {
-    let suffix = |node: NodeId| sim.name(node).rsplit(|c: char| !c.is_ascii_digit()).next()?.parse().ok();
-    let named: BTreeMap<NodeId, u32> = nodes.iter().filter_map(|&node| Some((node, suffix(node)?))).collect();
-    if named.values().collect::<BTreeSet<_>>().len() == nodes.len() {
-        return named;
+    let mut from_names: BTreeMap<NodeId, u32> = BTreeMap::new();
+    for &node in &nodes {
+        let trailing_digits = sim.name(node).rsplit(|c: char| !c.is_ascii_digit()).next().unwrap_or_default();
+        if let Ok(number) = trailing_digits.parse() {
+            from_names.insert(node, number);
+        }
+    }
+
+    let distinct_numbers: BTreeSet<u32> = from_names.values().copied().collect();
+    if distinct_numbers.len() == nodes.len() {
+        return from_names;
     }
     nodes.into_iter().map(|node| (node, node.0 + 1)).collect()
 }

@@ -181,7 +181,11 @@ pub(super) fn with<T>(f: impl FnOnce(&mut NodeState) -> T) -> T {
 /// Calls `f` with the current node, or returns `None` if there is none or the simulator itself is using it.
 #[cfg(feature = "intercept")]
 pub(super) fn unless_busy<T>(f: impl FnOnce(&mut NodeState) -> T) -> Option<T> {
-    CURRENT.try_with(|current| current.try_borrow_mut().ok()?.as_deref_mut().map(f)).ok()?
+    let result = CURRENT.try_with(|current| {
+        let mut current = current.try_borrow_mut().ok()?;
+        current.as_deref_mut().map(f)
+    });
+    result.ok().flatten()
 }
 
 /// Counts a socket operation that returned `result` without transferring data. Simulated time does not

@@ -161,7 +161,7 @@ impl Program {
         // destructor during a crash, which a real crash would not have run.
         panics::take_message();
 
-        let before = current.now;
+        let previous_now = current.now;
         current.now = current.now.max(ctx.steady().0);
         if cfg!(feature = "intercept") {
             current.wall_ahead_us = ctx.now().0.wrapping_sub(ctx.steady().0).cast_signed();
@@ -172,7 +172,7 @@ impl Program {
             deliver(&mut current, from, packet);
         }
         event(&mut current);
-        if current.now > before {
+        if current.now > previous_now {
             current.operations = 0;
         }
 
@@ -233,13 +233,13 @@ impl Program {
     /// deterministic, sockets are closed in order of creation, and all other effects of destructors are
     /// discarded.
     fn end(&mut self) {
-        let sent = current_node::with(|current| {
+        let packets_before_drop = current_node::with(|current| {
             current.is_closing = true;
             current.stack.out.len()
         });
         self.drop_tasks();
         current_node::with(|current| {
-            current.stack.out.truncate(sent);
+            current.stack.out.truncate(packets_before_drop);
             current.stack.close_all();
         });
     }
@@ -281,13 +281,16 @@ impl Program {
                 }
             }
         }
+
         current.stack.send(now);
         for (to, packet) in current.stack.out.drain(..) {
             ctx.send(to, packet);
         }
-        if current.disk.log_is_too_long() {
+        if current.disk.begin_compaction_if_due() {
             ctx.storage().checkpoint(&current.disk);
         }
+
+        // Packets that arrived while the node was blocked need a turn at once.
         let next_turn = if self.held_packets.is_empty() { current.sleeps.due() } else { Some(now) };
         self.set_timer(ctx, now, Alarm::Sleep, next_turn);
         self.set_timer(ctx, now, Alarm::Resend, current.stack.due());
@@ -321,12 +324,12 @@ impl Program {
 
     /// Sets a timer for the deadline `at`, unless it is already set to fire no later than that.
     fn set_timer(&mut self, ctx: &mut Context<'_, Self>, now: u64, alarm: Alarm, at: Option<u64>) {
-        let set = &mut self.deadlines[alarm as usize];
+        let deadline = &mut self.deadlines[alarm as usize];
         if let Some(at) = at
-            && set.is_none_or(|set| at < set)
+            && deadline.is_none_or(|pending| at < pending)
         {
             let after_us = at.saturating_sub(now).clamp(MIN_TIMER_US, MAX_TIMER_US);
-            *set = Some(now + after_us);
+            *deadline = Some(now + after_us);
             ctx.set_timer(alarm, Duration::from_micros(after_us));
         }
     }
@@ -336,6 +339,7 @@ impl Program {
 fn deliver(current: &mut NodeState, from: NodeId, packet: Packet) {
     match packet.kind {
         Kind::Synced => disk::end_syncs(current, packet.at),
+        // The task is already in tokio's queue. Any waker makes this turn run the runtime.
         Kind::Wake => current.stack.woken.push(Waker::noop().clone()),
         Kind::Signal => signal::deliver(current, packet.at as i32),
         _ => current.stack.receive(current.now, from, packet),
@@ -366,6 +370,7 @@ fn run(runtime: &LocalRuntime, woken: &mut Vec<Waker>, passed: Option<Duration>)
         }
         poll_fn(|context| {
             if has_begun {
+                // `on_idle` removes the waker. A `Cell` cannot lend its value, so take it and put it back.
                 let waker = IDLE.take();
                 let is_idle = waker.is_none();
                 IDLE.set(waker);
@@ -473,6 +478,7 @@ impl Process for Program {
             polls: 0,
         };
         self.foreign_clock_us = current.now;
+        // Any waker makes the first turn run the runtime, which starts the main task.
         current.stack.woken.push(Waker::noop().clone());
         if let Some(outcome) = self.previous_crash {
             disk::recover(&mut current, outcome);
@@ -529,6 +535,7 @@ impl Observe for Program {
         if self.is_blocked {
             return Some("the end of a blocking call, such as `std::thread::sleep`".to_owned());
         }
+        // A program without a runtime has ended, or has not started.
         self.runtime.as_ref()?;
         let current = self.current.as_ref()?;
         let mut what = current.stack.waits(names);

@@ -28,9 +28,12 @@ impl Service<Uri> for Connector {
 
     fn call(&mut self, uri: Uri) -> Self::Future {
         Box::pin(async move {
-            let none = || Error::new(ErrorKind::InvalidInput, format!("the URI {uri} has no host"));
-            let port = uri.port_u16().unwrap_or(if uri.scheme_str() == Some("https") { 443 } else { 80 });
-            TcpStream::connect((uri.host().ok_or_else(none)?, port)).await.map(TokioIo::new)
+            let Some(host) = uri.host() else {
+                return Err(Error::new(ErrorKind::InvalidInput, format!("the URI {uri} has no host")));
+            };
+            let default_port = if uri.scheme_str() == Some("https") { 443 } else { 80 };
+            let port = uri.port_u16().unwrap_or(default_port);
+            TcpStream::connect((host, port)).await.map(TokioIo::new)
         })
     }
 }

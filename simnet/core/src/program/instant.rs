@@ -44,6 +44,7 @@ impl Instant {
     /// Converts a standard instant. Without the [interception layer](super#the-interception-layer), the result
     /// is meaningful only for a value that was derived from [`into_std`](Instant::into_std).
     pub fn from_std(instant: StdInstant) -> Instant {
+        // `instant` may be on either side of the origin. The difference for the other side is zero.
         Instant::START + instant.saturating_duration_since(origin())
             - origin().saturating_duration_since(instant)
     }
@@ -51,6 +52,7 @@ impl Instant {
     /// Converts to a standard instant. Differences between such instants are in simulated time, but without
     /// the interception layer, their `elapsed` method reads the real clock.
     pub fn into_std(self) -> StdInstant {
+        // `self` may be on either side of the start. The difference for the other side saturates to zero.
         origin() + (self - Instant::START) - (Instant::START - self)
     }
 
@@ -62,8 +64,10 @@ impl Instant {
     /// Returns the time elapsed since `earlier`, or `None` if `earlier` is later than `self`.
     pub fn checked_duration_since(&self, earlier: Instant) -> Option<Duration> {
         let nanos = self.nanos - earlier.nanos;
-        (nanos >= 0)
-            .then(|| Duration::new((nanos / NANOS_PER_SECOND) as u64, (nanos % NANOS_PER_SECOND) as u32))
+        if nanos < 0 {
+            return None;
+        }
+        Some(Duration::new((nanos / NANOS_PER_SECOND) as u64, (nanos % NANOS_PER_SECOND) as u32))
     }
 
     /// Returns the time elapsed since `earlier`, or zero if `earlier` is later than `self`.
@@ -79,13 +83,13 @@ impl Instant {
     /// Returns `self + duration`, or `None` on overflow.
     pub fn checked_add(&self, duration: Duration) -> Option<Instant> {
         let nanos = self.nanos + duration.as_nanos() as i128;
-        (nanos <= MAX_NANOS).then_some(Instant { nanos })
+        if nanos <= MAX_NANOS { Some(Instant { nanos }) } else { None }
     }
 
     /// Returns `self - duration`, or `None` on overflow.
     pub fn checked_sub(&self, duration: Duration) -> Option<Instant> {
         let nanos = self.nanos - duration.as_nanos() as i128;
-        (nanos >= -MAX_NANOS).then_some(Instant { nanos })
+        if nanos >= -MAX_NANOS { Some(Instant { nanos }) } else { None }
     }
 
     /// Returns `self + duration`, or an instant that no run reaches if that overflows.
@@ -95,7 +99,10 @@ impl Instant {
 
     /// Returns the microseconds since the start of the run, rounded up so that no timer fires early.
     pub(super) fn as_micros(self) -> u64 {
-        u64::try_from(self.nanos.max(0)).map_or(u64::MAX, |nanos| nanos.div_ceil(1_000))
+        match u64::try_from(self.nanos.max(0)) {
+            Ok(nanos) => nanos.div_ceil(1_000),
+            Err(_) => u64::MAX,
+        }
     }
 }
 

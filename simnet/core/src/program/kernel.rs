@@ -73,6 +73,8 @@ impl Kernel<Program> for OperatingSystem {
         self.run.is_disk_full.set(is_disk_full);
     }
 
+    /// Passes each fault that took effect during the handler to `count`. Returns whether an operation found the disk
+    /// full, so that the simulator can also record that the fault which filled the disk took effect.
     fn after_handler(&mut self, count: &mut dyn FnMut(&'static str)) -> bool {
         let fired = self.run.fired.take();
         if !fired.is_empty() {
@@ -87,6 +89,7 @@ impl Kernel<Program> for OperatingSystem {
         self.run.faults.get().contains(ProgramFault::NoSpace)
     }
 
+    /// Handles a crash either as a kill, whose connections outlive the process, or as a power failure.
     fn crash(
         &mut self,
         now: Time,
@@ -118,6 +121,7 @@ impl Kernel<Program> for OperatingSystem {
         self.killed.contains(&node)
     }
 
+    /// Handles a packet on behalf of a killed process. Returns `None` if no killed process is concerned.
     fn receive(&mut self, now: Time, from: NodeId, to: NodeId, packet: &Packet) -> Option<Actions<Packet>> {
         if let Some(orphans) = self.orphans.get_mut(&to)
             && let Some(actions) = orphans.receive(now, from, packet)
@@ -146,10 +150,8 @@ impl Kernel<Program> for OperatingSystem {
     }
 
     fn take_wakeups(&mut self) -> Vec<(NodeId, Packet)> {
-        self.run
-            .woken
-            .take()
-            .map_or_else(Vec::new, |nodes| nodes.into_iter().map(|node| (node, Packet::wake())).collect())
+        let Some(nodes) = self.run.woken.take() else { return Vec::new() };
+        nodes.into_iter().map(|node| (node, Packet::wake())).collect()
     }
 
     fn stop_faults(&mut self) {

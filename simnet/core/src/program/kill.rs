@@ -30,7 +30,8 @@ impl KilledProcess {
 
     /// Returns the true time of the stack's next deadline.
     fn due(&self) -> Option<Time> {
-        Some(Time(self.killed_at.0 + self.stack.due()?.saturating_sub(self.clock_at_kill_us)))
+        let after_kill_us = self.stack.due()?.saturating_sub(self.clock_at_kill_us);
+        Some(Time(self.killed_at.0 + after_kill_us))
     }
 }
 
@@ -51,14 +52,19 @@ impl Orphans {
 
     /// Retransmits the packets whose timeout has expired.
     pub fn on_timer(&mut self, now: Time) -> Actions<Packet> {
-        self.timer.take_if(|at| *at <= now);
+        if self.timer.is_some_and(|at| at <= now) {
+            self.timer = None;
+        }
         for process in &mut self.processes {
             process.stack.on_timer(process.clock_us(now));
         }
         self.send(now)
     }
 
-    /// Collects the packets to send, and removes the connections that have nothing left to deliver.
+    /// Returns the packets for other nodes, and a timer if the next deadline is earlier than the pending timer.
+    ///
+    /// Discards the packets for this node itself. Also removes the connections that have nothing left to deliver, and
+    /// the processes that have no connections left.
     fn send(&mut self, now: Time) -> Actions<Packet> {
         let mut actions = Actions::default();
         for process in &mut self.processes {
@@ -82,5 +88,5 @@ impl Orphans {
 /// Returns the reply to any other packet that arrives before the process has restarted.
 pub(super) fn reply(packet: &Packet) -> Option<Packet> {
     let is_segment = matches!(packet.kind, Kind::Syn | Kind::SynAck | Kind::Data | Kind::Fin);
-    (is_segment || packet.wants_unreachable()).then(|| packet.rejection())
+    if is_segment || packet.wants_unreachable() { Some(packet.rejection()) } else { None }
 }

@@ -243,8 +243,8 @@ impl Programs {
     /// Builds the simulation of a storm, which chooses its program faults from `default` unless the test has
     /// set other candidates.
     fn sim_with(&self, mut storm: Storm, default: &[ProgramFault], trial: &Trial) -> Sim<Program> {
-        let chosen =
-            self.storm_faults.unwrap_or_else(|| default.iter().copied().collect()).sample(trial.seed);
+        let candidates = self.storm_faults.unwrap_or_else(|| default.iter().copied().collect());
+        let chosen = candidates.sample(trial.seed);
         if chosen.tracks_syncs() {
             faults::favor_torn_writes(&mut storm);
         }
@@ -333,6 +333,7 @@ pub fn must_repeat(seeds: u64, run: impl Fn(&Trial) -> Sim<Program> + Sync) {
     }
 }
 
+/// Returns a random number that selects the branch that `select!` polls first, or 0 outside the simulation.
 #[doc(hidden)]
 pub fn first_branch() -> u32 {
     current_node::try_with(|current| current.random.below(1 << 16) as u32).unwrap_or_default()

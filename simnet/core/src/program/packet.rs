@@ -152,15 +152,16 @@ impl fmt::Display for Packet {
         if self.bytes.is_empty() {
             return f.write_str(self.name());
         }
-        let mut blank = true;
+        // Leading whitespace is omitted, and any other run of whitespace becomes one space.
+        let mut skips_whitespace = true;
         for &byte in self.bytes.iter().take(MAX_SHOWN_BYTES) {
             let character = match byte {
-                b' ' | b'\r' | b'\n' | b'\t' if blank => continue,
+                b' ' | b'\r' | b'\n' | b'\t' if skips_whitespace => continue,
                 b' ' | b'\r' | b'\n' | b'\t' => ' ',
-                0x21..=0x7E => char::from(byte),
+                b'!'..=b'~' => char::from(byte),
                 _ => '·',
             };
-            blank = character == ' ';
+            skips_whitespace = character == ' ';
             f.write_char(character)?;
         }
         if self.bytes.len() > MAX_SHOWN_BYTES {
@@ -174,6 +175,7 @@ impl fmt::Display for Packet {
 impl Serialize for Packet {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         if !serializer.is_human_readable() {
+            // This is not recursion: `#[serde(remote = "Self")]` derives an inherent function of this name.
             Packet::serialize(self, serializer)
         } else if CHECKING_DETERMINISM.get() {
             let Packet { from, to, bytes, .. } = self;
@@ -191,6 +193,7 @@ impl<'de> Deserialize<'de> for Packet {
                 "cannot parse a packet from text, which omits most of it; send the packet from a program",
             ));
         }
+        // This is not recursion: `#[serde(remote = "Self")]` derives an inherent function of this name.
         Packet::deserialize(deserializer)
     }
 }

@@ -89,9 +89,10 @@ impl Stack {
     fn is_taken(&self, key: Key, wanted: SocketAddr, may_share: bool) -> bool {
         let ours = &self.endpoints[&key].options;
         let conflicts = |address, theirs: &Options, is_listening: bool| {
-            let is_shared =
-                ours.reuseport && theirs.reuseport || ours.reuseaddr && theirs.reuseaddr && !is_listening;
-            address::overlap(address, wanted) && !(may_share && is_shared)
+            let both_reuse_port = ours.reuseport && theirs.reuseport;
+            let both_reuse_address = ours.reuseaddr && theirs.reuseaddr;
+            let is_shared = may_share && (both_reuse_port || (both_reuse_address && !is_listening));
+            address::overlap(address, wanted) && !is_shared
         };
         let mut endpoints = self.endpoints.iter().filter(|(other, _)| **other != key);
         let mut connections = self.connections.values().filter(|other| other.tcp.occupies_port());
@@ -115,7 +116,9 @@ impl Stack {
                 format!("the socket is already bound to {address}"),
             ));
         }
-        let address = self.free_address(wanted, |address| self.is_taken(key, address, wanted.port() != 0))?;
+
+        let may_share = wanted.port() != 0;
+        let address = self.free_address(wanted, |address| self.is_taken(key, address, may_share))?;
         self.endpoint(key).address = address;
         Ok(())
     }

@@ -31,6 +31,7 @@ pub(super) fn deliver(current: &mut NodeState, number: i32) {
         handler.waiters.move_to(&mut current.stack.woken);
     } else if !IGNORED.contains(&number) {
         current.has_ended = true;
+        // Any waker makes this turn run the runtime, after which the program is shut down.
         current.stack.woken.push(Waker::noop().clone());
     }
 }
@@ -52,7 +53,9 @@ impl Listener {
         let received =
             current_node::try_with(|current| current.signals.entry(self.number).or_default().received);
         let Some(received) = received else { return Poll::Pending };
-        if std::mem::replace(&mut self.seen, received) < received {
+        let has_new_signal = received > self.seen;
+        self.seen = received;
+        if has_new_signal {
             return Poll::Ready(());
         }
 

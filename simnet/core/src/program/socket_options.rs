@@ -9,6 +9,10 @@ use std::time::Duration;
 const TCP_BUFFER_SIZE: u32 = 64 << 10;
 /// The largest buffer that a program may request, in bytes: Linux's default for `net.core.rmem_max`.
 const MAX_REQUESTED_BUFFER_SIZE: u32 = 212_992;
+/// The smallest send buffer, in bytes.
+const MIN_SEND_BUFFER_SIZE: u32 = 4_608;
+/// The smallest receive buffer, in bytes.
+const MIN_RECV_BUFFER_SIZE: u32 = 2_304;
 
 /// The options of a TCP or UDP socket. The fields have the names of tokio's getters.
 #[derive(Clone, Copy, Debug)]
@@ -68,11 +72,11 @@ impl Default for Options {
 impl Options {
     /// Sets the size of the send buffer. Like Linux, this doubles the request and applies limits.
     pub fn request_send_buffer(&mut self, bytes: u32) {
-        self.send_buffer_size = (bytes.min(MAX_REQUESTED_BUFFER_SIZE) * 2).max(4_608);
+        self.send_buffer_size = (bytes.min(MAX_REQUESTED_BUFFER_SIZE) * 2).max(MIN_SEND_BUFFER_SIZE);
     }
 
     /// Sets the size of the receive buffer. Like Linux, this doubles the request and applies limits.
     pub fn request_recv_buffer(&mut self, bytes: u32) {
-        self.recv_buffer_size = (bytes.min(MAX_REQUESTED_BUFFER_SIZE) * 2).max(2_304);
+        self.recv_buffer_size = (bytes.min(MAX_REQUESTED_BUFFER_SIZE) * 2).max(MIN_RECV_BUFFER_SIZE);
     }
 }

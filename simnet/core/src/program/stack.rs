@@ -39,12 +39,19 @@ impl Link {
     }
 
     pub fn local(&self, me: NodeId) -> SocketAddr {
-        (self.addresses.map_or(address::address(me), |addresses| addresses.from), self.local_port).into()
+        let ip = match self.addresses {
+            Some(addresses) => addresses.from,
+            None => address::address(me),
+        };
+        SocketAddr::new(ip, self.local_port)
     }
 
     pub fn remote(&self) -> SocketAddr {
-        (self.addresses.map_or(address::address(self.peer), |addresses| addresses.to), self.remote_port)
-            .into()
+        let ip = match self.addresses {
+            Some(addresses) => addresses.to,
+            None => address::address(self.peer),
+        };
+        SocketAddr::new(ip, self.remote_port)
     }
 }
 
@@ -195,9 +202,10 @@ impl Stack {
         let link = |local_port| Link { peer, local_port, remote_port: to.port(), addresses };
         let local_port = match bound.port() {
             0 => self.ephemeral_port(|port| {
+                let would_connect_to_itself = peer == self.me && port == to.port();
                 self.links.contains_key(&link(port))
                     || self.endpoints.values().any(|other| other.address.port() == port)
-                    || peer == self.me && port == to.port()
+                    || would_connect_to_itself
             }),
             port if self.is_reusable(&link(port)) => Some(port),
             _ => None,
@@ -208,6 +216,7 @@ impl Stack {
 
         self.endpoints.remove(&key);
         let id = self.number();
+        // Use up a key, so that the next connection gets another number.
         self.next_key();
         self.add(
             key,
@@ -218,13 +227,15 @@ impl Stack {
 
     /// Returns whether a new connection may use `link`, because any earlier one has ended.
     fn is_reusable(&self, link: &Link) -> bool {
-        let tcp = self.links.get(link).map(|key| &self.connections[key].tcp);
-        tcp.is_none_or(|tcp| tcp.is_done() || tcp.is_disconnected())
+        let Some(key) = self.links.get(link) else { return true };
+        let tcp = &self.connections[key].tcp;
+        tcp.is_done() || tcp.is_disconnected()
     }
 
     fn add(&mut self, key: Key, connection: Connection) {
         self.links.insert(connection.link, key);
         self.connections.insert(key, connection);
+        // Accessing the connection marks it, so that its handshake packet is sent.
         self.connection(key);
     }
 
@@ -270,8 +281,8 @@ impl Stack {
         self.release_wakers(key);
         self.udp_sockets.remove(&key);
 
-        let listener = self.endpoints.remove(&key).and_then(|endpoint| endpoint.listener);
-        for key in listener.into_iter().flat_map(|listener| listener.waiting) {
+        let Some(Endpoint { listener: Some(listener), .. }) = self.endpoints.remove(&key) else { return };
+        for key in listener.waiting {
             let tcp = &mut self.connection(key).tcp;
             if !tcp.has_failed() {
                 tcp.reset();
@@ -351,7 +362,8 @@ impl Stack {
     /// Handles an incoming packet from `peer`.
     pub fn receive(&mut self, now: u64, peer: NodeId, packet: Packet) {
         if matches!(packet.kind, Kind::Datagram | Kind::Unreachable) {
-            return self.receive_udp(peer, packet);
+            self.receive_udp(peer, packet);
+            return;
         }
         let link = Link::of_incoming(peer, &packet);
         let known = self.links.get(&link).map(|key| (*key, &self.connections[key]));
@@ -385,7 +397,8 @@ impl Stack {
     /// whose backlog is full ignores it, so that the client tries again.
     fn receive_syn(&mut self, link: Link, packet: &Packet) {
         let Some(listener) = self.listener_for(link.local(self.me), link.remote_port) else {
-            return self.out.push((link.peer, packet.rejection()));
+            self.out.push((link.peer, packet.rejection()));
+            return;
         };
         let endpoint = &self.endpoints[&listener];
         if endpoint.listener.as_ref().is_some_and(|listener| !listener.is_full()) {
@@ -454,6 +467,7 @@ impl Stack {
             let out = &mut self.out;
             connection.tcp.send(now, |tcp, kind, at, bytes| {
                 let (ack, window) = tcp.ack_and_window();
+                // The client knows only `syn_id`, until the `SynAck` gives it the server's part of the ID in `at`.
                 let (connection, at) = match kind {
                     Kind::Syn => (syn_id, at),
                     Kind::SynAck => (syn_id, id.wrapping_sub(syn_id)),
@@ -484,11 +498,13 @@ impl Stack {
 
     /// Removes the connections that finished at least [`LINGER_US`] ago.
     pub fn remove_expired(&mut self, now: u64) {
-        while let Some((_, key)) = self.finished.front().copied().filter(|(until, _)| *until <= now) {
+        while let Some(&(expires_at, key)) = self.finished.front()
+            && expires_at <= now
+        {
             self.finished.pop_front();
-            if let Some(connection) = self.connections.remove(&key)
-                && self.links.get(&connection.link) == Some(&key)
-            {
+            let Some(connection) = self.connections.remove(&key) else { continue };
+            // A newer connection may have taken over the link.
+            if self.links.get(&connection.link) == Some(&key) {
                 self.links.remove(&connection.link);
             }
         }

@@ -85,6 +85,7 @@ fn name(current: &NodeState) -> String {
 /// Moves the node's clocks ahead, as if its thread had been blocked for at least `duration`. The program continues at
 /// once, but its later effects wait until that time has passed for the other nodes too.
 fn advance_clocks(current: &mut NodeState, duration: Duration) {
+    // Round up to whole microseconds.
     let blocked_us = micros(duration.min(MAX_SLEEP) + Duration::from_nanos(999));
     // An endless loop around a sleep must not overflow the clocks, so that the watchdog can report it.
     if current.now < u64::MAX / 4 {

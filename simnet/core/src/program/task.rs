@@ -81,6 +81,8 @@ fn reduce_budget(remaining: u64, context: &mut Context<'_>) {
 }
 
 /// Prepares to poll a task, and decides whether it runs. Outside the simulation, it always does.
+///
+/// On the first poll, this sets `wrapped` to a form of `waker` that also requests an event for the node.
 fn decide(wrapped: &mut Option<Waker>, waker: &Waker) -> Decision {
     if wrapped.is_none()
         && let Some(wakeup) = current_node::try_with(|current| current.wakeup.clone())
@@ -89,11 +91,13 @@ fn decide(wrapped: &mut Option<Waker>, waker: &Waker) -> Decision {
     }
     let (polls, decision) = current_node::try_with(|current| {
         if current.faults.occurs(ProgramFault::TaskOrder, 2) {
-            return (current.polls, if current.has_ended { Decision::Skip } else { Decision::Postpone });
+            let decision = if current.has_ended { Decision::Skip } else { Decision::Postpone };
+            return (current.polls, decision);
         }
         current.polls += 1;
         if current.faults.occurs(ProgramFault::TaskOrder, 4) {
-            return (current.polls, Decision::RunBriefly(current.faults.random.between(1..5)));
+            let budget = current.faults.random.between(1..5);
+            return (current.polls, Decision::RunBriefly(budget));
         }
         (current.polls, Decision::Run)
     })

@@ -143,25 +143,39 @@ impl Tcp {
 
     /// Returns the readiness that tokio would report for this connection.
     pub fn readiness(&self) -> Ready {
-        [
-            (self.is_readable() || self.seems_readable, Ready::READABLE),
-            (self.has_ended() || self.has_failed(), Ready::READ_CLOSED),
-            (self.is_writable(), Ready::WRITABLE),
-            (self.has_ended() && self.is_closed || self.has_failed(), Ready::WRITE_CLOSED),
-            (self.error.is_some(), Ready::ERROR),
-        ]
-        .into_iter()
-        .fold(Ready::EMPTY, |all, (holds, ready)| if holds { all | ready } else { all })
+        let mut ready = Ready::EMPTY;
+        if self.is_readable() || self.seems_readable {
+            ready |= Ready::READABLE;
+        }
+        if self.has_ended() || self.has_failed() {
+            ready |= Ready::READ_CLOSED;
+        }
+        if self.is_writable() {
+            ready |= Ready::WRITABLE;
+        }
+        if (self.has_ended() && self.is_closed) || self.has_failed() {
+            ready |= Ready::WRITE_CLOSED;
+        }
+        if self.error.is_some() {
+            ready |= Ready::ERROR;
+        }
+        ready
     }
 
     /// Returns whether the connection has failed, or both ends have finished their streams.
     pub fn is_disconnected(&self) -> bool {
-        self.has_failed() || self.has_ended() && self.acked > self.written
+        self.has_failed() || (self.has_ended() && self.is_fin_acked())
+    }
+
+    /// Returns whether the peer has acknowledged this end's `Fin`, whose sequence number follows the last byte.
+    fn is_fin_acked(&self) -> bool {
+        self.acked > self.written
     }
 
     /// Returns whether the connection still occupies its local port, possibly in TIME-WAIT.
     pub fn occupies_port(&self) -> bool {
-        !self.is_disconnected() || self.has_closed_first && !self.has_failed()
+        let enters_time_wait = self.has_closed_first && !self.has_failed();
+        !self.is_disconnected() || enters_time_wait
     }
 
     /// Returns the total number of bytes that the program has written.
@@ -190,7 +204,7 @@ impl Tcp {
     /// Returns whether the program has dropped the stream, and the connection has failed or the peer has
     /// acknowledged everything.
     pub fn is_done(&self) -> bool {
-        self.is_abandoned && (self.has_failed() || self.acked > self.written)
+        self.is_abandoned && (self.has_failed() || self.is_fin_acked())
     }
 
     /// Returns whether the peer's `Fin` and all bytes before it have been received.
@@ -205,7 +219,7 @@ impl Tcp {
         if self.unread.is_empty() && !self.has_ended() {
             self.take_error()?;
         }
-        Ok(self.is_readable().then_some(&self.unread))
+        if self.is_readable() { Ok(Some(&self.unread)) } else { Ok(None) }
     }
 
     /// Removes the first `bytes` bytes returned by [`peek`](Tcp::peek) from the receive buffer.
@@ -272,7 +286,10 @@ impl Tcp {
 
     /// Returns the reason for which the connection failed, unless that has already been reported.
     pub fn take_error(&mut self) -> Result<()> {
-        self.error.take().map_or(Ok(()), |kind| Err(os_error(kind)))
+        match self.error.take() {
+            Some(kind) => Err(os_error(kind)),
+            None => Ok(()),
+        }
     }
 
     /// Sends a packet to a peer that seems to have lost this connection, to provoke a reset (a challenge
@@ -356,10 +373,10 @@ impl Tcp {
                 self.must_transmit = true;
                 return;
             }
-            (State::SynSent, Kind::Rst) => return self.fail(ErrorKind::ConnectionRefused),
-            // The peer has closed in good order, and rejects the data that this end sent afterwards.
-            (_, Kind::Rst) if self.has_ended() && !self.is_closed => return self.fail(ErrorKind::BrokenPipe),
-            (_, Kind::Rst) => return self.fail(ErrorKind::ConnectionReset),
+            (_, Kind::Rst) => {
+                self.fail(self.error_for_reset());
+                return;
+            }
             // Our `SynAck` was lost or delayed.
             (State::SynReceived, Kind::Syn) => {
                 self.must_transmit = true;
@@ -386,10 +403,24 @@ impl Tcp {
             _ => {}
         }
         if self.fin_sequence == Some(self.expected) {
+            // All bytes before the `Fin` have arrived, and it takes one sequence number itself.
             self.expected += 1;
         }
     }
 
+    /// Returns the error that the program gets if the peer resets the connection now.
+    fn error_for_reset(&self) -> ErrorKind {
+        if self.is_connecting() {
+            ErrorKind::ConnectionRefused
+        } else if self.has_ended() && !self.is_closed {
+            // The peer has closed in good order, and rejects the data that this end sent afterwards.
+            ErrorKind::BrokenPipe
+        } else {
+            ErrorKind::ConnectionReset
+        }
+    }
+
+    /// Completes the handshake, and stops retransmitting its packet.
     fn establish(&mut self, now: u64) {
         self.state = State::Open;
         self.update_round_trip(now);
@@ -430,7 +461,7 @@ impl Tcp {
         self.must_transmit = self.acked < self.lost_before;
     }
 
-    /// Updates the round-trip estimate when the timed segment has been acknowledged.
+    /// Updates the round-trip estimate when the timed segment has been acknowledged, with the weights of RFC 6298.
     fn update_round_trip(&mut self, now: u64) {
         let Some((_, sent_at)) = self.timed.take() else { return };
         let took = now - sent_at;
@@ -482,6 +513,7 @@ impl Tcp {
             self.append(at, &bytes);
         }
 
+        // An acknowledgment is delayed only until two full segments have arrived.
         if self.expected - self.last_ack_sent >= 2 * MAX_SEGMENT_SIZE as u64 {
             self.owes_ack = true;
         } else {
@@ -507,7 +539,7 @@ impl Tcp {
     /// Calls `packet` with the kind, sequence number and payload of each packet that is ready to be sent.
     pub fn send(&mut self, now: u64, mut packet: impl FnMut(&Self, Kind, u64, Vec<u8>)) {
         let must_transmit = std::mem::take(&mut self.must_transmit);
-        let first = match self.state {
+        let kind = match self.state {
             State::SynSent => Kind::Syn,
             State::SynReceived => Kind::SynAck,
             State::Open => {
@@ -521,8 +553,9 @@ impl Tcp {
             State::Failed => Kind::Rst,
         };
         if must_transmit {
-            packet(self, first, 0, Vec::new());
-            if first != Kind::Rst {
+            packet(self, kind, 0, Vec::new());
+            // A handshake packet is retransmitted until it is answered, whereas a reset is not.
+            if kind != Kind::Rst {
                 self.stalled_since.get_or_insert(now);
                 self.timed = if self.resends == 0 { Some((0, now)) } else { None };
                 self.resend_at = Some(now + self.retransmission_timeout_us());
@@ -530,6 +563,8 @@ impl Tcp {
         }
     }
 
+    /// Sends what is due on an open connection: a retransmission, new data and the `Fin`. If there is none of these,
+    /// sends a keepalive probe or an acknowledgment that is due.
     fn send_stream(
         &mut self,
         now: u64,
@@ -540,15 +575,16 @@ impl Tcp {
         if must_transmit {
             // Retransmit the oldest unacknowledged segment. If there is none, the empty packet is a
             // zero-window probe.
-            let bytes =
-                (self.next.min(self.written).saturating_sub(self.acked) as usize).min(MAX_SEGMENT_SIZE);
+            let in_flight = self.next.min(self.written).saturating_sub(self.acked);
+            let bytes = (in_flight as usize).min(MAX_SEGMENT_SIZE);
             let kind = if bytes == 0 && self.acked < self.next { Kind::Fin } else { Kind::Data };
             packet(self, kind, self.acked, self.copy(self.acked, bytes));
             self.resend_at = Some(now + self.retransmission_timeout_us());
         }
 
-        while self.next < self.written.min(self.peer_window_end) {
-            let bytes = ((self.written.min(self.peer_window_end) - self.next) as usize).min(MAX_SEGMENT_SIZE);
+        let sendable_end = self.written.min(self.peer_window_end);
+        while self.next < sendable_end {
+            let bytes = ((sendable_end - self.next) as usize).min(MAX_SEGMENT_SIZE);
             packet(self, Kind::Data, self.next, self.copy(self.next, bytes));
             self.timed.get_or_insert((self.next, now));
             self.next += bytes as u64;
@@ -586,14 +622,15 @@ impl Tcp {
     /// Copies `length` bytes from the send buffer, starting at the sequence number `at`.
     fn copy(&self, at: u64, length: usize) -> Vec<u8> {
         let start = (at - self.acked) as usize;
+        // The ring buffer consists of two slices, and the range may cover a part of each.
         let (front, back) = self.unacked.as_slices();
         let mut bytes = Vec::with_capacity(length);
         if let Some(front) = front.get(start..) {
             bytes.extend_from_slice(&front[..front.len().min(length)]);
         }
-        let start = start.saturating_sub(front.len());
-        let rest = length - bytes.len();
-        bytes.extend_from_slice(&back[start.min(back.len())..][..rest]);
+        let start_in_back = start.saturating_sub(front.len()).min(back.len());
+        let missing = length - bytes.len();
+        bytes.extend_from_slice(&back[start_in_back..][..missing]);
         bytes
     }
 

@@ -32,7 +32,11 @@ impl Sleeps {
 
     /// Removes the sleeps whose deadline has passed, and adds their tasks to `woken`.
     pub fn on_timer(&mut self, now: u64, woken: &mut Vec<Waker>) {
-        while let Some(entry) = self.waiting.first_entry().filter(|entry| entry.key().0 <= now) {
+        while let Some(entry) = self.waiting.first_entry() {
+            let (deadline_us, _) = *entry.key();
+            if deadline_us > now {
+                break;
+            }
             woken.push(entry.remove());
         }
     }
@@ -73,9 +77,9 @@ impl Sleep {
         let waker = self.unregister();
         self.deadline = deadline;
         // As in tokio, a task that is already waiting is woken at the new deadline without polling again.
-        if let Some(waker) = waker
-            && self.poll(&mut Context::from_waker(&waker)).is_ready()
-        {
+        let Some(waker) = waker else { return };
+        let poll = self.poll(&mut Context::from_waker(&waker));
+        if poll.is_ready() {
             waker.wake();
         }
     }
@@ -98,13 +102,18 @@ impl Future for Sleep {
         if is_overdue && tokio::task::coop::has_budget_remaining() {
             return pacing::poll_pace(context.waker());
         }
+
         let pending_key = current_node::with(|current| {
-            let key = self.key.unwrap_or_else(|| {
-                current.sleeps.begun += 1;
-                // The sleep lasts at least 1 µs, so that a loop of zero-length sleeps cannot stop the clock.
-                (self.deadline.as_micros().max(current.now + 1), current.sleeps.begun)
-            });
-            if key.0 <= current.now { None } else { Some(key) }
+            let key = match self.key {
+                Some(key) => key,
+                None => {
+                    current.sleeps.begun += 1;
+                    // The sleep lasts at least 1 µs, so that a loop of zero-length sleeps cannot stop the clock.
+                    (self.deadline.as_micros().max(current.now + 1), current.sleeps.begun)
+                }
+            };
+            let (deadline_us, _) = key;
+            if deadline_us <= current.now { None } else { Some(key) }
         });
         let Some(key) = pending_key else { return Poll::Ready(()) };
 
@@ -247,21 +256,21 @@ impl Interval {
 
     /// Polls for the next tick.
     pub fn poll_tick(&mut self, context: &mut Context<'_>) -> Poll<Instant> {
-        Pin::new(&mut self.next).poll(context).map(|()| {
-            let due = self.next.deadline;
-            let now = Instant::now();
-            let next = match self.missed {
-                _ if now - due <= MISSED_TICK_THRESHOLD => due.saturating_add(self.period),
-                MissedTickBehavior::Burst => due.saturating_add(self.period),
-                MissedTickBehavior::Delay => now.saturating_add(self.period),
-                MissedTickBehavior::Skip => {
-                    let late = ((now - due).as_nanos() % self.period.as_nanos()) as u64;
-                    now.saturating_add(self.period - Duration::from_nanos(late))
-                }
-            };
-            Pin::new(&mut self.next).reset(next);
-            due
-        })
+        std::task::ready!(Pin::new(&mut self.next).poll(context));
+
+        let due = self.next.deadline;
+        let now = Instant::now();
+        let next = match self.missed {
+            _ if now - due <= MISSED_TICK_THRESHOLD => due.saturating_add(self.period),
+            MissedTickBehavior::Burst => due.saturating_add(self.period),
+            MissedTickBehavior::Delay => now.saturating_add(self.period),
+            MissedTickBehavior::Skip => {
+                let late = ((now - due).as_nanos() % self.period.as_nanos()) as u64;
+                now.saturating_add(self.period - Duration::from_nanos(late))
+            }
+        };
+        Pin::new(&mut self.next).reset(next);
+        Poll::Ready(due)
     }
 
     /// Reschedules the next tick to one period from now.

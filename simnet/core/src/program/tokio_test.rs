@@ -104,16 +104,19 @@ fn run_to_end(sim: &mut Sim<Program>) {
     let mut real_ms = 0;
     while sim.violation().is_none() && !has_returned(sim) {
         if system_calls::has_real_threads() && real_ms < MAX_REAL_MS {
+            // Let simulated time follow real time, so that the real thread can keep up.
             std::thread::sleep(Duration::from_millis(1));
             sim.run_until(Duration::from_millis(1), has_returned);
             real_ms += 1;
             continue;
         }
-        let is_paused = sim.run_until(TIMEOUT, |sim| {
+
+        let stopped_early = sim.run_until(TIMEOUT, |sim| {
             let must_wait = system_calls::has_real_threads() && real_ms < MAX_REAL_MS;
             has_returned(sim) || must_wait || sim.events() >= MAX_EVENTS
         });
-        if sim.violation().is_none() && !has_returned(sim) && (!is_paused || sim.events() >= MAX_EVENTS) {
+        let is_stuck = !stopped_early || sim.events() >= MAX_EVENTS;
+        if sim.violation().is_none() && !has_returned(sim) && is_stuck {
             let got = format!("it has not after {} events: {}", sim.events(), sim.waits().join("; "));
             sim.violate(Violation::new("the test finishes", "the test function returns", got));
         }

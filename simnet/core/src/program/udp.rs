@@ -50,7 +50,8 @@ impl Udp {
     }
 
     pub fn take_error(&mut self) -> Result<()> {
-        if std::mem::take(&mut self.is_refused) {
+        if self.is_refused {
+            self.is_refused = false;
             Err(os_error(ErrorKind::ConnectionRefused))
         } else {
             Ok(())
@@ -153,9 +154,10 @@ impl Stack {
         let socket = self.udp(key);
         socket.take_error()?;
         let is_group = address::is_group(addresses.to);
+        // Only a connected socket learns of a closed port, so other senders need no response.
+        let wants_unreachable = !is_group && socket.peer == Some(SocketAddr::new(addresses.to, to.port()));
         let packet = Packet {
-            // Only a connected socket learns of a closed port, so other senders need no response.
-            at: u64::from(!is_group && socket.peer == Some(SocketAddr::new(addresses.to, to.port()))),
+            at: u64::from(wants_unreachable),
             addresses: if is_group || receiver == Some(me) { Some(Box::new(addresses)) } else { None },
             ..Packet::datagram(socket.address.port(), to.port(), bytes.to_vec())
         };
@@ -187,10 +189,13 @@ impl Stack {
             }
             return;
         };
+
+        let needed_space = packet.bytes.len() + OVERHEAD;
         if packet.kind == Kind::Unreachable {
+            // Only a connected socket learns of a closed port.
             socket.is_refused |= socket.peer.is_some();
-        } else if socket.queued_bytes + packet.bytes.len() + OVERHEAD <= BUFFER_SIZE {
-            socket.queued_bytes += packet.bytes.len() + OVERHEAD;
+        } else if socket.queued_bytes + needed_space <= BUFFER_SIZE {
+            socket.queued_bytes += needed_space;
             socket.datagrams.push_back((from, packet.bytes));
             socket.seems_readable = true;
         }

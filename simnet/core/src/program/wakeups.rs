@@ -18,11 +18,12 @@ pub(super) struct WokenNodes {
 impl WokenNodes {
     /// Removes and returns the nodes, or returns `None` if there are none.
     pub fn take(&self) -> Option<BTreeSet<NodeId>> {
-        self.is_any.load(Relaxed).then(|| {
-            let mut nodes = self.nodes.lock().unwrap_or_else(PoisonError::into_inner);
-            self.is_any.store(false, Relaxed);
-            std::mem::take(&mut *nodes)
-        })
+        if !self.is_any.load(Relaxed) {
+            return None;
+        }
+        let mut nodes = self.nodes.lock().unwrap_or_else(PoisonError::into_inner);
+        self.is_any.store(false, Relaxed);
+        Some(std::mem::take(&mut *nodes))
     }
 }
 

@@ -106,7 +106,8 @@ impl Observation {
     fn update(&mut self, run: &Progress) {
         let phase = run.phase.load(Relaxed);
         let now_us = run.now_us.load(Relaxed);
-        let is_busy = phase % 2 == 1 || phase != self.phase;
+        let are_tasks_running = phase % 2 == 1;
+        let is_busy = are_tasks_running || phase != self.phase;
         self.stalled_seconds = if is_busy && now_us == self.now_us { self.stalled_seconds + 1 } else { 0 };
         self.phase = phase;
         self.now_us = now_us;
@@ -115,13 +116,18 @@ impl Observation {
 
 /// Starts the watchdog's thread unless it is disabled, and returns whether it is running.
 fn start_watchdog() -> bool {
-    let timeout = std::env::var(TIMEOUT_VARIABLE).map_or(DEFAULT_TIMEOUT_SECONDS, |text| {
-        text.parse().unwrap_or_else(|_| {
+    let timeout = match std::env::var(TIMEOUT_VARIABLE) {
+        Ok(text) => text.parse().unwrap_or_else(|_| {
             panic!("invalid {TIMEOUT_VARIABLE} `{text}`: expected a number of seconds, or 0 for no limit")
-        })
-    });
-    timeout > 0
-        && std::thread::Builder::new().name("simnet-watchdog".into()).spawn(move || watch(timeout)).is_ok()
+        }),
+        Err(_) => DEFAULT_TIMEOUT_SECONDS,
+    };
+    if timeout == 0 {
+        return false;
+    }
+
+    let spawned = std::thread::Builder::new().name("simnet-watchdog".into()).spawn(move || watch(timeout));
+    spawned.is_ok()
 }
 
 /// Checks all runs once a second. It counts these checks instead of reading a clock, so that the time that

@@ -55,14 +55,14 @@ impl DirBuilder {
         disk::create(current, entry, Body::directory(false), self.mode.unwrap_or(0o777)).map(drop)
     }
 
+    /// Creates `path` and its missing parents. An error is ignored if `path` is a directory afterwards.
     fn create_all(&self, current: &mut NodeState, path: &Path) -> Result<()> {
         if path.as_os_str().is_empty() {
             return Ok(());
         }
         let mut result = self.create_one(current, path);
-        if let (Err(ErrorKind::NotFound), Some(parent)) =
-            (result.as_ref().map_err(|error| error.kind()), path.parent())
-        {
+        let lacks_parent = result.as_ref().is_err_and(|error| error.kind() == ErrorKind::NotFound);
+        if lacks_parent && let Some(parent) = path.parent() {
             self.create_all(current, parent)?;
             result = self.create_one(current, path);
         }
@@ -100,6 +100,7 @@ fn remove_empty(current: &mut NodeState, path: &Path) -> Result<()> {
     let found = current.disk.resolve(path, false)?;
     let ino = found.existing(&current.disk.tree)?;
     match (&found.name[..], current.disk.tree.entries(ino)) {
+        // Only the root has an empty name.
         (b"", _) => fail(libc::EBUSY),
         (b".", _) => fail(libc::EINVAL),
         (_, None) => fail(libc::ENOTDIR),

@@ -15,9 +15,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
-/// The log is compacted once it holds more than this many written bytes and is over 4 times the size of the
-/// files.
+/// The log is compacted only if it holds more than this many written bytes.
 const COMPACTION_THRESHOLD: usize = 1 << 20;
+/// The log is compacted only if it is more than this many times the size of a checkpoint.
+const COMPACTION_RATIO: usize = 4;
 /// With [`ProgramFault::IoError`], 1 in this many reads and writes fails.
 const IO_ERROR_PERIOD: u64 = 50;
 /// With [`ProgramFault::IoError`], 1 in this many syncs fails. Most errors of a disk appear only at a sync.
@@ -120,6 +121,7 @@ impl Disk {
         self.free_unlinked();
     }
 
+    /// Applies `event` to the visible files, and to the durable state if the disk tracks it.
     fn apply(&mut self, event: &Event) {
         if let Event::Changed(change, time) = event {
             self.tree.apply(change, *time);
@@ -131,6 +133,7 @@ impl Disk {
             // The seed must select from the same changes whenever this event is replayed.
             self.free_unlinked();
         }
+
         let Some(durability) = &mut self.durability else { return };
         match event {
             Event::Changed(change, time) => durability.add(change, *time),
@@ -176,26 +179,35 @@ impl Disk {
         }
     }
 
-    /// Returns whether the log is due for compaction. If so, resets the byte count, and the caller must write
-    /// a checkpoint.
-    pub fn log_is_too_long(&mut self) -> bool {
+    /// Begins a compaction if the log is too long, and returns whether it did. The caller must then write a
+    /// checkpoint.
+    ///
+    /// Measuring the files visits every inode and frees the unlinked ones, so it is done only once per
+    /// [`COMPACTION_THRESHOLD`] logged bytes.
+    pub fn begin_compaction_if_due(&mut self) -> bool {
         if self.logged <= COMPACTION_THRESHOLD.max(self.next_compaction_check) {
             return false;
         }
+
         self.free_unlinked();
-        let is_long =
-            self.logged > 4 * (self.tree.size() + self.durability.as_ref().map_or(0, Durability::size));
-        if is_long {
+        let mut checkpoint_size = self.tree.size();
+        if let Some(durability) = &self.durability {
+            checkpoint_size += durability.size();
+        }
+
+        let is_due = self.logged > COMPACTION_RATIO * checkpoint_size;
+        if is_due {
             self.logged = 0;
         }
         self.next_compaction_check = self.logged + COMPACTION_THRESHOLD;
-        is_long
+        is_due
     }
 }
 
 /// Returns the timestamp for a change that is made now.
 pub(in crate::program) fn timestamp(current: &NodeState) -> Timestamp {
-    START + 1_000 * (Timestamp::from(current.now) + Timestamp::from(current.wall_ahead_us))
+    let wall_clock_us = Timestamp::from(current.now) + Timestamp::from(current.wall_ahead_us);
+    START + 1_000 * wall_clock_us
 }
 
 /// Appends the staged records to the storage log.
@@ -266,8 +278,11 @@ pub(super) fn begin_sync(current: &mut NodeState, ino: Ino) -> Result<u64> {
 
 /// Polls for the end of the sync with this number.
 pub(super) fn poll_sync(number: u64, context: &mut Context<'_>) -> Poll<()> {
-    let ended = current_node::with(|current| current.disk.syncs.ended);
-    let Some(index) = number.checked_sub(ended + 1) else { return Poll::Ready(()) };
+    let oldest_in_flight = current_node::with(|current| current.disk.syncs.ended) + 1;
+    if number < oldest_in_flight {
+        return Poll::Ready(());
+    }
+    let index = number - oldest_in_flight;
 
     let waker = context.waker().clone();
     let replaced =
@@ -281,7 +296,8 @@ pub(super) fn poll_sync(number: u64, context: &mut Context<'_>) -> Poll<()> {
 /// A crash in the middle of an event may lose the record of that end. The task must not have continued by then,
 /// because it could already have reported success through memory that it shares with the test.
 pub(super) fn delay_after_sync() -> Option<Sleep> {
-    current_node::with(|current| current.disk.durability.is_some()).then(|| sleep(Duration::ZERO))
+    let tracks_syncs = current_node::with(|current| current.disk.durability.is_some());
+    if tracks_syncs { Some(sleep(Duration::ZERO)) } else { None }
 }
 
 /// Completes all syncs up to `number`, and wakes their tasks.
@@ -290,7 +306,9 @@ pub(in crate::program) fn end_syncs(current: &mut NodeState, number: u64) {
         && let Some(Sync { ino, last, waker }) = current.disk.syncs.in_flight.pop_front()
     {
         current.disk.syncs.ended += 1;
-        current.stack.woken.extend(waker);
+        if let Some(waker) = waker {
+            current.stack.woken.push(waker);
+        }
         if current.disk.durability.is_some() {
             log(current, Event::Synced { ino, last });
         }
@@ -305,7 +323,9 @@ pub(in crate::program) fn recover(current: &mut NodeState, outcome: DiskOutcome)
     if unsynced == 0 && !durability.has_dropped_writes {
         return;
     }
+
     let event = match outcome {
+        // With strict durability, what a killed process left unsynced stays unsynced.
         DiskOutcome::Keep if is_strict => return,
         DiskOutcome::Keep => Event::KeptAll,
         DiskOutcome::TearLastWrite => Event::KeptSome(current.faults.random.bits()),

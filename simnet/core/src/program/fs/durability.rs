@@ -87,8 +87,10 @@ impl Durability {
         }
         let is_strict = self.is_strict;
         self.persist_entries(|Unsynced { number, change, .. }| {
+            // Unlike POSIX, ext4 and XFS also make the name of a new file durable when that file is synced.
             let is_own_name = !is_strict && change.is_creation && change.ino == ino;
-            *number <= last && (is_own_name || change.entries().any(|entry| entry.directory == ino))
+            let is_in_synced_directory = change.entries().any(|entry| entry.directory == ino);
+            *number <= last && (is_own_name || is_in_synced_directory)
         });
     }
 
@@ -103,6 +105,7 @@ impl Durability {
         }
     }
 
+    /// Removes and returns the unsynced changes to `ino`, up to and including change number `last`.
     fn take_inode_changes(&mut self, ino: Ino, last: u64) -> Vec<Unsynced<InodeChange>> {
         let mut changes = self.inodes.remove(&ino).unwrap_or_default();
         let later = changes.split_off(changes.partition_point(|unsynced| unsynced.number <= last));
@@ -124,17 +127,21 @@ impl Durability {
         for unsynced in self.entries.iter().rev() {
             let change = &unsynced.change;
             let is_ancestor = directories.contains(&change.ino);
-            if needs_all
-                || is_ancestor
-                || change.entries().any(|entry| entries.contains(entry))
-                || is_selected(unsynced)
-            {
-                numbers.insert(unsynced.number);
-                entries.extend(change.entries());
-                needs_all |= change.from.is_some() && self.durable.is_directory(change.ino);
-                if !self.is_strict || is_ancestor || change.from.is_some() {
-                    directories.extend(change.to.iter().map(|entry| entry.directory));
-                }
+            let is_dependency =
+                needs_all || is_ancestor || change.entries().any(|entry| entries.contains(entry));
+            if !is_dependency && !is_selected(unsynced) {
+                continue;
+            }
+
+            numbers.insert(unsynced.number);
+            entries.extend(change.entries());
+            let removes_name = change.from.is_some();
+            if removes_name && self.durable.is_directory(change.ino) {
+                needs_all = true;
+            }
+            let needs_reachable_parent = !self.is_strict || is_ancestor || removes_name;
+            if needs_reachable_parent && let Some(to) = &change.to {
+                directories.insert(to.directory);
             }
         }
 
@@ -169,6 +176,7 @@ impl Durability {
 
     /// Returns all, none or, for a write, some parts of `change`.
     fn surviving_parts(&self, ino: Ino, change: InodeChange, random: &mut Random) -> Vec<InodeChange> {
+        // In 1 of 4 cases the change survives whole, and in 2 of 4 a write is torn. Otherwise it is lost.
         let (at, bytes) = match (random.below(4), change) {
             (0, change) => return vec![change],
             (1 | 2, InodeChange::Write { at, bytes }) if self.durable.contains(ino) => (at, bytes),
@@ -180,6 +188,7 @@ impl Durability {
             bytes: bytes[start - at..end - at].to_vec(),
         };
 
+        // A torn write keeps either a random subset of its sectors, or a prefix.
         let sectors = at / SECTOR_SIZE..end.div_ceil(SECTOR_SIZE);
         let mut parts = Vec::new();
         if sectors.len() > 1 && random.below(2) == 0 {

@@ -212,9 +212,13 @@ impl File {
             self.delay = delay_after_sync();
         }
         ready!(self.poll_delay(context));
-        Poll::Ready(self.write_error.take().map_or(Ok(()), Err))
+        match self.write_error.take() {
+            Some(error) => Poll::Ready(Err(error)),
+            None => Poll::Ready(Ok(())),
+        }
     }
 
+    /// Writes a prefix of `slices`, and returns its length. An error of the disk is kept for the next write or flush.
     fn poll_write_slices(
         &mut self,
         context: &mut Context<'_>,
@@ -229,9 +233,11 @@ impl File {
             ready!(poll_turn(context));
         }
         let length = current_node::with(|current| {
-            let available = slices.iter().map(|slice| slice.len()).sum::<usize>();
-            let length = current.faults.shorten(available.min(self.max_buf_size));
-            self.was_write_short = length < available.min(self.max_buf_size);
+            let offered: usize = slices.iter().map(|slice| slice.len()).sum();
+            let full_length = offered.min(self.max_buf_size);
+            let length = current.faults.shorten(full_length);
+            self.was_write_short = length < full_length;
+
             let mut bytes = Vec::with_capacity(length);
             for slice in slices {
                 bytes.extend_from_slice(&slice[..slice.len().min(length - bytes.len())]);
@@ -279,10 +285,14 @@ pub(super) fn write_at(
 ) -> Result<()> {
     let end = checked_size(position.saturating_add(bytes.len() as u64))?;
     let needs_space = end > current.disk.tree.contents(ino).len();
-    let result =
-        if needs_space { require_space(current) } else { Ok(()) }.and_then(|()| maybe_fail(current, "write"));
+    let mut result = if needs_space { require_space(current) } else { Ok(()) };
+    if result.is_ok() {
+        result = maybe_fail(current, "write");
+    }
+
     if result.is_err() {
-        bytes.truncate(current.faults.random.below(bytes.len() as u64) as usize);
+        let prefix_len = current.faults.random.below(bytes.len() as u64) as usize;
+        bytes.truncate(prefix_len);
     }
     if !bytes.is_empty() {
         let at = *position as usize;

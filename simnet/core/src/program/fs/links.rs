@@ -43,14 +43,26 @@ fn check_rename(tree: &Tree, from: &Resolved, to: &Resolved) -> Result<Ino> {
     }
     let ino = from.existing(tree)?;
     let is_directory = tree.is_directory(ino);
-    match to.ino.map(|replaced| (replaced, tree.entries(replaced))) {
-        _ if to.has_slash && !is_directory => fail(libc::ENOTDIR),
-        _ if to.is_inside(ino) => fail(libc::EINVAL),
-        Some((replaced, _)) if from.is_inside(replaced) => fail(libc::ENOTEMPTY),
-        Some((replaced, _)) if replaced == ino => Ok(ino),
-        Some((_, None)) if is_directory => fail(libc::ENOTDIR),
-        Some((_, Some(_))) if !is_directory => fail(libc::EISDIR),
-        Some((_, Some(entries))) if !entries.is_empty() => fail(libc::ENOTEMPTY),
+    if to.has_slash && !is_directory {
+        return fail(libc::ENOTDIR);
+    }
+    if to.is_inside(ino) {
+        return fail(libc::EINVAL);
+    }
+
+    let Some(replaced) = to.ino else { return Ok(ino) };
+    if from.is_inside(replaced) {
+        return fail(libc::ENOTEMPTY);
+    }
+    if replaced == ino {
+        return Ok(ino);
+    }
+
+    // A directory can replace only an empty directory, and a file cannot replace a directory.
+    match tree.entries(replaced) {
+        None if is_directory => fail(libc::ENOTDIR),
+        Some(_) if !is_directory => fail(libc::EISDIR),
+        Some(entries) if !entries.is_empty() => fail(libc::ENOTEMPTY),
         _ => Ok(ino),
     }
 }
@@ -137,7 +149,8 @@ pub async fn canonicalize(path: impl AsRef<Path>) -> Result<PathBuf> {
     let path = path.as_ref();
     on_disk(|current| {
         let found = current.disk.resolve(path, true)?;
-        found.existing(&current.disk.tree).map(|_| found.canonical())
+        found.existing(&current.disk.tree)?;
+        Ok(found.canonical())
     })
     .await
 }

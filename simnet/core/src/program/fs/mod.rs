@@ -105,8 +105,9 @@ pub async fn copy(from: impl AsRef<Path>, to: impl AsRef<Path>) -> Result<u64> {
             disk::change(current, Change::Inode(ino, InodeChange::Mode(mode)));
         }
         let bytes = read_inode(current, metadata.ino())?;
-        let mut length = 0;
-        file::write_at(current, ino, &mut length, bytes).map(|()| length)
+        let mut position = 0;
+        file::write_at(current, ino, &mut position, bytes)?;
+        Ok(position)
     })
     .await
 }

@@ -103,21 +103,21 @@ impl OpenOptions {
             if follows && !self.create_new && !found.has_slash {
                 found = current.disk.resolve_new(path, true, now)?;
             }
+            if found.has_slash && found.entry().is_some() {
+                return fail(libc::EISDIR);
+            }
             match found.ino {
-                _ if found.has_slash && found.entry().is_some() => return fail(libc::EISDIR),
                 Some(ino) if !self.create_new => ino,
                 _ => {
-                    return create(
-                        current,
-                        found.vacant_entry()?,
-                        Body::File(Vec::new()),
-                        self.mode.unwrap_or(0o666),
-                    );
+                    // With `create_new`, this fails if the file exists.
+                    let entry = found.vacant_entry()?;
+                    return create(current, entry, Body::File(Vec::new()), self.mode.unwrap_or(0o666));
                 }
             }
         } else {
             current.disk.find(path, follows)?
         };
+
         match current.disk.tree.inode(ino).body {
             Body::Directory { .. } if self.writes() => return fail(libc::EISDIR),
             Body::Directory { .. } => {}

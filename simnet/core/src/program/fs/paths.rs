@@ -57,8 +57,10 @@ impl Resolved {
 
     /// Returns the directory entry, or `None` if the last component is `.`, `..` or the root.
     pub fn entry(&self) -> Option<Entry> {
-        let is_name = !matches!(&self.name[..], b"" | b"." | b"..");
-        is_name.then(|| Entry { directory: self.directory(), name: self.name.clone() })
+        match &self.name[..] {
+            b"" | b"." | b".." => None,
+            _ => Some(Entry { directory: self.directory(), name: self.name.clone() }),
+        }
     }
 
     /// Returns the entry for a new file, or fails if the name is taken.
@@ -152,15 +154,17 @@ fn walk(tree: &Tree, path: &[u8], follows: bool) -> std::result::Result<Resolved
 impl Disk {
     /// Resolves `path`. A symbolic link in the last component is followed only if `follows`.
     pub(super) fn resolve(&self, path: &Path, follows: bool) -> Result<Resolved> {
-        walk(&self.tree, checked_bytes(path)?, follows).or_else(|stop| match stop {
-            Stop::Missing(_) => fail(libc::ENOENT),
-            Stop::Failed(code) => fail(code),
-        })
+        match walk(&self.tree, checked_bytes(path)?, follows) {
+            Ok(found) => Ok(found),
+            Err(Stop::Missing(_)) => fail(libc::ENOENT),
+            Err(Stop::Failed(code)) => fail(code),
+        }
     }
 
     /// Returns the inode at `path`. A trailing slash makes even `follows == false` follow a symbolic link.
     pub(super) fn find(&self, path: &Path, follows: bool) -> Result<Ino> {
-        self.resolve(path, follows || checked_bytes(path)?.ends_with(b"/"))?.existing(&self.tree)
+        let follows = follows || checked_bytes(path)?.ends_with(b"/");
+        self.resolve(path, follows)?.existing(&self.tree)
     }
 
     /// Resolves the path of something to create. Missing directories are assumed to belong to the machine and

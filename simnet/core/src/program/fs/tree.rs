@@ -198,6 +198,7 @@ impl Tree {
         }
     }
 
+    /// Makes `entry` refer to `ino`, or removes it if that is `None`, and updates the inodes' link counts.
     fn set_entry(&mut self, entry: &Entry, ino: Option<Ino>, now: Timestamp) {
         let Some(Inode { body: Body::Directory { entries, .. }, modified, .. }) =
             self.inodes.get_mut(&entry.directory)
@@ -209,10 +210,16 @@ impl Tree {
             Some(ino) => entries.insert(entry.name.clone(), ino),
             None => entries.remove(&entry.name),
         };
-        for (ino, difference) in [(ino, 1), (old, -1)] {
-            if let Some(inode) = ino.and_then(|ino| self.inodes.get_mut(&ino)) {
-                inode.links = inode.links.saturating_add_signed(difference);
-            }
+
+        if let Some(ino) = ino
+            && let Some(linked) = self.inodes.get_mut(&ino)
+        {
+            linked.links = linked.links.saturating_add(1);
+        }
+        if let Some(old) = old
+            && let Some(unlinked) = self.inodes.get_mut(&old)
+        {
+            unlinked.links = unlinked.links.saturating_sub(1);
         }
     }
 

@@ -119,8 +119,8 @@ pub(super) fn read(
     buffer: &mut ReadBuf<'_>,
     mode: ReadMode,
 ) -> Poll<Result<usize>> {
-    let before = buffer.filled().len();
-    let read = stream.poll_receive(waker, buffer, mode).map_ok(|()| buffer.filled().len() - before);
+    let already_filled = buffer.filled().len();
+    let read = stream.poll_receive(waker, buffer, mode).map_ok(|()| buffer.filled().len() - already_filled);
     match read {
         Poll::Ready(Err(_)) => current_node::count_empty_operation("an error"),
         Poll::Ready(Ok(0)) => current_node::count_empty_operation("0 bytes"),
@@ -153,26 +153,32 @@ pub(super) fn scratch_for(buffer: &mut impl BufMut) -> Vec<u8> {
     vec![0; buffer.chunk_mut().len().min(MAX_READ_SIZE)]
 }
 
+/// Reads into one temporary buffer without waiting, and distributes the bytes over `slices`.
 pub(super) fn try_read_vectored(stream: &impl ByteStream, slices: &mut [IoSliceMut<'_>]) -> Result<usize> {
-    let mut scratch = vec![0; slices.iter().map(|slice| slice.len()).sum::<usize>().min(MAX_READ_SIZE)];
+    let capacity: usize = slices.iter().map(|slice| slice.len()).sum();
+    let mut scratch = vec![0; capacity.min(MAX_READ_SIZE)];
     let length = or_would_block(read(stream, None, &mut ReadBuf::new(&mut scratch), ReadMode::Consume))?;
     std::io::Read::read_vectored(&mut &scratch[..length], slices)
 }
 
+/// Calls `f` if `socket` is ready for `interest`, and otherwise fails with `WouldBlock`.
 pub(super) fn try_io<R>(
     socket: &impl Readiness,
     interest: Interest,
     f: impl FnOnce() -> Result<R>,
 ) -> Result<R> {
     or_would_block(socket.poll_readiness(None, interest).map(Ok))?;
-    f().inspect_err(|error| {
-        if error.kind() == ErrorKind::WouldBlock {
-            current_node::count_empty_operation("`WouldBlock`");
-            if interest.is_readable() {
-                socket.clear_readable();
-            }
+
+    let result = f();
+    if let Err(error) = &result
+        && error.kind() == ErrorKind::WouldBlock
+    {
+        current_node::count_empty_operation("`WouldBlock`");
+        if interest.is_readable() {
+            socket.clear_readable();
         }
-    })
+    }
+    result
 }
 
 pub(super) async fn ready(socket: &impl Readiness, interest: Interest) -> Ready {
@@ -207,13 +213,17 @@ macro_rules! derived_recv_methods {
         /// Like [`recv_from`](Self::recv_from), but appends to `buffer`.
         pub async fn recv_buf_from<B: BufMut>(&self, buffer: &mut B) -> Result<(usize, SocketAddr)> {
             let mut scratch = byte_stream::scratch_for(buffer);
-            self.recv_from(&mut scratch).await.inspect(|(length, _)| buffer.put_slice(&scratch[..*length]))
+            let (length, from) = self.recv_from(&mut scratch).await?;
+            buffer.put_slice(&scratch[..length]);
+            Ok((length, from))
         }
 
         /// Like [`try_recv_from`](Self::try_recv_from), but appends to `buffer`.
         pub fn try_recv_buf_from<B: BufMut>(&self, buffer: &mut B) -> Result<(usize, SocketAddr)> {
             let mut scratch = byte_stream::scratch_for(buffer);
-            self.try_recv_from(&mut scratch).inspect(|(length, _)| buffer.put_slice(&scratch[..*length]))
+            let (length, from) = self.try_recv_from(&mut scratch)?;
+            buffer.put_slice(&scratch[..length]);
+            Ok((length, from))
         }
 
         /// Waits for a datagram, and returns its length.
@@ -280,7 +290,9 @@ macro_rules! impl_reading {
             /// Like [`try_read`](Self::try_read), but appends to `buffer`.
             pub fn try_read_buf<B: bytes::BufMut>(&self, buffer: &mut B) -> Result<usize> {
                 let mut scratch = byte_stream::scratch_for(buffer);
-                self.try_read(&mut scratch).inspect(|length| buffer.put_slice(&scratch[..*length]))
+                let length = self.try_read(&mut scratch)?;
+                buffer.put_slice(&scratch[..length]);
+                Ok(length)
             }
         }
 

@@ -67,6 +67,7 @@ impl Handle {
         self.with(|current, key| f(current.stack.options(key)))
     }
 
+    /// Copies the placeholder's options to the simulated socket, if the program may have changed them.
     fn copy_options(&self, stack: &mut Stack) {
         if self.is_lent.load(Ordering::Relaxed)
             && let Some(placeholder) = self.placeholder.get()
@@ -118,10 +119,13 @@ impl Handle {
         let address = placeholder.local_addr().ok().and_then(|address| address.as_socket());
         let is_bound = address.is_some_and(|address| address.port() != 0);
         let handle = current_node::with(|current| {
+            // A placeholder is never bound.
+            if is_bound {
+                return None;
+            }
             // A descriptor is reused after its placeholder has been dropped, so the latest entry is the valid one.
             let exported = &mut current.stack.exported;
-            let index =
-                exported.iter().rposition(|(known, _)| *known == descriptor(&placeholder) && !is_bound)?;
+            let index = exported.iter().rposition(|(known, _)| *known == descriptor(&placeholder))?;
             let (_, key) = exported.remove(index);
             read_options(&placeholder, current.stack.options(key));
             Some(Handle::new(&current.stack, key))

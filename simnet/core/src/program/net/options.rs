@@ -83,13 +83,14 @@ macro_rules! routing_options {
         /// # Errors
         /// Fails unless the interface is `lo` or `eth0`.
         pub fn bind_device(&self, interface: Option<&[u8]>) -> Result<()> {
-            let device = interface.map(|name| {
-                ["lo", "eth0"].into_iter().find(|known| known.as_bytes() == name).ok_or_else(|| {
+            let mut device = None;
+            if let Some(name) = interface {
+                device = ["lo", "eth0"].into_iter().find(|known| known.as_bytes() == name);
+                if device.is_none() {
                     let text = format!("unknown interface `{}`; a node has lo and eth0", name.escape_ascii());
-                    std::io::Error::new(std::io::ErrorKind::NotFound, text)
-                })
-            });
-            let device = device.transpose()?;
+                    return Err(std::io::Error::new(std::io::ErrorKind::NotFound, text));
+                }
+            }
             self.handle.options(|options| options.device = device);
             Ok(())
         }

@@ -135,7 +135,9 @@ impl ByteStream for TcpStream {
             if mode == ReadMode::Consume && length > 0 {
                 tcp.consume(length);
                 // tokio's `poll_read`, unlike `try_read`, concludes from a partial read that no data is left.
-                tcp.seems_readable &= waker.is_none() || buffer.remaining() == 0;
+                if waker.is_some() && buffer.remaining() > 0 {
+                    tcp.seems_readable = false;
+                }
             }
             Poll::Ready(Ok(()))
         });
@@ -155,6 +157,7 @@ impl ByteStream for TcpStream {
                 return Poll::Pending;
             }
             let length = current.faults.shorten(capacity.min(offered));
+            // Only a destructor can write after a kill, and a real process would not have run it.
             if !is_killed {
                 byte_stream::write_prefix(slices, length, |bytes| tcp.write(bytes));
             }

@@ -121,7 +121,8 @@ impl UdpSocket {
 
     /// The polling form of [`send`](Self::send).
     pub fn poll_send(&self, context: &mut Context<'_>, bytes: &[u8]) -> Poll<Result<usize>> {
-        poll_pace(context.waker()).map(|()| self.try_send(bytes))
+        std::task::ready!(poll_pace(context.waker()));
+        Poll::Ready(self.try_send(bytes))
     }
 
     /// Sends a datagram to `address`, and returns its length.
@@ -136,7 +137,8 @@ impl UdpSocket {
     /// The synchronous form of [`send_to`](Self::send_to). It never returns `WouldBlock`.
     pub fn try_send_to(&self, bytes: &[u8], address: SocketAddr) -> Result<usize> {
         self.handle.with(|current, key| {
-            if !current.stack.send_datagram(&current.hosts, key, address, bytes)? {
+            let is_sent = current.stack.send_datagram(&current.hosts, key, address, bytes)?;
+            if !is_sent {
                 current.push_effect(Effect::Note(format!(
                     "a datagram to {address} is lost: no node has that address"
                 )));
@@ -152,7 +154,8 @@ impl UdpSocket {
         bytes: &[u8],
         address: SocketAddr,
     ) -> Poll<Result<usize>> {
-        poll_pace(context.waker()).map(|()| self.try_send_to(bytes, address))
+        std::task::ready!(poll_pace(context.waker()));
+        Poll::Ready(self.try_send_to(bytes, address))
     }
 }
 
@@ -314,8 +317,10 @@ impl UdpSocket {
     /// Fails if this socket has not joined `group`.
     pub fn leave_multicast_v4(&self, group: Ipv4Addr, _interface: Ipv4Addr) -> Result<()> {
         self.with(|socket| {
-            let index = socket.groups.iter().position(|joined| *joined == group);
-            socket.groups.remove(index.ok_or_else(|| not_joined(group))?);
+            let Some(index) = socket.groups.iter().position(|joined| *joined == group) else {
+                return Err(not_joined(group));
+            };
+            socket.groups.remove(index);
             Ok(())
         })
     }

@@ -36,6 +36,7 @@ pub(super) struct Mailbox {
 
 impl Drop for Mailbox {
     fn drop(&mut self) {
+        // Dropping the temporary `Woken` wakes the senders, which then find that this socket is gone.
         Woken::default().add(&mut self.senders);
     }
 }
@@ -174,6 +175,7 @@ impl UnixDatagram {
 
         let mut woken = Woken::default();
         let mut target = lock(&target);
+        // A connected socket accepts datagrams only from its peer.
         if target.peer.as_ref().is_some_and(|(_, peer)| peer.as_ptr() != Arc::as_ptr(&self.mailbox)) {
             return Poll::Ready(Err(Error::from_raw_os_error(libc::EPERM)));
         }

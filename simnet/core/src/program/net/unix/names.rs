@@ -70,6 +70,7 @@ pub(super) fn bind(path: &Path, socket: Bound) -> Result<()> {
 
 /// Returns the socket of the current node that has the name `path`.
 pub(super) fn find(path: &Path) -> Result<Bound> {
+    // Reject a name that is too long.
     address(path)?;
     current_node::with(|current| {
         let name = if is_abstract(path) {

@@ -55,7 +55,8 @@ impl UnixStream {
 
     /// Creates two unnamed sockets that are connected to each other.
     pub fn pair() -> Result<(Self, Self)> {
-        let (there, back) = <(Arc<Mutex<Pipe>>, Arc<Mutex<Pipe>>)>::default();
+        let there = Arc::new(Mutex::new(Pipe::default()));
+        let back = Arc::new(Mutex::new(Pipe::default()));
         let end = |incoming, outgoing| UnixStream { incoming, outgoing, local: "".into(), peer: "".into() };
         Ok((end(back.clone(), there.clone()), end(there, back)))
     }
@@ -82,7 +83,8 @@ impl UnixStream {
 
     /// Returns and clears the pending `ConnectionReset`, if the peer was dropped with unread data.
     pub fn take_error(&self) -> Result<Option<Error>> {
-        Ok(std::mem::take(&mut lock(&self.incoming).is_reset).then(|| os_error(ErrorKind::ConnectionReset)))
+        let was_reset = std::mem::take(&mut lock(&self.incoming).is_reset);
+        if was_reset { Ok(Some(os_error(ErrorKind::ConnectionReset))) } else { Ok(None) }
     }
 }
 
@@ -117,7 +119,8 @@ impl ByteStream for UnixStream {
         let mut woken = Woken::default();
         let mut incoming = lock(&self.incoming);
         if incoming.bytes.is_empty() {
-            if std::mem::take(&mut incoming.is_reset) {
+            if incoming.is_reset {
+                incoming.is_reset = false;
                 return Poll::Ready(Err(os_error(ErrorKind::ConnectionReset)));
             }
             if !incoming.is_closed {

@@ -141,7 +141,10 @@ impl CountClient {
         let request = request(self.sequence, length);
         loop {
             let counted = self.ask(&request);
-            if !matches!(counted, Err(CountError::Unreachable(..) | CountError::Silent(..))) {
+            let has_address_failed =
+                matches!(counted, Err(CountError::Unreachable(..) | CountError::Silent(..)));
+            if !has_address_failed {
+                // Later requests stay with this address.
                 self.fallbacks = IntoIter::default();
                 return counted;
             }

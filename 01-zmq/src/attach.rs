@@ -18,6 +18,7 @@ pub async fn connect_again(socket: &mut impl Socket, endpoint: &str) -> Outbound
     loop {
         match outbound::connect(socket, endpoint, ATTEMPT_TIMEOUT).await {
             Ok(outbound) => return outbound,
+            // This attempt has already waited for its timeout, so the next one needs no pause.
             Err(EndpointError::Unreachable(..)) => {}
             Err(_) => sleep(RETRY_DELAY).await,
         }

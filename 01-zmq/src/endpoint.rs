@@ -56,29 +56,39 @@ pub enum EndpointError {
 /// Fails if the text has none of these forms.
 pub fn endpoint(text: &str, port: impl Into<Option<u16>>) -> Result<String, EndpointError> {
     let malformed = || EndpointError::Malformed(text.to_string());
-    let whole = match (text.matches(':').count(), port.into()) {
-        _ if text.contains("://") => text.to_string(),
-        (1, _) => format!("tcp://{text}"),
-        (0, Some(port)) => format!("tcp://{text}:{port}"),
-        // More than one colon means an IPv6 address, which needs brackets.
-        (_, Some(port)) if !text.starts_with('[') => format!("tcp://[{text}]:{port}"),
-        (2.., _) => format!("tcp://{text}"),
-        (0, None) => return Err(malformed()),
-    };
-    let whole = match whole.strip_prefix("tcp://").and_then(|address| address.rsplit_once(':')) {
-        Some((host, port)) => {
-            let host = if host == "*" { "0.0.0.0" } else { host };
-            let port = if port == "*" { "0" } else { port };
-            format!("tcp://{host}:{port}")
-        }
-        None => whole,
-    };
+    let whole = with_scheme_and_port(text, port.into()).ok_or_else(malformed)?;
+    let whole = replace_wildcards(whole);
     match whole.parse() {
         Ok(Endpoint::Tcp(..)) => Ok(whole),
         // Unlike libzmq, `zeromq` does not support the `ipc` wildcard.
         Ok(Endpoint::Ipc(_)) if whole != "ipc://*" => Ok(whole),
         _ => Err(malformed()),
     }
+}
+
+/// Adds `tcp://` and the default port to an address that lacks them. Returns `None` for a bare host name
+/// without a default port.
+fn with_scheme_and_port(text: &str, default_port: Option<u16>) -> Option<String> {
+    if text.contains("://") {
+        return Some(text.to_string());
+    }
+    let colons = text.matches(':').count();
+    match (colons, default_port) {
+        (0, None) => None,
+        (0, Some(port)) => Some(format!("tcp://{text}:{port}")),
+        // More than one colon means an IPv6 address, which needs brackets.
+        (2.., Some(port)) if !text.starts_with('[') => Some(format!("tcp://[{text}]:{port}")),
+        _ => Some(format!("tcp://{text}")),
+    }
+}
+
+/// Replaces the host `*` of a TCP endpoint with `0.0.0.0`, and the port `*` with 0.
+fn replace_wildcards(endpoint: String) -> String {
+    let Some(address) = endpoint.strip_prefix("tcp://") else { return endpoint };
+    let Some((host, port)) = address.rsplit_once(':') else { return endpoint };
+    let host = if host == "*" { "0.0.0.0" } else { host };
+    let port = if port == "*" { "0" } else { port };
+    format!("tcp://{host}:{port}")
 }
 
 /// Binds `socket`, and returns the actual endpoint (port 0 is replaced by the port that was picked).
@@ -137,7 +147,8 @@ pub(crate) async fn retry_connect<S, T>(
                 Err(ZmqError::ConnectTimeout(_)) => continue,
                 Err(error) if is_handshake_interrupted(&error) => last_error = incompatible(error),
                 Err(ZmqError::Network(error)) => return Err(EndpointError::NoWay(peer.to_string(), error)),
-                last => return last.map_err(incompatible),
+                Err(error) => return Err(incompatible(error)),
+                Ok(connected) => return Ok(connected),
             }
             sleep(RETRY_DELAY).await;
         }
@@ -162,9 +173,11 @@ fn is_handshake_interrupted(error: &ZmqError) -> bool {
 pub fn listen_ipc(path: &Path) -> io::Result<UnixListener> {
     match UnixListener::bind(path) {
         Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
-            match UnixStream::connect(path) {
-                Err(refused) if refused.kind() == io::ErrorKind::ConnectionRefused => {}
-                _ => return Err(error),
+            // A refused connection shows that no program listens there.
+            let is_stale =
+                UnixStream::connect(path).is_err_and(|why| why.kind() == io::ErrorKind::ConnectionRefused);
+            if !is_stale {
+                return Err(error);
             }
             // A regular file also refuses connections, and must not be deleted.
             if !path.symlink_metadata()?.file_type().is_socket() {

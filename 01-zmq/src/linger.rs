@@ -43,5 +43,9 @@ pub struct Lingering(pub Duration);
 pub async fn close(mut socket: impl Queued, timeout: Duration) -> Result<(), Lingering> {
     let events = attach::watch(&mut socket);
     drop(socket);
-    time::timeout(timeout, events.count()).await.map(|_| ()).map_err(|_| Lingering(timeout))
+    // The event stream ends when the last writer task has finished, and `count` waits for that end.
+    match time::timeout(timeout, events.count()).await {
+        Ok(_) => Ok(()),
+        Err(_) => Err(Lingering(timeout)),
+    }
 }

@@ -175,6 +175,11 @@ impl TestProcess {
 /// Starts a thread that sends each line of `stream` to `lines`.
 fn forward_lines(stream: impl Read + Send + 'static, lines: Sender<String>) {
     std::thread::spawn(move || {
-        BufReader::new(stream).lines().map_while(Result::ok).try_for_each(|line| lines.send(line))
+        for line in BufReader::new(stream).lines() {
+            let Ok(line) = line else { break };
+            if lines.send(line).is_err() {
+                break;
+            }
+        }
     });
 }

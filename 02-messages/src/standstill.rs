@@ -52,10 +52,12 @@ pub fn standstill(arguments: &Arguments) -> anyhow::Result<ExitCode> {
             None => print_line("no schedule within these bounds prevents progress\n")?,
         }
     }
-    let none = found.iter().all(|(_, answer)| answer.broken.is_none());
-    Ok(ExitCode::from(if none { 0 } else { INVARIANT_VIOLATED }))
+    let has_standstill = found.iter().any(|(_, answer)| answer.broken.is_some());
+    if has_standstill { Ok(ExitCode::from(INVARIANT_VIOLATED)) } else { Ok(ExitCode::SUCCESS) }
 }
 
+/// Searches for a schedule in which two-phase commit blocks after the coordinator has made `decision`. Returns a
+/// description of the search, and its result.
 fn blocked_after(decision: Decision) -> (String, Answer) {
     let roles = commit::Roles::voting(&[Vote::Yes; 2]);
     let description = format!("{roles}; the coordinator crashes once, after it has decided {decision}");
@@ -65,6 +67,8 @@ fn blocked_after(decision: Decision) -> (String, Answer) {
     (description, answer)
 }
 
+/// Searches for a schedule in which a round of Ben-Or's algorithm makes no progress. Returns a description of
+/// the search, and its result.
 fn unchanged_round() -> (String, Answer) {
     let roles = ben_or::Roles { coin: Coin::Stuck, ..ben_or::Roles::default() };
     let description = format!("{roles}; up to the second round");

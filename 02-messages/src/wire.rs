@@ -114,8 +114,10 @@ pub fn run(end: &End) -> anyhow::Result<ExitCode> {
                 );
             }
             let messages = messages_of(io::stdin().lock())?;
-            let any = if address.is_ipv4() { [0; 4].into() } else { IpAddr::from([0; 16]) };
-            let socket = UdpSocket::bind((any, 0))?;
+            let socket = match address {
+                SocketAddr::V4(_) => UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))?,
+                SocketAddr::V6(_) => UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0))?,
+            };
             let process = Node::Sender(Sender::new(SETTINGS, RECEIVER, messages));
             let mut endpoint = Endpoint::new(socket, Some(*address), process, network);
             (endpoint.send(), endpoint)
@@ -237,19 +239,23 @@ impl Endpoint {
     fn receive(&mut self, linger: Duration) -> Result<(), Stopped> {
         self.engine.start(0, self.now_us()).map_err(Stopped::Violated)?;
         let mut out = io::stdout().lock();
-        let mut ended = false;
+        let mut has_end_marker = false;
         loop {
-            if ended && (self.is_stalled() || wall_clock() - self.last_packet_at > linger) {
+            if has_end_marker && (self.is_stalled() || wall_clock() - self.last_packet_at > linger) {
                 return Ok(());
             }
             if self.is_stalled() {
                 return Err(Stopped::Stalled);
             }
-            for Output(message) in self.step(if ended { linger } else { self.timeout })? {
-                ended |= message.is_empty();
+
+            let max_wait = if has_end_marker { linger } else { self.timeout };
+            for Output(message) in self.step(max_wait)? {
+                if message.is_empty() {
+                    has_end_marker = true;
+                }
                 out.write_all(&message)?;
             }
-            if ended {
+            if has_end_marker {
                 out.flush()?;
             }
         }
@@ -258,9 +264,10 @@ impl Endpoint {
     /// Waits up to `max_wait` for a packet or a timer, runs the handler and applies its effects. Returns the
     /// delivered messages.
     fn step(&mut self, max_wait: Duration) -> Result<Vec<Output>, Stopped> {
-        let next_timer =
-            self.engine.wakes_at().map(|at| Duration::from_micros(at.saturating_sub(self.now_us())));
-        let wait = next_timer.unwrap_or(max_wait).min(max_wait);
+        let wait = match self.engine.wakes_at() {
+            Some(at) => Duration::from_micros(at.saturating_sub(self.now_us())).min(max_wait),
+            None => max_wait,
+        };
         // `set_read_timeout` rejects a zero duration.
         self.socket.set_read_timeout(Some(wait.max(Duration::from_micros(1))))?;
         let mut packet = [0; MAX_PACKET_BYTES];
@@ -269,9 +276,11 @@ impl Endpoint {
             Err(error) if is_harmless(&error) => {}
             Err(error) => return Err(error.into()),
         }
+
         while self.engine.wakes_at().is_some_and(|at| at <= self.now_us()) {
             self.engine.wake(self.now_us()).map_err(Stopped::Violated)?;
         }
+
         let view = self.engine.process().view();
         if view != self.view {
             self.view = view;
@@ -284,6 +293,7 @@ impl Endpoint {
     fn packet(&mut self, bytes: &[u8], from: SocketAddr) -> Result<(), Violation> {
         let is_from_peer = match self.peer {
             Some(peer) => peer == from,
+            // The first address that sends a well-formed segment, with no trailing bytes, becomes the peer.
             None => matches!(postcard::take_from_bytes(bytes), Ok((Message::Segment { .. }, []))),
         };
         if !is_from_peer {
@@ -343,7 +353,10 @@ impl Endpoint {
     /// Describes why the transfer stalled, and suggests what to do next.
     fn stall_message(&self) -> String {
         let seconds = self.timeout.as_secs();
-        let peer_name = self.peer.map_or("any sender".to_string(), |peer| peer.to_string());
+        let peer_name = match self.peer {
+            Some(peer) => peer.to_string(),
+            None => "any sender".to_string(),
+        };
         if self.last_packet_at + self.timeout > wall_clock() {
             return format!(
                 "packets arrive from {peer_name}, but the transfer has made no progress for {seconds} s; next: cargo course test 02 --part b"

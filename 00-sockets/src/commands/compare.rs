@@ -56,11 +56,11 @@ pub fn compare(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     table.set_header(["model", "total time", "slowdown", "peak connections"]);
     for model in Model::ALL {
         let (took, peak) = measure(model, arguments, pause)?;
-        let ratio = took.as_micros() * 10 / baseline.as_micros().max(1);
+        let slowdown_tenths = took.as_micros() * 10 / baseline.as_micros().max(1);
         table.add_row([
             model.name().to_string(),
             format!("{} ms", took.as_millis()),
-            format!("{}.{}", ratio / 10, ratio % 10),
+            format!("{}.{}", slowdown_tenths / 10, slowdown_tenths % 10),
             peak.to_string(),
         ]);
     }
@@ -68,42 +68,60 @@ pub fn compare(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
+/// Counts the connections that are open at a server, and records their peak.
+#[derive(Default)]
+struct ConnectionCounter {
+    open: AtomicUsize,
+    peak: AtomicUsize,
+}
+
+impl ConnectionCounter {
+    fn record(&self, event: &Event) {
+        match event {
+            Event::Accepted(_) => {
+                let open = self.open.fetch_add(1, Ordering::SeqCst) + 1;
+                self.peak.fetch_max(open, Ordering::SeqCst);
+            }
+            Event::Closed(..) => {
+                self.open.fetch_sub(1, Ordering::SeqCst);
+            }
+            Event::Answered(_) | Event::NotAccepted(_) => {}
+        }
+    }
+}
+
 /// Returns the time until all clients have finished, and the peak number of connections open at the server.
 fn measure(model: Model, arguments: &Arguments, pause: Duration) -> anyhow::Result<(Duration, usize)> {
-    let open = Arc::new((AtomicUsize::new(0), AtomicUsize::new(0)));
-    let seen = Arc::clone(&open);
-    let observer = Arc::new(move |event: Event| match event {
-        Event::Accepted(_) => {
-            let now = seen.0.fetch_add(1, Ordering::SeqCst) + 1;
-            seen.1.fetch_max(now, Ordering::SeqCst);
-        }
-        Event::Closed(..) => _ = seen.0.fetch_sub(1, Ordering::SeqCst),
-        Event::Answered(_) | Event::NotAccepted(_) => {}
-    });
+    let connections = Arc::new(ConnectionCounter::default());
+    let counter = Arc::clone(&connections);
+    let observer = Arc::new(move |event: Event| counter.record(&event));
     // In the iterative model, the last client waits for all the others.
     let timeout = pause * arguments.requests * u32::from(arguments.clients) + Duration::from_secs(30);
     let server = Running::start(model, Settings { patience: timeout, ..Settings::default() }, observer)?;
+
     let address = server.address;
     let requests = arguments.requests;
+    // The barrier also counts this thread, so that the measurement starts together with the clients.
     let barrier = Arc::new(Barrier::new(usize::from(arguments.clients) + 1));
-    let clients: Vec<_> = (0..arguments.clients)
-        .map(|_| {
-            let barrier = Arc::clone(&barrier);
-            thread::spawn(move || -> Result<(), ClientError> {
-                barrier.wait();
-                let mut client = Client::connect(&address.ip().to_string(), address.port(), timeout)?;
-                for _ in 0..requests {
-                    thread::sleep(pause);
-                    client.ask(20)?;
-                }
-                client.finish()
-            })
-        })
-        .collect();
+    let mut clients = Vec::new();
+    for _ in 0..arguments.clients {
+        let barrier = Arc::clone(&barrier);
+        let client = thread::spawn(move || -> Result<(), ClientError> {
+            barrier.wait();
+            let mut client = Client::connect(&address.ip().to_string(), address.port(), timeout)?;
+            for _ in 0..requests {
+                thread::sleep(pause);
+                client.ask(20)?;
+            }
+            client.finish()
+        });
+        clients.push(client);
+    }
+
     barrier.wait();
     let started = Instant::now();
     for client in clients {
         client.join().expect("a client does not panic")?;
     }
-    Ok((started.elapsed(), open.1.load(Ordering::SeqCst)))
+    Ok((started.elapsed(), connections.peak.load(Ordering::SeqCst)))
 }

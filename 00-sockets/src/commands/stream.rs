@@ -50,14 +50,15 @@ pub fn stream(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     table.set_header(["strategy", "messages/s", "speedup"]);
     print_line(format_args!("messages of {} bytes, fastest of {RUNS} runs", arguments.size))?;
     // The unbatched strategy is much slower, so it sends only 10% of the messages.
-    let naive = fastest(arguments, arguments.messages.div_ceil(10), Strategy::OneByOne)?;
-    table.add_row(["1 write, 2 reads per message", &naive.to_string(), "1"]);
+    let unbatched_rate = fastest(arguments, arguments.messages.div_ceil(10), Strategy::OneByOne)?;
+    table.add_row(["1 write, 2 reads per message", &unbatched_rate.to_string(), "1"]);
     for (label, strategy) in
         [("64 KiB batches", Strategy::Batched), ("64 KiB batches, zero-copy", Strategy::InPlace)]
     {
-        let buffered = fastest(arguments, arguments.messages, strategy)?;
-        let ratio = buffered * 10 / naive.max(1);
-        table.add_row([label, &buffered.to_string(), &format!("{}.{}", ratio / 10, ratio % 10)]);
+        let batched_rate = fastest(arguments, arguments.messages, strategy)?;
+        let speedup_tenths = batched_rate * 10 / unbatched_rate.max(1);
+        let speedup = format!("{}.{}", speedup_tenths / 10, speedup_tenths % 10);
+        table.add_row([label, &batched_rate.to_string(), &speedup]);
     }
     print_line(table)?;
     Ok(ExitCode::SUCCESS)
@@ -85,6 +86,7 @@ fn send(size: usize, messages: u64, strategy: Strategy) -> anyhow::Result<Durati
         Strategy::Batched => count_copied(&mut BufReader::with_capacity(BATCH_BYTES, incoming), size),
         Strategy::InPlace => count_in_place(&mut incoming, size),
     });
+
     let payload = vec![0; size];
     let started = Instant::now();
     let mut batch = Vec::with_capacity(BATCH_BYTES + HEADER + size);
@@ -100,7 +102,9 @@ fn send(size: usize, messages: u64, strategy: Strategy) -> anyhow::Result<Durati
         }
     }
     write_full(&mut out, &batch)?;
+    // Closing the connection gives the reader its EOF.
     drop(out);
+
     let count: u64 = reader.join().expect("the reader does not panic")?;
     anyhow::ensure!(count == messages, "sent {messages} messages, but {count} arrived");
     Ok(started.elapsed())
@@ -118,27 +122,29 @@ fn count_copied(from: &mut impl Read, limit: usize) -> anyhow::Result<u64> {
 /// Counts frames until EOF, without copying their payloads.
 fn count_in_place(from: &mut impl Read, limit: usize) -> anyhow::Result<u64> {
     let mut buffer = vec![0; BATCH_BYTES + HEADER + limit];
-    let mut held = 0;
+    let mut filled = 0;
     let mut count = 0;
     loop {
-        match from.read(&mut buffer[held..]) {
-            Ok(0) if held == 0 => return Ok(count),
-            Ok(0) => anyhow::bail!("the stream ended after {held} bytes of a frame"),
-            Ok(got) => held += got,
+        match from.read(&mut buffer[filled..]) {
+            Ok(0) if filled == 0 => return Ok(count),
+            Ok(0) => anyhow::bail!("the stream ended after {filled} bytes of a frame"),
+            Ok(got) => filled += got,
             Err(error) if error.kind() == ErrorKind::Interrupted => {}
             Err(error) => return Err(error.into()),
         }
-        let mut at = 0;
-        while let Some(header) = buffer[at..held].first_chunk() {
-            let end = at + HEADER + announced(*header, limit)?;
-            if end > held {
+
+        let mut consumed = 0;
+        while let Some(header) = buffer[consumed..filled].first_chunk() {
+            let frame_end = consumed + HEADER + announced(*header, limit)?;
+            if frame_end > filled {
                 break;
             }
-            at = end;
+            consumed = frame_end;
             count += 1;
         }
+
         // Move the incomplete last frame to the front, where the next read will complete it.
-        buffer.copy_within(at..held, 0);
-        held -= at;
+        buffer.copy_within(consumed..filled, 0);
+        filled -= consumed;
     }
 }

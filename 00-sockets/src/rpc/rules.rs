@@ -83,13 +83,13 @@ impl Invariants {
         Invariants { is_at_most_once: semantics == Semantics::AtMostOnce, ..Invariants::default() }
     }
 
-    /// Checks that the server's key-value store contains every answered append, and none twice. Unless `all`
-    /// is set, only the text added since the last check is scanned.
-    fn check_registry(&mut self, server: &Server, all: bool) -> Result<(), Violation> {
+    /// Checks that the server's key-value store contains every answered append, and none twice. Unless
+    /// `rescan` is set, only the text added since the last check is scanned.
+    fn check_registry(&mut self, server: &Server, rescan: bool) -> Result<(), Violation> {
         let registry = &server.registry;
-        if all || server.carried_out != self.carried_out {
+        if rescan || server.carried_out != self.carried_out {
             self.carried_out = server.carried_out;
-            self.scan(registry, all)?;
+            self.scan(registry, rescan)?;
         }
         while let Some(append) = self.unverified.pop_first() {
             if !self.present.contains(&append) {
@@ -103,19 +103,22 @@ impl Invariants {
         Ok(())
     }
 
-    /// Records the appends found in the registry, and fails if one occurs twice.
-    fn scan(&mut self, registry: &Registry, all: bool) -> Result<(), Violation> {
+    /// Records the appends found in the registry, and fails if one occurs twice. The scan resumes where the
+    /// last one ended, unless `rescan` is set or the registry has lost data.
+    fn scan(&mut self, registry: &Registry, rescan: bool) -> Result<(), Violation> {
+        // A new key starts with nothing scanned.
         if registry.iter().len() != self.scanned.len() {
             for (key, _) in registry.iter() {
                 self.scanned.entry(key.to_string()).or_default();
             }
         }
-        if all || self.has_lost_data(registry) {
+        if rescan || self.has_lost_data(registry) {
             self.scanned = registry.iter().map(|(key, _)| (key.to_string(), 0)).collect();
             self.present.clear();
             self.unverified.clone_from(&self.answered);
         }
 
+        // Both maps now have the same keys, so their entries pair up.
         for ((key, value), scanned) in registry.iter().zip(self.scanned.values_mut()) {
             let new = value.get(*scanned..).unwrap_or(value);
             *scanned = value.len();
@@ -149,13 +152,18 @@ impl Invariants {
         false
     }
 
-    fn request(&mut self, client: NodeId, id: RequestId, coverage: &mut Coverage) {
-        if let Some(incarnation) = self.arrived.insert((client, id.0), self.incarnation) {
+    /// Records the arrival of a request, and the coverage goals for duplicate and outdated requests.
+    fn request_arrived(&mut self, client: NodeId, id: RequestId, coverage: &mut Coverage) {
+        let earlier_arrival = self.arrived.insert((client, id.0), self.incarnation);
+        if let Some(incarnation) = earlier_arrival {
             coverage.reach(situation::COPY);
             if incarnation < self.incarnation {
                 coverage.reach(situation::COPY_AFTER_CRASH);
             }
         }
+
+        // IDs wrap around, so an ID is older if it is behind by less than half of their range. This avoids
+        // `RequestId::is_newer_than`, which is code under test.
         let newest = self.newest.entry(client).or_insert(id.0);
         let behind = newest.wrapping_sub(id.0);
         if behind != 0 && behind < 1 << 15 {
@@ -190,7 +198,7 @@ impl Invariants {
     ) -> Result<(), Violation> {
         match event {
             MonitorEvent::Delivered { from, message: Message::Request { id, .. }, .. } => {
-                self.request(*from, *id, coverage);
+                self.request_arrived(*from, *id, coverage);
             }
             MonitorEvent::Delivered { to, message: Message::Reply { id, .. }, .. } => {
                 if let Some(View::Client { open, .. }) = nodes.process(*to).map(Observe::view)
@@ -265,8 +273,8 @@ impl Specification for Cell {
 /// Checks invariant 3 (linearizability): some sequential order of the calls explains every answer. An
 /// unanswered call may or may not have been executed.
 pub fn judge_history(outputs: &[TimedOutput<Output>]) -> Judgement {
-    let last = outputs.iter().map(|entry| entry.node.0).max().unwrap_or(0);
-    let clients: Vec<NodeId> = (1..=last).map(NodeId).collect();
+    let last_client = outputs.iter().map(|entry| entry.node.0).max().unwrap_or(0);
+    let clients: Vec<NodeId> = (1..=last_client).map(NodeId).collect();
     let history = history_of(&clients, outputs, |output| match output {
         Output::Called(call) => {
             let (Call::Get { key } | Call::Put { key, .. } | Call::Append { key, .. }) = call;

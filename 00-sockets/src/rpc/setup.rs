@@ -173,7 +173,8 @@ impl Setup for Roles {
     }
 
     fn patience(&self) -> Duration {
-        (Duration::from(self.patience) + Duration::from_millis(100)) * (2 + self.calls)
+        let per_call = Duration::from(self.patience) + Duration::from_millis(100);
+        per_call * (2 + self.calls)
     }
 
     /// Returns whether every client has finished since it last started.
@@ -249,6 +250,8 @@ impl Setup for Roles {
         }
     }
 
+    /// Limits the model checker to states in which the server has executed at most one call more than the
+    /// clients make in total.
     fn is_within(&self, node: &Node) -> bool {
         match node {
             Node::Server(server) => server.carried_out <= u64::from(self.clients * self.calls) + 1,

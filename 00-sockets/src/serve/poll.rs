@@ -114,7 +114,8 @@ impl Connection {
         }
     }
 
-    /// Handles EOF from the client.
+    /// Handles EOF from the client. After a complete frame, the connection stays open until the remaining
+    /// replies are written.
     fn closed_by_client(&mut self) -> Turn {
         if !self.decoder.is_between_frames() {
             return Err(Ending::Gone("the stream ended within a frame".to_string()));
@@ -239,9 +240,12 @@ pub fn serve(listener: &TcpListener, house: &House) -> io::Result<()> {
     let mut accept_from = Instant::now();
     while !house.is_closing() {
         let ready = wait(listener, accept_from, &connections, house.settings.patience)?;
-        let mut turns = ready[1..].iter();
+        let listener_flags = ready[0];
+        let mut connection_flags = ready[1..].iter();
+
+        // Serve each connection once, and remove those that have ended.
         connections.retain_mut(|connection| {
-            let flags = *turns.next().expect("poll should return flags for every connection");
+            let flags = *connection_flags.next().expect("poll should return flags for every connection");
             match connection.turn(flags, &mut buffer, house) {
                 Ok(()) => true,
                 Err(ending) => {
@@ -250,7 +254,8 @@ pub fn serve(listener: &TcpListener, house: &House) -> io::Result<()> {
                 }
             }
         });
-        if ready[0].intersects(PollFlags::IN) {
+
+        if listener_flags.intersects(PollFlags::IN) {
             let now = Instant::now();
             let backoff = accept_all(listener, &mut connections, house)?;
             accept_from = now + backoff;

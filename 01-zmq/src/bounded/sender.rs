@@ -44,8 +44,9 @@ impl Sender {
     /// Fails if no receiver responds in time.
     pub async fn connect(endpoint: &str, timeout: Duration) -> Result<Self, EndpointError> {
         let mut dealer = Dealer::connect(endpoint, timeout).await?;
-        let ask = Envelope { path: Vec::new(), body: Vec::new() };
-        let gone = dealer.send(ask.seal()).await.is_err();
+        // An envelope with an empty body requests the initial credit.
+        let credit_request = Envelope { path: Vec::new(), body: Vec::new() };
+        let gone = dealer.send(credit_request.seal()).await.is_err();
         Ok(Sender { dealer, credit: Credit::default(), patience: timeout, gone })
     }
 

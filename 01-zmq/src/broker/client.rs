@@ -97,20 +97,22 @@ impl Client {
             }
             summary.most_in_flight = summary.most_in_flight.max(self.unanswered.len());
 
-            let Some((first, _)) = self.unanswered.again().next() else { return Ok(summary) };
+            // The window has just been refilled, so an empty one means that there is nothing left to send.
+            let Some((oldest, _)) = self.unanswered.again().next() else { return Ok(summary) };
             match timeout_at(deadline.min(resend_at), self.dealer.recv()).await {
                 Err(_) if resend_at < deadline => {
+                    // Resend only once per deadline.
                     resend_at = deadline;
                     summary.again += self.resend_all().await;
                 }
                 Err(_) => {
                     let count = self.unanswered.len();
-                    return Err(ClientError::Silent { patience: self.patience, count, first });
+                    return Err(ClientError::Silent { patience: self.patience, count, first: oldest });
                 }
                 Ok(Arrival::Message(frames)) => match Self::take(&mut self.unanswered, frames) {
                     Some(reply) => {
                         summary.answered += 1;
-                        if reply.number != first {
+                        if reply.number != oldest {
                             summary.overtakings += 1;
                         }
                         deadline = Instant::now() + self.patience;

@@ -69,10 +69,11 @@ impl Broker {
                         observe(Event::Full(self.flow.waiting()));
                     }
                 },
-                replied = self.back.recv() => if let Ok(reply) = replied
-                    && self.front.send(reply).await.is_err()
-                {
-                    observe(Event::NobodyAsks);
+                replied = self.back.recv() => if let Ok(reply) = replied {
+                    let sent = self.front.send(reply).await;
+                    if sent.is_err() {
+                        observe(Event::NobodyAsks);
+                    }
                 },
                 Some(event) = self.events.next() => match event {
                     SocketEvent::Accepted(..) => {
@@ -86,11 +87,16 @@ impl Broker {
                     _ => {}
                 },
             }
-            while let Some(request) = self.flow.to_send() {
-                if self.back.send(attach::message(request.clone())).await.is_err() {
-                    self.flow.give_back(request);
-                    break;
-                }
+            self.forward_requests().await;
+        }
+    }
+
+    /// Sends the queued requests to the servers. If a send fails, that request and the later ones stay queued.
+    async fn forward_requests(&mut self) {
+        while let Some(request) = self.flow.to_send() {
+            if self.back.send(attach::message(request.clone())).await.is_err() {
+                self.flow.give_back(request);
+                break;
             }
         }
     }

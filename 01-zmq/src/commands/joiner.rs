@@ -57,24 +57,7 @@ pub enum Role {
 pub async fn joiner(role: Role) -> Result<()> {
     match role {
         Role::Show { start_ups, messages, timeout: Timeout { timeout } } => {
-            let sent = start_ups * messages;
-            let timeout = timeout.into();
-            for (label, is_confirmed) in [("without a handshake", false), ("with the handshake ", true)] {
-                let mut first = 0;
-                let mut lost = sent;
-                for _ in 0..start_ups {
-                    let got = if is_confirmed {
-                        confirmed(messages, timeout).await?
-                    } else {
-                        at_once::start_up(messages, timeout).await?
-                    };
-                    first += u64::from(got.first() == Some(&1));
-                    lost -= got.len() as u64;
-                }
-                print_line(&format!(
-                    "{label}: {lost} of {sent} messages lost; the first arrived in {first} of {start_ups} startups"
-                ));
-            }
+            compare_start_ups(start_ups, messages, timeout.into()).await?;
         }
         Role::Publisher { listen, subscribers, messages, timeout } => {
             let mut publisher = Publisher::bind(&listen.endpoint(PORT), timeout.into()).await?;
@@ -98,19 +81,45 @@ pub async fn joiner(role: Role) -> Result<()> {
     Ok(())
 }
 
+/// Prints how many messages are lost in `start_ups` startups, first without and then with the handshake.
+async fn compare_start_ups(start_ups: u64, messages: u64, timeout: Duration) -> Result<()> {
+    let sent = start_ups * messages;
+    for (label, has_handshake) in [("without a handshake", false), ("with the handshake ", true)] {
+        let mut first_arrivals = 0_u64;
+        let mut lost = sent;
+        for _ in 0..start_ups {
+            let received = if has_handshake {
+                start_up_with_handshake(messages, timeout).await?
+            } else {
+                at_once::start_up(messages, timeout).await?
+            };
+            if received.first() == Some(&1) {
+                first_arrivals += 1;
+            }
+            lost -= received.len() as u64;
+        }
+        print_line(&format!(
+            "{label}: {lost} of {sent} messages lost; the first arrived in {first_arrivals} of {start_ups} startups"
+        ));
+    }
+    Ok(())
+}
+
 fn message(number: u64) -> Vec<Vec<u8>> {
     vec![format!("number {number}").into_bytes()]
 }
 
 /// Starts a publisher and a subscriber, and publishes the numbers 1 to `count` once the subscription is
 /// confirmed. Returns the numbers received. [`at_once::start_up`] does this without the confirmation.
-async fn confirmed(count: u64, timeout: Duration) -> Result<Vec<u64>> {
+async fn start_up_with_handshake(count: u64, timeout: Duration) -> Result<Vec<u64>> {
     let mut publisher = Publisher::bind("tcp://127.0.0.1:0", timeout).await?;
     let endpoint = publisher.endpoint.clone();
+    // The empty prefix matches every message.
     let topics = [String::new()];
     let (joined, waited) = tokio::join!(Subscriber::join(&endpoint, &topics, timeout), publisher.wait_for(1));
     let mut subscriber = joined?;
     waited?;
+
     for number in 1..=count {
         publisher.publish(message(number)).await?;
     }

@@ -178,9 +178,12 @@ async fn discovery(endpoint: &Endpoint, expected: Expected, common: &Common) -> 
         "discovery listens on {}:{port}, dissemination {}",
         endpoint.address, expected.dissemination
     ));
-    Ok(server.serve(common.within.map(Duration::from_secs), |line| common.loglevel.info(&line)).await?)
+    let within = common.within.map(Duration::from_secs);
+    server.serve(within, |line| common.loglevel.info(&line)).await?;
+    Ok(())
 }
 
+/// Runs a publisher, a subscriber or the broker. It listens on `endpoint`, if there is one.
 async fn participant(
     name: &str,
     application: AnyApplication,
@@ -193,10 +196,13 @@ async fn participant(
         endpoint.port = port;
         print_line(&format!("{name} listens on {endpoint}"));
     }
+
+    // The process ID and the port distinguish this program from another one with the same name.
     let session = u64::from(std::process::id()) << 32 | u64::from(port);
     let identity = Identity { name: name.to_string(), endpoint, dissemination, session };
     // TCP loses nothing while a connection lasts, so the participant needs no retransmission timers.
     let participant = Participant::new(identity, application, None);
+
     let role = participant.role();
     let level = common.loglevel;
     let mut printer = Printer { name, role, level, published: 0, latencies: BTreeMap::new() };
@@ -207,14 +213,16 @@ async fn participant(
         }
     };
     let within = common.within.map(Duration::from_secs);
-    Ok(run_participant(participant, sockets, random, within, |output| printer.print(output), on_ignored)
-        .await?)
+    run_participant(participant, sockets, random, within, |output| printer.print(output), on_ignored).await?;
+    Ok(())
 }
 
 /// Hashes a name (FNV-1a) to the ID of a random stream, so that participants with the same seed choose
 /// different topics.
 fn stream_of(name: &str) -> u32 {
-    name.bytes().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
+    const OFFSET_BASIS: u32 = 0x811c_9dc5;
+    const PRIME: u32 = 0x0100_0193;
+    name.bytes().fold(OFFSET_BASIS, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(PRIME))
 }
 
 /// Prints a participant's outputs, and collects the statistics for its summary.

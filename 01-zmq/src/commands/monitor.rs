@@ -72,11 +72,13 @@ async fn discard(socket: &mut impl SocketRecv) {
     let _ = socket.recv().await;
 }
 
+/// Opens a socket of type `S`, and prints its events. Meanwhile, it calls `receive` in a loop, so that the
+/// socket notices disconnections.
 async fn show<S: Socket>(receive: impl AsyncFn(&mut S), arguments: &Arguments) -> Result<()> {
     let mut socket = S::new();
     let mut events = watch(&mut socket).take(arguments.events.unwrap_or(usize::MAX));
-    let at = arguments.connect.as_deref().or(arguments.bind.as_deref()).unwrap_or("127.0.0.1");
-    let at = endpoint::endpoint(at, arguments.port)?;
+    let address = arguments.connect.as_deref().or(arguments.bind.as_deref()).unwrap_or("127.0.0.1");
+    let at = endpoint::endpoint(address, arguments.port)?;
     let inbound = if arguments.connect.is_some() {
         outbound::connect(&mut socket, &at, arguments.timeout.into()).await?;
         None
@@ -84,6 +86,7 @@ async fn show<S: Socket>(receive: impl AsyncFn(&mut S), arguments: &Arguments) -
         let sent_away = Arc::new(|why| print_line(&format!("disconnected a peer: {why}")));
         Some(Inbound::with(&at, &mut socket, Rules { sent_away, ..Rules::default() }).await?)
     };
+
     let printing = async {
         while let Some((mut event, connected)) = events.next().await {
             // The socket sits behind an in-process proxy and reports only loopback addresses, so translate
@@ -98,8 +101,8 @@ async fn show<S: Socket>(receive: impl AsyncFn(&mut S), arguments: &Arguments) -
                     None => at.clone(),
                 };
             }
-            let open = if connected == 1 { "connection" } else { "connections" };
-            print_line(&format!("{event} ({connected} {open} open)"));
+            let noun = if connected == 1 { "connection" } else { "connections" };
+            print_line(&format!("{event} ({connected} {noun} open)"));
         }
     };
     let receiving = async {

@@ -123,10 +123,11 @@ async fn run_source(source: &Source) -> Result<ExitCode> {
     print_line(&format!("listening on {} (PUSH)", inbound.address));
     let outbound =
         outbound::connect(&mut to_sink, &endpoint::endpoint(&source.sink, SINK_PORT)?, timeout).await?;
+
     let deadline = Instant::now() + timeout;
     loop {
-        let timeout = deadline.saturating_duration_since(Instant::now());
-        wait_for_workers(&mut events, source.workers as usize, timeout).await?;
+        let remaining = deadline.saturating_duration_since(Instant::now());
+        wait_for_workers(&mut events, source.workers as usize, remaining).await?;
         if inbound.gone() == 0 {
             break;
         }
@@ -138,6 +139,7 @@ async fn run_source(source: &Source) -> Result<ExitCode> {
         inbound.close().await;
         (socket, events, inbound) = listen_for_workers(&at).await?;
     }
+
     let batch = tasks(source.seed, source.tasks, source.max_task_ms);
     let cost = Cost::of(&batch);
     print_line(&format!(
@@ -149,11 +151,13 @@ async fn run_source(source: &Source) -> Result<ExitCode> {
         tokio::task::spawn_blocking(|| std::io::stdin().read_line(&mut String::new())).await??;
     }
     send_batch(&mut socket, &mut to_sink, source.seed, batch, source.workers).await?;
-    if linger::close(to_sink, LINGER).await.is_err()
-        || outbound.finish(LINGER).await.is_err()
-        || linger::close(socket, LINGER).await.is_err()
-        || inbound.finish(LINGER).await.is_err()
-    {
+
+    // Flush each socket and then its proxy, stopping at the first timeout.
+    let is_flushed = linger::close(to_sink, LINGER).await.is_ok()
+        && outbound.finish(LINGER).await.is_ok()
+        && linger::close(socket, LINGER).await.is_ok()
+        && inbound.finish(LINGER).await.is_ok();
+    if !is_flushed {
         bail!("some tasks could not be sent within {LINGER:?}; has a worker stopped reading?");
     }
     print_line("all tasks sent");
@@ -188,7 +192,7 @@ async fn run_worker(worker: &Worker) -> Result<ExitCode> {
     print_line(&format!("{} is ready", worker.name));
 
     let mut batches = 0;
-    while worker.batches.is_none_or(|all| batches < all) {
+    while worker.batches.is_none_or(|limit| batches < limit) {
         let on_ignored = |why| print_line(&format!("ignored: {why}"));
         let is_lost = |event| ready(matches!(event, SocketEvent::Disconnected(_)));
         tokio::select! {
@@ -203,8 +207,8 @@ async fn run_worker(worker: &Worker) -> Result<ExitCode> {
                 // The source has disconnected, and a PULL does not reconnect by itself. The next source
                 // connects to its sink before it waits for workers, so once we reach that source, its sink is
                 // reachable too.
-                let done = std::mem::replace(&mut results, PushSocket::new());
-                let _ = linger::close(done, LINGER).await;
+                let old_results = std::mem::replace(&mut results, PushSocket::new());
+                let _ = linger::close(old_results, LINGER).await;
                 let _ = outbound.finish(LINGER).await;
                 attach::connect_again(&mut tasks, &source).await;
                 outbound = outbound::connect(&mut results, &sink, timeout).await?;
@@ -219,6 +223,16 @@ async fn run_worker(worker: &Worker) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
+/// Prints one character for result `number`: a colon for the first of every ten, and otherwise a dot. Write
+/// errors are ignored.
+fn print_progress(number: u32) {
+    let mark = if number % 10 == 1 { ':' } else { '.' };
+    let mut out = std::io::stdout().lock();
+    if write!(out, "{mark}").is_ok() {
+        let _ = out.flush();
+    }
+}
+
 async fn run_sink(sink: &Sink) -> Result<ExitCode> {
     let mut socket = PullSocket::new();
     let at = endpoint::endpoint(sink.bind.as_deref().unwrap_or("127.0.0.1"), sink.port)?;
@@ -229,8 +243,7 @@ async fn run_sink(sink: &Sink) -> Result<ExitCode> {
     let observe = |step: &Step| {
         if matches!(step, Step::Result | Step::Complete) {
             results += 1;
-            let mut out = std::io::stdout().lock();
-            let _ = write!(out, "{}", if results % 10 == 1 { ':' } else { '.' }).and_then(|()| out.flush());
+            print_progress(results);
         }
     };
     let on_ignored = |why| print_line(&format!("ignored: {why}"));

@@ -97,7 +97,9 @@ pub async fn proxy(role: Role) -> Result<()> {
             let at = endpoint::endpoint(&ip, port)?;
             let mut weather = reports.weather();
             let publish = async |socket: &mut _| publish_reports(socket, &reports, &mut weather).await;
-            Ok(publish_through(&at, timeout.into(), publish).await?.finish(LINGER).await?)
+            let outbound = publish_through(&at, timeout.into(), publish).await?;
+            outbound.finish(LINGER).await?;
+            Ok(())
         }
         Role::Subscriber { wanted, port, samples } => subscribe(&wanted, port, samples).await,
     }
@@ -128,32 +130,40 @@ async fn run_proxy(args: &ProxyArgs) -> Result<()> {
     let xsub = endpoint::endpoint(&args.xsub, args.port.unwrap_or(PUBLISHERS))?;
     let xpub = endpoint::endpoint(&args.xpub, args.port.unwrap_or(SUBSCRIBERS))?;
     if args.plain {
-        let up = Inbound::open(&xsub, &mut publishers).await?;
-        let inbound = Inbound::open(&xpub, &mut subscribers).await?;
-        print_line(&format!("publishers to {}, subscribers to {} (plain)", up.address, inbound.address));
+        let upstream = Inbound::open(&xsub, &mut publishers).await?;
+        let downstream = Inbound::open(&xpub, &mut subscribers).await?;
+        print_line(&format!(
+            "publishers to {}, subscribers to {} (plain)",
+            upstream.address, downstream.address
+        ));
         return zeromq::proxy(publishers, subscribers, None).await.context("`zeromq::proxy` failed");
     }
-    let up = Inbound::for_publishers(&xsub, &mut publishers).await?;
+
+    let upstream = Inbound::for_publishers(&xsub, &mut publishers).await?;
     let sent_away = Arc::new(|why| print_line(&format!("disconnected a peer: {why}")));
-    let inbound = Inbound::for_subscribers(&xpub, &mut subscribers, sent_away).await?;
-    print_line(&format!("publishers to {}, subscribers to {}", up.address, inbound.address));
+    let downstream = Inbound::for_subscribers(&xpub, &mut subscribers, sent_away).await?;
+    print_line(&format!("publishers to {}, subscribers to {}", upstream.address, downstream.address));
+
     let drops = args.drop.iter().map(|topic| Rule::Drop(topic.clone().into()));
     let mut inspector = Inspector::new(drops.chain(args.rewrite.iter().cloned()).collect());
-    let mut messages = 0;
+    let mut publications = 0_u64;
     let observe = |seen, inspector: &Inspector| {
         let is_publication = matches!(seen, Seen::Publication(..));
-        messages += u64::from(is_publication);
         print_event(seen, args.poller);
-        if is_publication && args.inspect.is_some_and(|every| messages % every == 0) {
-            print_table(inspector);
+        if is_publication {
+            publications += 1;
+            if args.inspect.is_some_and(|every| publications % every == 0) {
+                print_table(inspector);
+            }
         }
     };
     match poll(&mut publishers, &mut subscribers, &mut inspector, observe).await {}
 }
 
-fn print_event(seen: Seen, poller: bool) {
+/// Prints an event of the proxy. Publications and subscriptions are printed only if `verbose` is set.
+fn print_event(seen: Seen, verbose: bool) {
     match seen {
-        Seen::Publication(first, verdict) if poller => {
+        Seen::Publication(first, verdict) if verbose => {
             let verdict = match verdict {
                 Verdict::Passed => "",
                 Verdict::Rewritten => " (rewritten)",
@@ -161,7 +171,7 @@ fn print_event(seen: Seen, poller: bool) {
             };
             print_line(&format!("publication \"{}\"{verdict}", first.escape_ascii()));
         }
-        Seen::Subscription(subscription, forwarded) if poller => {
+        Seen::Subscription(subscription, forwarded) if verbose => {
             let forwarded: Vec<String> = forwarded.iter().map(ToString::to_string).collect();
             let up = if forwarded.is_empty() { "nothing".to_string() } else { forwarded.join(", ") };
             print_line(&format!("subscription {subscription}, upstream {up}"));

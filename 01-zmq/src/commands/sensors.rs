@@ -105,7 +105,8 @@ pub async fn sensors(role: Role) -> Result<()> {
             // A PUB drops its queue when it closes, so only the messages that have already left it are
             // delivered.
             if let Some(proxy) = connect {
-                let _ = publish_through(&proxy, CONNECT_TIMEOUT, send).await?.finish(LINGER).await;
+                let outbound = publish_through(&proxy, CONNECT_TIMEOUT, send).await?;
+                let _ = outbound.finish(LINGER).await;
             } else {
                 let mut socket = PubSocket::new();
                 let inbound = Inbound::open(&at, &mut socket).await?;
@@ -143,17 +144,22 @@ impl Upcalls for Application {
 }
 
 async fn listen(args: &SubscriberArgs) -> Result<()> {
-    let publishers = args.addresses.iter().map(|address| endpoint::endpoint(address, None));
-    let publishers: Vec<String> = publishers.collect::<Result<_, _>>()?;
-    let [temperature, pressure, humidity] =
-        [&args.temperature, &args.pressure, &args.humidity].map(|flag| wanted(flag, args.exactly));
-    let wanted = [temperature?, pressure?, humidity?];
+    let mut publishers = Vec::new();
+    for address in &args.addresses {
+        publishers.push(endpoint::endpoint(address, None)?);
+    }
+    let wanted = [
+        parse_wanted(&args.temperature, args.exactly)?,
+        parse_wanted(&args.pressure, args.exactly)?,
+        parse_wanted(&args.humidity, args.exactly)?,
+    ];
     let timeout = args.timeout.into();
     let mut sockets = subscriber::open(&publishers, &wanted, timeout).await?;
     Ok(subscriber::run(&mut sockets, &wanted, args.readings, timeout, &mut Application).await?)
 }
 
-fn wanted(flag: &[String], exactly: bool) -> Result<Wanted> {
+/// Parses the two values of a flag such as `-t temp 70`.
+fn parse_wanted(flag: &[String], exactly: bool) -> Result<Wanted> {
     let [name, value] = flag else { bail!("expected a name and a value, such as temp 70, got {flag:?}") };
     match value.parse() {
         Ok(value) => Ok(Wanted { name: name.clone(), value, exactly }),

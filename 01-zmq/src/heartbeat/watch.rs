@@ -72,7 +72,8 @@ pub async fn watch(mut end: End, pace: Pace, mut observe: impl FnMut(Event)) {
             // Read waiting messages before presuming the peer dead.
             biased;
             () = end.recv() => {
-                if heart.heard(start.elapsed()) || !has_received {
+                let was_presumed_dead = heart.heard(start.elapsed());
+                if was_presumed_dead || !has_received {
                     observe(Event::There);
                 }
                 has_received = true;

@@ -4,7 +4,7 @@ pub use crate::deprecated::at_once::*;
 
 use crate::attach;
 use crate::endpoint;
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow};
 use std::time::Duration;
 use tokio::time::{self, sleep};
 use zeromq::{PubSocket, Socket, SocketRecv, SocketSend, SubSocket};
@@ -45,14 +45,18 @@ pub async fn start_up(count: u64, timeout: Duration) -> Result<Vec<u64>> {
             }
         }
     };
-    let end = async {
+    // The end marker can be lost like the numbers, so it is repeated. This loop ends only with an error.
+    let repeat_end_marker = async {
         loop {
             publisher.send(END.into()).await.context(SOCKET_ERROR)?;
             sleep(PAUSE).await;
         }
     };
     tokio::select! {
-        got = time::timeout(timeout, receive) => got.ok().with_context(|| format!("the end marker did not arrive within {timeout:?}"))?,
-        failed = end => failed,
+        received = time::timeout(timeout, receive) => match received {
+            Ok(numbers) => numbers,
+            Err(_) => Err(anyhow!("the end marker did not arrive within {timeout:?}")),
+        },
+        failed = repeat_end_marker => failed,
     }
 }

@@ -106,15 +106,16 @@ impl Publisher {
         self.send(frames).await
     }
 
-    /// Handles one message from a subscriber. Receive errors are ignored, because they only mean that a
-    /// subscriber disconnected.
+    /// Handles one message from a subscriber, and sends a welcome if it subscribes to a join topic. Receive
+    /// errors are ignored, because they only mean that a subscriber disconnected.
     async fn handle_subscription(
         &mut self,
         received: Result<zeromq::ZmqMessage, ZmqError>,
     ) -> Result<(), PublishError> {
         let Ok(message) = received else { return Ok(()) };
         let frames = attach::frames(message);
-        match frames.first().and_then(|frame| self.gate.hear(frame)) {
+        let Some(frame) = frames.first() else { return Ok(()) };
+        match self.gate.hear(frame) {
             Some(welcome) => self.send(vec![welcome]).await,
             None => Ok(()),
         }

@@ -289,14 +289,14 @@ impl Discovery {
     /// Until all participants have registered, this frees the client's slot. Afterwards it fails the run, and
     /// every participant gets a `Refused` response, whether or not it has a request pending.
     pub fn gone(&mut self, client: Client) -> Answers {
-        let (complete, _, done) = self.progress();
-        if done {
+        let (all_registered, _, all_done) = self.progress();
+        if all_done {
             return Vec::new();
         }
         let Some(lost) = self.participants.remove(&client) else { return Vec::new() };
-        if complete {
+        if all_registered && self.failed.is_none() {
             let name = &lost.registrant.name;
-            self.failed.get_or_insert(format!("{name} has gone before all were done"));
+            self.failed = Some(format!("{name} has gone before all were done"));
         }
         let Some(why) = &self.failed else { return Vec::new() };
 

@@ -251,9 +251,11 @@ impl Participant {
 
     /// Handles a received publication: a subscription confirmation, a sample or an end marker.
     fn heard(&mut self, publication: Publication, turn: &mut Turn<'_>) {
+        // The deliveries are collected separately, because the broker discards them.
         let mut deliveries = Vec::new();
         let mut inner = Turn { now_us: turn.now_us, random: turn.random, effects: &mut deliveries };
-        if !self.incoming.heard(&publication, &mut inner) {
+        let is_accepted = self.incoming.heard(&publication, &mut inner);
+        if !is_accepted {
             let topic = publication.topic;
             let publisher = &publication.publisher;
             turn.emit(Effect::Note(format!("ignored {topic} of {publisher}: never asked for it")));
@@ -266,7 +268,9 @@ impl Participant {
         } else {
             turn.effects.append(&mut deliveries);
         }
+
         if publication.content == Content::Welcome && self.incoming.is_welcome() {
+            // Every subscription is now confirmed, which `subscribe` reports to the discovery service.
             self.subscribe(turn);
         }
         self.finish_if_over(turn);
@@ -304,7 +308,8 @@ impl Participant {
         }
     }
 
-    /// Counts the samples that are still missing as lost.
+    /// Counts the samples that are still missing as lost, delivers those that were buffered behind them, and
+    /// finishes if all streams have then ended. The broker reports no deliveries.
     fn give_up_missing(&mut self, turn: &mut Turn<'_>) {
         if self.state() != State::Disseminate {
             return;

@@ -207,13 +207,16 @@ impl Invariants {
         Ok(())
     }
 
+    /// Records that a sample has reached the node `to`, and the coverage goals for reordering and duplication.
     fn arrives(&mut self, to: NodeId, source: Source, number: u64, coverage: &mut Coverage) {
         let arrived = self.arrived.entry((to, source)).or_default();
-        if (arrived.len() as u64) < number && !arrived.contains(&number) {
-            coverage.reach(goals::OVERTAKEN);
-        }
-        if !arrived.insert(number) {
+        // Samples are numbered from 0, so `number` samples precede this one.
+        let lacks_earlier_sample = (arrived.len() as u64) < number;
+        let is_duplicate = !arrived.insert(number);
+        if is_duplicate {
             coverage.reach(goals::COPY);
+        } else if lacks_earlier_sample {
+            coverage.reach(goals::OVERTAKEN);
         }
     }
 }
@@ -229,8 +232,8 @@ impl Monitor<Node> for Invariants {
         match event {
             MonitorEvent::Delivered { from, message: Message::Request(asked), .. } => match &asked.request {
                 Request::Register(registrant) => {
-                    let before = self.asked.insert(*from, registrant.clone());
-                    if before.is_some() {
+                    let earlier_registration = self.asked.insert(*from, registrant.clone());
+                    if earlier_registration.is_some() {
                         coverage.reach(goals::REGISTERED_AGAIN);
                     }
                 }

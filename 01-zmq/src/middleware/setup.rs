@@ -153,7 +153,10 @@ impl Roles {
     /// Returns whether every sample arrives before its subscriber's timeout. `max_delay` is the maximum delay
     /// of one hop, or `None` if the network can lose messages.
     pub(crate) fn delivers_in_time(&self, max_delay: Option<Duration>) -> bool {
-        let hops = 1 + self.expected().of(Role::Broker);
+        let hops = match self.dissemination {
+            Dissemination::Direct => 1,
+            Dissemination::Broker => 2,
+        };
         max_delay.is_some_and(|delay| delay * hops < Duration::from(self.resend) * PATIENCE)
     }
 
@@ -257,8 +260,11 @@ impl Setup for Roles {
     }
 
     fn patience(&self) -> Duration {
-        let steps = Duration::from(self.resend) * 5 + Duration::from_millis(100);
-        steps * 12 + self.frequency.period() * (self.iterations as u32 + 1)
+        // Each step of the protocol, such as registering or subscribing, gets time for 5 retransmissions.
+        const ALLOWED_STEPS: u32 = 12;
+        let per_step = Duration::from(self.resend) * 5 + Duration::from_millis(100);
+        let measuring = self.frequency.period() * (self.iterations as u32 + 1);
+        per_step * ALLOWED_STEPS + measuring
     }
 
     /// Returns whether every participant has output `Released` (the run is complete) at least once. What it

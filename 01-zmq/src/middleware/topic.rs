@@ -86,10 +86,11 @@ impl Topic {
 /// Formats `value / 10^digits` as a decimal number. It avoids floating point, whose rounding may differ
 /// between machines.
 fn decimal(value: i64, digits: u32) -> String {
-    let one = 10_u64.pow(digits);
+    let scale = 10_u64.pow(digits);
     let sign = if value < 0 { "-" } else { "" };
-    let size = value.unsigned_abs();
-    format!("{sign}{}.{:0width$}", size / one, size % one, width = digits as usize)
+    let whole = value.unsigned_abs() / scale;
+    let fraction = value.unsigned_abs() % scale;
+    format!("{sign}{whole}.{fraction:0width$}", width = digits as usize)
 }
 
 impl fmt::Display for Topic {

@@ -104,9 +104,11 @@ impl Batch {
             return Step::PassedOver;
         }
         if let Message::Begin { .. } = message {
+            // The announced batch replaces the current one, starting from its buffered results.
             *self = self.early.remove(&batch).unwrap_or_default();
             return self.take(message, now_us);
         }
+        // Buffer the result, in case its batch is announced later.
         if !self.early.contains_key(&batch) && self.early.len() >= MAX_OTHER_BATCHES {
             return Step::PassedOver;
         }

@@ -76,29 +76,31 @@ impl FromStr for Message {
     type Err = NoMessage;
 
     fn from_str(text: &str) -> Result<Self, NoMessage> {
-        fn number<T: FromStr>(text: &str) -> Option<T> {
-            text.parse().ok()
-        }
         let fields: Vec<&str> = text.split(' ').collect();
-        let read = || {
-            Some(match fields[..] {
-                ["begin", batch, tasks, workers, total, longest] => Message::Begin {
-                    batch: number(batch)?,
-                    tasks: number(tasks)?,
-                    workers: number(workers)?,
-                    total_ms: number(total)?,
-                    longest_ms: number(longest)?,
-                },
-                ["task", batch, id, ms] => {
-                    Message::Task { batch: number(batch)?, id: number(id)?, ms: number(ms)? }
-                }
-                ["end", batch] => Message::End { batch: number(batch)? },
-                ["done", batch, id, worker] if (1..=MAX_NAME_BYTES).contains(&worker.len()) => {
-                    Message::Done { batch: number(batch)?, id: number(id)?, worker: worker.to_string() }
-                }
-                _ => return None,
-            })
-        };
-        read().ok_or_else(|| NoMessage(text.to_string()))
+        parse_fields(&fields).ok_or_else(|| NoMessage(text.to_string()))
     }
+}
+
+/// Parses the space-separated fields of a message, or returns `None` if they are invalid.
+fn parse_fields(fields: &[&str]) -> Option<Message> {
+    let message = match *fields {
+        ["begin", batch, tasks, workers, total, longest] => Message::Begin {
+            batch: number(batch)?,
+            tasks: number(tasks)?,
+            workers: number(workers)?,
+            total_ms: number(total)?,
+            longest_ms: number(longest)?,
+        },
+        ["task", batch, id, ms] => Message::Task { batch: number(batch)?, id: number(id)?, ms: number(ms)? },
+        ["end", batch] => Message::End { batch: number(batch)? },
+        ["done", batch, id, worker] if (1..=MAX_NAME_BYTES).contains(&worker.len()) => {
+            Message::Done { batch: number(batch)?, id: number(id)?, worker: worker.to_string() }
+        }
+        _ => return None,
+    };
+    Some(message)
+}
+
+fn number<T: FromStr>(text: &str) -> Option<T> {
+    text.parse().ok()
 }

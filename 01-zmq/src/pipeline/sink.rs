@@ -42,7 +42,7 @@ pub async fn collect(
     let started = Instant::now();
     loop {
         let Ok(received) = time::timeout(timeout, socket.recv()).await else {
-            return Err(too_few(&batch, timeout));
+            return Err(timeout_error(&batch, timeout));
         };
         match read(received) {
             Ok(message) => {
@@ -61,16 +61,25 @@ pub async fn collect(
     }
 }
 
-fn too_few(batch: &Batch, timeout: Duration) -> SinkError {
-    match (batch.done(), batch.missing().count()) {
-        (0, 0) => SinkError::Nothing(timeout),
-        (done, 0) => {
-            SinkError::Missing { patience: timeout, done, missing: "the batch's announcement".to_string() }
+/// Describes what an incomplete batch still lacks when the timeout expires.
+fn timeout_error(batch: &Batch, timeout: Duration) -> SinkError {
+    const MAX_LISTED: usize = 10;
+
+    let done = batch.done();
+    let missing_count = batch.missing().count();
+    // An incomplete batch without missing tasks has not been announced.
+    if missing_count == 0 {
+        if done == 0 {
+            return SinkError::Nothing(timeout);
         }
-        (done, count) => {
-            let some: Vec<String> = batch.missing().take(10).map(|id| id.to_string()).collect();
-            let more = if count > 10 { format!(" and {} more", count - 10) } else { String::new() };
-            SinkError::Missing { patience: timeout, done, missing: format!("{}{more}", some.join(" ")) }
-        }
+        let missing = "the batch's announcement".to_string();
+        return SinkError::Missing { patience: timeout, done, missing };
     }
+
+    let listed: Vec<String> = batch.missing().take(MAX_LISTED).map(|id| id.to_string()).collect();
+    let mut missing = listed.join(" ");
+    if missing_count > MAX_LISTED {
+        missing += &format!(" and {} more", missing_count - MAX_LISTED);
+    }
+    SinkError::Missing { patience: timeout, done, missing }
 }

@@ -59,7 +59,8 @@ impl Cost {
     /// Returns the speedup of a batch that took `elapsed_us`. Saturates, because the cost may come from an
     /// untrusted peer.
     pub fn speed_up(self, elapsed_us: u64) -> SpeedUp {
-        SpeedUp { hundredths: self.total_ms.saturating_mul(100_000) / elapsed_us.max(1) }
+        let total_us = self.total_ms.saturating_mul(1000);
+        SpeedUp { hundredths: total_us.saturating_mul(100) / elapsed_us.max(1) }
     }
 }
 

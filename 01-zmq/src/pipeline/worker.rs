@@ -27,12 +27,12 @@ pub async fn work(
     let mut worked = Worked::default();
     // The planned end of the previous task. Every sleep overshoots slightly, and counting from the planned
     // end keeps these errors from accumulating.
-    let mut free = Instant::now();
+    let mut busy_until = Instant::now();
     loop {
         match read(tasks.recv().await) {
             Ok(Message::Task { batch, id, ms }) => {
-                free = free.max(Instant::now()) + Duration::from_millis(ms.into());
-                sleep_until(free).await;
+                busy_until = busy_until.max(Instant::now()) + Duration::from_millis(ms.into());
+                sleep_until(busy_until).await;
                 worked.tasks += 1;
                 worked.ms += u64::from(ms);
                 let done = Message::Done { batch, id, worker: name.to_string() };
@@ -51,9 +51,9 @@ pub async fn work(
 /// Returns a description of the socket error or of the malformed message.
 pub fn read(received: Result<ZmqMessage, ZmqError>) -> Result<Message, String> {
     let message = received.map_err(|error| format!("a connection broke: {error}"))?;
-    let text = match (message.get(0), message.len()) {
-        (Some(text), 1) => String::from_utf8_lossy(text).into_owned(),
-        (_, parts) => format!("of {parts} parts"),
+    let parsed = match (message.get(0), message.len()) {
+        (Some(text), 1) => String::from_utf8_lossy(text).parse::<Message>(),
+        (_, parts) => Err(NoMessage(format!("of {parts} parts"))),
     };
-    text.parse().map_err(|error: NoMessage| error.to_string())
+    parsed.map_err(|error| error.to_string())
 }

@@ -42,6 +42,7 @@ pub async fn serve(settings: &Settings, mut observe: impl FnMut(Event)) -> Resul
     loop {
         let mut socket = RepSocket::new();
         let inbound = Inbound::open(&listen, &mut socket).await?;
+        // A restart must use the same port, even if the operating system picked it.
         listen.clone_from(&inbound.address);
         observe(Event::Listens(listen.clone()));
         let number = serve_until_crash(&mut socket, settings, &mut observe).await;
@@ -77,15 +78,15 @@ async fn serve_until_crash(
             observe(Event::Refused(request.len()));
             continue;
         };
-        let named = String::from_utf8_lossy(number).into_owned();
+        let number_text = String::from_utf8_lossy(number).into_owned();
         if settings.dies_after == Some(answered) {
-            return named;
+            return number_text;
         }
         sleep(settings.work).await;
         let reply = vec![number.clone(), [b"done: ", &text[..]].concat()];
         // If the client has disconnected, the request is not reported as answered.
         if socket.send(attach::message(reply)).await.is_ok() {
-            observe(Event::Answered(named));
+            observe(Event::Answered(number_text));
         }
         answered += 1;
     }

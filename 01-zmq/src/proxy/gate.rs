@@ -60,6 +60,7 @@ impl Gate {
     }
 
     /// Returns how many copies of the subscriber's message `body` to forward to the XPUB socket; 0 drops it.
+    /// A valid subscription or unsubscription is also recorded.
     fn copies(&mut self, body: &[u8]) -> Result<usize, GateError> {
         match Subscription::from_frames(&[body]) {
             Ok(subscription) => self.record(&subscription),

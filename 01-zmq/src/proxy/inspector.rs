@@ -109,10 +109,11 @@ impl Inspector {
 
     /// Returns the key under which to count a message. It is [`OTHERS`] for a new topic if the table is full.
     fn counted_as(&self, first: &[u8]) -> Vec<u8> {
+        // The topic ends at the first space or colon.
         let end = first.iter().position(|byte| b" :".contains(byte)).unwrap_or(first.len());
         let topic = &first[..end.min(MAX_TOPIC_BYTES)];
-        let known = self.seen.contains_key(topic) || self.seen.len() < MOST_TOPICS;
-        if known { topic.to_vec() } else { OTHERS.to_vec() }
+        let fits_in_table = self.seen.contains_key(topic) || self.seen.len() < MOST_TOPICS;
+        if fits_in_table { topic.to_vec() } else { OTHERS.to_vec() }
     }
 
     /// Returns the subscriptions (or unsubscriptions) to send upstream for one from a subscriber.

@@ -61,19 +61,21 @@ async fn forward_publication(
 ) -> Seen {
     let bytes = publication.iter().map(|frame| frame.len() as u64).sum();
     let mut frames = publication.into_vec();
-    let Some(begin) = frames.first_mut() else {
+    let Some(first_frame) = frames.first_mut() else {
         return Seen::Malformed("a message without frames".to_string());
     };
-    let original = begin.to_vec();
-    let mut first = original.clone();
-    let verdict = inspector.inspect(&mut first, bytes);
-    *begin = first.into();
+    let original = first_frame.to_vec();
+    let mut rewritten = original.clone();
+    let verdict = inspector.inspect(&mut rewritten, bytes);
+    *first_frame = rewritten.into();
 
     if verdict != Verdict::Dropped
         && let Ok(publication) = ZmqMessage::try_from(frames)
-        && let Err(error) = subscribers.send(publication).await
     {
-        return Seen::Broken(error.to_string());
+        let sent = subscribers.send(publication).await;
+        if let Err(error) = sent {
+            return Seen::Broken(error.to_string());
+        }
     }
     Seen::Publication(original, verdict)
 }

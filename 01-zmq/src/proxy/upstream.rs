@@ -32,7 +32,8 @@ impl<'a> Upstream<'a> {
         Upstream { socket, events, subscriptions: Subscriptions::default(), to_resend: BTreeSet::new() }
     }
 
-    /// Returns the next publication. Cancel safe.
+    /// Returns the next publication. While it waits, it resends all subscriptions whenever a publisher
+    /// connects. Cancel safe.
     ///
     /// # Errors
     /// Fails if one publisher's connection has broken. The other connections are unaffected.

@@ -12,7 +12,7 @@
 
 use super::lengths::GateError;
 use super::wire::Listener;
-use super::{DisconnectCallback, Guard, Rules, relay, serve};
+use super::{Direction, DisconnectCallback, Guard, Rules, relay, serve};
 use crate::endpoint::{EndpointError, bind};
 use crate::linger::Lingering;
 use crate::proxy::gate::Gate;
@@ -126,9 +126,14 @@ impl Inbound {
     /// Translates a loopback address that the socket reports into the external one: a peer's, or else the
     /// proxy's own.
     pub fn outside(&self, inside: &str) -> String {
-        let port = inside.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
-        let from = self.visits.from.lock().unwrap_or_else(PoisonError::into_inner);
-        port.and_then(|port: u16| from.get(&port).cloned()).unwrap_or_else(|| self.address.clone())
+        let peers = self.visits.from.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, port)) = inside.rsplit_once(':')
+            && let Ok(port) = port.parse::<u16>()
+            && let Some(peer) = peers.get(&port)
+        {
+            return peer.clone();
+        }
+        self.address.clone()
     }
 
     /// Closes the proxy and all of its connections immediately. Its endpoint is free when this returns.
@@ -143,7 +148,10 @@ impl Inbound {
     /// Fails if that takes longer than `bound`.
     pub async fn finish(mut self, bound: Duration) -> Result<(), Lingering> {
         self.closing.send_replace(true);
-        timeout(bound, &mut self.task).await.map(|_| ()).map_err(|_| Lingering(bound))
+        match timeout(bound, &mut self.task).await {
+            Ok(_) => Ok(()),
+            Err(_) => Err(Lingering(bound)),
+        }
     }
 
     /// Closes an XPUB and its proxy after everything that it sent has been forwarded, and keeps receiving on
@@ -168,6 +176,7 @@ impl Inbound {
 /// Relays each accepted peer to the socket that listens at `behind`. After the proxy is closed, waits for the
 /// open connections to end.
 pub async fn keep(listener: Listener, behind: String, rules: Rules, closing: watch::Receiver<bool>) {
+    // Accepting ends when the proxy is closed, and also when its handle is dropped.
     let mut ending = closing.clone();
     let end = async { _ = ending.changed().await };
     serve(listener, end, rules.shares_panics, |peer, from| {
@@ -177,10 +186,11 @@ pub async fn keep(listener: Listener, behind: String, rules: Rules, closing: wat
         async move {
             let Ok(socket) = TcpStream::connect(behind).await else { return };
             let _ = socket.set_nodelay(true);
+            // The socket sees only this connection's local port, so record which peer it stands for.
             if let Ok(own) = socket.local_addr() {
                 rules.visits.from.lock().unwrap_or_else(PoisonError::into_inner).insert(own.port(), from);
             }
-            relay(peer, Box::new(socket), &rules, closing, true).await;
+            relay(peer, Box::new(socket), &rules, closing, Direction::Inbound).await;
         }
     })
     .await;

@@ -128,7 +128,7 @@ async fn serve<F: Future<Output = ()> + Send + 'static>(
     shares_panics: bool,
     mut handle: impl FnMut(Box<dyn Wire>, String) -> F,
 ) {
-    let check = |ended: Result<(), JoinError>| match ended {
+    let propagate_panic = |ended: Result<(), JoinError>| match ended {
         Err(error) if shares_panics && error.is_panic() => resume_unwind(error.into_panic()),
         _ => {}
     };
@@ -137,7 +137,7 @@ async fn serve<F: Future<Output = ()> + Send + 'static>(
     loop {
         tokio::select! {
             () = &mut end => break,
-            Some(ended) = connections.join_next() => check(ended),
+            Some(ended) = connections.join_next() => propagate_panic(ended),
             accepted = listener.accept() => match accepted {
                 Ok((wire, from)) => _ = connections.spawn(handle(wire, from)),
                 // For example, too many open files, which takes a while to clear.
@@ -147,8 +147,23 @@ async fn serve<F: Future<Output = ()> + Send + 'static>(
     }
     drop(listener);
     while let Some(ended) = connections.join_next().await {
-        check(ended);
+        propagate_panic(ended);
     }
+}
+
+/// Which side opened a relayed connection.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Direction {
+    /// The peer connected to this program.
+    Inbound,
+    /// This program connected to the peer.
+    Outbound,
+}
+
+/// Returns whether a peer has completed its handshake, given how many of its bytes the guard has passed. The
+/// READY command follows the greeting and is passed whole, so any byte beyond the greeting implies it.
+fn is_handshake_complete(passed_bytes: usize) -> bool {
+    passed_bytes > GREETING
 }
 
 /// Relays bytes between a peer and the socket until either side closes or the peer's bytes fail validation,
@@ -158,7 +173,7 @@ async fn relay(
     mut socket: Box<dyn Wire>,
     rules: &Rules,
     closing: watch::Receiver<bool>,
-    is_inbound: bool,
+    direction: Direction,
 ) {
     let mut guard = (rules.guard)();
     let mut passed = 0;
@@ -171,7 +186,10 @@ async fn relay(
             closed_by_peer = forward_to_peer(from_socket, to_peer, rules, pongs) => closed_by_peer,
         }
     };
-    rules.visits.gone.fetch_add(usize::from(passed > GREETING), Ordering::SeqCst);
+    if is_handshake_complete(passed) {
+        rules.visits.gone.fetch_add(1, Ordering::SeqCst);
+    }
+
     let goodbye = if closed_by_peer { guard.goodbye() } else { Vec::new() };
     // Drain the remaining bytes, because closing with unread data sends a reset that could discard data in
     // flight.
@@ -183,19 +201,20 @@ async fn relay(
         drop(peer);
         socket.write_all(&goodbye).await?;
         socket.shutdown().await?;
-        if is_inbound {
+        if direction == Direction::Inbound {
             return copy(&mut socket, &mut sink()).await;
         }
         // A socket that reads sees the end of the stream and closes. One that only writes gets an error
         // instead.
         socket.read(&mut [0]).await.map(|_| 0)
     };
-    let _ =
-        timeout(if goodbye.is_empty() { CLOSE_TIMEOUT } else { GOODBYE_TIMEOUT }, shutdown_other_side).await;
+    let limit = if goodbye.is_empty() { CLOSE_TIMEOUT } else { GOODBYE_TIMEOUT };
+    let _ = timeout(limit, shutdown_other_side).await;
 }
 
 /// Validates the peer's bytes and forwards them to the socket, until the peer disconnects or is rejected.
-/// Adds the forwarded bytes to `passed`.
+/// Adds the number of forwarded bytes to `passed`, and queues the replies to the peer's PINGs in `pongs`. Once
+/// the proxy is closing, the peer's bytes are discarded instead.
 async fn forward_from_peer(
     mut from_peer: impl AsyncRead + Unpin,
     mut to_socket: impl AsyncWrite + Unpin,
@@ -211,23 +230,32 @@ async fn forward_from_peer(
     let forwarding = async {
         loop {
             bytes.clear();
-            let read = from_peer.read_buf(&mut bytes);
-            let read =
-                if *passed > GREETING { Ok(read.await) } else { timeout_at(handshake_deadline, read).await };
-            if !matches!(read, Ok(Ok(1..))) {
+            let reading = from_peer.read_buf(&mut bytes);
+            let read = if is_handshake_complete(*passed) {
+                reading.await
+            } else {
+                let Ok(read) = timeout_at(handshake_deadline, reading).await else { return };
+                read
+            };
+            if matches!(read, Ok(0) | Err(_)) {
                 return;
             }
+
+            // Whatever the guard has allowed is forwarded, even if it then rejects the peer.
             allowed.clear();
             let refused = guard.pass(&bytes, &mut allowed).err();
             *passed += allowed.len();
-            // If the channel is full, the queued PONGs already show that the connection is alive.
-            let _ = guard.pong().map(|pong| pongs.try_send(pong));
+            if let Some(pong) = guard.pong() {
+                // If the channel is full, the queued PONGs already show that the connection is alive.
+                let _ = pongs.try_send(pong);
+            }
             if to_socket.write_all(&allowed).await.is_err() {
                 // The socket has stopped reading, but its remaining output must still reach the peer.
-                return pending().await;
+                pending::<()>().await;
             }
             if let Some(why) = refused {
-                return (rules.sent_away)(why);
+                (rules.sent_away)(why);
+                return;
             }
         }
     };
@@ -252,17 +280,20 @@ async fn forward_to_peer(
 ) -> bool {
     let mut bytes = Vec::with_capacity(READ_BUFFER_BYTES);
     let mut messages = Reader::default();
-    let mut subscribed = rules.repeats.then(Subscribed::default);
+    let mut duplicate_filter = if rules.repeats { Some(Subscribed::default()) } else { None };
     loop {
         bytes.clear();
         bytes.reserve(READ_BUFFER_BYTES);
         tokio::select! {
             biased;
-            read = from_socket.read_buf(&mut bytes) => match (read, &mut subscribed) {
-                (Ok(1..), Some(subscribed)) => bytes = subscribed.filter(&bytes),
-                (Ok(1..), None) => {}
-                _ => return false,
-            },
+            read = from_socket.read_buf(&mut bytes) => {
+                if matches!(read, Ok(0) | Err(_)) {
+                    return false;
+                }
+                if let Some(subscribed) = &mut duplicate_filter {
+                    bytes = subscribed.filter(&bytes);
+                }
+            }
             Some(pong) = pongs.recv(), if messages.is_between_messages() => bytes.extend(pong),
         }
         // Insert the PONG at a message boundary, because a socket that never pauses would delay it forever.

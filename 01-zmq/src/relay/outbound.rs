@@ -4,7 +4,7 @@
 
 use super::lengths::GateError;
 use super::wire::{Listener, Wire, dial};
-use super::{CLOSE_TIMEOUT, RETRY_DELAY, Rules, closed, relay, serve};
+use super::{CLOSE_TIMEOUT, Direction, RETRY_DELAY, Rules, closed, relay, serve};
 use crate::endpoint::{EndpointError, endpoint, retry_connect};
 use crate::linger::Lingering;
 use std::convert::Infallible;
@@ -41,7 +41,10 @@ impl Outbound {
     /// Fails if that takes longer than `bound`.
     pub async fn finish(self, bound: Duration) -> Result<(), Lingering> {
         self.closing.send_replace(true);
-        timeout(bound, self.ends).await.map(|_| ()).map_err(|_| Lingering(bound))
+        match timeout(bound, self.ends).await {
+            Ok(_) => Ok(()),
+            Err(_) => Err(Lingering(bound)),
+        }
     }
 }
 
@@ -63,8 +66,9 @@ pub async fn connect(
     let (sender, mut rejections) = mpsc::unbounded_channel::<GateError>();
     let name = peer.clone();
     let on_disconnect = move |why| {
-        if let Err(why) = sender.send(why) {
-            let _ = writeln!(io::stderr(), "disconnected from {name}: {}", why.0);
+        // Sending fails once `connect` has returned and dropped the receiver.
+        if let Err(mpsc::error::SendError(why)) = sender.send(why) {
+            let _ = writeln!(io::stderr(), "disconnected from {name}: {why}");
         }
     };
     let rules = Rules { sent_away: Arc::new(on_disconnect), stalled: None, ..Rules::default() };
@@ -77,30 +81,37 @@ pub async fn connect(
     }
 }
 
+/// Connects to `peer`, starts a proxy for that connection on a loopback port, and connects `socket` to the
+/// proxy.
 async fn attempt(socket: &mut impl Socket, peer: &str, rules: Rules) -> Result<Outbound, ZmqError> {
     let wire = reach(peer).await?;
     let (listener, inside) = Listener::bind("tcp://127.0.0.1:0").await?;
-    let (end, ends) = oneshot::channel();
+    let (running, ends) = oneshot::channel();
     let (closing, mut close_signal) = watch::channel(false);
     let peer = peer.to_string();
-    let owner = Arc::downgrade(&socket.backend());
+    let backend = Arc::downgrade(&socket.backend());
     let kind = socket.backend().socket_type();
+
     // Dropping the `JoinSet` aborts the proxy's task, unless the attempt succeeds and detaches it.
     let mut relaying = JoinSet::new();
     relaying.spawn(async move {
-        let _end: oneshot::Sender<Infallible> = end;
+        // This sender is dropped when the task ends, which completes `Outbound::ends`.
+        let _running: oneshot::Sender<Infallible> = running;
         if matches!(kind, SocketType::SUB | SocketType::XSUB) {
+            // These sockets reconnect, so the proxy accepts until it is closed or the socket is dropped.
             let closing = close_signal.clone();
             let end = async {
-                while owner.strong_count() > 0
-                    && timeout(SOCKET_CHECK_INTERVAL, closed(&mut close_signal)).await.is_err()
-                {
+                while backend.strong_count() > 0 {
+                    let is_closed = timeout(SOCKET_CHECK_INTERVAL, closed(&mut close_signal)).await.is_ok();
+                    if is_closed {
+                        break;
+                    }
                 }
             };
             keep(listener, wire, peer, rules, closing, end).await;
         } else if let Ok((socket, _)) = listener.accept().await {
             drop(listener);
-            relay(wire, socket, &rules, close_signal, false).await;
+            relay(wire, socket, &rules, close_signal, Direction::Outbound).await;
         }
     });
     socket.connect(&inside).await?;
@@ -126,13 +137,14 @@ pub async fn keep(
         let closing = closing.clone();
         async move {
             let wire = match first {
-                Some(wire) => Ok(Ok(wire)),
-                None => timeout(CLOSE_TIMEOUT, reach(&peer)).await,
+                Some(wire) => wire,
+                None => match timeout(CLOSE_TIMEOUT, reach(&peer)).await {
+                    Ok(Ok(wire)) => wire,
+                    // If the peer does not respond, dropping the socket's connection makes the socket retry.
+                    Ok(Err(_)) | Err(_) => return,
+                },
             };
-            // If the peer does not respond, dropping the socket's connection makes the socket retry.
-            if let Ok(Ok(wire)) = wire {
-                relay(wire, socket, &rules, closing, false).await;
-            }
+            relay(wire, socket, &rules, closing, Direction::Outbound).await;
         }
     })
     .await;

@@ -29,17 +29,27 @@ impl Subscribed {
             }
             if self.reader.is_between_frames() {
                 let frame = std::mem::take(&mut self.frame);
-                let is_new = match Head::split(&frame).map(|(head, body)| (head.flags & MORE, body)) {
-                    Some((0, [1, topic @ ..])) => self.topics.insert(topic.to_vec()),
-                    Some((0, [0, topic @ ..])) => self.topics.remove(topic),
-                    _ => true,
-                };
-                if is_new {
+                let must_forward = self.record(&frame);
+                if must_forward {
                     forwarded.extend(frame);
                 }
             }
         }
         forwarded
+    }
+
+    /// Updates the topics if `frame` is a subscription (the byte 1 and a topic) or an unsubscription (the byte 0
+    /// and a topic). Returns whether to forward it: `false` only for one of these that changes nothing.
+    fn record(&mut self, frame: &[u8]) -> bool {
+        let Some((head, body)) = Head::split(frame) else { return true };
+        if head.flags & MORE != 0 {
+            return true;
+        }
+        match body {
+            [1, topic @ ..] => self.topics.insert(topic.to_vec()),
+            [0, topic @ ..] => self.topics.remove(topic),
+            _ => true,
+        }
     }
 }
 

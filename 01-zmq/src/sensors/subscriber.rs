@@ -61,16 +61,17 @@ pub async fn run(
     for received in 0..readings {
         let polled = time::timeout(timeout, poller.poll(sockets)).await;
         let (index, message) = polled.map_err(|_| SensorsError::Silent(timeout, received))?;
-        let first = message.as_ref().ok().and_then(|message| message.get(0));
-        match (&message, first) {
-            (Ok(message), Some(first)) if message.len() == 1 => {
-                call(application, Quantity::ALL[index], &wanted[index].name, &String::from_utf8_lossy(first));
-            }
-            (Ok(message), _) => {
-                application
-                    .unexpected(format!("expected a message of 1 frame, got {} frames", message.len()));
-            }
-            (Err(error), _) => application.unexpected(format!("a connection broke: {error}")),
+        match message {
+            Ok(message) => match (message.get(0), message.len()) {
+                (Some(frame), 1) => {
+                    let text = String::from_utf8_lossy(frame);
+                    call(application, Quantity::ALL[index], &wanted[index].name, &text);
+                }
+                (_, count) => {
+                    application.unexpected(format!("expected a message of 1 frame, got {count} frames"));
+                }
+            },
+            Err(error) => application.unexpected(format!("a connection broke: {error}")),
         }
     }
     Ok(())

@@ -21,9 +21,9 @@ impl InFlight {
 
     /// Expires old requests, and returns the number that are still in flight at `now`.
     pub fn count(&mut self, now: Duration) -> usize {
-        for since in &mut self.since {
-            while since.front().is_some_and(|since| *since + self.timeout <= now) {
-                since.pop_front();
+        for send_times in &mut self.since {
+            while send_times.front().is_some_and(|sent_at| *sent_at + self.timeout <= now) {
+                send_times.pop_front();
             }
         }
         self.since.iter().map(VecDeque::len).sum()
@@ -31,7 +31,8 @@ impl InFlight {
 
     /// Returns the time at which the oldest request expires.
     pub fn next_given_up(&self) -> Option<Duration> {
-        self.since.iter().filter_map(|since| since.front()).min().map(|since| *since + self.timeout)
+        let oldest = self.since.iter().filter_map(VecDeque::front).min()?;
+        Some(*oldest + self.timeout)
     }
 
     /// Records that a request was sent to server `to`.

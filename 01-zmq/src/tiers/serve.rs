@@ -114,7 +114,9 @@ impl Server {
         let mut working = FuturesUnordered::new();
         loop {
             let has_room = flight.count(start.elapsed()) + working.len() < MAX_IN_FLIGHT;
+            // This is zero if no request is in flight.
             let expiry = flight.next_given_up().unwrap_or_default();
+            // A branch either produces the next step for a request, or handles its event and continues the loop.
             let step = tokio::select! {
                 asked = front.recv(), if has_room => match asked {
                     Ok(message) if settings.work.is_zero() => tier.request(attach::frames(message)),
@@ -127,7 +129,7 @@ impl Server {
                 // Wake up when the oldest request expires, because that frees a slot.
                 () = sleep_until(start + expiry), if !has_room && !expiry.is_zero() => continue,
                 Some(request) = working.next() => tier.request(request),
-                Some(downstream) = downstream.recv() => match downstream {
+                Some(event) = downstream.recv() => match event {
                     Downstream::Arrival(number, Arrival::Message(reply)) => {
                         flight.ended(number);
                         let text = last_frame_text(&reply);
@@ -186,12 +188,11 @@ impl Server {
 /// Queues a request for the task of server `to`. Expired requests no longer count toward the limit but may
 /// still fill the channel, in which case this returns the error reply.
 fn enqueue(queue: &Sender<Frames>, to: usize, request: Frames) -> Result<(), (Refused, Frames)> {
-    queue.try_send(request).map_err(|full| {
-        let why = Refused::TakesNoMore { next: to };
-        let request = Envelope::open(full.into_inner()).expect("a forwarded request has an envelope");
-        let reply = refusal(request, &why);
-        (why, reply)
-    })
+    let Err(full) = queue.try_send(request) else { return Ok(()) };
+    let why = Refused::TakesNoMore { next: to };
+    let request = Envelope::open(full.into_inner()).expect("a forwarded request has an envelope");
+    let reply = refusal(request, &why);
+    Err((why, reply))
 }
 
 /// Simulates processing: returns the request after `time`.
@@ -204,7 +205,7 @@ async fn work(time: Duration, request: Frames) -> Frames {
 async fn link(number: usize, mut dealer: Dealer, mut requests: Receiver<Frames>, events: Sender<Downstream>) {
     loop {
         let event = tokio::select! {
-            queue = requests.recv() => match queue {
+            request = requests.recv() => match request {
                 None => return,
                 Some(frames) => match dealer.send(frames).await {
                     Ok(()) => continue,

@@ -99,13 +99,13 @@ impl Invariants {
         Invariants { initial, faulty, ..Invariants::default() }
     }
 
-    fn count(&self) -> usize {
+    fn process_count(&self) -> usize {
         self.initial.len()
     }
 
     /// Returns *n* − *f*, the number of messages that complete a phase.
     fn quorum_size(&self) -> usize {
-        self.count() - self.faulty
+        self.process_count() - self.faulty
     }
 
     /// Checks a report as it is sent: all its copies carry the same value (BO3), it does not contradict a
@@ -183,6 +183,7 @@ impl Invariants {
             coverage.reach(situation::ADOPTED);
         }
 
+        // If the proposals without a value form a quorum, the process may have used only those, and flipped.
         let could_miss_all = values.len() - proposing >= self.quorum_size();
         if !could_miss_all && !values.contains(&Some(value)) {
             let expected = format!(
@@ -236,7 +237,7 @@ impl Invariants {
             return Err(Violation::new(ONE_PROPOSAL, expected, format!("{name} proposes {bit}")));
         }
 
-        let processes = self.count();
+        let processes = self.process_count();
         let reporting = occurrences(reports, bit);
         if 2 * reporting <= processes {
             let expected = format!(
@@ -250,7 +251,7 @@ impl Invariants {
 
     /// Checks that a process that proposes no value has a quorum of `reports` in which no value has a majority.
     fn check_empty_proposal(&self, round: u32, reports: &[Option<Bit>], name: &str) -> Result<(), Violation> {
-        let processes = self.count();
+        let processes = self.process_count();
         // A process may ignore any reports beyond a quorum.
         let spare = reports.len() - self.quorum_size();
         for bit in [Bit::Zero, Bit::One] {

@@ -82,6 +82,7 @@ fn restrict_to_failure_model(storm: &mut Storm, faulty: usize) {
     let mut kept = Vec::new();
     for scheduled in std::mem::take(&mut storm.plan.faults) {
         match scheduled.fault {
+            // Omit a crash that would exceed the limit.
             Fault::Crash { node, .. } | Fault::CrashAmid { node, .. }
                 if crashed.len() >= faulty && !crashed.contains(&node) => {}
             Fault::Crash { node, .. } => {
@@ -99,6 +100,7 @@ fn restrict_to_failure_model(storm: &mut Storm, faulty: usize) {
             }
             Fault::DiskFull { .. } => {}
             _ => {
+                // Messages that this fault blocks must arrive later, instead of being lost.
                 let late = if scheduled.late == Late::Never { Late::Shuffled } else { scheduled.late };
                 kept.push(Scheduled { late, ..scheduled });
             }

@@ -53,7 +53,7 @@ pub fn check(
         // Send twice as often as receiving, so that the buffer has several messages to choose from.
         if random.below(3) > 0 {
             checker.buffer.send(receiver, sent);
-            checker.waiting[receiver.index()].push((sent, 0));
+            checker.waiting[receiver.index()].push(Waiting { message: sent, overtaken: 0 });
             sent += 1;
         } else {
             checker.receive(receiver)?;
@@ -75,13 +75,20 @@ pub fn check(
 
 const RECEIVERS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 
+/// A message that the buffer has not returned yet.
+struct Waiting {
+    message: u64,
+    /// The number of later messages that were returned before this one.
+    overtaken: u64,
+}
+
 /// The buffer under test, together with a model of the messages that it must still return.
 struct Checker<'a> {
     buffer: &'a mut dyn Buffer<u64>,
     promise: Promise,
     seen: Seen,
-    /// The unreturned messages of each receiver, oldest first, as (message, times overtaken).
-    waiting: [Vec<(u64, u64)>; 3],
+    /// The unreturned messages of each receiver, oldest first.
+    waiting: [Vec<Waiting>; 3],
     /// For each receiver, how many times in a row `recv` has returned null (`None`).
     nulls: [u64; 3],
 }
@@ -90,19 +97,21 @@ impl Checker<'_> {
     fn receive(&mut self, receiver: NodeId) -> Result<(), Violation> {
         match self.buffer.recv(receiver) {
             None if self.waiting[receiver.index()].is_empty() => Ok(()),
-            None => self.null(receiver),
-            Some(message) => self.message(receiver, message),
+            None => self.check_null(receiver),
+            Some(message) => self.check_message(receiver, message),
         }
     }
 
-    fn null(&mut self, receiver: NodeId) -> Result<(), Violation> {
+    /// Counts a null that `recv` returned while a message was waiting, and checks the bound on delay.
+    fn check_null(&mut self, receiver: NodeId) -> Result<(), Violation> {
         let nulls = &mut self.nulls[receiver.index()];
         *nulls += 1;
         self.seen.nulls = self.seen.nulls.max(*nulls);
         if *nulls <= self.promise.most_nulls {
             return Ok(());
         }
-        let waiting: Vec<u64> = self.waiting[receiver.index()].iter().map(|(message, _)| *message).collect();
+        let waiting: Vec<u64> =
+            self.waiting[receiver.index()].iter().map(|waiting| waiting.message).collect();
         let expected = format!("at most {} nulls in a row for {receiver}", self.promise.most_nulls);
         Err(Violation::new(
             FINITE,
@@ -111,22 +120,32 @@ impl Checker<'_> {
         ))
     }
 
-    fn message(&mut self, receiver: NodeId, message: u64) -> Result<(), Violation> {
+    /// Checks that a returned message was waiting and overtakes no older one too often, and removes it from the
+    /// model.
+    fn check_message(&mut self, receiver: NodeId, message: u64) -> Result<(), Violation> {
         self.nulls[receiver.index()] = 0;
         let Some(index) = self.position(receiver, message) else {
             return Err(self.unexpected(receiver, message));
         };
         let waiting = &mut self.waiting[receiver.index()];
         let max_overtakes = self.promise.most_overtaken;
-        let recvs = (self.promise.most_nulls + 1) * (waiting.len() as u64 + 1);
-        for (older, overtaken) in &mut waiting[..index] {
+        let calls_to_drain = (self.promise.most_nulls + 1) * (waiting.len() as u64 + 1);
+        for Waiting { message: older, overtaken } in &mut waiting[..index] {
             *overtaken += 1;
             self.seen.overtaken = self.seen.overtaken.max(*overtaken);
             if *overtaken <= max_overtakes {
                 continue;
             }
-            // Distinguish reordering from loss: an overtaken message still appears within `recvs` calls.
-            if !(0..recvs).any(|_| self.buffer.recv(receiver) == Some(*older)) {
+
+            // Distinguish reordering from loss: a message that was only overtaken appears as the buffer drains.
+            let mut is_lost = true;
+            for _ in 0..calls_to_drain {
+                if self.buffer.recv(receiver) == Some(*older) {
+                    is_lost = false;
+                    break;
+                }
+            }
+            if is_lost {
                 let got = format!("{receiver} received later messages, but never message {older}");
                 return Err(Violation::new(ONCE, format!("message {older} is returned to {receiver}"), got));
             }
@@ -141,9 +160,10 @@ impl Checker<'_> {
 
     /// Returns the index of `message` among the messages that are waiting for `receiver`.
     fn position(&self, receiver: NodeId, message: u64) -> Option<usize> {
-        self.waiting[receiver.index()].iter().position(|(other, _)| *other == message)
+        self.waiting[receiver.index()].iter().position(|waiting| waiting.message == message)
     }
 
+    /// Returns the violation for a message that was not waiting for `receiver`: a misrouting or a duplicate.
     fn unexpected(&self, receiver: NodeId, message: u64) -> Violation {
         if let Some(other) = RECEIVERS.into_iter().find(|other| self.position(*other, message).is_some()) {
             let expected = format!("message {message} is returned to {other}, to which it was sent");

@@ -89,7 +89,7 @@ impl Gossip {
         Stamps { lamport: Stamp { time: self.lamport.tick(), process: me }, vector: self.vector.clone() }
     }
 
-    fn wait(&self, ctx: &mut Ctx<'_>) {
+    fn schedule_action(&self, ctx: &mut Ctx<'_>) {
         if self.actions > 0 {
             let after = ctx.random_duration(Duration::ZERO..self.max_interval);
             ctx.set_timer(Next, after);
@@ -103,7 +103,7 @@ impl Process for Gossip {
     type Output = Event;
 
     fn start(&mut self, ctx: &mut Ctx<'_>) {
-        self.wait(ctx);
+        self.schedule_action(ctx);
     }
 
     fn receive(&mut self, from: NodeId, message: Message, ctx: &mut Ctx<'_>) {
@@ -125,7 +125,7 @@ impl Process for Gossip {
             ctx.output(Event::Sent { number, at: at.clone() });
             ctx.send(to, Message { number, at });
         }
-        self.wait(ctx);
+        self.schedule_action(ctx);
     }
 }
 
@@ -148,6 +148,6 @@ impl Observe for Gossip {
     }
 
     fn waits_for(&self, _names: &Names) -> Option<String> {
-        (self.actions > 0).then(|| "its next action".to_string())
+        if self.actions > 0 { Some("its next action".to_string()) } else { None }
     }
 }

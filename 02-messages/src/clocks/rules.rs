@@ -88,6 +88,7 @@ impl ClockConditions {
         Ok(())
     }
 
+    /// Records the coverage goals that `process` reaches by receiving the message of the send event `cause`.
     fn record_receive_coverage(&self, cause: usize, process: NodeId, coverage: &mut Coverage) {
         let sent = &self.events[cause];
         let receiver_time = match self.last(process) {
@@ -118,11 +119,16 @@ fn violated_invariant(a: &Stamps, b: &Stamps, is_before: bool) -> Option<(&'stat
         Some((VECTORS, "V(a) < V(b), since a happened before b"))
     } else if !is_before && !a.vector.is_concurrent_with(&b.vector) {
         Some((VECTORS, "neither V(a) < V(b) nor V(b) < V(a), since a and b are concurrent"))
-    } else if a.lamport == b.lamport || (a.lamport < b.lamport) == (b.lamport < a.lamport) {
+    } else if !is_strictly_ordered(a, b) {
         Some((TOTAL_ORDER, "either a ⇒ b or b ⇒ a"))
     } else {
         None
     }
+}
+
+/// Returns whether the Lamport timestamps differ, and exactly one of them is less than the other.
+fn is_strictly_ordered(a: &Stamps, b: &Stamps) -> bool {
+    a.lamport != b.lamport && (a.lamport < b.lamport) != (b.lamport < a.lamport)
 }
 
 impl Monitor<Gossip> for ClockConditions {
@@ -134,6 +140,7 @@ impl Monitor<Gossip> for ClockConditions {
         coverage: &mut Coverage,
     ) -> Result<(), Violation> {
         let MonitorEvent::Output { node, output } = *event else { return Ok(()) };
+        // A send event has its message's number in `sent`, and a receive event the index of its send in `cause`.
         let (at, sent, cause) = match output {
             Event::Internal(at) => (at, None, None),
             Event::Sent { number, at } => (at, Some(*number), None),

@@ -54,6 +54,7 @@ impl Blocking {
         self
     }
 
+    /// Returns whether every participant is in doubt, and has asked every other one for the decision.
     fn is_blocked(&self, nodes: &dyn Nodes<Node>) -> bool {
         let in_doubt = |node: &NodeId| nodes.process(*node).is_some_and(|node| node.view().is_in_doubt());
         let pairs = self.participants.len() * (self.participants.len() - 1);
@@ -76,6 +77,7 @@ impl Monitor<Node> for Blocking {
                 self.decided = Some(*decision);
             }
             MonitorEvent::Crashed { node } if node == self.coordinator => {
+                // If the search requires a particular decision, a crash without that decision does not count.
                 self.down = self.after.is_none() || self.after == self.decided;
                 self.restarting = true;
                 self.asked.clear();
@@ -89,7 +91,10 @@ impl Monitor<Node> for Blocking {
             {
                 self.asked.insert((from, to));
                 if self.is_blocked(nodes) {
-                    let decided = self.decided.map_or("nothing".to_string(), |decision| decision.to_string());
+                    let decided = match self.decided {
+                        Some(decision) => decision.to_string(),
+                        None => "nothing".to_string(),
+                    };
                     let got = format!("all participants are in doubt; the coordinator had decided {decided}");
                     let expected = "at least one participant can decide";
                     return Err(Violation::new(NONBLOCKING, expected, got));

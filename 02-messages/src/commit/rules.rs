@@ -116,7 +116,7 @@ impl Invariants {
         name: &str,
         coverage: &mut Coverage,
     ) -> Result<(), Violation> {
-        let Record { yes, decided, received_decision, .. } = self.records[node.index()];
+        let Record { yes: voted_yes, decided, received_decision, .. } = self.records[node.index()];
         self.records[node.index()].decided_since_start = Some(decision);
         if let Some(before) = decided {
             if before == decision {
@@ -133,7 +133,7 @@ impl Invariants {
             return Err(Violation::new(UNANIMOUS, expected, got));
         }
 
-        if yes && !received_decision[decision as usize] {
+        if voted_yes && !received_decision[decision as usize] {
             let expected = format!("{name} has voted Yes and waits until it receives the decision");
             let how = if received_decision.contains(&true) {
                 " after receiving the opposite"
@@ -164,7 +164,7 @@ impl Invariants {
         match (node == self.coordinator, decision) {
             (true, Decision::Commit) => coverage.reach(situation::COMMITTED),
             (true, Decision::Abort) if missing.is_empty() => coverage.reach(situation::YES_IN_VAIN),
-            (false, Decision::Abort) if !yes => coverage.reach(situation::ABORTED_ALONE),
+            (false, Decision::Abort) if !voted_yes => coverage.reach(situation::ABORTED_ALONE),
             _ => {}
         }
         Ok(())
@@ -177,8 +177,10 @@ impl Invariants {
     fn votes(&mut self, node: NodeId, yes: bool, name: &str) -> Result<(), Violation> {
         let record = &mut self.records[node.index()];
         let has_aborted = record.decided == Some(Decision::Abort);
-        let aborted_now = record.decided_since_start == Some(Decision::Abort);
-        if yes && (record.no || aborted_now || (has_aborted && !record.yes)) {
+        let aborted_since_start = record.decided_since_start == Some(Decision::Abort);
+        let aborted_without_yes = has_aborted && !record.yes;
+        let must_vote_no = record.no || aborted_since_start || aborted_without_yes;
+        if yes && must_vote_no {
             let expected = format!("{name} votes No, because it has aborted");
             return Err(Violation::new(MEMORY, expected, format!("{name} votes Yes")));
         }
@@ -216,6 +218,7 @@ impl Invariants {
             Message::Yes => self.votes(from, true, name),
             Message::No => self.votes(from, false, name),
             Message::Decided(decision) => self.decides(from, *decision, name, coverage),
+            // Only a commit is acknowledged.
             Message::Ack => self.decides(from, Decision::Commit, name, coverage),
             Message::DecisionReq => Ok(()),
         }

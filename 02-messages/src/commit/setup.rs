@@ -154,6 +154,7 @@ impl Setup for Roles {
 
     fn is_done(&self, progress: &Progress<'_, Self::Node>) -> bool {
         let decided: BTreeSet<NodeId> = progress.outputs().iter().map(|timed| timed.node).collect();
+        // The coordinator must decide too, and it has no entry in `votes`.
         decided.len() > self.votes.len()
     }
 

@@ -83,6 +83,8 @@ impl Invariants {
         first + (u64::from(number) + numbers - u64::from(self.number(first))) % numbers
     }
 
+    /// Checks that a segment is within the sender's window and skips no sequence number (invariant B2), and
+    /// counts it if it is new.
     fn segment_sent(&mut self, number: u32, name: &str, coverage: &mut Coverage) -> Result<(), Violation> {
         let window = u64::from(self.settings.window);
         let index = self.stream_index(number, self.acknowledged);
@@ -151,11 +153,11 @@ impl Invariants {
     /// current window or before it. Acknowledging the most recent arrival is always valid, even if too few
     /// sequence numbers make it ambiguous.
     fn has_arrived(&self, number: u32) -> bool {
-        let ahead = self.stream_index(number, self.contiguous);
-        let in_window = ahead < self.contiguous + u64::from(self.settings.window);
-        self.last == Some(number)
-            || self.early.contains(&ahead)
-            || (!in_window && ahead >= u64::from(self.settings.numbers))
+        let index = self.stream_index(number, self.contiguous);
+        let is_in_window = index < self.contiguous + u64::from(self.settings.window);
+        // Outside the window, the number refers to the segment one wraparound earlier, if there is one.
+        let is_before_window = !is_in_window && index >= u64::from(self.settings.numbers);
+        self.last == Some(number) || self.early.contains(&index) || is_before_window
     }
 
     fn ack_arrived(&mut self, next: u32, coverage: &mut Coverage) {
@@ -166,6 +168,7 @@ impl Invariants {
                 coverage.reach(situation::KNOWN);
             }
         } else {
+            // Sequence numbers wrap around, so a stale `next` appears to be beyond everything sent.
             coverage.reach(situation::OLD_ACK);
         }
     }
@@ -185,8 +188,8 @@ impl Invariants {
         };
         if expected != message {
             let expected = format!("message {}, {}", self.delivered, show(expected));
-            let again = self.messages.iter().position(|other| other == message);
-            let got = match again {
+            let sent_as = self.messages.iter().position(|other| other == message);
+            let got = match sent_as {
                 Some(other) => format!("{name} delivers message {other}, {}", show(message)),
                 None => format!("{name} delivers {}, which was never sent", show(message)),
             };

@@ -59,6 +59,8 @@ fn show(Key { time, process }: Key) -> String {
 }
 
 impl Exclusion {
+    /// Records a new request, and checks that its timestamp is later than that of every pending request that
+    /// `node` has received (invariant C6).
     fn requested(
         &mut self,
         node: NodeId,
@@ -85,12 +87,15 @@ impl Exclusion {
             coverage.reach(situation::TIE);
         }
         self.waiting.push(request);
-        if self.waiting.len() + usize::from(self.holder.is_some()) >= 3 {
+        let contenders = self.waiting.len() + usize::from(self.holder.is_some());
+        if contenders >= 3 {
             coverage.reach(situation::CONTENDED);
         }
         Ok(())
     }
 
+    /// Records a grant, and checks that the resource is free (invariant C4) and that the request is the next in
+    /// timestamp order (C5).
     fn granted(
         &mut self,
         node: NodeId,

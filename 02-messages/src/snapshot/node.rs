@@ -226,6 +226,8 @@ impl<C: Computation> Node<C> {
         // solution: end
     }
 
+    /// Outputs a complete snapshot. With `Plan::UntilTerminated`, it then announces termination if the
+    /// snapshot shows it, and otherwise schedules the next snapshot.
     fn completed(&mut self, snapshot: SnapshotId, global: Global<C>, ctx: &mut Ctx<'_, C>) {
         let has_terminated = C::has_terminated(&global);
         ctx.output(Output::Completed { snapshot, global });
@@ -303,6 +305,7 @@ impl<C: Computation> Process for Node<C> {
             }
             Timer::Snapshot => {
                 self.begin_snapshot(ctx);
+                // With `UntilTerminated`, `completed` schedules the next snapshot instead.
                 if self.plan != Plan::UntilTerminated {
                     self.wait_for_snapshot(ctx);
                 }

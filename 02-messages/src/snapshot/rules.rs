@@ -82,6 +82,8 @@ impl<C: Computation> Cuts<C> {
         cuts.map(|((_, node), cut)| (*node, cut))
     }
 
+    /// Stores the state that `node` has recorded, and checks that it is the node's first for `snapshot` (D3) and
+    /// consistent with those of the other processes (D1).
     fn recorded(&mut self, snapshot: SnapshotId, node: NodeId, cut: Cut<C::State>) -> Result<(), Violation> {
         if self.cuts.contains_key(&(snapshot, node)) {
             let expected = format!("{} records its state once for snapshot {snapshot}", name(node));
@@ -132,23 +134,25 @@ impl<C: Computation> Cuts<C> {
     /// Returns whether there was an instant in the run at which all processes were in the states that
     /// `snapshot` recorded.
     fn occurred(&self, snapshot: SnapshotId) -> bool {
-        let mut after = 0;
-        let mut before = u64::MAX;
+        // In the global order of events, that instant must follow every recorded event and precede all others.
+        let mut earliest = 0;
+        let mut latest = u64::MAX;
         for (node, cut) in self.of(snapshot) {
             let Some(basic) = self.basic.get(&node) else { continue };
             let recorded = cut.clock.of(node) as usize;
             if recorded > 0
                 && let Some(last_recorded) = basic.get(recorded - 1)
             {
-                after = after.max(last_recorded + 1);
+                earliest = earliest.max(last_recorded + 1);
             }
             if let Some(first_unrecorded) = basic.get(recorded) {
-                before = before.min(*first_unrecorded);
+                latest = latest.min(*first_unrecorded);
             }
         }
-        after <= before
+        earliest <= latest
     }
 
+    /// Checks that a complete snapshot has exactly one correct part per process.
     fn completed(
         &self,
         snapshot: SnapshotId,

@@ -32,9 +32,10 @@ fn bounds() -> Bounds {
     Bounds { order: Order::Reliable, ..Bounds::default() }
 }
 
-fn check(processes: u32, others: &[(&str, u32)]) -> Result<(), String> {
+/// Checks the ranges of the number of processes and of the workload's named `counts`.
+fn check(processes: u32, counts: &[(&str, u32)]) -> Result<(), String> {
     in_range(&[("processes", processes.into(), 1..=100)])?;
-    for (what, count) in others {
+    for (what, count) in counts {
         in_range(&[(what, (*count).into(), 0..=10_000)])?;
     }
     Ok(())

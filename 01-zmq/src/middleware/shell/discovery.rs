@@ -24,9 +24,16 @@ pub struct DiscoveryServer {
     /// delimiter.
     envelopes: BTreeMap<Client, Vec<Vec<u8>>>,
     clients: BTreeMap<Vec<u8>, Client>,
-    /// The progress that was last logged: whether all participants have registered, have confirmed
-    /// subscriptions, and are done.
-    logged: (bool, bool, bool),
+    /// The progress that was last logged.
+    logged: Progress,
+}
+
+/// The stages of a run that all participants have completed.
+#[derive(Default)]
+struct Progress {
+    all_registered: bool,
+    all_subscribed: bool,
+    all_done: bool,
 }
 
 impl DiscoveryServer {
@@ -46,7 +53,7 @@ impl DiscoveryServer {
             expected,
             envelopes: BTreeMap::new(),
             clients: BTreeMap::new(),
-            logged: (false, false, false),
+            logged: Progress::default(),
         };
         Ok((server, port))
     }
@@ -62,7 +69,7 @@ impl DiscoveryServer {
     ) -> Result<(), ShellError> {
         let limit = tokio::time::sleep(within.unwrap_or(Duration::MAX));
         tokio::pin!(limit);
-        while !self.logged.2 && self.discovery.failure().is_none() {
+        while !self.logged.all_done && self.discovery.failure().is_none() {
             let answers = tokio::select! {
                 message = self.router.recv() => self.handle_message(message?, &mut log),
                 Some(event) = self.events.next() => match event {
@@ -88,15 +95,17 @@ impl DiscoveryServer {
         let mut frames = attach::frames(message);
         let Some(request) = frames.pop() else { return Vec::new() };
         let Some(identity) = frames.first().cloned() else { return Vec::new() };
-        let next = Client(self.clients.len() as u32);
-        let client = *self.clients.entry(identity).or_insert(next);
+        let unused_id = Client(self.clients.len() as u32);
+        let client = *self.clients.entry(identity).or_insert(unused_id);
         self.envelopes.insert(client, frames);
-        let known = self.discovery.name_of(client).is_some();
+
+        let was_registered = self.discovery.name_of(client).is_some();
         let answers = match from_bytes("a request", &request) {
             Ok(asked) => self.discovery.asked(client, asked),
             Err(why) => vec![(client, Answered { number: UNASKED, response: Response::Refused(why) })],
         };
-        if !known && let Some(name) = self.discovery.name_of(client) {
+
+        if !was_registered && let Some(name) = self.discovery.name_of(client) {
             log(format!("{name} has registered: {}", self.registration_counts()));
         }
         for (_, answered) in &answers {
@@ -111,7 +120,7 @@ impl DiscoveryServer {
         let Some(client) = self.clients.get(identity).copied() else { return Vec::new() };
         self.envelopes.remove(&client);
         if let Some(name) = self.discovery.name_of(client)
-            && !self.logged.2
+            && !self.logged.all_done
         {
             log(format!("{name} disconnected"));
         }
@@ -129,17 +138,17 @@ impl DiscoveryServer {
     }
 
     fn log_progress(&mut self, log: &mut impl FnMut(String)) {
-        let now = self.discovery.progress();
-        for (was, is, what) in [
-            (self.logged.0, now.0, "all participants have registered"),
-            (self.logged.1, now.1, "all subscriptions are confirmed: publishers start"),
-            (self.logged.2, now.2, "all participants are done"),
-        ] {
-            if is && !was {
-                log(what.to_string());
-            }
+        let (all_registered, all_subscribed, all_done) = self.discovery.progress();
+        if all_registered && !self.logged.all_registered {
+            log("all participants have registered".to_string());
         }
-        self.logged = now;
+        if all_subscribed && !self.logged.all_subscribed {
+            log("all subscriptions are confirmed: publishers start".to_string());
+        }
+        if all_done && !self.logged.all_done {
+            log("all participants are done".to_string());
+        }
+        self.logged = Progress { all_registered, all_subscribed, all_done };
     }
 
     fn registration_counts(&self) -> String {
@@ -153,13 +162,14 @@ impl DiscoveryServer {
     }
 
     fn waits_for(&self) -> String {
-        match self.discovery.progress() {
-            (false, ..) => format!("all participants to register ({})", self.registration_counts()),
-            (_, false, _) => format!(
-                "the subscriptions of {} subscribers to be confirmed",
-                self.expected.subscribers + self.expected.of(Role::Broker)
-            ),
-            _ => "all participants to be done".to_string(),
+        let (all_registered, all_subscribed, _) = self.discovery.progress();
+        if !all_registered {
+            format!("all participants to register ({})", self.registration_counts())
+        } else if !all_subscribed {
+            let subscribers = self.expected.subscribers + self.expected.of(Role::Broker);
+            format!("the subscriptions of {subscribers} subscribers to be confirmed")
+        } else {
+            "all participants to be done".to_string()
         }
     }
 

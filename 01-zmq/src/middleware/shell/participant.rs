@@ -50,8 +50,8 @@ impl Sockets {
         let mut port = 0;
         if let Some(endpoint) = endpoint {
             let mut socket = XPubSocket::new();
-            let (inbound, own) = bind(&mut socket, endpoint).await?;
-            port = own;
+            let (inbound, bound_port) = bind(&mut socket, endpoint).await?;
+            port = bound_port;
             publish = Some((socket, inbound));
         }
         let mut dealer = DealerSocket::new();
@@ -89,10 +89,10 @@ impl Sockets {
     async fn publish(&mut self, publication: &Publication) -> Result<(), ShellError> {
         let Some((socket, _)) = &mut self.publish else { return Ok(()) };
         let message = attach::message(publication.to_frames().into());
-        timeout(STALL_TIMEOUT, socket.send(message))
-            .await
-            .map_err(|_| ShellError::SlowSubscriber(STALL_TIMEOUT))??;
-        Ok(())
+        match timeout(STALL_TIMEOUT, socket.send(message)).await {
+            Ok(sent) => Ok(sent?),
+            Err(_) => Err(ShellError::SlowSubscriber(STALL_TIMEOUT)),
+        }
     }
 
     async fn ask(&mut self, bytes: Vec<u8>) -> Result<(), ShellError> {
@@ -103,6 +103,7 @@ impl Sockets {
     /// Returns the next event. The inner error describes a malformed message, which is not fatal.
     async fn next(&mut self) -> Result<Result<Event, String>, ShellError> {
         let Sockets { dealer, events, publish, subscriber, connected, .. } = self;
+        // A socket that is absent or unconnected waits forever, so that `select!` takes another branch.
         let subscription = async {
             match publish {
                 Some((socket, _)) => socket.recv().await,
@@ -114,7 +115,7 @@ impl Sockets {
         tokio::select! {
             message = dealer.recv() => {
                 let frames = message?.into_vec();
-                let answer = frames.last().map_or(&[][..], |frame| &frame[..]);
+                let answer = frames.last().map(|frame| &frame[..]).unwrap_or_default();
                 Ok(from_bytes::<Answered>("a response of the discovery service", answer).map(Event::Answered))
             }
             Some(SocketEvent::Disconnected(_)) = events.next() => {
@@ -135,7 +136,7 @@ impl Sockets {
 
 /// Parses a subscription as an XPUB receives it: the byte 1, followed by the topic.
 fn subscribed_to(message: &ZmqMessage) -> Result<Event, String> {
-    let frame = message.get(0).map_or(&[][..], |frame| &frame[..]);
+    let frame = message.get(0).map(|frame| &frame[..]).unwrap_or_default();
     match frame.split_first() {
         Some((1, topic)) => String::from_utf8_lossy(topic).parse().map(Event::Subscription),
         Some((0, _)) => Err("a subscriber has unsubscribed".to_string()),
@@ -179,7 +180,9 @@ pub async fn run_participant(
                     };
                     due.insert(timer, from + after);
                 }
-                Effect::CancelTimer(timer) => drop(due.remove(&timer)),
+                Effect::CancelTimer(timer) => {
+                    due.remove(&timer);
+                }
                 Effect::Tell(Output::Refused(why)) => return Err(ShellError::Refused(why)),
                 Effect::Tell(output) => observe(&output),
                 Effect::Note(note) => on_ignored(note),
@@ -188,17 +191,19 @@ pub async fn run_participant(
         if participant.is_over() {
             return Ok(());
         }
+
+        // Wait for the next valid message, or for the earliest timer.
         fired = None;
         event = loop {
-            let next = due.iter().min_by_key(|(_, at)| **at).map(|(timer, at)| (*timer, *at));
+            let earliest_timer = due.iter().min_by_key(|(_, at)| **at).map(|(timer, at)| (*timer, *at));
             tokio::select! {
                 event = sockets.next() => match event? {
                     Ok(event) => break event,
                     Err(why) => on_ignored(why),
                 },
-                timer = wait_for_timer(next) => {
+                timer = wait_for_timer(earliest_timer) => {
                     due.remove(&timer);
-                    fired = next;
+                    fired = earliest_timer;
                     break Event::Alarm(timer);
                 }
                 () = &mut limit => {

@@ -51,7 +51,8 @@ impl Acceptor {
     pub fn prepare(&mut self, from: NodeId, ballot: Ballot, ctx: &mut Ctx<'_>) {
         // solution: begin — Part A: answer a Prepare
         if self.is_below_promise(ballot) {
-            return self.refuse(from, ballot, ctx);
+            self.refuse(from, ballot, ctx);
+            return;
         }
         // An equal ballot is promised again, because the first Promise may have been lost.
         self.promised = Some(ballot);
@@ -71,7 +72,8 @@ impl Acceptor {
     pub fn accept(&mut self, from: NodeId, proposal: Proposal, ctx: &mut Ctx<'_>) {
         // solution: begin — Part A: answer an Accept
         if self.is_below_promise(proposal.ballot) {
-            return self.refuse(from, proposal.ballot, ctx);
+            self.refuse(from, proposal.ballot, ctx);
+            return;
         }
         // Accepting implies promising. Otherwise a delayed lower ballot could overwrite this proposal.
         self.promised = Some(proposal.ballot);

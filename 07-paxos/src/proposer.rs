@@ -76,7 +76,8 @@ impl Proposer {
     /// that a ballot is in progress.
     pub fn request(&mut self, client: NodeId, value: Value, ctx: &mut Ctx<'_>) {
         if let Phase::Done { value } = &self.phase {
-            return ctx.send(client, Message::Chosen { value: value.clone() });
+            ctx.send(client, Message::Chosen { value: value.clone() });
+            return;
         }
         self.clients.insert(client);
         // Keep the first value. Later clients receive whichever value is chosen.

@@ -1,7 +1,7 @@
 //! The subcommands `proposer`, `acceptor`, `learner` and `client`. Each runs one node of a cluster whose
 //! nodes listen on consecutive ports of one host.
 
-use anyhow::{Context, bail};
+use anyhow::bail;
 use paxos::{Roles, Timeouts};
 use simnet::NodeId;
 use simnet::lab::{NodeArgs, run_node};
@@ -46,8 +46,11 @@ pub fn run(role: fn(&Roles) -> Vec<NodeId>, arguments: &Arguments) -> anyhow::Re
     let roles = Roles::new(arguments.proposers, acceptors, arguments.learners, &values, Timeouts::default());
     let nodes = roles.cluster().names().len();
     let ids = role(&roles);
-    let me = arguments.number.checked_sub(1).and_then(|index| ids.get(index));
-    let me = *me.with_context(|| format!("--number must be 1–{}, got {}", ids.len(), arguments.number))?;
+    if !(1..=ids.len()).contains(&arguments.number) {
+        bail!("--number must be 1–{}, got {}", ids.len(), arguments.number);
+    }
+    let me = ids[arguments.number - 1];
+
     let highest = usize::from(u16::MAX) + 1 - nodes;
     if !(1..=highest).contains(&usize::from(arguments.port)) {
         bail!(
@@ -55,6 +58,7 @@ pub fn run(role: fn(&Roles) -> Vec<NodeId>, arguments: &Arguments) -> anyhow::Re
             arguments.port
         );
     }
+
     let ports = arguments.port..=u16::MAX;
     let hosts: Vec<Host> =
         ports.take(nodes).map(|port| Host { name: arguments.host.to_string(), port }).collect();

@@ -182,9 +182,8 @@ impl Invariants {
         }
         commitment.promised = Some(ballot);
 
-        let reported = report.map(|proposal| proposal.ballot);
         if let Some(accepted) = &commitment.accepted
-            && reported < Some(accepted.ballot)
+            && report.is_none_or(|report| report.ballot < accepted.ballot)
         {
             let expected = format!("{name} reports {accepted} or a higher proposal");
             let got = format!("its Promise for ballot {ballot} reports {}", or_nothing(report));
@@ -214,8 +213,8 @@ impl Invariants {
             return Ok(());
         }
 
-        let none = BTreeMap::new();
-        let reports = self.promises.get(&proposal.ballot).unwrap_or(&none);
+        let no_promises = BTreeMap::new();
+        let reports = self.promises.get(&proposal.ballot).unwrap_or(&no_promises);
         if !justified(reports, &proposal.value, self.majority()) {
             let reports: Vec<String> = reports.values().map(|report| or_nothing(report.as_ref())).collect();
             let expected = format!(
@@ -327,6 +326,7 @@ impl Invariants {
         let View::Acceptor { promised, accepted } = process.view() else { return Ok(()) };
         let name = nodes.name(node);
 
+        // In the comparisons below, `None` is lower than every ballot.
         let accepted_ballot = accepted.as_ref().map(|proposal| proposal.ballot);
         if accepted_ballot > promised {
             let expected = format!("{name} has promised at least the ballot that it accepted");
@@ -427,7 +427,8 @@ fn justified(reports: &BTreeMap<NodeId, Option<Proposal>>, value: &Value, majori
     with_value.any(|report| count_up_to(reports, Some(report.ballot)) >= majority)
 }
 
-/// Returns the number of promises that report no proposal with a ballot above `highest`.
+/// Returns the number of promises that report no proposal with a ballot above `highest`. `None` compares
+/// below every ballot, so a promise that reports nothing always counts.
 fn count_up_to(reports: &BTreeMap<NodeId, Option<Proposal>>, highest: Option<Ballot>) -> usize {
     let ballots = reports.values().map(|report| report.as_ref().map(|proposal| proposal.ballot));
     ballots.filter(|ballot| *ballot <= highest).count()

@@ -67,7 +67,9 @@ fn random_roles(random: &mut Random, storms: Storms) -> Roles {
     let acceptors = *random.pick(&[3, 3, 3, 5, 5, 4, 2, 1]);
     let proposers = 1 + *random.pick(&[0, 1, 1, 1, 2]);
     let learners = 1 + random.below(2) as u32;
-    let clients = (1 + random.below(3) as usize).max(proposers as usize).min(3);
+    let drawn_clients = 1 + random.below(3) as usize;
+    // Every proposer needs a client in order to compete, and there are only 3 values.
+    let clients = drawn_clients.max(proposers as usize).min(3);
     Roles::new(proposers, acceptors, learners, &["red", "blue", "green"][..clients], timeouts)
 }
 
@@ -151,8 +153,10 @@ impl Setup for Roles {
     /// Returns the liveness deadline, which allows for 20 rounds of every timeout and of the longest backoff.
     fn patience(&self) -> Duration {
         let timeouts = self.timeouts();
-        timeouts.ask.min(Duration::from_secs(1)) * 20
-            + (timeouts.resend + timeouts.retry + timeouts.back_off * 64) * 20
+        // Runs without polling set `ask` to an hour, which must not extend the deadline.
+        let ask = timeouts.ask.min(Duration::from_secs(1));
+        let longest_backoff = timeouts.back_off * 64;
+        (ask + timeouts.resend + timeouts.retry + longest_backoff) * 20
     }
 
     fn is_done(&self, progress: &Progress<'_, Node>) -> bool {

@@ -71,19 +71,20 @@ impl Links {
         );
 
         let bytes = counted.0.borrow();
-        let sent = |to: NodeId, data: bool| bytes.get(&(source, to, data)).copied().unwrap_or_default();
+        let sent_to = |to: NodeId| bytes.get(&(source, to)).copied().unwrap_or_default();
         // A multicast packet crosses each link that leads to a receiver exactly once. The source sent the
         // same packets to all receivers, so the bytes sent to the first receiver are the bytes on each such
         // link.
-        let per_link = sent(receivers[0], true) + sent(receivers[0], false);
+        let per_link = sent_to(receivers[0]).total;
         let mut group_links = BTreeSet::new();
         let mut unicast = Traffic { source_link: 0, all_links: 0 };
         for receiver in receivers {
             // With unicast, each receiver's copy of the data crosses every link of its path, starting with
             // the source's own link.
             let path = placed.graph().path(placed.host_of(source), placed.host_of(receiver));
-            unicast.source_link += sent(receiver, true);
-            unicast.all_links += sent(receiver, true) * path.len() as u64;
+            let data = sent_to(receiver).original_data;
+            unicast.source_link += data;
+            unicast.all_links += data * path.len() as u64;
             group_links.extend(path.into_iter().map(|(link, _)| link));
         }
         let multicast = Traffic { source_link: per_link, all_links: per_link * group_links.len() as u64 };
@@ -107,8 +108,16 @@ struct Traffic {
 #[derive(Clone, Default)]
 struct Counter(Rc<RefCell<Bytes>>);
 
-/// Byte counts, keyed by sender, receiver, and whether the packet is original data (ODATA).
-type Bytes = BTreeMap<(NodeId, NodeId, bool), u64>;
+/// Byte counts, keyed by sender and receiver.
+type Bytes = BTreeMap<(NodeId, NodeId), SentBytes>;
+
+/// The bytes that one node has sent to another.
+#[derive(Clone, Copy, Default)]
+struct SentBytes {
+    total: u64,
+    /// The part of `total` that is in ODATA packets.
+    original_data: u64,
+}
 
 impl Monitor<Node> for Counter {
     fn check(
@@ -120,8 +129,12 @@ impl Monitor<Node> for Counter {
     ) -> Result<(), Violation> {
         if let MonitorEvent::Sent { from, to, message } = event {
             let datagram = encode(message, Ipv4Addr::UNSPECIFIED, 0).unwrap_or_default();
-            let data = matches!(message, Packet::Odata { .. });
-            *self.0.borrow_mut().entry((*from, *to, data)).or_default() += datagram.len() as u64;
+            let mut bytes = self.0.borrow_mut();
+            let sent = bytes.entry((*from, *to)).or_default();
+            sent.total += datagram.len() as u64;
+            if matches!(message, Packet::Odata { .. }) {
+                sent.original_data += datagram.len() as u64;
+            }
         }
         Ok(())
     }

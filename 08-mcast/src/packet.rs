@@ -21,7 +21,9 @@ pub struct Tsi {
 
 impl fmt::Display for Tsi {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.gsi.iter().try_for_each(|byte| write!(f, "{byte:02x}"))?;
+        for byte in self.gsi {
+            write!(f, "{byte:02x}")?;
+        }
         write!(f, ":{}", self.port)
     }
 }
@@ -47,6 +49,7 @@ fn parse_tsi(text: &str) -> Option<Tsi> {
     if digits.len() != 12 {
         return None;
     }
+    // The 12 digits fill only the last 6 of the 8 bytes.
     let [_, _, gsi @ ..] = u64::from_str_radix(digits, 16).ok()?.to_be_bytes();
     Some(Tsi { gsi, port: port.parse().ok()? })
 }
@@ -194,11 +197,12 @@ impl From<Vec<u8>> for Data {
 
 impl fmt::Debug for Data {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(&text(&self.0), f)
+        fmt::Debug::fmt(&escape(&self.0), f)
     }
 }
 
-fn text(bytes: &[u8]) -> String {
+/// Returns `bytes` as text, with `\xNN` for a backslash and for each byte that is not printable ASCII.
+fn escape(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len());
     for &byte in bytes {
         match byte {
@@ -209,7 +213,8 @@ fn text(bytes: &[u8]) -> String {
     text
 }
 
-fn bytes(text: &str) -> Option<Vec<u8>> {
+/// Reverses [`escape`]. Returns `None` if an escape sequence is malformed.
+fn unescape(text: &str) -> Option<Vec<u8>> {
     let mut pieces = text.split('\\');
     let mut bytes = pieces.next()?.as_bytes().to_vec();
     for piece in pieces {
@@ -223,7 +228,7 @@ fn bytes(text: &str) -> Option<Vec<u8>> {
 impl Serialize for Data {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         if serializer.is_human_readable() {
-            serializer.serialize_str(&text(&self.0))
+            serializer.serialize_str(&escape(&self.0))
         } else {
             serializer.serialize_bytes(&self.0)
         }
@@ -234,7 +239,7 @@ impl<'de> Deserialize<'de> for Data {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         if deserializer.is_human_readable() {
             let text = String::deserialize(deserializer)?;
-            bytes(&text).map(Data::from).ok_or_else(|| {
+            unescape(&text).map(Data::from).ok_or_else(|| {
                 D::Error::custom("a backslash must be followed by `x` and two hexadecimal digits")
             })
         } else {

@@ -45,6 +45,8 @@ const INTERRUPTED: u8 = 130;
 const ANNOUNCEMENTS: u32 = 16;
 /// The maximum number of generated messages that are passed to the source at once.
 const BATCH: usize = 256;
+/// The number of batches that may wait between the thread that produces them and the source.
+const MAX_WAITING_BATCHES: usize = 4;
 /// The placeholder node id that stands for all other members of the multicast group on the real network.
 const NETWORK: NodeId = NodeId(1);
 
@@ -66,14 +68,15 @@ struct Common {
 
 impl Common {
     /// Returns the rate in bytes per second.
-    fn bytes(&self) -> u64 {
-        self.rate * 125
+    fn bytes_per_second(&self) -> u64 {
+        self.rate * 1_000 / 8
     }
 
     /// Returns the window size: the number of packets that the rate allows within the recovery interval.
     fn window(&self) -> u32 {
-        u32::try_from((self.bytes() * self.recovery / 1_000 / TPDU).clamp(1, 1 << 20))
-            .expect("the value was clamped")
+        let recoverable_bytes = self.bytes_per_second() * self.recovery / 1_000;
+        let packets = recoverable_bytes / TPDU;
+        u32::try_from(packets.clamp(1, 1 << 20)).expect("the value was clamped")
     }
 
     /// Runs the node until the future `stop` completes.
@@ -153,8 +156,9 @@ impl Publish {
         let endpoint = &self.common.endpoint;
         let interface = self.common.endpoint.address()?;
         let pace = Pace {
-            rate: self.common.bytes(),
-            burst: (self.common.bytes() / 100).max(2 * TPDU),
+            rate: self.common.bytes_per_second(),
+            // A burst is the data of 10 ms, but at least 2 packets.
+            burst: (self.common.bytes_per_second() / 100).max(2 * TPDU),
             window: self.common.window(),
         };
         let tsi = session();
@@ -215,7 +219,7 @@ impl Publish {
         mut begun: watch::Receiver<u64>,
         mut transmitted: watch::Receiver<Transmitted>,
     ) -> anyhow::Result<()> {
-        let (batches_tx, mut batches) = mpsc::channel::<Vec<Parts>>(4);
+        let (batches_tx, mut batches) = mpsc::channel::<Vec<Parts>>(MAX_WAITING_BATCHES);
         let topic: Option<Data> = self.topic.clone().map(|topic| topic.into_bytes().into());
         let messages = self.messages;
         let length = self.length;
@@ -256,7 +260,7 @@ fn produce_batches(
         None => Box::new(std::iter::from_fn(|| read_line().transpose())),
     };
     let batch_size = match count {
-        Some(_) => (MAX_QUEUED_BYTES as usize / 4 / length.max(1)).clamp(1, BATCH),
+        Some(_) => (MAX_QUEUED_BYTES as usize / MAX_WAITING_BATCHES / length.max(1)).clamp(1, BATCH),
         None => 1,
     };
 
@@ -290,7 +294,9 @@ fn numbered_body(number: u32, length: usize) -> io::Result<Vec<u8>> {
 /// Reads one line of standard input, without its line feed. Returns `None` at the end of the input.
 fn read_line() -> io::Result<Option<Vec<u8>>> {
     let mut line = Vec::new();
-    if io::stdin().lock().take(MAX_MESSAGE_BYTES as u64 + 1).read_until(b'\n', &mut line)? == 0 {
+    // Reading one byte more than the limit reveals a line that is too long.
+    let bytes_read = io::stdin().lock().take(MAX_MESSAGE_BYTES as u64 + 1).read_until(b'\n', &mut line)?;
+    if bytes_read == 0 {
         return Ok(None);
     }
     line.pop_if(|last| *last == b'\n');
@@ -302,8 +308,10 @@ fn read_line() -> io::Result<Option<Vec<u8>>> {
 
 /// Returns the size of a part's frame in the message stream: its length field, its flags and its bytes.
 fn frame_bytes(part: &Data) -> u64 {
-    let length = part.0.len() as u64 + 1;
-    length + if length < 0xff { 1 } else { 9 }
+    let flags_and_body = 1 + part.0.len() as u64;
+    // The length is 1 byte, or the marker 0xff followed by 8 bytes.
+    let length_field = if flags_and_body < 0xff { 1 } else { 9 };
+    length_field + flags_and_body
 }
 
 impl Subscribe {

@@ -207,6 +207,7 @@ impl Receiver {
         let Some(session) = self.sessions.get_mut(&tsi) else { return };
         let mut previous = None;
         while let Some(next) = session.window.read() {
+            // Stop a faulty `read` from causing an endless loop.
             let position = Some((session.window.next(), matches!(next, Next::Lost(_))));
             assert!(
                 position != previous,

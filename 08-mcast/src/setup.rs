@@ -186,7 +186,7 @@ impl Setup for Roles {
         for id in self.sources() {
             let group = group.clone();
             let work = self.work(id);
-            let path = Ipv4Addr::from(0x0a00_0001 + id.0);
+            let path = Ipv4Addr::from(Ipv4Addr::new(10, 0, 0, 1).to_bits() + id.0);
             cluster.node(work.topic.clone(), move || Node::Source {
                 source: Box::new(Source::new(Roles::tsi(id), path, group.clone(), pace)),
                 work: work.clone(),
@@ -251,7 +251,8 @@ impl Setup for Roles {
     /// (RDATA) until every receiver has given up on its missing packets.
     fn endure(&self, sim: &mut Sim<Node>, length: Duration) {
         if !drops_all_repairs(sim) {
-            return sim.run_for(length);
+            sim.run_for(length);
+            return;
         }
 
         let lost = sim.begin(Fault::Filter {

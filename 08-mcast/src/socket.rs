@@ -106,6 +106,7 @@ pub fn open_counting(
             let sent = sender.send_to(&bytes, (address, port));
             if let Packet::Odata { tsdu, .. } = &packet {
                 transmitted.send_modify(|transmitted| {
+                    // The payload starts with a 2-byte offset, which is not part of the stream.
                     transmitted.stream_bytes += tsdu.0.len().saturating_sub(2) as u64;
                     if let Err(error) = sent {
                         transmitted.failures += 1;
@@ -117,26 +118,36 @@ pub fn open_counting(
     });
 
     let refused = Arc::new(AtomicU64::new(0));
-    let sends = requests.clone();
-    let counts = refused.clone();
-    tokio::spawn(async move {
-        let mut buffer = vec![0; MAX_DATAGRAM];
-        loop {
-            // An error, such as ICMP "port unreachable", concerns only one datagram, so keep receiving.
-            let Ok((length, from)) = listener.recv_from(&mut buffer).await else { continue };
-            let Ok(packet) = wire::decode(&buffer[..length], port) else {
-                counts.fetch_add(1, Ordering::Relaxed);
-                continue;
-            };
-            if let (Some(tsi), SocketAddr::V4(from), Packet::Odata { .. }) = (packet.tsi(), from, &packet) {
-                remember_source(&sources, tsi, *from.ip());
-            }
-            if requests.send(packet).await.is_err() {
-                return;
-            }
+    tokio::spawn(receive_packets(listener, port, sources, requests.clone(), refused.clone()));
+    Ok((gateway, requests, refused))
+}
+
+/// Passes the packets that arrive for the group's `port` to `node`, until the node stops. Records the senders
+/// of original data in `sources`, and counts the datagrams that cannot be decoded in `refused`.
+async fn receive_packets(
+    listener: UdpSocket,
+    port: u16,
+    sources: Arc<Mutex<BTreeMap<Tsi, Ipv4Addr>>>,
+    node: mpsc::Sender<Packet>,
+    refused: Arc<AtomicU64>,
+) {
+    let mut buffer = vec![0; MAX_DATAGRAM];
+    loop {
+        // An error, such as ICMP "port unreachable", concerns only one datagram, so keep receiving.
+        let Ok((length, from)) = listener.recv_from(&mut buffer).await else { continue };
+        let Ok(packet) = wire::decode(&buffer[..length], port) else {
+            refused.fetch_add(1, Ordering::Relaxed);
+            continue;
+        };
+        if let Packet::Odata { tsi, .. } = &packet
+            && let SocketAddr::V4(from) = from
+        {
+            remember_source(&sources, *tsi, *from.ip());
         }
-    });
-    Ok((gateway, sends, refused))
+        if node.send(packet).await.is_err() {
+            return;
+        }
+    }
 }
 
 /// Opens the socket on which a node receives packets.

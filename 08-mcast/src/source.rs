@@ -148,7 +148,8 @@ impl Source {
         // solution: begin — Part C: transmit queued packets
         while let Some(length) = self.packer.next_length() {
             if let Err(wait) = self.bucket.take(length as u64 + HEADS, ctx.now()) {
-                return ctx.set_timer(Timer::Rate, wait);
+                ctx.set_timer(Timer::Rate, wait);
+                return;
             }
             let Some((tsdu, messages)) = self.packer.take() else { return };
             let sqn = self.window.push(tsdu.clone());
@@ -215,13 +216,15 @@ impl Source {
         // solution: end
     }
 
-    /// Sends a source path message (SPM) as a heartbeat, and schedules the next one.
+    /// Sends a source path message (SPM) as a heartbeat, and schedules the next one. After the last SPM that
+    /// announces the source, it also starts to send the queued data.
     pub fn beat(&mut self, ctx: &mut Ctx<'_>) {
         self.send_spm(false, ctx);
         if self.announcements > 0 {
             self.announcements -= 1;
             self.restart_heartbeat(ctx);
-            return self.transmit(ctx);
+            self.transmit(ctx);
+            return;
         }
 
         self.heartbeat = (self.heartbeat + 1).min(FAST_HEARTBEATS + SLOW_INTERVALS.len() - 1);

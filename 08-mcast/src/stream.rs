@@ -56,12 +56,14 @@ impl Packer {
         if self.waiting.is_empty() {
             return None;
         }
+        // The payload starts with a 2-byte offset.
         Some(2 + self.waiting.len().min(MOST_DATA - 2))
     }
 
     /// Removes the next packet's payload, which is as large as possible. Returns it with the number of
     /// messages that begin in it, or `None` if the queue is empty.
     pub fn take(&mut self) -> Option<(Data, u32)> {
+        // The number of bytes to take from the queue, which excludes the 2-byte offset.
         let length = self.next_length()? - 2;
         let offset = match self.beginnings.front() {
             Some(&beginning) if beginning < length => beginning as u16,
@@ -168,15 +170,20 @@ fn frame(bytes: &[u8]) -> Result<Option<(bool, std::ops::Range<usize>)>, Malform
         [length, ..] => (u64::from(*length), 1),
     };
 
-    let body = match length.checked_sub(1) {
-        None => return Err(Malformed("a frame must have a flags byte")),
-        Some(body) if body > LONGEST_PART => return Err(Malformed("a part is longer than 1 GiB")),
-        Some(body) => body as usize,
-    };
-
-    let begins = header_len + 1;
-    match bytes.get(header_len) {
-        Some(flags) if bytes.len() - begins >= body => Ok(Some((flags & MORE != 0, begins..begins + body))),
-        _ => Ok(None),
+    if length == 0 {
+        return Err(Malformed("a frame must have a flags byte"));
     }
+    // The length includes the flags byte.
+    let body_len = length - 1;
+    if body_len > LONGEST_PART {
+        return Err(Malformed("a part is longer than 1 GiB"));
+    }
+
+    let body_start = header_len + 1;
+    let body_end = body_start + body_len as usize;
+    if bytes.len() < body_end {
+        return Ok(None);
+    }
+    let has_more = bytes[header_len] & MORE != 0;
+    Ok(Some((has_more, body_start..body_end)))
 }

@@ -31,6 +31,7 @@ impl TransmitWindow {
 
     /// Returns the leading edge: the newest packet, or `trail - 1` if the window is empty.
     pub fn lead(&self) -> Sqn {
+        // Sequence numbers wrap around, so adding `u32::MAX` subtracts 1.
         self.trail.plus(self.packets.len() as u32).plus(u32::MAX)
     }
 

@@ -68,6 +68,7 @@ pub fn encode(packet: &Packet, group: Ipv4Addr, port: u16) -> Option<Vec<u8>> {
     for port in ports {
         bytes.extend(port.to_be_bytes());
     }
+    // The zeros are placeholders for the option flags, the checksum and the payload length.
     bytes.extend([kind, 0, 0, 0]);
     bytes.extend(tsi.gsi);
     bytes.extend([0, 0]);
@@ -95,6 +96,7 @@ fn write(bytes: &mut Vec<u8>, packet: &Packet, group: Ipv4Addr) {
             bytes.extend(path.octets());
             if *fin {
                 bytes[5] = HAS_OPTIONS;
+                // The option that gives the total length of the options (8), and then the FIN option.
                 bytes.extend([0, 4, 0, 8, FIN | LAST, 4, 0, 0]);
             }
         }
@@ -114,6 +116,7 @@ fn write(bytes: &mut Vec<u8>, packet: &Packet, group: Ipv4Addr) {
             }
             if !more.is_empty() {
                 bytes[5] = HAS_OPTIONS | FOR_NETWORK;
+                // The list has a 4-byte header, and follows the 4-byte option that gives the total length.
                 let length = 4 + 4 * u8::try_from(more.len()).expect("a NAK list has at most 62 entries");
                 bytes.extend([0, 4]);
                 bytes.extend((4 + u16::from(length)).to_be_bytes());
@@ -140,18 +143,21 @@ pub fn decode(bytes: &[u8], port: u16) -> Result<Packet, WireError> {
     let has_options = header[5] & HAS_OPTIONS != 0;
     let length = usize::from(u16_at(14));
 
-    let has_data = matches!(kind, 0x04 | 0x05);
+    let has_data = matches!(kind, 0x04 | 0x05); // ODATA or RDATA
+
     // A checksum of 0 means "none", which is allowed only for packets without a payload.
     if (u16_at(6) != 0 || has_data) && !has_valid_checksum(bytes) {
         return Err(WireError::Checksum);
     }
 
+    // A NAK or an SPMR travels toward the source, and has the two ports swapped.
     let upstream = matches!(kind, 0x08 | 0x0c);
-    let (source, ours) = if upstream { (u16_at(2), u16_at(0)) } else { (u16_at(0), u16_at(2)) };
-    if ours != port {
-        return Err(WireError::Port(ours));
+    let source_port = if upstream { u16_at(2) } else { u16_at(0) };
+    let group_port = if upstream { u16_at(0) } else { u16_at(2) };
+    if group_port != port {
+        return Err(WireError::Port(group_port));
     }
-    let tsi = Tsi { gsi: header[8..14].try_into().expect("six bytes"), port: source };
+    let tsi = Tsi { gsi: header[8..14].try_into().expect("six bytes"), port: source_port };
     read(kind, tsi, has_options, length, Fields(body))
 }
 
@@ -243,6 +249,7 @@ impl<'a> Fields<'a> {
     /// Reads all options, and returns the type (without the `LAST` bit) and the value of each.
     fn options(&mut self) -> Result<Vec<(u8, &'a [u8])>, WireError> {
         let length_error = WireError::Length(self.0.len());
+        // The first option (type 0, length 4) gives the total length of all options, including itself.
         let total = match self.0 {
             [0, 4, high, low, ..] => usize::from(u16::from_be_bytes([*high, *low])),
             _ => return Err(length_error),
@@ -253,6 +260,7 @@ impl<'a> Fields<'a> {
         let mut found = Vec::new();
         while let [kind, length, ..] = left {
             let (option, after) = left.split_at_checked(usize::from(*length)).ok_or(length_error.clone())?;
+            // The value follows the option's 4-byte header.
             let value = option.get(4..).ok_or(length_error.clone())?;
             found.push((kind & !LAST, value));
             if kind & LAST != 0 {

@@ -61,10 +61,12 @@ impl<S: StateMachine> Client<S> {
         self.ask(&[self.configuration.primary(self.view)], ctx);
     }
 
+    /// Returns the operation of the current request, or `None` once all operations have completed.
     fn operation(&self) -> Option<Operation<S>> {
         self.work.get(self.number as usize - 1).cloned()
     }
 
+    /// Sends the current request to `replicas`, and schedules its retransmission.
     fn ask(&self, replicas: &[NodeId], ctx: &mut Ctx<'_, S>) {
         let Some(operation) = self.operation() else { return };
         let request = Request { client: client_id(ctx.me()), number: self.number, operation };

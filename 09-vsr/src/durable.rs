@@ -75,13 +75,15 @@ impl<S: StateMachine> Replica<S> {
                 self.on_disk = OnDisk::default();
                 ctx.storage().checkpoint(&self.log);
             }
-            return self.start_with_empty_disk(ctx);
+            self.start_with_empty_disk(ctx);
+            return;
         };
         self.view = record.view;
         self.last_normal = record.last_normal;
         self.configuration = record.configuration;
         if self.settings.log_on_disk {
-            return self.resume(source_view, ctx);
+            self.resume(source_view, ctx);
+            return;
         }
 
         let mut storage = ctx.storage();

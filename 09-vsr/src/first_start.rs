@@ -54,11 +54,14 @@ impl<S: StateMachine> Replica<S> {
     /// Starts a replica that has no stored view.
     pub(crate) fn start_with_empty_disk(&mut self, ctx: &mut Ctx<'_, S>) {
         if self.first_epoch > 0 {
+            // The replica has already been granted an epoch in which to rejoin, and waits for its state.
             self.status = Status::Outside;
         } else if self.listed.iter().all(|replica| *replica == self.me) {
+            // There is no other replica to ask whether this one has run before.
             self.finish_first_start(ctx);
         } else {
             if !self.incarnations.contains_key(&self.me) {
+                // The ID is never 0, which stands for an unknown incarnation.
                 self.incarnations.insert(self.me, 1 + ctx.random(u64::MAX));
                 self.persist_incarnations(ctx);
             }
@@ -72,6 +75,7 @@ impl<S: StateMachine> Replica<S> {
     pub(crate) fn finish_first_start(&mut self, ctx: &mut Ctx<'_, S>) {
         ctx.cancel_timer(Timer::FirstStart);
         ctx.cancel_timer(Timer::Resend);
+        // A replica whose ID is still unknown gets the ID 0. No replica picks that ID, so it will have to rejoin.
         if self.listed.iter().any(|replica| !self.incarnations.contains_key(replica)) {
             for replica in &self.listed {
                 self.incarnations.entry(*replica).or_insert(0);
@@ -154,7 +158,8 @@ impl<S: StateMachine> Replica<S> {
     /// others have confirmed that, and sets a time limit once a majority has.
     fn count_answer(&mut self, from: NodeId, ctx: &mut Ctx<'_, S>) {
         let Status::Greeting { answered } = &mut self.status else { return };
-        if !answered.insert(from) {
+        let is_new = answered.insert(from);
+        if !is_new {
             return;
         }
 

@@ -73,9 +73,10 @@ impl<S: StateMachine> Log<S> {
     /// Returns a suffix for a replica that may be slightly behind: all requests after `commit`, and as many
     /// earlier ones as fit in `bytes`, but at least one.
     pub fn end(&self, commit: u64, bytes: usize) -> Log<S> {
-        let before = &self.requests[..self.index(commit)];
-        let more = how_many_fit(before.iter().rev(), bytes);
-        self.after(self.start + (before.len() - more) as u64)
+        let committed = &self.requests[..self.index(commit)];
+        let included = how_many_fit(committed.iter().rev(), bytes);
+        let omitted = committed.len() - included;
+        self.after(self.start + omitted as u64)
     }
 
     /// Returns this log without the requests after `op`.

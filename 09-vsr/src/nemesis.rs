@@ -75,10 +75,14 @@ impl Roles {
         sim.run_until(timeout, |sim| self.up(sim).any(|replica| replica.view.epoch > 0));
         let delay = sim.begin(isolate(sim, delayed));
 
-        let Some(elected) = self.wait_for_new_primary(sim, timeout, |_| true) else { return sim.end(delay) };
+        let Some(elected) = self.wait_for_new_primary(sim, timeout, |_| true) else {
+            sim.end(delay);
+            return;
+        };
         let Some(first) = self.wait_for_new_primary(sim, timeout, |primary| primary.commit > elected.commit)
         else {
-            return sim.end(delay);
+            sim.end(delay);
+            return;
         };
         let first_cut = sim.begin(isolate(sim, first.node));
 

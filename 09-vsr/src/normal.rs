@@ -18,7 +18,8 @@ impl<S: StateMachine> Replica<S> {
     /// - Any other duplicate is ignored.
     pub(crate) fn request(&mut self, from: NodeId, epoch: u32, request: Request<S>, ctx: &mut Ctx<'_, S>) {
         if epoch < self.view.epoch {
-            return self.tell_of_epoch(from, ctx);
+            self.tell_of_epoch(from, ctx);
+            return;
         }
         if !self.is_normal() || !self.is_primary() {
             return; // The client will time out and retry with all replicas.

@@ -79,12 +79,14 @@ impl<S: StateMachine> Replica<S> {
         let Some(pacing) = &mut self.pacing else { return };
         let bytes = encoded_size(&message);
         if bytes < LARGE_BYTES {
-            return self.transmit(to, message, ctx);
+            self.transmit(to, message, ctx);
+            return;
         }
         let Some(view) = message.view() else {
             // This is a reply to a client, which the primary never retransmits by itself.
             self.announce(bytes, ctx);
-            return self.transmit(to, message, ctx);
+            self.transmit(to, message, ctx);
+            return;
         };
 
         let op = match &message {
@@ -93,10 +95,12 @@ impl<S: StateMachine> Replica<S> {
             _ => 0,
         };
         let stream = Stream { to, is_state: message.is_state() };
-        let previous =
-            pacing.transfers.get(&stream).filter(|previous| previous.view == view && previous.op >= op);
-        let is_retransmission = previous.is_some();
-        if let Some(ping) = previous.and_then(|previous| previous.awaited_ping) {
+        let previous = pacing.transfers.get(&stream);
+        let is_retransmission = previous.is_some_and(|previous| previous.view == view && previous.op >= op);
+        if is_retransmission
+            && let Some(previous) = previous
+            && let Some(ping) = previous.awaited_ping
+        {
             // Repeat only the `Ping`, in case it was lost.
             ctx.send(to, Message::Ping { client: ClientId(ping) });
             return;
@@ -142,6 +146,7 @@ impl<S: StateMachine> Replica<S> {
             return;
         }
         let length = bytes as u64;
+        // An announcement is a chunk without bytes.
         let part = Part { of: 0, length, offset: length, bytes: Vec::new() };
         ctx.broadcast(self.configuration.replicas(), Message::Part { is_state: false, part });
         // During a view change, the sender waits for the effect of its own message.

@@ -203,7 +203,8 @@ impl<S: StateMachine> Replica<S> {
     pub fn receive(&mut self, from: NodeId, message: Message<S>, ctx: &mut Ctx<'_, S>) {
         let Some(message) = self.reassemble(from, message, ctx) else { return };
         if self.is_bootstrapping() && !matches!(message, Message::Greeting { .. }) {
-            return self.receive_while_bootstrapping(message, ctx);
+            self.receive_while_bootstrapping(message, ctx);
+            return;
         }
         if self.passes_epoch_check(from, &message, ctx) {
             self.dispatch(from, message, ctx);
@@ -260,7 +261,8 @@ impl<S: StateMachine> Replica<S> {
             Message::Commit { view, commit } => self.commit(from, view, commit, ctx),
             Message::StartViewChange { view } => self.start_view_change(from, view, ctx),
             Message::DoViewChange { view, last_normal, log, commit } => {
-                if !self.fetches_what_precedes(from, view, &log, Some(last_normal), ctx) {
+                let has_gap = self.fetches_what_precedes(from, view, &log, Some(last_normal), ctx);
+                if !has_gap {
                     self.do_view_change(from, view, (last_normal, log, commit), ctx);
                 }
             }
@@ -268,7 +270,8 @@ impl<S: StateMachine> Replica<S> {
             Message::StartView { view, log, .. } | Message::NewState { view, log, .. }
                 if view == self.view && log.op_number() < self.commit => {}
             Message::StartView { view, log, commit } => {
-                if !self.fetches_what_precedes(from, view, &log, None, ctx) {
+                let has_gap = self.fetches_what_precedes(from, view, &log, None, ctx);
+                if !has_gap {
                     self.source_view = Some(view);
                     self.start_view(from, view, log, commit, ctx);
                     self.source_view = None;
@@ -286,6 +289,7 @@ impl<S: StateMachine> Replica<S> {
                 self.source_view = Some(view);
                 self.new_state(from, view, log, commit, changing, ctx);
                 self.source_view = None;
+                // A replica outside the group enters no view, but records the one that its state comes from.
                 if self.status == Status::Outside && view.epoch == self.view.epoch && view > self.view {
                     self.view = view;
                     self.persist_view(ctx);

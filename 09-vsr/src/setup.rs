@@ -283,8 +283,10 @@ impl Roles {
 
     /// Returns the command that `client` sends as its request `number`. Every write has a unique value.
     fn command(&self, client: u32, number: u32) -> Command {
-        let key = format!("k{}", (number + client) / 2 % self.keys.max(1));
-        if (number + client).is_multiple_of(2) {
+        // A client reads a key, writes it, and moves to the next key. Each client starts at a different step.
+        let step = number + client;
+        let key = format!("k{}", step / 2 % self.keys.max(1));
+        if step.is_multiple_of(2) {
             return Command::Get { key };
         }
         let mut value = format!("c{client}.{number}");
@@ -381,8 +383,8 @@ impl Setup for Roles {
     const STORM_TEST: &'static str = "part_f_every_request_is_answered_after_any_storm";
     const GOAL: &'static str = GOAL;
     const LEADS: Option<LeaderFn<Self::Node>> = Some(|node| {
-        let primary = node.replica().filter(|replica| leads(replica))?;
-        Some(format!("view {}", primary.view))
+        let replica = node.replica()?;
+        if leads(replica) { Some(format!("view {}", replica.view)) } else { None }
     });
 
     fn check(&self) -> Result<(), String> {
@@ -603,6 +605,7 @@ impl Setup for Roles {
     fn is_done(&self, progress: &Progress<'_, Node>) -> bool {
         let clients = self.clients();
         let first_group = self.group();
+        // Every client, or without clients every initial member, must have output something.
         let must_begin = if clients.is_empty() { first_group.replicas() } else { &clients };
         for node in must_begin {
             if !progress.outputs().iter().any(|timed| timed.node == *node) {
@@ -614,7 +617,9 @@ impl Setup for Roles {
         if clients.iter().any(|client| progress.is_up(*client) && !has_finished(progress, *client)) {
             return false;
         }
-        let last_epoch = u32::from(!self.regroup.is_empty() && self.clients > 0);
+
+        let is_reconfigured = !self.regroup.is_empty() && self.clients > 0;
+        let last_epoch = u32::from(is_reconfigured);
         let last_group = self.last_group();
         let mut running = last_group.replicas().iter().filter(|replica| progress.is_up(**replica));
         running.all(|replica| has_entered(progress, *replica, last_epoch))

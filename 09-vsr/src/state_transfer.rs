@@ -39,13 +39,15 @@ impl<S: StateMachine> Replica<S> {
     /// [`send`](Self::send), with its whole log after `op`, its commit-number, and `changing` unset.
     pub(crate) fn get_state(&mut self, from: NodeId, view: View, op: u64, ctx: &mut Ctx<'_, S>) {
         if view.epoch < self.view.epoch {
-            return self.bring_into_epoch(from, op, ctx);
+            self.bring_into_epoch(from, op, ctx);
+            return;
         }
         let is_of_new_primary = view == self.view && from == self.configuration.primary(view);
         if is_of_new_primary && matches!(self.status, Status::ViewChange { .. }) {
             let log = self.log.after(op).up_to(self.commit);
             let commit = self.commit;
-            return self.send(from, Message::NewState { view, log, commit, changing: true }, ctx);
+            self.send(from, Message::NewState { view, log, commit, changing: true }, ctx);
+            return;
         }
         // solution: begin — Part C: answer a GetState
         if !self.is_normal() || view != self.view {

@@ -46,6 +46,7 @@ fn size(key: &str, value: &str) -> usize {
 /// Returns an upper bound on the size of `byte` in a JSON string.
 fn escaped_size(byte: u8) -> usize {
     match byte {
+        // A control character is written as at most `\u00NN`.
         0..b' ' => 6,
         b'"' | b'\\' => 2,
         _ => 1,
@@ -56,7 +57,8 @@ fn escaped_size(byte: u8) -> usize {
 /// the server.
 fn write_text(text: &str, json: &mut Vec<u8>) {
     if text.bytes().any(|byte| byte < b' ' || byte == b'"' || byte == b'\\') {
-        return serde_json::to_writer(json, text).expect("a string can always be serialized");
+        serde_json::to_writer(json, text).expect("a string can always be serialized");
+        return;
     }
     json.push(b'"');
     json.extend_from_slice(text.as_bytes());
@@ -71,13 +73,14 @@ impl StateMachine for Store {
         match command {
             Command::Get { key } => self.entries.get(&key).cloned().unwrap_or_default(),
             Command::Set { key, value } => {
-                let known = self.entries.get(&key);
-                let before = known.map_or(0, |known| size(&key, known));
-                let after = size(&key, &value);
-                if after > before && self.bytes - before + after > MAX_BYTES {
-                    return known.cloned().unwrap_or_default();
+                let old_value = self.entries.get(&key);
+                let old_size = old_value.map_or(0, |old_value| size(&key, old_value));
+                let new_size = size(&key, &value);
+                let new_total = self.bytes - old_size + new_size;
+                if new_size > old_size && new_total > MAX_BYTES {
+                    return old_value.cloned().unwrap_or_default();
                 }
-                self.bytes = self.bytes - before + after;
+                self.bytes = new_total;
                 self.entries.insert(key, value.clone());
                 value
             }

@@ -59,9 +59,11 @@ impl<S: StateMachine> Replica<S> {
         }
         if view == self.view
             && let Status::ViewChange { started, .. } = &mut self.status
-            && started.insert(from)
         {
-            self.send_do_view_change(ctx);
+            let is_new = started.insert(from);
+            if is_new {
+                self.send_do_view_change(ctx);
+            }
         }
         // solution: end
     }

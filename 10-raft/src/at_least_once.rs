@@ -26,11 +26,13 @@ impl<S: StateMachine> Member<S> {
     pub(crate) fn next_own_serial(&mut self, ctx: &mut Ctx<'_, S>) -> Serial {
         let last = self.log.last().index;
         let session = match self.own_session {
+            // A serial's number is its entry's index. Evicting the session takes `MOST_SESSIONS` later entries.
             Some(own) if own.term == self.term && last - own.latest.number < MOST_SESSIONS as u64 => {
                 own.latest.session
             }
             _ => {
                 self.propose(Payload::Open, None, ctx);
+                // A session's id is the index of the entry that opens it.
                 last + 1
             }
         };

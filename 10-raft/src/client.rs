@@ -147,6 +147,7 @@ impl<S: StateMachine> Client<S> {
                     self.ask(ctx);
                 }
             }
+            // These refusals are temporary, so the request is retried when the timer fires.
             Reply::Refused(Refusal::UnderWay | Refusal::TooEarly) => {}
             Reply::Refused(Refusal::Behind) if self.behind < MAX_PROMOTION_RETRIES => self.behind += 1,
             Reply::Expired => {
@@ -172,6 +173,7 @@ impl<S: StateMachine> Client<S> {
         ctx.set_timer(Timer::Retry, self.retry / 4);
     }
 
+    /// Reports the reply to the current task, and starts or schedules the next task, if there is one.
     fn finish(&mut self, reply: Reply<S>, ctx: &mut Ctx<'_, S>) {
         ctx.output(Output::Answered(reply));
         self.is_waiting = false;

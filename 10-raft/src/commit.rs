@@ -31,7 +31,9 @@ impl<S: StateMachine> Member<S> {
     }
 
     /// Commits and applies all entries up to `index`, in order, and replies to the clients that wait for
-    /// them. Does nothing if `index` is already committed.
+    /// them. Commits nothing if `index` is already committed.
+    ///
+    /// It then reports [`Notice::Serves`] and takes a snapshot, if either is due.
     pub(crate) fn commit_to(&mut self, index: u64, ctx: &mut Ctx<'_, S>) {
         while self.commit < index {
             self.commit_next(ctx);

@@ -41,7 +41,8 @@ impl<S: StateMachine> Member<S> {
 
     /// Handles [`Message::DiskSpace`] from a follower, or from the program that watches this member's disk.
     pub(crate) fn receive_disk_space(&mut self, from: NodeId, is_full: bool, ctx: &mut Ctx<'_, S>) {
-        if from.0 >= self.nodes {
+        let is_own_disk = from.0 >= self.nodes;
+        if is_own_disk {
             self.disk_space.is_full = is_full;
             if is_full && self.commit > 0 {
                 self.compact_eagerly(ctx);
@@ -63,8 +64,12 @@ impl<S: StateMachine> Member<S> {
     /// Returns the members with full disks if the leader `me` must refuse writes because of them.
     pub(crate) fn blocking_disks(&self, me: NodeId, now: Time) -> Option<BTreeSet<NodeId>> {
         let Role::Leader(lead) = &self.role else { return None };
-        let followers = lead.full_disks.iter().filter(|(_, at)| now < **at + self.pace.election);
-        let mut full: BTreeSet<NodeId> = followers.map(|(node, _)| *node).collect();
+        let mut full = BTreeSet::new();
+        for (node, reported_at) in &lead.full_disks {
+            if now < *reported_at + self.pace.election {
+                full.insert(*node);
+            }
+        }
         if self.disk_space.is_full {
             full.insert(me);
             return Some(full);

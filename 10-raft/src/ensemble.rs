@@ -188,6 +188,7 @@ impl Leading {
     fn flush_outboxes(&mut self, lead: &Leadership<Tree>, ctx: &mut Ctx<'_>) -> bool {
         let round = lead.reads.round();
         for (to, outbox) in &mut self.outboxes {
+            // A member that has been removed acknowledges no more rounds, so do not wait for it.
             let acknowledged = lead.peers.get(to).map_or(u64::MAX, |peer| peer.round);
             while let Some(message) = outbox.pop(round, acknowledged) {
                 ctx.send(*to, message.into());
@@ -228,9 +229,10 @@ impl Replica {
     }
 
     /// Starts or stops the server if the leader has changed, and releases responses that have become
-    /// committed.
+    /// committed. A new term or leader also closes the connections of this member's clients.
     fn update_service(&mut self, ctx: &mut Ctx<'_>) {
-        let leader = self.member.leader.filter(|leader| *leader != ctx.me() || self.member.leads());
+        let has_stepped_down = self.member.leader == Some(ctx.me()) && !self.member.leads();
+        let leader = if has_stepped_down { None } else { self.member.leader };
         if self.member.term != self.known_term || leader != self.known_leader {
             self.known_term = self.member.term;
             self.known_leader = leader;
@@ -265,7 +267,8 @@ impl Replica {
     }
 
     /// Asks the leader to add each initial member that is not a voter: as a learner first, and then as a
-    /// voter. The leader refuses until that is safe, so this is repeated with every heartbeat.
+    /// voter. The leader refuses until that is safe, so this is repeated with every heartbeat. It also reports
+    /// the promotions that have been committed since the previous call.
     fn restore_voters(&mut self, ctx: &mut Ctx<'_>) {
         let config = self.member.log.config();
         if self.member.log.config_index() <= self.member.commit {
@@ -335,7 +338,8 @@ impl Replica {
     }
 
     /// Sends the held-back ZooKeeper responses whose log entries are committed, as far as each follower's
-    /// window allows.
+    /// window allows. Starts a heartbeat round if a window needs one, and closes the connections that have made
+    /// an outbox exceed its limit.
     fn answer(&mut self, ctx: &mut Ctx<'_>) {
         let Service::Open(leading) = &mut self.service else { return };
         let Role::Leader(lead) = &self.member.role else { return };

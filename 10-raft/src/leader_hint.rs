@@ -46,6 +46,7 @@ impl LeaderHint {
     /// whether to resend the request at once. Otherwise the request should wait for its timeout.
     pub fn redirected(&mut self, from: NodeId, leader: Option<NodeId>) -> bool {
         if from != self.target() {
+            // The target has changed since this request was sent, so the new one is worth trying.
             return true;
         }
         if self.redirects >= self.members.len() {

@@ -236,6 +236,7 @@ impl<S: StateMachine> Member<S> {
         let Some(message) = self.filter_while_joining(from, message, ctx) else { return };
         match message {
             Message::Request { tag, ask } => self.request(Caller { node: from, tag }, ask, ctx),
+            // This candidate may lack entries that the member acknowledged before its disk lost them.
             Message::RequestVote { last, .. } if last < self.lost => {}
             Message::RequestVote { term, last, poll } => self.asked_to_vote(from, term, last, poll, ctx),
             Message::Vote { term, poll, granted } => self.voted(from, term, poll, granted, ctx),
@@ -252,6 +253,7 @@ impl<S: StateMachine> Member<S> {
                 }
             }
             Message::Appended { term, round, result } => {
+                // A round of an earlier term must not count as acknowledged in this one.
                 let round = if result.rejects_an_earlier_term() { 0 } else { round };
                 let result = self.detect_lost_entries(from, term, round, result, ctx);
                 self.appended(from, term, round, result, ctx);
@@ -295,7 +297,7 @@ impl<S: StateMachine> Member<S> {
             Ask::Status => caller.reply(Reply::Status(self.status()), ctx),
             _ if !self.takes_requests() => {
                 // A leader that is transferring its leadership must not name itself.
-                let leader = self.leader.filter(|leader| *leader != ctx.me());
+                let leader = if self.leader == Some(ctx.me()) { None } else { self.leader };
                 caller.reply(Reply::NotLeader { leader }, ctx);
             }
             Ask::Open => self.propose(Payload::Open, Some(caller), ctx),

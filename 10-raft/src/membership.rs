@@ -86,8 +86,14 @@ impl<S: StateMachine> Member<S> {
     pub(crate) fn change(&mut self, change: Change, caller: Caller, ctx: &mut Ctx<'_, S>) {
         let new = match self.changed(change) {
             Ok(Some(config)) => config,
-            Ok(None) => return caller.reply(Reply::Changed, ctx),
-            Err(refusal) => return caller.reply(Reply::Refused(refusal), ctx),
+            Ok(None) => {
+                caller.reply(Reply::Changed, ctx);
+                return;
+            }
+            Err(refusal) => {
+                caller.reply(Reply::Refused(refusal), ctx);
+                return;
+            }
         };
         if new.voters == self.log.config().voters {
             self.propose(Payload::Config(new), Some(caller), ctx);

@@ -48,9 +48,10 @@ pub fn depose(roles: &Roles, sim: &mut Sim<Node<Store>>) {
             Trigger::OldEntryOnMajority,
             Trigger::UnreplicatedAfterCommit,
         ]);
-        let leads = |sim: &Sim<Node<Store>>| leader(sim, &faulty_nodes, term);
-        sim.run_until(timeout, |sim| leads(sim).is_some_and(|node| trigger.has_occurred(node, sim)));
-        let Some(node) = leads(sim) else { continue };
+        sim.run_until(timeout, |sim| {
+            leader(sim, &faulty_nodes, term).is_some_and(|node| trigger.has_occurred(node, sim))
+        });
+        let Some(node) = leader(sim, &faulty_nodes, term) else { continue };
         if let Some(member) = member(sim, node) {
             term = member.term;
         }
@@ -58,13 +59,13 @@ pub fn depose(roles: &Roles, sim: &mut Sim<Node<Store>>) {
         // Choose whether the messages that the fault blocks are dropped, or are delivered late when it ends.
         let late = *random.pick(&[Late::Never, Late::Never, Late::InOrder, Late::Shuffled]);
         let fault = choose_fault(roles, node, sim, random);
-        let next = (node, sim.begin_late(fault, late));
+        let new_fault = sim.begin_late(fault, late);
         if faulty.len() == max_faulty
-            && let Some((_, fault)) = faulty.pop_front()
+            && let Some((_, oldest_fault)) = faulty.pop_front()
         {
-            sim.end(fault);
+            sim.end(oldest_fault);
         }
-        faulty.push_back(next);
+        faulty.push_back((node, new_fault));
     }
 }
 
@@ -171,9 +172,12 @@ fn index_on_majority(leader: &Member<Store>, lead: &Leadership<Store>) -> u64 {
     for voter in &leader.log.config().voters {
         match lead.peers.get(voter) {
             Some(peer) => matched.push(peer.matched),
+            // This voter is the leader itself.
             None => matched.push(leader.log.last().index),
         }
     }
     matched.sort_unstable();
-    matched.get(matched.len().saturating_sub(1) / 2).copied().unwrap_or_default()
+    // In ascending order, the lower median and the values after it belong to a majority.
+    let lower_median = matched.len().saturating_sub(1) / 2;
+    matched.get(lower_median).copied().unwrap_or_default()
 }

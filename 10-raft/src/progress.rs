@@ -135,9 +135,11 @@ impl<S: StateMachine> Leadership<S> {
 
     /// Replies `NotLeader` to all waiting clients, so that they retry with another member.
     pub(crate) fn send_clients_on(&self, ctx: &mut Ctx<'_, S>) {
-        let change = self.change.map(|change| change.caller);
-        for caller in self.callers.values().copied().chain(self.reads.callers()).chain(change) {
+        for caller in self.callers.values().copied().chain(self.reads.callers()) {
             caller.reply(Reply::NotLeader { leader: None }, ctx);
+        }
+        if let Some(change) = self.change {
+            change.caller.reply(Reply::NotLeader { leader: None }, ctx);
         }
     }
 }

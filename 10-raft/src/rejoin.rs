@@ -50,6 +50,7 @@ impl<S: StateMachine> Member<S> {
 
     /// Suspends participation because the disk is empty, and starts asking the other nodes.
     pub(crate) fn start_joining(&mut self, ctx: &mut Ctx<'_, S>) {
+        // An empty disk has no count of the starts, so the tag combines the time with 12 random bits.
         let tag = ctx.now().as_micros() << 12 | ctx.random(1 << 12);
         // Only an initial member may start a cluster, and not if it learned before a crash that others have
         // data.
@@ -163,7 +164,8 @@ impl<S: StateMachine> Member<S> {
     /// late.
     fn start_rejoining(&mut self, ctx: &mut Ctx<'_, S>) {
         let Some(joining) = &mut self.joining else { return };
-        if joining.empty.take().is_some() {
+        if joining.empty.is_some() {
+            joining.empty = None;
             // Persist that this member must rejoin, because the nodes that have data may be unreachable after
             // a restart.
             self.save_lost(ctx);

@@ -31,7 +31,8 @@ impl<S: StateMachine> Member<S> {
         if let Some(caller) = caller {
             lead.callers.insert(index, caller);
         }
-        if self.log.config_index() == index {
+        let is_config = self.log.config_index() == index;
+        if is_config {
             for node in self.log.config().others(ctx.me()) {
                 lead.peers.entry(node).or_insert_with(|| Progress::new(index, ctx.now()));
             }
@@ -55,6 +56,7 @@ impl<S: StateMachine> Member<S> {
         }
     }
 
+    /// Sends messages to the follower `to` until it lacks no entries or its window is full.
     fn replicate_to(&mut self, to: NodeId, ctx: &mut Ctx<'_, S>) {
         while self.send_entries(to, false, ctx) {}
     }

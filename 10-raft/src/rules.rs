@@ -314,14 +314,15 @@ impl Rules {
         nodes: &dyn Nodes<Node<Store>>,
         coverage: &mut Coverage,
     ) -> Result<(), Violation> {
-        let terms = self.leaders.len();
+        let known_terms = self.leaders.len();
         let first = *get_or_insert(&mut self.leaders, term, leader);
         if first != leader {
             let expected = format!("{} is the only leader of term {term}", nodes.name(first));
             let got = format!("{} is also a leader of term {term}", nodes.name(leader));
             return Err(Violation::new(ONE_LEADER, expected, got));
         }
-        if self.leaders.len() == terms {
+        let is_new_term = self.leaders.len() > known_terms;
+        if !is_new_term {
             // This leader was checked at its first message.
             return Ok(());
         }
@@ -349,13 +350,15 @@ impl Rules {
         let term = member.term;
         let compacted = member.log.base().index as usize;
         for (index, committed) in (1..).zip(&self.committed).skip(compacted) {
-            let has = member.log.term_at(index);
-            if committed.by < term && committed.term > 0 && has != Some(committed.term) {
+            let term_in_log = member.log.term_at(index);
+            // The term is 0 if the entry was compacted before the monitor saw it.
+            let is_known = committed.term > 0;
+            if committed.by < term && is_known && term_in_log != Some(committed.term) {
                 let expected = format!(
                     "{name}, the leader of term {term}, has the entry at index {index} from term {}, which was committed in term {}",
                     committed.term, committed.by
                 );
-                let got = match has {
+                let got = match term_in_log {
                     Some(term) => format!("its entry at index {index} is from term {term}"),
                     None => format!("its log ends at index {}", member.log.last().index),
                 };
@@ -367,11 +370,11 @@ impl Rules {
 
     /// Checks Log Matching when a leader sends entries.
     fn check_entries(&mut self, prev: Position, entries: &[Entry<Store>]) -> Result<(), Violation> {
-        let mut before = prev.term;
+        let mut previous_term = prev.term;
         for (index, entry) in (prev.index + 1..).zip(entries) {
             let mut hash = TraceHash::default();
             entry.payload.hash(&mut hash);
-            let new = SentEntry { hash: hash.finish(), before };
+            let new = SentEntry { hash: hash.finish(), before: previous_term };
             let old = *get_or_insert(&mut self.known, Position { term: entry.term, index }, new);
             if old != new {
                 let expected = format!(
@@ -388,7 +391,7 @@ impl Rules {
                 };
                 return Err(Violation::new(MATCHING, expected, got));
             }
-            before = entry.term;
+            previous_term = entry.term;
         }
         Ok(())
     }
@@ -444,6 +447,7 @@ impl Rules {
                 return Err(Violation::new(SAME_ORDER, expected, got));
             }
 
+            // This is the first time that the monitor sees an entry applied at this index.
             let payload = member.log.get(index).map(|entry| &entry.payload);
             let is_config = matches!(payload, Some(Payload::Config(_)));
             *committed = Committed { term, by: member.term, is_config };
@@ -545,14 +549,14 @@ impl Specification for Register {
     }
 
     fn apply(&self, state: &mut Option<String>, op: &Op) -> Seen {
-        let (value, fits) = match op {
+        let (value, condition_holds) = match op {
             Op::Put { value, .. } => (value, true),
             Op::Cas { expected: Expected::Absent, value, .. } => (value, state.is_none()),
             Op::Cas { expected: Expected::Value(old), value, .. } => (value, state.as_ref() == Some(old)),
             Op::Cas { value, .. } => (value, false),
             _ => return Seen::Value(state.clone()),
         };
-        if !fits {
+        if !condition_holds {
             return Seen::Differs;
         }
         *state = Some(value.clone());

@@ -13,14 +13,12 @@ impl<S: StateMachine> Member<S> {
     /// no-op entry is committed, which leaves the state machine's clock unchanged.
     pub(crate) fn service_time_ms(&self, now: Time) -> u64 {
         if self.service().latest_ms().is_none() {
+            // The state machine keeps no clock of its own, so the local time is used.
             return now.as_micros() / 1_000;
         }
-        match &self.role {
-            Role::Leader(lead) => {
-                lead.time_base.map_or(0, |(at, latest_ms)| latest_ms + (now - at).as_millis() as u64)
-            }
-            _ => 0,
-        }
+        let Role::Leader(lead) = &self.role else { return 0 };
+        let Some((local_base, service_base_ms)) = lead.time_base else { return 0 };
+        service_base_ms + (now - local_base).as_millis() as u64
     }
 
     /// Starts the leader's measurement of time when its no-op entry is applied, because all earlier commands

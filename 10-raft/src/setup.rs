@@ -148,6 +148,7 @@ impl Roles {
 
     /// Returns the number of tasks per client.
     fn tasks(&self) -> u32 {
+        // A tour has, for each member, one leadership transfer and one read of each key.
         let tour = if self.tour { self.members * (1 + self.keys) } else { 0 };
         self.requests + tour
     }
@@ -203,7 +204,8 @@ impl Roles {
         for number in 1..=self.requests {
             let key_index = random.below(self.keys.into()) as usize;
             let key = format!("k{}", key_index + 1);
-            let value = format!("{:.<1$}", format!("c{client}.{number}"), self.value as usize);
+            let label = format!("c{client}.{number}");
+            let value = format!("{label:.<width$}", width = self.value as usize);
             let op = match random.below(5) {
                 0 | 1 => Op::Get { key },
                 2 | 3 => {
@@ -298,13 +300,13 @@ pub fn storm_on_emptied_disks(trial: &Trial) -> Sim<Node<Store>> {
         Swarm { forgetful: all.crashing.iter().take(emptied).cloned().collect(), most_lost: 0, ..all };
     let length = Duration::from_millis(*random.pick(&[300, 1_000, 3_000]));
     let mut test_case = TestCase::in_a_storm_of(&swarm, roles, length, random);
-    let later = std::mem::take(&mut test_case.storm.plan);
+    let postponed = std::mem::take(&mut test_case.storm.plan);
     let mut sim = test_case.begin(trial);
 
     // Inject the faults only once every member has a log entry. Under some network conditions no leader lasts
     // long enough for that, and the faults are skipped.
     if sim.run_until(Duration::from_secs(20), |sim| test_case.setup.all_have_data(sim)) {
-        for scheduled in later.faults {
+        for scheduled in postponed.faults {
             let at = Micros(sim.now().as_micros() + scheduled.at.0);
             sim.schedule(Scheduled { at, ..scheduled });
         }
@@ -628,7 +630,8 @@ impl Setup for Roles {
     /// if there is one.
     fn clients(&self) -> Vec<NodeId> {
         let first = self.members + self.spares;
-        (first..first + self.clients + u32::from(self.changes > 0)).map(NodeId).collect()
+        let operators = u32::from(self.changes > 0);
+        (first..first + self.clients + operators).map(NodeId).collect()
     }
 
     fn initial_members(&self) -> Option<usize> {

@@ -87,6 +87,7 @@ impl<S: StateMachine> Member<S> {
 
         peer.heard = ctx.now();
         peer.round = peer.round.max(round);
+        // A request for the chunk in flight is answered only in a later round, when that chunk counts as lost.
         if let Flow::Snapshot { image, offset, sent } = &mut peer.flow
             && image.last == wanted
             && (*offset != next || round > *sent)
@@ -114,15 +115,16 @@ impl<S: StateMachine> Member<S> {
             return;
         }
 
-        if self.incoming.as_ref().is_none_or(|(of, _)| *of != last) {
+        let is_new_snapshot = self.incoming.as_ref().is_none_or(|(buffered_last, _)| *buffered_last != last);
+        if is_new_snapshot {
             self.incoming = Some((last, Vec::new()));
         }
         let Some((_, buffer)) = &mut self.incoming else { return };
-        let fits = buffer.len() as u64 == offset;
-        if fits {
+        let is_next_chunk = buffer.len() as u64 == offset;
+        if is_next_chunk {
             buffer.extend(bytes);
         }
-        if !fits || !done {
+        if !is_next_chunk || !done {
             let offset = buffer.len() as u64;
             ctx.send(leader, Message::SnapshotNext { term, round, last, offset });
             return;

@@ -12,7 +12,8 @@ use simnet::{NodeId, StateMachine};
 
 impl<S: StateMachine> Member<S> {
     /// Inspects a follower's reply to AppendEntries, and returns the result that the leader should act on.
-    /// That is [`Appended::Lost`] if the follower lacks entries that it has acknowledged.
+    /// That is [`Appended::Lost`] if the follower lacks entries that it has acknowledged. To detect that, it
+    /// records the round in which each follower's matchIndex increases.
     pub(crate) fn detect_lost_entries(
         &mut self,
         from: NodeId,
@@ -33,11 +34,15 @@ impl<S: StateMachine> Member<S> {
                 lead.matched_in_round.insert(from, lead.reads.round());
                 result
             }
-            Appended::Conflicts { prev, hint }
-                if round > matched_in && (hint.index + 1..=prev).contains(&peer.matched) =>
-            {
-                ctx.note(format!("{from} has lost acknowledged entries after index {}", hint.index));
-                Appended::Lost(hint.index)
+            Appended::Conflicts { prev, hint } => {
+                let was_sent_after_match = round > matched_in;
+                let lacks_matched_entry = hint.index < peer.matched && peer.matched <= prev;
+                if was_sent_after_match && lacks_matched_entry {
+                    ctx.note(format!("{from} has lost acknowledged entries after index {}", hint.index));
+                    Appended::Lost(hint.index)
+                } else {
+                    result
+                }
             }
             _ => result,
         }

@@ -114,7 +114,8 @@ impl Peer {
 
     /// Handles the contents of a broadcast. A new one is delivered to the user, and announced to other nodes.
     pub(crate) fn rumor(&mut self, id: Id, channel: String, body: Body, ctx: &mut Ctx<'_>) {
-        if !self.gossip.learn(id) {
+        let is_new = self.gossip.learn(id);
+        if !is_new {
             return;
         }
         self.gossip.limit_gaps(id);
@@ -134,7 +135,7 @@ impl Peer {
     }
 
     /// Discards the stored broadcasts that have no gossip rounds left, and then the oldest ones while the
-    /// byte limit is exceeded.
+    /// byte limit is exceeded. The user gets an [`Event::Told`] for each of its own that is discarded.
     pub(crate) fn forget_rumors(&mut self) {
         while let Some((id, bytes)) = self.gossip.order.front().copied() {
             let fits = self.gossip.bytes <= self.pace.buffer || self.gossip.order.len() == 1;

@@ -84,7 +84,10 @@ impl Outgoing {
 
     /// Removes and returns an attempt from `flights` or `held`. Returns `None` if it has already ended.
     pub fn end(&mut self, attempt: u64) -> Option<Flight> {
-        self.flights.remove(&attempt).or_else(|| self.held.remove(&attempt))
+        if let Some(flight) = self.flights.remove(&attempt) {
+            return Some(flight);
+        }
+        self.held.remove(&attempt)
     }
 
     /// Removes and returns all attempts.
@@ -131,6 +134,7 @@ impl Outgoing {
 
     /// Returns the number of attempts made so far.
     pub fn attempts(&self) -> u64 {
+        // Each attempt uses up a pair of numbers; see `next_attempt`.
         self.last.saturating_sub(FIRST_ATTEMPT) / 2
     }
 

@@ -90,10 +90,12 @@ impl Pacing {
             }
             let link = self.links.entry(*node).or_insert(BusyLink { last_received: now, probe: None });
 
+            // The node cannot answer while a message is still arriving, so that time does not count as silence.
             if now < link.last_received + transmission_time(largest, &peer.pace) {
                 peer.heard.insert(*node, ctx.now());
             }
 
+            // Once the probe is answered or overdue, the unanswered attempts that preceded it count as lost.
             let mut last_lost = 0;
             if let Some(probe) = &link.probe
                 && (probe.is_answered || now >= probe.deadline)

@@ -209,7 +209,8 @@ impl Peer {
     /// Handles a message from another node.
     pub(crate) fn receive(&mut self, from: NodeId, message: Message, ctx: &mut Ctx<'_>) {
         self.heard.insert(from, ctx.now());
-        if self.silent.remove(&from) {
+        let was_suspected = self.silent.remove(&from);
+        if was_suspected {
             self.pump_all(ctx);
         }
         match message {
@@ -310,7 +311,7 @@ impl Peer {
         self.events.push(event);
     }
 
-    /// Runs a Raft handler, and reacts to any resulting change of the registry.
+    /// Runs a Raft handler, and reacts to any resulting change of the registry or of its leader.
     fn run_raft(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -343,7 +344,8 @@ impl Peer {
         }
     }
 
-    /// Handles the result of a completed registry task.
+    /// Handles the result of a completed registry task. `Err` is not a failure: it holds the incarnation number
+    /// that [`Task::Live`] has obtained.
     fn on_task_done(&mut self, task: Task, result: Result<Response, u64>, ctx: &mut Ctx<'_>) {
         match (task, result) {
             (Task::Live, Err(life)) => {

@@ -121,7 +121,8 @@ impl Peer {
     ) {
         // solution: begin — Part B: answer an attempt
         if Some(to.life) != self.life {
-            return self.queue_receipt(from, to, (life, attempt), Answer::Forgotten);
+            self.queue_receipt(from, to, (life, attempt), Answer::Forgotten);
+            return;
         }
 
         let link = self.incoming.entry(from).or_default();
@@ -184,7 +185,8 @@ impl Peer {
         let Accepted { to, from, life, attempt, parcel } = accepted;
         let offered = Offered { from, life, attempt, bytes: parcel.body.bytes().len() };
         let Some(receiver) = self.receivers.get_mut(&to.number) else {
-            return self.finish_held(offered, to, Answer::Closed);
+            self.finish_held(offered, to, Answer::Closed);
+            return;
         };
         receiver.offered.push_back(offered);
         let id = Id { node: from, life, number: parcel.number };
@@ -238,7 +240,9 @@ impl Peer {
         let has_restarted = Some(to.life) != self.life;
         for (attempt, is_claimed) in attempts {
             let link = self.incoming.entry(from).or_default();
-            let answer = match link.admit(life, attempt, 0) {
+            // A reminder has no watermark, and 0 does not raise the link's.
+            let admission = link.admit(life, attempt, 0);
+            let answer = match admission {
                 _ if has_restarted => Answer::Forgotten,
                 // The network has delivered the reminder before the attempt that it refers to, so there is no
                 // answer to repeat.

@@ -144,7 +144,8 @@ impl Registrar {
         let Some(task) = self.tasks.front() else {
             // Set the timer, so that the node compares the registry with its open receivers once more. It may
             // have been evicted from the registry while its last command was in flight.
-            return ctx.set_timer(Timer::Registrar, self.retry);
+            ctx.set_timer(Timer::Registrar, self.retry);
+            return;
         };
         let ask = match (task, self.session) {
             (Task::Members(change), _) => Ask::Change(*change),
@@ -173,6 +174,7 @@ impl Registrar {
             Reply::Opened { session } => {
                 self.session = Some(session);
                 if self.tasks.front() != Some(&Task::Live) {
+                    // This session replaces an expired one, so the task itself must still be sent.
                     self.next(ctx);
                     return None;
                 }

@@ -84,16 +84,20 @@ impl Sender {
     /// round-robin order.
     pub fn choose(&self, open: &[(End, Space)]) -> Option<End> {
         // solution: begin — Part A: choose a receiver
-        // Receivers above `last` sort first, so the rotation continues even if `last` is gone.
-        let turn = |end: &End| (Some(*end) <= self.last, *end);
-        let candidates = open.iter().filter(|(_, space)| space.free() > 0);
-        let chosen = match self.sending.spread {
-            Spread::RoundRobin => candidates.min_by_key(|(end, _)| turn(end)),
-            Spread::LeastLoaded => {
-                candidates.min_by_key(|(end, space)| (std::cmp::Reverse(space.free()), turn(end)))
-            }
+        let most_free = open.iter().map(|(_, space)| space.free()).max()?;
+        let min_free = match self.sending.spread {
+            Spread::RoundRobin => 1,
+            Spread::LeastLoaded => most_free.max(1),
         };
-        chosen.map(|(end, _)| *end)
+        let candidates = open.iter().filter(|(_, space)| space.free() >= min_free).map(|(end, _)| *end);
+
+        // Comparing ids lets the rotation continue even if `last` is gone.
+        if let Some(last) = self.last
+            && let Some(next) = candidates.clone().filter(|end| *end > last).min()
+        {
+            return Some(next);
+        }
+        candidates.min()
         // solution: end
     }
 }
@@ -120,11 +124,15 @@ impl Peer {
         // solution: begin — Part B: handle the user's send
         let sender = match self.senders.get_mut(&number) {
             Some(sender) if !sender.closing => sender,
-            _ => return self.tell(Event::Settled { sender: number, tag, fate: Outcome::Closed }),
+            _ => {
+                self.tell(Event::Settled { sender: number, tag, fate: Outcome::Closed });
+                return;
+            }
         };
         let bytes = body.bytes().len();
         if !sender.has_room(bytes, self.pace.buffer) {
-            return self.tell(Event::Settled { sender: number, tag, fate: Outcome::Full });
+            self.tell(Event::Settled { sender: number, tag, fate: Outcome::Full });
+            return;
         }
 
         self.sent += 1;
@@ -147,8 +155,8 @@ impl Peer {
         let mut open = self.usable_receivers(&sender.channel, life);
         while let Some(sender) = self.senders.get_mut(&number)
             && let Some(to) = sender.choose(&open)
-            && let Some((_, (tag, parcel))) = sender.queue.pop_first()
         {
+            let Some((_, (tag, parcel))) = sender.queue.pop_first() else { break };
             sender.last = Some(to);
             sender.flying += 1;
             let guarantee = sender.sending.guarantee;
@@ -236,8 +244,10 @@ impl Peer {
         let number = flight.sender;
         if let Some(space) = self.spaces.get_mut(&flight.to) {
             // An attempt that `is_held` was already subtracted from `flying` when its first answer arrived.
-            let arrived = u32::from(!flight.is_held);
-            *space = Space { room, flying: space.flying.saturating_sub(arrived) };
+            if !flight.is_held {
+                space.flying = space.flying.saturating_sub(1);
+            }
+            space.room = room;
         }
 
         match answer {
@@ -286,7 +296,8 @@ impl Peer {
     fn abandon(&mut self, flight: Flight) {
         let Some(sender) = self.senders.get(&flight.sender) else { return };
         if sender.sending.guarantee == Guarantee::AtMostOnce {
-            return self.settle(flight, Outcome::Unknown);
+            self.settle(flight, Outcome::Unknown);
+            return;
         }
         // solution: begin — Part D: abandon an attempt whose outcome is unknown
         self.requeue(flight);

@@ -339,19 +339,19 @@ impl Setup for Roles {
     /// Checks that in the fault-free phase every message gets an outcome and no running node is evicted.
     /// Evictions are tolerated at first, because they may stem from earlier faults.
     fn recover(&self, sim: &mut Sim<Node>, done: &mut dyn FnMut(&Sim<Node>) -> bool) {
-        let before = 2 * Duration::from(self.silence) + 10 * Duration::from(self.election);
-        if sim.run_until(before, &mut *done) {
+        let grace_period = 2 * Duration::from(self.silence) + 10 * Duration::from(self.election);
+        if sim.run_until(grace_period, &mut *done) {
             return;
         }
 
-        let earlier = sim.coverage().count(situation::FALSELY_EVICTED);
+        let tolerated_evictions = sim.coverage().count(situation::FALSELY_EVICTED);
         sim.must_reach(GOAL, self.patience(), done);
-        let later = sim.coverage().count(situation::FALSELY_EVICTED) - earlier;
-        if later > 0 {
+        let late_evictions = sim.coverage().count(situation::FALSELY_EVICTED) - tolerated_evictions;
+        if late_evictions > 0 {
             sim.violate(Violation::new(
                 ALIVE,
                 "no evictions in the fault-free phase",
-                format!("eviction requests for running nodes: {later}"),
+                format!("eviction requests for running nodes: {late_evictions}"),
             ));
         }
     }

@@ -146,9 +146,9 @@ fn replica_port(port: u16) -> anyhow::Result<u16> {
 /// them.
 fn check_identity(data: &Path, members: &[Host], id: usize, initial_members: usize) -> anyhow::Result<()> {
     let list: Vec<String> = members.iter().map(ToString::to_string).collect();
-    let first =
+    let founders =
         if initial_members < members.len() { format!(", {initial_members} founders") } else { String::new() };
-    let own = format!("server {id} of {}{first}\n", list.join(","));
+    let own = format!("server {id} of {}{founders}\n", list.join(","));
 
     let path = data.join("server.txt");
     let context = || format!("could not use the data directory {}", data.display());
@@ -308,12 +308,13 @@ impl Cluster {
             self.check_quorum_reachable(group, line).await.map_err(RequestError::Rejected)?;
         }
 
-        let value = match &operation {
+        let value_to_set = match &operation {
             Operation::Command(Command::Set { value, .. }) => Some(value.clone()),
             _ => None,
         };
         let result = self.request(operation, within).await?;
-        if value.is_some_and(|value| value != result) {
+        // A `SET` returns the key's value, which remains the old one if the store is full.
+        if value_to_set.is_some_and(|value| value != result) {
             return Err(RequestError::Rejected(format!(
                 "the store is full: keys and values are limited to {MAX_BYTES} bytes of JSON in total; the key keeps its old value"
             )));
@@ -363,8 +364,10 @@ impl Cluster {
         within: Duration,
     ) -> Result<String, RequestError> {
         let first = self.session.begin(operation);
-        let answer = tokio::time::timeout(within, self.run_session(first)).await;
-        match answer.map_err(|_| RequestError::TimedOut)?? {
+        let Ok(answer) = tokio::time::timeout(within, self.run_session(first)).await else {
+            return Err(RequestError::TimedOut);
+        };
+        match answer? {
             Answer::Response(result) => Ok(result),
             Answer::Epoch(epoch) => Ok(format!("epoch {epoch}")),
             Answer::Forgotten => Err(RequestError::Rejected(
@@ -440,12 +443,8 @@ async fn connection(
 ) {
     while let Some(first) = requests.recv().await {
         // If the server is unreachable, drop this request and try again with the next.
-        let Ok(Ok(stream)) =
-            tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect((member.name.as_str(), member.port)))
-                .await
-        else {
-            continue;
-        };
+        let connecting = TcpStream::connect((member.name.as_str(), member.port));
+        let Ok(Ok(stream)) = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await else { continue };
         let _ = stream.set_nodelay(true);
         let (reader, mut writer) = stream.into_split();
         let read = async {

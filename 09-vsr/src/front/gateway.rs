@@ -121,6 +121,7 @@ impl Lines {
         }
     }
 
+    /// Stops directing a client's replies to this connection, unless it has since moved to another one.
     fn forget(&self, client: ClientId) {
         let mut known = self.connections.table();
         if known.get(&client) == Some(&self.connection) {
@@ -181,6 +182,7 @@ impl Conversation for Lines {
 fn max_reply_bytes(request: &Request<Store>, length: usize) -> usize {
     match request.operation {
         Operation::Command(Command::Get { .. }) => MAX_LINE_BYTES,
+        // The reply to a `Set` repeats the value, and 256 bytes cover the other fields.
         _ => length + 256,
     }
 }

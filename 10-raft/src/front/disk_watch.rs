@@ -12,22 +12,28 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 const CHECKS_PER_REMINDER: u32 = 40;
 
 /// Sends `report(is_full)` to `member` whenever the state of the disk that holds `directory` changes, until
-/// the member stops.
+/// the member stops. Every `CHECKS_PER_REMINDER` checks, it also repeats the report of a full disk, and
+/// calls [`keep_reserve`].
 pub async fn watch<M>(directory: PathBuf, member: mpsc::Sender<M>, report: fn(bool) -> M) {
     let mut was_full = false;
     for check in (0..CHECKS_PER_REMINDER).cycle() {
         let is_full = is_nearly_full(&directory);
-        if is_full != was_full {
+        let has_changed = is_full != was_full;
+        let is_reminder_due = check == 0;
+        if has_changed {
             let state = match is_full {
                 true => "the disk is nearly full; next: free some space, or delete data from the service",
                 false => "the disk has free space again",
             };
             warn(format_args!("{}: {state}", directory.display()));
         }
-        if (is_full != was_full || is_full && check == 0) && member.send(report(is_full)).await.is_err() {
-            return;
+        if has_changed || (is_full && is_reminder_due) {
+            let sent = member.send(report(is_full)).await;
+            if sent.is_err() {
+                return;
+            }
         }
-        if check == 0 {
+        if is_reminder_due {
             // Ignore errors: the member works without a reserve, and the next attempt follows soon.
             let _ = keep_reserve(&directory);
         }

@@ -13,6 +13,9 @@ use simnet::local::gateway::Gateway;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 
+/// The size in bytes that is reserved for a reply that contains no value or list.
+const SMALL_REPLY_BYTES: usize = 256;
+
 /// Starts accepting client connections on `listener`, and returns the gateway that turns their requests into
 /// messages. `outside` is the node id that stands for all of these clients.
 pub fn open(listener: TcpListener, outside: NodeId) -> Gateway<Message<Store>> {
@@ -27,6 +30,7 @@ pub fn open_with_sender(
     let begin = |connection, _| Frames { connection };
     clients::open(listener, outside, Limits::default(), begin, |clients, message| {
         if let Message::Reply { tag, reply } = message {
+            // `Frames::read` has packed the connection and the request number into the tag.
             let connection = tag >> 32;
             let number = tag as u32;
             clients.answer_to(connection, number.into(), |bytes| {
@@ -62,8 +66,8 @@ fn max_reply_bytes(ask: &Ask<Store>) -> usize {
             Op::Range { .. } | Op::Prefix { .. } | Op::Tables => MAX_LIST_BYTES,
             // The reply contains the key's current value.
             Op::Get { .. } | Op::Cas { .. } => MAX_COMMAND_BYTES,
-            _ => 256,
+            _ => SMALL_REPLY_BYTES,
         },
-        _ => 256,
+        _ => SMALL_REPLY_BYTES,
     }
 }

@@ -68,7 +68,8 @@ pub fn parse(line: &str, table: &str, holder: &str) -> Result<Line, String> {
     let Some(first) = words.first() else { return Ok(Line::Empty) };
     let rest: Vec<&str> = words[1..].iter().map(String::as_str).collect();
     // Short commands start with a symbol, such as the `!` of `!key`.
-    let (sign, name) = first.split_at(first.chars().next().map_or(0, char::len_utf8));
+    let first_char_bytes = first.chars().next().map_or(0, char::len_utf8);
+    let (sign, name) = first.split_at(first_char_bytes);
     let syntax_error = |form: &str| {
         Err(format!("cannot parse `{}`; next: write {form}, or use `help` to list all commands", line.trim()))
     };
@@ -167,6 +168,7 @@ fn split(line: &str) -> Result<Vec<String>, String> {
             (ch, Some(end)) if ch == end => quote = None,
             (ch, Some(_)) => word.get_or_insert_default().push(ch),
             ('\'' | '"', None) => {
+                // A quote begins a word, even if that word stays empty.
                 word.get_or_insert_default();
                 quote = Some(ch);
             }

@@ -73,14 +73,17 @@ impl Remote {
         if bytes > MAX_COMMAND_BYTES {
             return Err(too_long(bytes as u64, MAX_COMMAND_BYTES as u64));
         }
-        let serial = if Store::is_read(&command) {
+
+        let is_read = Store::is_read(&command);
+        let serial = if is_read {
             Serial { session: 0, number: 0 }
         } else {
             let session = self.open_session()?;
             self.number += 1;
             Serial { session, number: self.number }
         };
-        let caveat = if serial.number > 0 { " The write may still take effect." } else { "" };
+
+        let caveat = if is_read { "" } else { " The write may still take effect." };
         match self.ask(&Ask::Do { serial, command }).map_err(|error| error + caveat)? {
             // An earlier attempt may have been executed, even though its reply never arrived.
             Reply::Refused(refusal) => Err(format!("{refusal}.{caveat}")),
@@ -135,7 +138,12 @@ impl Remote {
             let is_late = Instant::now() >= until;
             match reply {
                 Reply::Refused(Refusal::UnderWay | Refusal::TooEarly | Refusal::Behind) if !is_late => {}
-                Reply::Changed if matches!(ask, Ask::Transfer(_)) && !self.is_leader(node) => {
+                // For a transfer, this reply means only that it has begun.
+                Reply::Changed if matches!(ask, Ask::Transfer(_)) => {
+                    let has_become_leader = self.wait_until_leader(node);
+                    if has_become_leader {
+                        return Ok(Reply::Changed);
+                    }
                     if is_late {
                         return Err(format!(
                             "not done: {name} did not become leader within {:?}; next: check with `members` that it is running and up to date",
@@ -149,12 +157,14 @@ impl Remote {
         }
     }
 
-    /// Returns whether `node` becomes leader within [`ATTEMPT_TIMEOUT`].
-    fn is_leader(&mut self, node: NodeId) -> bool {
+    /// Polls the status of `node`, and returns whether it becomes leader within [`ATTEMPT_TIMEOUT`].
+    fn wait_until_leader(&mut self, node: NodeId) -> bool {
         let until = Instant::now() + ATTEMPT_TIMEOUT;
         self.turn_to(node.index());
         while Instant::now() < until {
-            if matches!(self.attempt(&Ask::Status), Ok(Reply::Status(status)) if status.leader == Some(node))
+            let reply = self.attempt(&Ask::Status);
+            if let Ok(Reply::Status(status)) = reply
+                && status.leader == Some(node)
             {
                 return true;
             }
@@ -169,7 +179,7 @@ impl Remote {
     /// Fails if no leader replies within the timeout.
     pub fn ask(&mut self, ask: &Ask<Store>) -> Result<Reply<Store>, String> {
         let until = Instant::now() + self.timeout;
-        let mut last = "there is no leader".to_string();
+        let mut last_failure = "there is no leader".to_string();
         let mut attempts = 0;
         let mut timeouts = 0;
         // Every attempt transmits the whole request again, so on a slow link only a longer attempt can succeed.
@@ -186,7 +196,7 @@ impl Remote {
                     if matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut) {
                         timeouts += 1;
                     }
-                    last = format!("{}: {error}", self.members[self.target]);
+                    last_failure = format!("{}: {error}", self.members[self.target]);
                     self.turn_to(self.target + 1);
                 }
             }
@@ -195,7 +205,10 @@ impl Remote {
                 std::thread::sleep(RETRY_PAUSE);
             }
         }
-        Err(format!("no answer within {:?}; {last}. Is a majority of the members running?", self.timeout))
+        Err(format!(
+            "no answer within {:?}; {last_failure}. Is a majority of the members running?",
+            self.timeout
+        ))
     }
 
     /// Sends a request once to the current member, whether or not it is the leader.

@@ -185,8 +185,8 @@ impl ClientStreamingService<Envelopes> for NodeService {
                         )));
                     }
                     let ended = || Status::unavailable("the node has shut down");
-                    let capacity = capacity.clone().acquire_many_owned(queue_cost(&message)).await;
-                    let _permit = capacity.map_err(|_| ended())?;
+                    let acquired = capacity.clone().acquire_many_owned(queue_cost(&message)).await;
+                    let _permit = acquired.map_err(|_| ended())?;
                     let envelope = frame::Envelope { from: NodeId(from), id, clock, message };
                     arrived.send(Queued { envelope, _permit }).await.map_err(|_| ended())?;
                 }
@@ -296,6 +296,7 @@ fn lists_disagree(mine: &[String], theirs: &[String]) -> bool {
     if mine.len() != theirs.len() {
         return true;
     }
+    // An address that this node lists at another position shows a different order.
     mine.iter()
         .zip(theirs)
         .any(|(my_address, their_address)| my_address != their_address && mine.contains(their_address))
@@ -321,6 +322,9 @@ fn to_proto(queued: Queued) -> Envelope {
 }
 
 /// Streams envelopes to the node `to`, using one call for as long as the connection lasts.
+///
+/// Before each call, it compares the two nodes' address lists. If they disagree, it prints a warning and drops
+/// the envelopes.
 async fn send_loop(
     connection: Channel,
     nodes: Arc<[String]>,

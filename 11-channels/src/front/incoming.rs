@@ -39,6 +39,8 @@ pub(crate) async fn accept_loop(listener: TcpListener, accepted: mpsc::Sender<io
     let mut has_warned = false;
     loop {
         let (stream, address) = accept(&listener).await;
+
+        // Discard the tasks that have finished.
         while tasks.try_join_next().is_some() {}
         unidentified.retain(|task| !task.is_finished());
         if unidentified.len() == MAX_UNIDENTIFIED

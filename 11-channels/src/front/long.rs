@@ -66,29 +66,37 @@ impl Offers {
     /// Starts streaming the large message that was registered under `key`. Returns `None` if the key is
     /// unknown or the message was already fetched.
     pub(crate) fn take(&self, key: u64) -> Option<Source> {
-        let mut reader = self.0.lock().unwrap_or_else(PoisonError::into_inner).readers.remove(&key)?;
+        let reader = self.0.lock().unwrap_or_else(PoisonError::into_inner).readers.remove(&key)?;
         let (chunks, source) = mpsc::channel(READ_AHEAD_CHUNKS);
-        tokio::spawn(async move {
-            loop {
-                let mut bytes = BytesMut::with_capacity(CHUNK_BYTES);
-                let chunk = match reader.read_buf(&mut bytes).await {
-                    Ok(0) => None,
-                    Ok(_) => Some(Ok(Chunk { bytes: bytes.freeze() })),
-                    Err(error) => {
-                        Some(Err(Status::data_loss(format!("the sender cannot read the message: {error}"))))
-                    }
-                };
-                let is_over = !matches!(chunk, Some(Ok(_)));
-                if chunks.send(chunk).await.is_err() || is_over {
-                    return;
-                }
-            }
-        });
+        tokio::spawn(send_chunks(reader, chunks));
         // Only `None` marks the end of the message. If the task stops without it, the message is incomplete.
         let incomplete = Some(Err(Status::aborted("the sender stopped before the end of the message")));
         Some(Box::pin(
             ReceiverStream::new(source).chain(tokio_stream::once(incomplete)).map_while(|chunk| chunk),
         ))
+    }
+}
+
+/// Sends the bytes of `reader` to `chunks`, followed by `None` at their end or by an error if a read fails.
+/// Stops early if the channel closes.
+async fn send_chunks(
+    mut reader: Box<dyn AsyncRead + Send + Unpin>,
+    chunks: mpsc::Sender<Option<Result<Chunk, Status>>>,
+) {
+    loop {
+        let mut bytes = BytesMut::with_capacity(CHUNK_BYTES);
+        let chunk = match reader.read_buf(&mut bytes).await {
+            Ok(0) => None,
+            Ok(_) => Some(Ok(Chunk { bytes: bytes.freeze() })),
+            Err(error) => {
+                Some(Err(Status::data_loss(format!("the sender cannot read the message: {error}"))))
+            }
+        };
+        let is_last = !matches!(chunk, Some(Ok(_)));
+        let sent = chunks.send(chunk).await;
+        if sent.is_err() || is_last {
+            return;
+        }
     }
 }
 

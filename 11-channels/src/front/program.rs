@@ -206,6 +206,7 @@ impl Shared {
         self.last_end.fetch_add(1, Ordering::Relaxed) + 1
     }
 
+    /// Passes `call` to the node. Returns false if the node has shut down.
     fn call(&self, call: Call) -> bool {
         self.calls.send(Message::Call(call)).is_ok()
     }
@@ -255,10 +256,12 @@ impl Channels {
         if options.founders == Some(0) {
             return Err(io::Error::other("the number of initial members must be at least 1, got 0"));
         }
-        let connections: Result<Vec<Channel>, _> =
-            nodes.iter().map(|address| connect_lazy(address)).collect();
-        let connections = connections
-            .map_err(|error| io::Error::other(format!("an address must be HOST:PORT: {error}")))?;
+        let mut connections = Vec::new();
+        for address in nodes {
+            let connection = connect_lazy(address)
+                .map_err(|error| io::Error::other(format!("an address must be HOST:PORT: {error}")))?;
+            connections.push(connection);
+        }
 
         let me = NodeId(me as u32);
         let count = nodes.len() as u32;
@@ -361,7 +364,11 @@ impl Channels {
         let (queue, messages) = mpsc::unbounded_channel();
         lock(&self.0.waiting).receivers.insert(number, queue);
         let open = Call::OpenReceiver { receiver: number, channel: channel.to_string(), capacity };
-        if refusal.is_some() || !self.0.call(open) {
+        let is_open = match refusal {
+            Some(_) => false,
+            None => self.0.call(open),
+        };
+        if !is_open {
             // Drop the queue, so that `recv` returns an error instead of waiting forever.
             lock(&self.0.waiting).receivers.remove(&number);
         }
@@ -379,7 +386,8 @@ impl Channels {
         let permit =
             self.0.broadcast_limit.try_acquire(bytes.len() + OVERHEAD).map_err(|_| SendError::Full)?;
         let mut waiting = lock(&self.0.waiting);
-        if !self.0.call(Call::Broadcast { channel: channel.to_string(), body: bytes.into() }) {
+        let is_running = self.0.call(Call::Broadcast { channel: channel.to_string(), body: bytes.into() });
+        if !is_running {
             return Err(SendError::Closed);
         }
         waiting.broadcasts.push_back(permit);
@@ -473,7 +481,13 @@ fn dispatch(waiting: &mut Waiting, message: Message) {
             }
         }
         Message::Event(Event::Broadcast { channel, body, .. }) => {
-            waiting.listeners.retain(|listener| listener.channel != channel || listener.dispatch(&body));
+            // Pass the broadcast to the channel's listeners, and remove those that turn out to be closed.
+            waiting.listeners.retain(|listener| {
+                if listener.channel != channel {
+                    return true;
+                }
+                listener.dispatch(&body)
+            });
         }
         Message::Event(Event::Notice(what)) => eprintln!("this channels node {what}"),
         Message::Event(Event::Told) => {
@@ -566,11 +580,12 @@ impl<T: Serialize> Sender<T> {
         let tag = node.last_message.fetch_add(1, Ordering::Relaxed);
         let (outcome, receipt) = oneshot::channel();
         lock(&node.waiting).sent.insert(tag, Unsettled { _permit: permit, outcome });
-        if node.call(Call::Send { sender: self.end.number, tag, body: bytes.into() }) {
-            return Ok(Receipt(receipt));
+        let is_running = node.call(Call::Send { sender: self.end.number, tag, body: bytes.into() });
+        if !is_running {
+            lock(&node.waiting).sent.remove(&tag);
+            return Err(SendError::Closed);
         }
-        lock(&node.waiting).sent.remove(&tag);
-        Err(SendError::Closed)
+        Ok(Receipt(receipt))
     }
 }
 

@@ -1,6 +1,6 @@
 //! The `--members` flag, which lists the addresses of a cluster.
 
-use anyhow::{Context, bail};
+use anyhow::bail;
 use simnet::local::peers::{Host, PeerList};
 
 /// The addresses of a cluster's members.
@@ -31,18 +31,18 @@ impl Members {
     pub fn hosts(&self) -> anyhow::Result<Vec<Host>> {
         let list = PeerList::read(&self.members).map_err(anyhow::Error::msg)?;
         let count = list.names().count();
-        let names = (1..=count).map(|number| format!("m{number}"));
-        let hosts = names.map(|name| {
-            let host = list.host(&name).cloned();
-            let host = host.with_context(|| {
-                format!("the member list lacks `{name}`: the members must be named m1–m{count}")
-            })?;
+        let mut hosts = Vec::new();
+        for number in 1..=count {
+            let name = format!("m{number}");
+            let Some(host) = list.host(&name) else {
+                bail!("the member list lacks `{name}`: the members must be named m1–m{count}");
+            };
             if host.port == u16::MAX {
                 bail!("the port of {name} must be 1–65534, because clients connect to the next port");
             }
-            Ok(host)
-        });
-        hosts.collect()
+            hosts.push(host.clone());
+        }
+        Ok(hosts)
     }
 
     /// Returns the members' client addresses, indexed by node id.

@@ -149,7 +149,7 @@ impl MemberArgs {
             tell_of: None,
         };
 
-        let open = async || {
+        let open_gateway = async || {
             let listener = TcpListener::bind(for_clients).await.map_err(|error| {
                 io::Error::new(
                     error.kind(),
@@ -184,7 +184,7 @@ impl MemberArgs {
             // No output ends the member.
             false
         };
-        serve_member(process, options, membership, (listen, &hosts), open, print_notice, None)
+        serve_member(process, options, membership, (listen, &hosts), open_gateway, print_notice, None)
             .map_err(|error| anyhow::anyhow!("{name}: {error}"))?;
         Ok(ExitCode::SUCCESS)
     }

@@ -3,9 +3,11 @@
 use super::cluster::Members;
 use raft::front::line::{HELP, Line, parse, show, show_change};
 use raft::front::remote::Remote;
+use raft::message::Status;
 use raft::store::FIRST_TABLE;
 use raft::{Ask, Reply};
 use serde_json::{Value, json};
+use simnet::NodeId;
 use std::io::{self, IsTerminal, Write};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -58,7 +60,7 @@ impl Shell {
         } else {
             Box::new(self.command.into_iter().map(Ok))
         };
-        let mut all_done = true;
+        let mut all_succeeded = true;
         loop {
             if is_terminal {
                 let _ = write!(io::stdout(), "{}> ", session.table).and_then(|()| io::stdout().flush());
@@ -67,11 +69,11 @@ impl Shell {
             let Some(succeeded) = session.execute(&line?) else { break };
             // At a terminal, the user has seen the error, so it does not affect the exit status.
             if !succeeded && !is_terminal {
-                all_done = false;
+                all_succeeded = false;
             }
         }
         simnet::text::check_stdout()?;
-        Ok(if all_done { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+        Ok(if all_succeeded { ExitCode::SUCCESS } else { ExitCode::FAILURE })
     }
 }
 
@@ -117,18 +119,7 @@ impl Session {
             let name = format!("m{}", member + 1);
             match self.remote.attempt(&Ask::Status) {
                 Ok(Reply::Status(status)) => {
-                    let me = simnet::NodeId(member as u32);
-                    let role = if status.leader == Some(me) {
-                        "leader"
-                    } else if status.term == 0 && status.last.index == 0 {
-                        "no data"
-                    } else if status.config.voters.contains(&me) {
-                        "voter"
-                    } else if status.config.learners.contains(&me) {
-                        "learner"
-                    } else {
-                        "not a member"
-                    };
+                    let role = describe_role(NodeId(member as u32), &status);
                     lines.push(format!(
                         "{name}  {role}, term {}, last index {}, commit index {}",
                         status.term, status.last.index, status.commit
@@ -143,6 +134,23 @@ impl Session {
             }
         }
         let has_reply = all.iter().any(|member| member.get("status").is_some());
-        (if has_reply { Ok(lines.join("\n")) } else { Err(lines.join("\n")) }, json!({ "members": all }))
+        let text = lines.join("\n");
+        let shown = if has_reply { Ok(text) } else { Err(text) };
+        (shown, json!({ "members": all }))
+    }
+}
+
+/// Returns the role that `member` has according to its own `status`.
+fn describe_role(member: NodeId, status: &Status) -> &'static str {
+    if status.leader == Some(member) {
+        "leader"
+    } else if status.term == 0 && status.last.index == 0 {
+        "no data"
+    } else if status.config.voters.contains(&member) {
+        "voter"
+    } else if status.config.learners.contains(&member) {
+        "learner"
+    } else {
+        "not a member"
     }
 }

@@ -61,8 +61,9 @@ pub async fn run_all(
         let folder = data.join(&name);
         warn(format_args!("{name} is process {process}; its data is in {}", folder.display()));
     }
+
     let mut served = Vec::new();
-    let mut failed = 0;
+    let mut failed: u16 = 0;
     loop {
         let event = tokio::select! {
             () = signals.arrive() => break,
@@ -80,7 +81,10 @@ pub async fn run_all(
                 if served.contains(&name) {
                     warn(format_args!("restart it with: raft {arguments}"));
                 }
-                failed += u16::from(served.is_empty());
+                // An exit counts as a failure to start only until the cluster is ready.
+                if served.is_empty() {
+                    failed += 1;
+                }
                 if 2 * failed >= count {
                     // Returning drops the other members, which kills them.
                     bail!(

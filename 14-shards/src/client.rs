@@ -358,6 +358,7 @@ impl Client {
         }
     }
 
+    /// Passes the requests and cancellations that `task` has put in `out` to the router.
     fn flush(&mut self, task: TaskId, out: Outbox) {
         for action in out.actions {
             let serial = self.next_serial();
@@ -395,6 +396,7 @@ impl Client {
         }
     }
 
+    /// Passes a response to the resolver if it concerns a lock, and otherwise to the task that made the call.
     fn on_completed(&mut self, call: CallId, request: Request, response: Response) {
         let resolution = self.resolutions.remove(&call);
         if let Some(resolution) = self.track_lock(resolution, &request, &response) {
@@ -430,7 +432,11 @@ impl Client {
     ) -> Option<Resolution> {
         use ShardCommand::{Prewrite, Read, Validate};
         let (Request::Shard(lock_shard, command), Response::Locked(holder)) = (request, response) else {
-            return old.filter(|resolution| resolution.is_resolving);
+            return match old {
+                // The response answers a request of the resolver, and not the blocked command.
+                Some(resolution) if resolution.is_resolving => Some(resolution),
+                _ => None,
+            };
         };
         let since = match old {
             Some(old) if old.blocked.holder_ts == holder.start_ts => old.since,
@@ -451,6 +457,7 @@ impl Client {
         Some(Resolution { request: request.clone(), blocked, since, is_resolving: true })
     }
 
+    /// Takes the resolver's next step, in which `call` carries either its request or the blocked command again.
     fn resolve(&mut self, call: CallId, mut resolution: Resolution, response: &Response) {
         let step = resolver::next_step(resolution.blocked, response);
         resolution.is_resolving = matches!(step, Step::Send(_));

@@ -70,7 +70,7 @@ impl Shard {
     }
 
     /// Discards the first rows of a shard that is too large to free in one step, and returns `true`. Leaves a
-    /// smaller shard as it is.
+    /// smaller shard as it is, and returns `false`.
     pub(crate) fn discard_page(&mut self) -> bool {
         let page = self.page(Cursor::Start, DISCARD_BYTES);
         if page.next.is_none() {

@@ -118,8 +118,9 @@ impl Placement {
 
     /// Returns the moves that have begun but not finished, each with its source.
     pub fn pending_moves(&self) -> impl Iterator<Item = (GroupId, Move)> {
-        self.layout.all_shards().zip(&self.shards).filter_map(|(shard, at)| {
-            at.destination.map(|to| (at.owner, Move { shard, epoch: at.epoch, to }))
+        self.layout.all_shards().zip(&self.shards).filter_map(|(shard, assignment)| {
+            let to = assignment.destination?;
+            Some((assignment.owner, Move { shard, epoch: assignment.epoch, to }))
         })
     }
 
@@ -127,8 +128,9 @@ impl Placement {
     /// [`groups`](Self::groups) has an entry, and so does every retired group that is left with a shard.
     pub fn shards_by_group(&self) -> BTreeMap<GroupId, Vec<ShardId>> {
         let mut owned: BTreeMap<_, _> = self.groups.iter().map(|group| (*group, Vec::new())).collect();
-        for (shard, at) in self.layout.all_shards().zip(&self.shards) {
-            owned.entry(at.destination.unwrap_or(at.owner)).or_default().push(shard);
+        for (shard, assignment) in self.layout.all_shards().zip(&self.shards) {
+            let final_owner = assignment.destination.unwrap_or(assignment.owner);
+            owned.entry(final_owner).or_default().push(shard);
         }
         owned
     }
@@ -138,8 +140,9 @@ impl Placement {
     pub fn is_balanced(&self) -> bool {
         let owned = self.shards_by_group();
         let share = self.shards.len() / self.groups.len();
+        let only_members_own_shards = owned.len() == self.groups.len();
         self.pending_moves().next().is_none()
-            && owned.len() == self.groups.len()
+            && only_members_own_shards
             && owned.values().all(|shards| (share..=share + 1).contains(&shards.len()))
     }
 

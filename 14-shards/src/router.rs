@@ -48,6 +48,10 @@ const REFRESH_CALL: CallId = CallId { task: ROUTER, serial: 0 };
 const TIMESTAMP_CALL: CallId = CallId { task: ROUTER, serial: 1 };
 /// A background call is dropped after this many failures, so that calls do not pile up during an outage.
 const MAX_BACKGROUND_FAILURES: u32 = 6;
+/// How often the pause before a retry doubles while a call keeps failing.
+const MAX_DELAY_DOUBLINGS: u32 = 4;
+/// How often the time to wait for a response doubles while a call keeps failing.
+const MAX_TIMEOUT_DOUBLINGS: u32 = 2;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Call {
@@ -134,7 +138,7 @@ impl Router {
         ids.extend(self.next_batch.range(range.clone()));
         ids.extend(self.batch.range(range));
         for id in ids {
-            self.take(id);
+            self.remove_call(id);
             self.next_batch.remove(&id);
             self.batch.remove(&id);
         }
@@ -149,7 +153,7 @@ impl Router {
             if self.calls[&id].in_flight.is_some() {
                 self.on_timeout(id);
             } else {
-                let call = self.take(id).expect("every deadline belongs to a call");
+                let call = self.remove_call(id).expect("every deadline belongs to a call");
                 self.transmit(id, call);
             }
         }
@@ -172,7 +176,7 @@ impl Router {
             self.deadlines.remove(&(call.deadline, id));
             self.wait_for_response(id, call);
         } else {
-            self.take(id);
+            self.remove_call(id);
             call.is_locating = self.has_reliable_links && is_large_prewrite(&call.request);
             self.transmit(id, call);
         }
@@ -196,7 +200,7 @@ impl Router {
 
     pub(crate) fn on_response(&mut self, request_id: RequestId, response: Response) {
         let Some(id) = self.in_flight.remove(&request_id) else { return };
-        let mut call = self.take(id).expect("every transmission belongs to a call");
+        let mut call = self.remove_call(id).expect("every transmission belongs to a call");
         let Some(Transmission { receiver, .. }) = call.in_flight.take() else { return };
         if let Response::Placement(new) = &response
             && self.placement.as_ref().is_none_or(|cached| cached.version < new.version)
@@ -212,6 +216,7 @@ impl Router {
             }
             // The receiver has the shard, so it now gets the `Prewrite` itself.
             _ if call.is_locating => self.transmit(id, Call { is_locating: false, ..call }),
+            // `Delete` is repeated until the whole shard has been discarded.
             Response::MoreGarbage if matches!(call.request, Request::Move(..)) => self.transmit(id, call),
             Response::Timestamp(first) if id == TIMESTAMP_CALL => {
                 let batch = std::mem::take(&mut self.batch);
@@ -247,7 +252,7 @@ impl Router {
 
     /// Transmits a call again after a delay that doubles with each of its first failures.
     fn retry_later(&mut self, id: CallId, mut call: Call) {
-        let delay = self.config.retry_delay * (1 << call.failures.min(4));
+        let delay = self.config.retry_delay * (1 << call.failures.min(MAX_DELAY_DOUBLINGS));
         call.failures += 1;
         call.tries_destination = false;
         self.schedule(id, call, delay);
@@ -276,13 +281,14 @@ impl Router {
     }
 
     /// Removes a call, and cancels its transmission unless that has been answered.
-    fn take(&mut self, id: CallId) -> Option<Call> {
+    fn remove_call(&mut self, id: CallId) -> Option<Call> {
         let call = self.calls.remove(&id)?;
         self.deadlines.remove(&(call.deadline, id));
-        if let Some(transmission) = call.in_flight
-            && self.in_flight.remove(&transmission.id).is_some()
-        {
-            self.events.push_back(Event::Cancel { id: transmission.id });
+        if let Some(transmission) = call.in_flight {
+            let was_unanswered = self.in_flight.remove(&transmission.id).is_some();
+            if was_unanswered {
+                self.events.push_back(Event::Cancel { id: transmission.id });
+            }
         }
         Some(call)
     }
@@ -298,7 +304,7 @@ impl Router {
     }
 
     fn wait_for_response(&mut self, id: CallId, call: Call) {
-        let timeout = self.config.request_timeout * (1 << call.failures.min(2));
+        let timeout = self.config.request_timeout * (1 << call.failures.min(MAX_TIMEOUT_DOUBLINGS));
         self.wait(id, call, timeout);
     }
 
@@ -314,14 +320,17 @@ impl Router {
                 _ => Some(assignment(shard).owner),
             },
             Request::Move(group, shard, epoch, _) => {
-                let at = assignment(shard);
-                let is_over = at.epoch > epoch || at.epoch == epoch && at.destination.is_none();
+                let current = assignment(shard);
+                let is_over =
+                    current.epoch > epoch || (current.epoch == epoch && current.destination.is_none());
                 // Once another mover has finished the move, its source may be shut down and never respond.
                 if call.failures > 0 && is_over { None } else { Some(group) }
             }
         }
     }
 
+    /// Sends the command of `call` under a new request id. Nothing is sent for an exhausted call, which is dropped,
+    /// for a move that is over, which gets `StaleEpoch`, or for a timestamp, which joins the next batch.
     fn transmit(&mut self, id: CallId, call: Call) {
         if is_exhausted(id, &call) {
             return;

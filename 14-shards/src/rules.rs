@@ -193,6 +193,7 @@ impl Invariants {
         Ok(())
     }
 
+    /// Records the decision in a message called `message`. Fails if an earlier message had a different one.
     fn record_decision(
         &mut self,
         start_ts: Timestamp,
@@ -229,6 +230,7 @@ impl Monitor<Node> for Invariants {
             MonitorEvent::Output { output: Output::Completed { outcome: Outcome::Unknown, .. }, .. } => {
                 coverage.reach(goal::UNKNOWN);
             }
+            // Without Raft, a node is a whole group, which may lose its unsynced changes in a crash.
             MonitorEvent::Crashed { node } if self.applied.is_none() => {
                 self.crashed.insert(GroupId(node.0));
             }

@@ -52,6 +52,7 @@ impl ServiceCommand {
             (ServiceCommand::Noop | ServiceCommand::CheckSpace, _) => Response::Ok,
             (_, Machine::Uninitialized) => Response::Uninitialized,
             (ServiceCommand::NextTimestamp, Machine::Directory(directory)) => {
+                // Only the copy issues the timestamp, so the directory does not change.
                 directory.clone().apply(DirectoryCommand::Timestamps(1))
             }
             (ServiceCommand::CancelInstall(shard, epoch), Machine::Storage(slots)) => {
@@ -72,6 +73,7 @@ impl ServiceCommand {
     }
 }
 
+/// Gives up the move with `epoch` and discards its pages, unless the slot already has the whole shard.
 fn cancel_install(slot: &mut Slot, epoch: Epoch) -> Response {
     if slot.epoch <= epoch {
         if matches!(slot.state, State::Serving | State::Frozen) {

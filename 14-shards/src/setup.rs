@@ -182,8 +182,12 @@ impl Roles {
 
     /// Returns the highest number of a group, including those that join later.
     fn last_group(&self) -> u32 {
-        let joining = self.changes.iter().map(|(Change::Join(group) | Change::Leave(group))| *group);
-        joining.fold(self.groups, u32::max)
+        let mut highest = self.groups;
+        for change in &self.changes {
+            let (Change::Join(group) | Change::Leave(group)) = *change;
+            highest = highest.max(group);
+        }
+        highest
     }
 
     /// Returns how many times longer a storm lasts than in other labs. A transaction takes about 7 round
@@ -217,7 +221,9 @@ impl Roles {
         } else if fresh_keys > 0 {
             Workload::Fresh { transactions, keys: fresh_keys }
         } else {
-            let transactions_per_generation = (32 * keys / self.applications()).max(1);
+            // All applications together run about this many transactions per key before they switch to fresh keys.
+            const TRANSACTIONS_PER_KEY: u32 = 32;
+            let transactions_per_generation = (TRANSACTIONS_PER_KEY * keys / self.applications()).max(1);
             Workload::Random { transactions, keys, transactions_per_generation }
         }
     }

@@ -27,7 +27,9 @@ impl Versions {
 
     /// Adds a version of `key`. The versions of one key must be added in the order of their timestamps.
     pub fn insert(&mut self, key: Key, version: Version) {
-        if version.value.is_none() || self.newest_below(&key, version.commit_ts).commit_ts > 0 {
+        let is_tombstone = version.value.is_none();
+        // `newest_below` returns the commit timestamp 0 if there is no older version.
+        if is_tombstone || self.newest_below(&key, version.commit_ts).commit_ts > 0 {
             self.overwrites.insert((version.commit_ts, key.clone()));
         }
         self.rows.insert((key, version.commit_ts), version.value);

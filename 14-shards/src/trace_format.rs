@@ -24,6 +24,7 @@ fn field_of(variant: &str) -> Option<&'static str> {
     })
 }
 
+/// Returns the flat form of `message`, or `None` if it has only the derived form.
 fn flatten(message: &Message) -> Option<Value> {
     let name = simnet::Message::name(message);
     let (mut fields, variant, id) = match message {
@@ -37,6 +38,8 @@ fn flatten(message: &Message) -> Option<Value> {
         Message::Reply(response, id) => (json!({}), json!(response), id),
         _ => return None,
     };
+
+    // The derived form of a variant is `{name: content}`, or only its name if it has no content.
     match (field_of(name), &variant[name]) {
         (Some(field), content) => fields[field] = content.clone(),
         (None, Value::Object(content)) => fields.as_object_mut()?.extend(content.clone()),
@@ -46,33 +49,41 @@ fn flatten(message: &Message) -> Option<Value> {
     Some(json!({ name: fields }))
 }
 
+/// Parses the flat form of a message. Returns `None` if `json` does not have that form.
 fn unflatten(json: &Value) -> Option<Message> {
-    fn take<T: DeserializeOwned>(fields: &mut Map<String, Value>, field: &str) -> Option<T> {
-        serde_json::from_value(fields.shift_remove(field)?).ok()
-    }
-    fn variant<T: DeserializeOwned>(name: &str, fields: &Map<String, Value>) -> Option<T> {
-        let json = match field_of(name) {
-            Some(field) => json!({ name: fields.get(field)? }),
-            None if fields.is_empty() => json!(name),
-            None => json!({ name: fields }),
-        };
-        serde_json::from_value(json).ok()
-    }
     let (name, fields) = json.as_object()?.iter().next()?;
-    let fields = &mut fields.as_object()?.clone();
-    let id = take(fields, "id")?;
+    let mut fields = fields.as_object()?.clone();
+    let id = take_field(&mut fields, "id")?;
+
     // No two of these enums have a variant with the same name.
-    if let Some(response) = variant(name, fields) {
+    if let Some(response) = parse_variant(name, &fields) {
         return Some(Message::Reply(response, id));
     }
-    let command = match variant(name, fields) {
-        Some(command) => Command::Directory(command),
-        None => match (take(fields, "shard")?, take(fields, "epoch")) {
-            (shard, None) => Command::Shard(shard, variant(name, fields)?),
-            (shard, Some(epoch)) => Command::Move(shard, epoch, variant(name, fields)?),
-        },
+    if let Some(command) = parse_variant(name, &fields) {
+        return Some(Message::Request(Command::Directory(command), id));
+    }
+
+    let shard = take_field(&mut fields, "shard")?;
+    let command = match take_field(&mut fields, "epoch") {
+        None => Command::Shard(shard, parse_variant(name, &fields)?),
+        Some(epoch) => Command::Move(shard, epoch, parse_variant(name, &fields)?),
     };
     Some(Message::Request(command, id))
+}
+
+/// Removes `field` from `fields`, and parses its value.
+fn take_field<T: DeserializeOwned>(fields: &mut Map<String, Value>, field: &str) -> Option<T> {
+    serde_json::from_value(fields.shift_remove(field)?).ok()
+}
+
+/// Builds the variant `name` of the enum `T` from its flat `fields`.
+fn parse_variant<T: DeserializeOwned>(name: &str, fields: &Map<String, Value>) -> Option<T> {
+    let json = match field_of(name) {
+        Some(field) => json!({ name: fields.get(field)? }),
+        None if fields.is_empty() => json!(name),
+        None => json!({ name: fields }),
+    };
+    serde_json::from_value(json).ok()
 }
 
 impl Serialize for Message {
@@ -82,6 +93,7 @@ impl Serialize for Message {
         {
             return json.serialize(serializer);
         }
+        // This calls the derived inherent function, and so does not recurse.
         Message::serialize(self, serializer)
     }
 }

@@ -211,11 +211,13 @@ impl Worker {
                 ctx.output(Output::Completed { name: self.name.clone(), outcome, reads });
                 self.begin_next(ctx);
             }
-            Event::Response { response, .. } => self.on_change_made(&response, ctx),
+            Event::Response { response, .. } => self.on_directory_response(&response, ctx),
         }
     }
 
-    fn on_change_made(&mut self, response: &Response, ctx: &mut Ctx<'_>) {
+    /// Handles the directory's response to a change or, after the last change, to a query. The administrator
+    /// finishes once a query shows a balanced placement.
+    fn on_directory_response(&mut self, response: &Response, ctx: &mut Ctx<'_>) {
         let Job::Administrator(changes, interval) = &self.job else { return };
         if (self.progress.completed as usize) < changes.len() {
             self.progress.completed += 1;

@@ -26,6 +26,7 @@ impl Program {
         const SHAPES: [(usize, usize); 8] = [(3, 0), (2, 0), (1, 1), (1, 1), (2, 1), (0, 1), (0, 2), (1, 2)];
         let (reads, appends) = SHAPES[below(SHAPES.len() as u64) as usize];
         let first = below(keys.len() as u64) as usize;
+        // The offset makes the second key differ from the first, if there are several. The third may repeat either.
         let second = first + 1 + below(keys.len() as u64 - 1) as usize;
         let third = below(keys.len() as u64) as usize;
         let chosen = [first, second, third].map(|index| keys[index % keys.len()].clone());
@@ -125,10 +126,11 @@ impl Workload {
                 }
                 Some(Program { reads: keys.clone(), appends: keys })
             }
-            Workload::Random { transactions, keys, transactions_per_generation } => {
-                let first = u64::from(committed / transactions_per_generation) * u64::from(keys);
-                let keys: Vec<Key> =
-                    (1..=u64::from(keys)).map(|key| format!("k{}", first + key).as_str().into()).collect();
+            Workload::Random { transactions, keys: count, transactions_per_generation } => {
+                let generation = u64::from(committed / transactions_per_generation);
+                let earlier_keys = generation * u64::from(count);
+                let numbers = earlier_keys + 1..=earlier_keys + u64::from(count);
+                let keys: Vec<Key> = numbers.map(|number| format!("k{number}").as_str().into()).collect();
                 if committed + 1 == transactions {
                     Some(Program { reads: keys.into_iter().collect(), appends: BTreeSet::new() })
                 } else {

@@ -290,9 +290,9 @@ impl AdminTask {
     /// Describes a group without a leader that the moves are waiting for, if there is one.
     fn unavailable_group(&self, placement: &Placement, mismatches: &Mismatches) -> Option<String> {
         let group = match placement.pending_moves().next() {
-            Some((source, pending)) => {
-                [source, pending.to].into_iter().find(|group| self.needed.contains(group))?
-            }
+            Some((source, _)) if self.needed.contains(&source) => source,
+            Some((_, pending)) if self.needed.contains(&pending.to) => pending.to,
+            Some(_) => return None,
             None => *self.needed.first()?,
         };
         let reason = match mismatches.get(&group) {

@@ -103,9 +103,10 @@ pub struct Reservations {
 impl Reservations {
     /// Returns the bytes that `command` can occupy until it is answered, apart from its request of `bytes` bytes.
     pub fn reserve(&mut self, command: &Command, bytes: usize) -> usize {
-        let session = self.track_session(command, bytes);
-        let values = self.track_values(command, bytes);
-        session + values.saturating_mul(MAX_VALUE_BYTES).clamp(MIN_RESERVED_BYTES, MAX_READ_BYTES)
+        let session_bytes = self.track_session(command, bytes);
+        let value_count = self.track_values(command, bytes);
+        let value_bytes = value_count.saturating_mul(MAX_VALUE_BYTES);
+        session_bytes + value_bytes.clamp(MIN_RESERVED_BYTES, MAX_READ_BYTES)
     }
 
     /// Updates the size of the session. Returns that size if `command` ends the session, and otherwise 0.
@@ -128,10 +129,14 @@ impl Reservations {
     /// Updates the number of values that the block reads, and returns how many to reserve memory for now.
     fn track_values(&mut self, command: &Command, bytes: usize) -> usize {
         match (command, &mut self.values_in_block) {
-            (Command::Exec | Command::Discard, block) => block.take().unwrap_or(0),
-            (Command::Multi, block) => *block.get_or_insert(0),
-            (_, Some(block)) => {
-                *block += command.values_read();
+            (Command::Exec | Command::Discard, _) => self.values_in_block.take().unwrap_or(0),
+            (Command::Multi, None) => {
+                self.values_in_block = Some(0);
+                0
+            }
+            (Command::Multi, Some(count)) => *count,
+            (_, Some(count)) => {
+                *count += command.values_read();
                 0
             }
             // Each such write is a transaction of its own. The larger reservation admits only 64 per connection,

@@ -25,7 +25,8 @@ impl Dispatcher {
     pub fn send(&mut self, id: RequestId, group: GroupId, command: Command, client: &Client, now: Time) {
         match command {
             Command::Directory(DirectoryCommand::Timestamps(count)) => {
-                self.links.push(id, group, self.timestamps.request(id, count));
+                let replacement = self.timestamps.request(id, count);
+                self.links.push(id, group, replacement);
             }
             Command::Directory(DirectoryCommand::BeginMove(planned)) => {
                 self.moves.begin(id, planned, &mut self.links, now);

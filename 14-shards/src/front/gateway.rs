@@ -74,10 +74,12 @@ impl Gateway {
     ) -> Self {
         let config =
             Config { request_timeout: REQUEST_TIMEOUT, transaction_timeout: timeout, ..Config::new(layout) };
-        let mut client = Client::new(config, seed / 2, Time::ZERO);
+        // Ids and tags count up from here, so halving the seed keeps them from overflowing.
+        let first_id = seed / 2;
+        let mut client = Client::new(config, first_id, Time::ZERO);
         client.rely_on_links();
         let mut links = Links::new(NUMBERING, ELECTION_TIMEOUT);
-        links.start_tags_at(seed / 2);
+        links.start_tags_at(first_id);
         Gateway {
             clients,
             listed,
@@ -148,7 +150,8 @@ impl Gateway {
         }
     }
 
-    /// Runs the connections and the client until both are waiting, and sends the resulting batches.
+    /// Runs the connections and the client until both are waiting, sends the resulting batches, and sets the
+    /// timer for the next timeout.
     fn settle(&mut self, ctx: &mut Ctx<'_>) {
         loop {
             if let Some(id) = self.woken.pop_front() {

@@ -106,7 +106,10 @@ impl Job {
     /// One transaction then applies the updates of many clients to a hot key.
     pub fn combine(&mut self, connection: ConnectionId, other: &Job) {
         self.operations.extend_from_slice(&other.operations);
-        self.reads.extend(other.reads.first().cloned());
+        // The other job reads no key but the sole one, so one entry is enough.
+        if let Some(key) = other.reads.first() {
+            self.reads.push(key.clone());
+        }
         self.combined.push(connection);
     }
 
@@ -160,6 +163,7 @@ impl Job {
         }
     }
 
+    /// Executes the operations on `snapshot`, stores their replies, and returns their writes.
     fn execute(&mut self, snapshot: &BTreeMap<Key, Option<Value>>) -> Writes {
         let mut writes = Writes::new();
         self.replies.clear();

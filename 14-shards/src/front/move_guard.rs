@@ -148,6 +148,7 @@ impl MoveGuard {
             | (Step::CancelingInstall { pending, is_install }, Response::MoreGarbage) => {
                 self.cancel_install(id, pending, is_install, links);
             }
+            // The destination has the whole shard, so it had enough space.
             (Step::Moving { pending, is_install: true, .. }, Response::Ok)
             | (Step::CancelingInstall { pending, is_install: true }, Response::Ok) => {
                 self.holds.remove(&pending.destination);
@@ -158,6 +159,7 @@ impl MoveGuard {
                 self.shortage = None;
                 return Some(response);
             }
+            // The destination has given up the move. The source cancels it next, and then the directory.
             (Step::CancelingInstall { pending, .. }, Response::StaleEpoch) => {
                 self.steps.insert(id, Step::CancelingFreeze(pending));
                 let command = ServiceCommand::CancelFreeze(pending.shard, pending.epoch);
@@ -196,6 +198,7 @@ impl MoveGuard {
                 self.hold(pending.destination, members.clone(), now);
                 self.steps.insert(id, Step::Refused { pending, command, until: now + COMPACTION_DELAY });
             }
+            // The destination has refused the page for the second time.
             Some(Step::Moving { pending, .. }) => self.cancel_install(id, pending, true, links),
             // The page belongs to a move that was already over when it was sent.
             _ => return Some(Response::StaleEpoch),
@@ -203,7 +206,7 @@ impl MoveGuard {
         None
     }
 
-    /// Sends the commands whose delays have elapsed.
+    /// Sends the commands whose delays have elapsed, and forgets a shortage that no longer holds up a move.
     pub fn tick(&mut self, placement: &Placement, links: &mut Links, now: Time) {
         for (id, step) in std::mem::take(&mut self.steps) {
             match step {
@@ -234,6 +237,7 @@ impl MoveGuard {
         links.push(id, pending.destination, Command::Service(command));
     }
 
+    /// Keeps moves to `group` from beginning for a while, because the disks of `members` are full.
     fn hold(&mut self, group: GroupId, members: BTreeSet<NodeId>, now: Time) {
         let length = match self.holds.get(&group) {
             Some(earlier) => MAX_HOLD.min(2 * earlier.length),

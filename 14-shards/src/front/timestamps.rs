@@ -50,7 +50,13 @@ impl Timestamps {
 
     /// Handles a response of the directory. Returns `None` if `id` is not the latest request.
     pub fn on_response(&mut self, id: RequestId, timestamp: Timestamp) -> Option<Progress> {
-        let Request { count, is_reserving, .. } = self.request.take_if(|request| request.id == id)?;
+        let Request { id: latest_id, count, is_reserving } = self.request?;
+        if id != latest_id {
+            return None;
+        }
+        self.request = None;
+
+        // Both commands return the first timestamp that no earlier block contains.
         let is_latest_block = timestamp == self.block.end;
         if is_reserving {
             self.is_contended = !is_latest_block;

@@ -198,7 +198,7 @@ impl Links {
                 Some(_) => {}
             }
         }
-        self.links.values().filter_map(|link| Some(link.batch.as_ref()?.attempt?.deadline)).min()
+        self.links.values().filter_map(Link::attempt).map(|attempt| attempt.deadline).min()
     }
 
     /// Handles a message from the member `from`.
@@ -215,13 +215,24 @@ fn probe_for(commands: &Vec<Command>) -> Vec<Command> {
     if Batched::is_read(commands) { Vec::new() } else { vec![Command::Service(ServiceCommand::Noop)] }
 }
 
+/// Returns whether the request `id` is still waiting for the response to its command in the current batch.
+fn awaits_batch(pending: &BTreeMap<RequestId, Option<Command>>, id: RequestId) -> bool {
+    matches!(pending.get(&id), Some(None))
+}
+
 impl Link {
+    /// Returns the latest copy of the current batch, if one is in flight.
+    fn attempt(&self) -> Option<Attempt> {
+        self.batch.as_ref()?.attempt
+    }
+
     /// Drops a batch that has timed out if nothing waits for this group any more. It may have been shut down.
     fn drop_unneeded_batch(&mut self, now: Time) {
-        let Some(attempt) = self.batch.as_ref().and_then(|batch| batch.attempt) else { return };
+        let Some(attempt) = self.attempt() else { return };
         if now < attempt.deadline {
             return;
         }
+        // A search for the leader keeps the batch for one more timeout, unless `find_leader` renews it.
         let needs_leader = std::mem::take(&mut self.needs_leader);
         if !needs_leader && self.pending.is_empty() {
             self.hint.timed_out(attempt.sent_to);
@@ -251,6 +262,7 @@ impl Link {
         self.has_sent_large = taken.iter().any(|(_, command)| is_large(command));
         if self.has_sent_large {
             // The commands after a large response have to be sent again, so they should be the small ones.
+            // The large ones sort first, because `false` is less than `true`.
             taken.sort_by_key(|(_, command)| !is_large(command));
         }
         let (ids, commands) = taken.into_iter().unzip();
@@ -271,8 +283,9 @@ impl Link {
                 return self.complete_batch(Vec::new(), Some(members));
             }
             Reply::Done(_) if is_for_probe => {
+                // The probe was answered first, so the batch must be sent again, unless no request waits for it.
                 batch.attempt = None;
-                let is_awaited = batch.ids.iter().any(|id| self.pending.get(id) == Some(&None));
+                let is_awaited = batch.ids.iter().any(|id| awaits_batch(&self.pending, *id));
                 if !is_awaited {
                     self.batch = None;
                 }
@@ -281,8 +294,11 @@ impl Link {
             Reply::NotLeader { leader } if is_for_batch => {
                 // A member's reply to an earlier copy says nothing about the current attempt.
                 let is_current = batch.attempt.is_some_and(|attempt| attempt.sent_to == from);
-                if is_current && self.hint.redirected(from, leader) {
-                    batch.attempt = None;
+                if is_current {
+                    let should_resend = self.hint.redirected(from, leader);
+                    if should_resend {
+                        batch.attempt = None;
+                    }
                 }
             }
             _ => {}
@@ -312,7 +328,7 @@ impl Link {
         for (id, command) in batch.ids.into_iter().zip(batch.commands) {
             let response = responses.next();
             // The request may have been canceled, and its id may have been used for another command since.
-            if self.pending.get(&id) != Some(&None) {
+            if !awaits_batch(&self.pending, id) {
                 continue;
             }
             self.pending.remove(&id);

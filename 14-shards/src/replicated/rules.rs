@@ -22,8 +22,8 @@ impl Applied {
         Applied { numbering, indexes: BTreeMap::new() }
     }
 
-    /// Returns the group of the member on `node` if no other member has got as far. The others only show states
-    /// that the group has already left.
+    /// Records how far the member on `node` has got, and returns its group if no member has got as far before.
+    /// Otherwise the member only shows a state that has already been checked or left.
     pub fn advance(&mut self, node: NodeId, member: &Member<Batched>) -> Option<GroupId> {
         let group = self.numbering.group(node);
         let highest = self.indexes.entry(group).or_default();
@@ -63,5 +63,7 @@ impl Invariants {
 
 /// Returns an id for each position in the batch `tag`. A command and its response have the same tag and position.
 fn ids_in_batch(tag: u64) -> impl Iterator<Item = RequestId> {
-    (tag << 20..).map(RequestId)
+    const POSITION_BITS: u32 = 20;
+    let first_id = tag << POSITION_BITS;
+    (first_id..).map(RequestId)
 }

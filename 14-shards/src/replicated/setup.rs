@@ -65,15 +65,18 @@ impl Raft {
     pub(crate) fn depose_leaders(self, sim: &mut Sim<Node>, length: Duration) {
         let random = &mut Random::new(sim.seed(), Purpose::Placement);
         let election = Duration::from(self.election);
-        for _ in 0..=length.as_micros() / (8 * election.as_micros()) {
-            sim.run_for(5 * election);
+        let fault_free_time = election * 5;
+        let fault_time = election * 3;
+        let rounds = length.as_micros() / (fault_free_time + fault_time).as_micros() + 1;
+        for _ in 0..rounds {
+            sim.run_for(fault_free_time);
             match choose_fault(sim, random) {
                 Some(fault) => {
                     let active = sim.begin(fault);
-                    sim.run_for(3 * election);
+                    sim.run_for(fault_time);
                     sim.end(active);
                 }
-                None => sim.run_for(3 * election),
+                None => sim.run_for(fault_time),
             }
         }
     }

@@ -24,6 +24,7 @@ use std::time::Duration;
 
 /// The number of messages and wake-ups that a node may always have in one simulated second.
 const BASE_LOAD: usize = 20_000;
+const NANOS_PER_SECOND: u64 = 1_000_000_000;
 
 /// A request that a client will send.
 #[derive(Clone, Debug)]
@@ -88,8 +89,8 @@ impl Case {
         let make = Arc::new(make);
         let has_topology = options.workload == Workload::Broadcast;
         // Allow each request to cause a few messages from every node to every other.
-        let max_load =
-            BASE_LOAD + 4 * (options.rate.millionths / 1_000_000) as usize * roster.servers().len();
+        let requests_per_second = (options.rate.millionths / 1_000_000) as usize;
+        let max_load = BASE_LOAD + 4 * requests_per_second * roster.servers().len();
         let allow_extra_fields = options.allow_extra_fields;
         for (name, &starts_at) in roster.servers().iter().zip(&self.starts) {
             let make = make.clone();
@@ -194,9 +195,12 @@ impl Case {
 
 /// Chooses the time and the client of each request. As in Maelstrom, the gaps are uniformly distributed.
 fn arrivals(options: &Options, clients: &[NodeId], random: &mut Random) -> Vec<Arrival> {
-    let Some(mean_gap_ns) = 1_000_000_000_000_000_u64.checked_div(options.rate.millionths) else {
+    if options.rate.millionths == 0 {
         return Vec::new();
-    };
+    }
+    // The rate is in millionths of a request per second.
+    let mean_gap_ns = NANOS_PER_SECOND * 1_000_000 / options.rate.millionths;
+
     let mut arrivals = Vec::new();
     let mut at_ns = 0;
     while Duration::from_nanos(at_ns) < options.time_limit {

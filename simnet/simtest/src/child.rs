@@ -50,7 +50,8 @@ impl Child {
             (Input::Deliver(line), Some(program)) => {
                 // Maelstrom gives each message a unique `id`, and some programs require that field.
                 let id = self.deliveries.fetch_add(1, Ordering::Relaxed);
-                program.step(now, Some(&format!(r#"{{"id":{id},{}"#, &line[1..])))
+                let after_opening_brace = &line[1..];
+                program.step(now, Some(&format!(r#"{{"id":{id},{after_opening_brace}"#)))
             }
             (Input::Wake, Some(program)) => program.step(now, None),
             (_, None) => unreachable!("a node that failed to start receives no events"),
@@ -108,9 +109,10 @@ fn first_line_hint(program: &Path) -> &'static str {
     // Ignore errors: an executable need not be readable.
     let _ = std::fs::File::open(program).and_then(|file| file.take(256).read_to_end(&mut start));
     let line = start.split(|byte| *byte == b'\n').next().unwrap_or_default();
+    let is_text = !start.is_empty() && !start.contains(&0);
     if line.starts_with(b"#!") && line.ends_with(b"\r") {
         "\nthe script has Windows line endings (CRLF), which break its `#!` line; convert them to LF"
-    } else if !line.starts_with(b"#!") && !start.is_empty() && !start.contains(&0) {
+    } else if !line.starts_with(b"#!") && is_text {
         "\nthe script does not begin with a `#!` line, such as `#!/usr/bin/env python3`"
     } else {
         ""
@@ -127,7 +129,8 @@ impl Server for Child {
     }
 
     fn explain_silence(&self) -> Option<String> {
-        let evidence = self.program.borrow_mut().as_mut()?.close_stdin().explain(is_for_client)?;
+        let silence = self.program.borrow_mut().as_mut()?.close_stdin();
+        let evidence = silence.explain(is_for_client)?;
         Some(format!("{} {evidence}", self.name))
     }
 }

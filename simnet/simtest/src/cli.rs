@@ -115,9 +115,10 @@ fn test(
     Ok(report.exit_status())
 }
 
-/// Returns the command `args` with its seed flags replaced by `--seed {seed}`.
+/// Returns the command `args` without `--json`, and with its seed flags replaced by `--seed {seed}`.
 fn replay_command(args: &[OsString]) -> String {
-    let (flags, rest) = args.split_at(args.iter().position(|arg| arg == "--").unwrap_or(args.len()));
+    let flags_end = args.iter().position(|arg| arg == "--").unwrap_or(args.len());
+    let (flags, rest) = args.split_at(flags_end);
     let mut words = Vec::new();
     let mut flags = flags.iter().map(|arg| quoted(arg).into_owned());
     while let Some(word) = flags.next() {
@@ -125,6 +126,7 @@ fn replay_command(args: &[OsString]) -> String {
         if !["--seed", "--seeds", "--test-count", "--json"].contains(&name) {
             words.push(word);
         } else if name == word && name != "--json" {
+            // The flag has no `=`, so its value is the next word, which is dropped too.
             flags.next();
         }
     }

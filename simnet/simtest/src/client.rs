@@ -104,7 +104,8 @@ impl Client {
             self.complete_final_read(&completion);
             let will_retry = !completion.is_served && !self.script.final_reads.is_empty();
             if will_retry {
-                return ctx.set_timer((), FINAL_RETRY_DELAY);
+                ctx.set_timer((), FINAL_RETRY_DELAY);
+                return;
             }
         }
 
@@ -144,15 +145,18 @@ impl Client {
         let elapsed = ctx.steady() - self.epoch.unwrap_or_default();
         while let Some((at, request)) = self.script.requests.front().cloned() {
             if at > elapsed {
-                return ctx.set_timer((), at - elapsed);
+                ctx.set_timer((), at - elapsed);
+                return;
             }
             self.script.requests.pop_front();
             if elapsed - at <= MAX_LATENESS {
-                return self.send(&request, ctx);
+                self.send(&request, ctx);
+                return;
             }
         }
         if self.script.final_at > elapsed {
-            return ctx.set_timer((), self.script.final_at - elapsed);
+            ctx.set_timer((), self.script.final_at - elapsed);
+            return;
         }
         if !self.is_final {
             self.is_final = true;

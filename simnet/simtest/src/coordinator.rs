@@ -54,9 +54,10 @@ impl Coordinator {
         starts: Vec<Time>,
         allow_extra_fields: bool,
     ) -> Self {
-        let request =
-            |topology| json!({"type": "topology", "msg_id": Phase::Topology as u64, "topology": topology});
-        let topology = topology.map(|topology| Message::new(&request(topology)));
+        let msg_id = Phase::Topology as u64;
+        let topology = topology.map(|neighbors| {
+            Message::new(&json!({"type": "topology", "msg_id": msg_id, "topology": neighbors}))
+        });
         Coordinator {
             roster,
             topology,
@@ -80,7 +81,8 @@ impl Coordinator {
     pub(crate) fn receive<S: Server>(&mut self, from: NodeId, message: Message, ctx: &mut Ctx<'_, S>) {
         let has_restarted = message.kind() == "init_ok" && self.phase > Phase::Init;
         if has_restarted && let Some(topology) = &self.topology {
-            return ctx.send(from, topology.clone());
+            ctx.send(from, topology.clone());
+            return;
         }
         let Some(pending) = self.waiting.get_mut(&from) else { return };
         if message.field("in_reply_to") != Some(self.phase as u64) {
@@ -88,7 +90,8 @@ impl Coordinator {
             return;
         }
         if let Err(violation) = self.check_reply(from, &message) {
-            return ctx.output(Event::Failed { node: from, violation });
+            ctx.output(Event::Failed { node: from, violation });
+            return;
         }
 
         self.waiting.remove(&from);
@@ -110,7 +113,9 @@ impl Coordinator {
             let got = format!("{} sent {reply:?}", self.roster.name(node));
             return Err(Violation::new(WELL_FORMED, expected, got));
         }
-        self.warning.get_or_insert_with(|| schema::warning(reply, &expected));
+        if self.warning.is_none() {
+            self.warning = Some(schema::warning(reply, &expected));
+        }
         Ok(())
     }
 

@@ -34,6 +34,14 @@ fn remove_ids(body: &mut serde_json::Value) {
     }
 }
 
+fn is_client(name: &Name, roster: &Roster) -> bool {
+    roster.find(name).is_some_and(|id| roster.is_client(id))
+}
+
+fn involves_client(event: &Event, roster: &Roster) -> bool {
+    event.node.iter().chain(&event.peer).any(|name| is_client(name, roster))
+}
+
 /// Removes background traffic from a tidy trace, and returns the number of removed messages.
 ///
 /// A message is **idle** if no request is open, and the nodes also send its content in `baseline`, which is a
@@ -45,9 +53,7 @@ pub(crate) fn remove_background(
     roster: &Roster,
     history: &[Operation],
 ) -> usize {
-    let is_client = |name: &Name| roster.find(name).is_some_and(|id| roster.is_client(id));
-    let is_internal =
-        |event: &&Event| event.kind == Kind::Send && !event.node.iter().chain(&event.peer).any(is_client);
+    let is_internal = |event: &&Event| event.kind == Kind::Send && !involves_client(event, roster);
     let idle: BTreeSet<_> = baseline.events.iter().filter(is_internal).map(content).collect();
     let mut deliveries = BTreeMap::new();
     for delivery in trace.events.iter().filter(|event| event.kind == Kind::Deliver) {
@@ -62,15 +68,15 @@ pub(crate) fn remove_background(
         let request = history.iter().rposition(is_open);
         let content = content(send);
         let is_idle = request.is_none() && idle.contains(&content);
-        if is_idle {
-            removed.extend(send.id);
-            continue;
+        let mut is_repeated = false;
+        if !is_idle {
+            let delivery_count = deliveries.get(&send.id);
+            is_repeated = !seen.insert((request, &send.node, &send.peer, content, delivery_count));
         }
-
-        let delivery_count = deliveries.get(&send.id);
-        let is_first = seen.insert((request, &send.node, &send.peer, content, delivery_count));
-        if !is_first {
-            removed.extend(send.id);
+        if (is_idle || is_repeated)
+            && let Some(id) = send.id
+        {
+            removed.insert(id);
         }
     }
 
@@ -96,11 +102,11 @@ pub(crate) fn diagram(trace: &Trace, roster: &Roster, started: Option<Time>) -> 
             _ => !is_setup || started.is_none(),
         }
     });
-    let is_client = |name: &Name| roster.find(name).is_some_and(|id| roster.is_client(id));
+
     let clients = Name::from("clients");
     for event in &mut trace.events {
         for name in event.node.iter_mut().chain(&mut event.peer) {
-            if is_client(name) {
+            if is_client(name, roster) {
                 name.clone_from(&clients);
             }
         }

@@ -111,7 +111,8 @@ impl Operation {
     }
 
     pub(crate) fn error_code(&self) -> Option<i64> {
-        self.reply.as_ref().filter(|reply| reply.kind() == "error")?.field("code")
+        let reply = self.reply.as_ref()?;
+        if reply.kind() == "error" { reply.field("code") } else { None }
     }
 
     /// Returns a field of the request.

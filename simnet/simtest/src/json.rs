@@ -12,19 +12,26 @@ const MAX_DEPTH: usize = 64;
 fn parts(text: &str) -> impl Iterator<Item = &str> {
     let mut rest = text;
     std::iter::from_fn(move || {
+        // Each part follows an opening bracket or a separator.
         let next = rest.trim_start().strip_prefix(['[', '{', ',', ':'])?;
+        // Parse one value, only to find out where it ends.
         let mut values = Deserializer::from_str(next).into_iter::<IgnoredAny>();
         values.next()?.ok()?;
-        let part;
-        (part, rest) = next.split_at(values.byte_offset());
+        let (part, after_part) = next.split_at(values.byte_offset());
+        rest = after_part;
         Some(part.trim_start())
     })
 }
 
 /// Returns the name and the unparsed value of each field, or nothing if `object` is not an object.
 pub(crate) fn fields(object: &str) -> impl Iterator<Item = (String, &str)> {
-    let mut parts = parts(if object.trim_start().starts_with('{') { object } else { "" });
-    std::iter::from_fn(move || Some((serde_json::from_str(parts.next()?).ok()?, parts.next()?)))
+    let is_object = object.trim_start().starts_with('{');
+    let mut names_and_values = parts(if is_object { object } else { "" });
+    std::iter::from_fn(move || {
+        let name = serde_json::from_str(names_and_values.next()?).ok()?;
+        let value = names_and_values.next()?;
+        Some((name, value))
+    })
 }
 
 /// Returns the unparsed value of the field `key` of a JSON object.

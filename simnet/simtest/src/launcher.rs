@@ -19,6 +19,7 @@ pub fn run_launcher_if_requested() {
     match args.next().as_ref().and_then(|first| first.to_str()) {
         #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
         Some(crate::tracer::ARGUMENT) => crate::tracer::run_launcher(args),
+        // A guard waits for the end of its stdin. It kills only a process group that it leads.
         Some(GUARD_ARGUMENT) if getpgrp() == getpid() => {
             let _ = io::copy(&mut io::stdin(), &mut io::sink());
             let _ = kill_current_process_group(Signal::KILL);

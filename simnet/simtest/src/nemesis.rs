@@ -38,7 +38,8 @@ impl Hub<Message> for Network {
     fn route(&mut self, envelope: &Envelope<'_, Message>, random: &mut Random, copies: &mut Copies) {
         let ends = [envelope.from, envelope.to];
         if ends.iter().any(|end| self.roster.is_client(*end)) {
-            return copies.deliver_after(CLIENT_DELAY);
+            copies.deliver_after(CLIENT_DELAY);
+            return;
         }
         copies.deliver_after(self.delay.sample(random).max(MIN_DELAY));
         let between_servers = ends.iter().all(|end| end.index() < self.roster.servers().len());
@@ -71,7 +72,8 @@ pub(crate) fn generate(options: &Options, servers: &[Name], random: &mut Random)
             if is_extended {
                 lasts = options.faults_end() - at;
             }
-            for fault in faults(nemesis, servers, at == first || is_extended, random) {
+            let must_separate = at == first || is_extended;
+            for fault in faults(nemesis, servers, must_separate, random) {
                 plan = plan.during(at, lasts, fault);
             }
             at = next;
@@ -125,7 +127,8 @@ fn split(servers: &[Name], may_bridge: bool, random: &mut Random) -> [Vec<Name>;
         1 => (order.len() / 3).max(1),
         _ => order.len() / 2,
     };
-    <[_; 2]>::from(order.split_at_mut(size)).map(|side| {
+    let (first, second) = order.split_at_mut(size);
+    [first, second].map(|side| {
         side.sort_unstable();
         side.iter().map(|index| servers[*index].clone()).collect()
     })
@@ -139,6 +142,7 @@ fn ring(servers: &[Name], random: &mut Random) -> Vec<Fault> {
     let majority = ring.len() / 2 + 1;
     let mut faults = Vec::new();
     for _ in 0..ring.len() {
+        // The node in the middle of the first `majority` nodes receives nothing from the others.
         faults.push(Fault::OneWay { from: ring[majority..].to_vec(), to: vec![ring[majority / 2].clone()] });
         ring.rotate_left(1);
     }

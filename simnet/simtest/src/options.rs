@@ -216,7 +216,8 @@ impl FromStr for Options {
     /// Parses and validates flags that are separated by whitespace.
     fn from_str(flags: &str) -> Result<Self, String> {
         let options = Options::try_parse_from(flags.split_whitespace()).map_err(|error| error.to_string())?;
-        options.validate().map(|()| options)
+        options.validate()?;
+        Ok(options)
     }
 }
 
@@ -291,11 +292,11 @@ impl FromStr for Decimal {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
         let is_valid = text.contains(|c: char| c.is_ascii_digit()) && fraction.len() <= 6;
-        let millionths = format!("0{whole}{fraction:0<6}").parse().ok();
-        let millionths = millionths.filter(|millionths| is_valid && *millionths <= MILLION * MILLION);
-        millionths
-            .map(|millionths| Decimal { millionths })
-            .ok_or("expected a number from 0 to 1000000, such as 20 or 0.5")
+        // With the fraction padded to 6 places, the digits without the point are the number of millionths.
+        match format!("0{whole}{fraction:0<6}").parse::<u64>() {
+            Ok(millionths) if is_valid && millionths <= MILLION * MILLION => Ok(Decimal { millionths }),
+            _ => Err("expected a number from 0 to 1000000, such as 20 or 0.5"),
+        }
     }
 }
 
@@ -308,10 +309,11 @@ fn parse_millis(text: &str) -> Result<Duration, &'static str> {
 }
 
 fn parse_availability(text: &str) -> Result<Decimal, &'static str> {
-    let fraction = if text == "total" { "1" } else { text }.parse().ok();
-    fraction
-        .filter(|fraction: &Decimal| fraction.millionths <= MILLION)
-        .ok_or("expected `total`, or a fraction from 0 to 1")
+    let number = if text == "total" { "1" } else { text };
+    match number.parse::<Decimal>() {
+        Ok(fraction) if fraction.millionths <= MILLION => Ok(fraction),
+        _ => Err("expected `total`, or a fraction from 0 to 1"),
+    }
 }
 
 /// Returns the name by which the command line selects `value`.

@@ -48,7 +48,8 @@ impl PipedChild {
     }
 
     /// Waits up to `timeout` for output, and appends it to [`output`](Self::output). Returns whether there was
-    /// any, which may be before the timeout even if there was none.
+    /// any, and may return `false` before the timeout. It also sends queued input, and fails if the child has
+    /// ended or exceeded a limit.
     pub(crate) fn poll(&mut self, timeout: Duration) -> Result<bool, Failure> {
         let mut fds = vec![PollFd::new(&self.stdout, PollFlags::IN)];
         if let Some(writer) = &self.stdin.writer
@@ -58,7 +59,8 @@ impl PipedChild {
         }
         usage::of_group(self.group.id()).check_memory(self.launch.max_memory)?;
         let timeout = Timespec::try_from(timeout.min(usage::SAMPLE_INTERVAL)).ok();
-        let readable = poll(&mut fds, timeout.as_ref()).is_ok() && !fds[0].revents().is_empty();
+        let polled = poll(&mut fds, timeout.as_ref());
+        let readable = polled.is_ok() && !fds[0].revents().is_empty();
         self.stdin.flush();
         if !readable {
             return Ok(false);

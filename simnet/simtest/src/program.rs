@@ -65,14 +65,18 @@ pub(crate) enum Failure {
 impl Failure {
     /// Describes a program that has exited with the status `code`, or else has been killed by `signal`.
     pub(crate) fn exited(code: Option<i32>, signal: Option<i32>) -> Self {
+        if let Some(code) = code {
+            return Failure::Ended(format!("exited with status {code}"));
+        }
         let signal = signal.unwrap_or_default();
-        let name =
-            [(Signal::ABORT, " (SIGABRT)"), (Signal::KILL, " (SIGKILL)"), (Signal::SEGV, " (SIGSEGV)")];
-        let name = name.into_iter().find(|(known, _)| known.as_raw() == signal).map_or("", |(_, name)| name);
-        Failure::Ended(match code {
-            Some(code) => format!("exited with status {code}"),
-            None => format!("was killed by signal {signal}{name}"),
-        })
+        for (known, name) in
+            [(Signal::ABORT, "SIGABRT"), (Signal::KILL, "SIGKILL"), (Signal::SEGV, "SIGSEGV")]
+        {
+            if known.as_raw() == signal {
+                return Failure::Ended(format!("was killed by signal {signal} ({name})"));
+            }
+        }
+        Failure::Ended(format!("was killed by signal {signal}"))
     }
 }
 

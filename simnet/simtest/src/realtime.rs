@@ -40,7 +40,8 @@ fn due(now: Time, wall: Duration) -> Duration {
         static EPOCH: Cell<Duration> = const { Cell::new(Duration::ZERO) };
     }
     let elapsed = now - Time::ZERO;
-    EPOCH.set(EPOCH.get().max(wall.saturating_sub(elapsed + MAX_LAG)));
+    let earliest_epoch = wall.saturating_sub(elapsed + MAX_LAG);
+    EPOCH.set(EPOCH.get().max(earliest_epoch));
     EPOCH.get() + elapsed
 }
 
@@ -78,7 +79,8 @@ impl Program for RealTimeProgram {
         }
         // All nodes are checked at the same times, so that the simulation sleeps once per interval.
         let interval = (Time::ZERO + POLL_INTERVAL).as_micros();
-        Ok(Step { lines: self.child.output.take(), wake: Some(Time((now.0 / interval + 1) * interval)) })
+        let next_check = Time((now.0 / interval + 1) * interval);
+        Ok(Step { lines: self.child.output.take(), wake: Some(next_check) })
     }
 
     fn stderr_tail(&self) -> String {

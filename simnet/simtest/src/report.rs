@@ -146,10 +146,14 @@ fn summary(case: &Case, run: &Run) -> String {
     if run.started.is_none() {
         return format!("seed {}: the workload did not start\n", case.seed);
     }
-    let simulated = run.ended.as_micros() / 1_000;
-    let real = run.real_time.as_millis() as u64;
-    let [simulated, real] = [simulated, real].map(|ms| format!("{}.{:02} s", ms / 1_000, ms % 1_000 / 10));
+    let simulated = format_seconds(run.ended.as_micros() / 1_000);
+    let real = format_seconds(run.real_time.as_millis() as u64);
     format!("seed {}: {case}\n{}\n  time: {simulated} simulated in {real}\n", case.seed, run.stats)
+}
+
+/// Formats a number of milliseconds as seconds with 2 decimal places.
+fn format_seconds(millis: u64) -> String {
+    format!("{}.{:02} s", millis / 1_000, millis % 1_000 / 10)
 }
 
 /// The trace of a shrunk case.
@@ -177,19 +181,25 @@ impl Explanation<'_> {
         match &run.verdict {
             Judgement::Broken(violation) => self.line(violation),
             Judgement::Unknown(reason) => self.line(format_args!("unknown: {reason}")),
-            Judgement::Held => return self.write_first_run(case, &run),
+            Judgement::Held => {
+                self.write_first_run(case, &run);
+                return;
+            }
         }
         self.line(format_args!("  seed: {}", case.seed));
 
         // Repeating a run in which a node hangs or floods would be slow, and the violation already explains
         // it.
-        let violation =
-            run.violation().filter(|violation| ![STEP_ENDS, NO_FLOOD].contains(&&*violation.rule)).cloned();
+        let violation = match run.violation() {
+            Some(violation) if violation.rule == STEP_ENDS || violation.rule == NO_FLOOD => None,
+            other => other.cloned(),
+        };
         let mut is_reproducible = self.test.is_deterministic;
-        if is_reproducible && violation.is_some() {
+        if is_reproducible && let Some(first) = &violation {
+            // A second run records the whole trace, and shows whether the seed determines the run.
             let again = (self.test.runner)(case, Pass { record: true, ..Pass::default() });
             is_reproducible = again.hash == run.hash;
-            if again.violation().map(|again| &again.rule) == violation.as_ref().map(|first| &first.rule) {
+            if again.violation().is_some_and(|second| second.rule == first.rule) {
                 run = again;
             }
         }
@@ -198,8 +208,14 @@ impl Explanation<'_> {
             self.line(format_args!("  logs and history: {}", directory.display()));
         }
 
-        let Some(violation) = violation else { return self.write_first_run(case, &run) };
-        let Some(trace) = run.trace.take() else { return self.write_first_run(case, &run) };
+        let Some(violation) = violation else {
+            self.write_first_run(case, &run);
+            return;
+        };
+        let Some(trace) = run.trace.take() else {
+            self.write_first_run(case, &run);
+            return;
+        };
         let may_shrink = is_reproducible && run.started.is_some() && !case.options.shrink_time.is_zero();
         let shrunk = if may_shrink { self.shrink(case, &violation) } else { None };
         let trace = draw::tidy(trace);

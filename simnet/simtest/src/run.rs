@@ -108,7 +108,8 @@ pub(crate) fn run<S: Server>(case: &Case, cluster: &Cluster<Node<S>>, pass: Pass
         let mut seen_outputs: usize = 0;
         let mut reply_bytes = 0;
         let mut running_clients = case.roster.clients().len();
-        let mut is_over = |sim: &Sim<Node<S>>| {
+        // Shows the progress, updates the counts above, and returns whether the run is over.
+        let mut observe = |sim: &Sim<Node<S>>| {
             progress.advance(sim.now() - started);
             for output in &sim.outputs()[seen_outputs..] {
                 match &output.output {
@@ -125,13 +126,15 @@ pub(crate) fn run<S: Server>(case: &Case, cluster: &Cluster<Node<S>>, pass: Pass
         };
 
         if has_page {
-            sim.run_until(FOREVER, |sim| is_over(sim) || is_opening_full(sim, &traffic.borrow()));
-            if sim.violation().is_none() && !is_over(&sim) {
+            // Pause at the end of the opening to keep its trace, if the run is too long to be drawn in full.
+            sim.run_until(FOREVER, |sim| observe(sim) || is_opening_full(sim, &traffic.borrow()));
+            let is_over = sim.violation().is_some() || observe(&sim);
+            if !is_over {
                 let trace = if pass.record { sim.trace(LAB) } else { sim.take_trace(LAB) };
                 opening = trace.map(|trace| Opening { trace, until: sim.now() });
             }
         }
-        sim.run_until(FOREVER, is_over);
+        sim.run_until(FOREVER, observe);
     }
 
     progress.begin_checking();

@@ -106,7 +106,8 @@ impl<S: Server> Host<S> {
     /// message even after a restart.
     pub(crate) fn start(&mut self, ctx: &mut Ctx<'_, S>) {
         if self.options.starts_at > ctx.steady() {
-            return ctx.set_timer((), self.options.starts_at - ctx.steady());
+            ctx.set_timer((), self.options.starts_at - ctx.steady());
+            return;
         }
         let early_messages = self.early_messages.take().unwrap_or_default();
 
@@ -137,7 +138,9 @@ impl<S: Server> Host<S> {
 
     pub(crate) fn wake(&mut self, ctx: &mut Ctx<'_, S>) {
         if self.early_messages.is_some() {
-            return self.start(ctx);
+            // The node has not started yet, so this is the timer that `start` has set.
+            self.start(ctx);
+            return;
         }
         self.wake = None;
         self.load.wakes += 1;
@@ -161,8 +164,13 @@ impl<S: Server> Host<S> {
         let now = ctx.steady();
         let me = ctx.me();
         let Step { lines, wake } = self.server.step(now, input)?;
-        let lines = lines.iter().filter(|line| !(self.options.allow_extra_fields && line.trim().is_empty()));
-        let messages = lines.map(|line| self.parse(line, me)).collect::<Result<Vec<_>, _>>()?;
+        let mut messages = Vec::new();
+        for line in &lines {
+            let is_ignored = self.options.allow_extra_fields && line.trim().is_empty();
+            if !is_ignored {
+                messages.push(self.parse(line, me)?);
+            }
+        }
         self.add_load(now, &messages, me)?;
 
         for (to, message) in messages {

@@ -57,12 +57,14 @@ impl Service {
             (name, _) => error(NOT_SUPPORTED, format!("{name} does not support `{kind}`")),
         };
         if let Some(id) = raw_field(request.json(), "msg_id") {
+            // Insert the field before the closing brace.
             reply.pop();
             reply += &format!(r#","in_reply_to":{id}}}"#);
         }
         Some(Message::from_json(&reply))
     }
 
+    /// Executes a `read`, `write` or `cas`, and returns the body of the reply.
     fn access(&mut self, caller: NodeId, request: &Message, random: RandomBelow<'_>) -> String {
         let required: &[&str] = match request.kind() {
             "write" => &["key", "value"],
@@ -105,31 +107,34 @@ impl Service {
         writes.push_back((self.version, value.to_string()));
 
         let staleness = if self.name == "seq-kv" { MAX_STALENESS } else { 0 };
+        // The oldest write is obsolete once even the stalest read would see the one after it.
         while writes.get(1).is_some_and(|(version, _)| version + staleness <= self.version) {
             writes.pop_front();
         }
     }
 
     fn value_at(&self, key: &(u64, String), version: u64) -> Option<&str> {
-        self.writes.get(key)?.iter().rfind(|(written, _)| *written <= version).map(|(_, value)| &**value)
+        let writes = self.writes.get(key)?;
+        let (_, value) = writes.iter().rfind(|(written_at, _)| *written_at <= version)?;
+        Some(value.as_str())
     }
 
     /// Returns the reply to a request for a key that has the value `current`, and the value to write, if any.
     fn execute<'a>(&self, request: &'a Message, current: Option<&str>) -> (String, Option<&'a str>) {
         let field = |key| raw_field(request.json(), key);
-        let ok = |written| (format!(r#"{{"type":"{}_ok"}}"#, request.kind()), field(written));
+        let write_field = |name| (format!(r#"{{"type":"{}_ok"}}"#, request.kind()), field(name));
         // Maelstrom's `lww-kv` ignores this field.
         let may_create =
             self.name != "lww-kv" && !matches!(field("create_if_not_exists"), None | Some("false" | "null"));
         match (request.kind(), current) {
-            ("write", _) => ok("value"),
+            ("write", _) => write_field("value"),
             ("read", Some(value)) => (format!(r#"{{"type":"read_ok","value":{value}}}"#), None),
-            ("cas", None) if may_create => ok("to"),
+            ("cas", None) if may_create => write_field("to"),
             (_, None) => (error(KEY_DOES_NOT_EXIST, "key does not exist".to_string()), None),
             (_, Some(value)) => {
                 let from = field("from").unwrap_or("null");
                 if value == from || canonical(value) == canonical(from) {
-                    return ok("to");
+                    return write_field("to");
                 }
                 let text = format!("current value {value} is not {from}");
                 (error(PRECONDITION_FAILED, text), None)

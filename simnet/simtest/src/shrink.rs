@@ -110,12 +110,17 @@ impl Search<'_> {
 
 /// Returns cases that keep only a few consecutive requests, from the start of the first fault or of the run.
 fn windows(case: &Case) -> Vec<Case> {
-    let first_fault = case.faults.first().map(|fault| u128::from(fault.at.0));
-    let first_fault =
-        first_fault.map(|at| case.requests.partition_point(|planned| planned.at.as_micros() < at));
+    let mut starts = Vec::new();
+    if let Some(first_fault) = case.faults.first() {
+        let fault_at = u128::from(first_fault.at.0);
+        starts.push(case.requests.partition_point(|planned| planned.at.as_micros() < fault_at));
+    }
+    starts.push(0);
+
+    // Only a window with less than a quarter of the requests is tried.
     let mut windows = Vec::new();
     for length in WINDOW_LENGTHS.into_iter().filter(|length| length * 4 < case.requests.len()) {
-        for start in first_fault.into_iter().chain([0]) {
+        for &start in &starts {
             let requests = case.requests[start..].iter().take(length).cloned().collect();
             windows.push(Case { requests, ..case.clone() });
         }

@@ -49,7 +49,12 @@ impl StderrLog {
         let shared = StderrLog(log.0.clone());
         std::thread::Builder::new().spawn(move || {
             let mut fds = [PollFd::new(&watched, PollFlags::IN)];
-            while poll(&mut fds, None).is_err() || !fds[0].revents().contains(PollFlags::HUP) {
+            loop {
+                let polled = poll(&mut fds, None);
+                let is_closed = polled.is_ok() && fds[0].revents().contains(PollFlags::HUP);
+                if is_closed {
+                    break;
+                }
                 drop(shared.drained());
             }
         })?;

@@ -26,6 +26,7 @@ pub enum Topology {
 impl Topology {
     /// Returns the JSON object that maps each node to its neighbors.
     pub(crate) fn of(self, nodes: &[Name]) -> Value {
+        // The width of the smallest square grid that holds all nodes.
         let side = nodes.len().saturating_sub(1).isqrt() + 1;
         let neighbors = |one: usize| {
             let others = (0..nodes.len())

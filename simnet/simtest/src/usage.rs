@@ -77,10 +77,12 @@ fn measure_process(entry: &std::fs::DirEntry, ticks_per_second: u64, page_size: 
     let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
 
     // The user and system times of the process, and of the children that it has waited for.
-    let ticks = (14..=17).map(field).sum::<Option<u64>>()?;
+    let ticks = field(14)? + field(15)? + field(16)? + field(17)?;
     let cpu = Duration::from_millis(ticks * 1000 / ticks_per_second);
     let is_runnable = fields[0] == "R";
-    Some((field(5)? as i32, Usage { memory: field(24)? * page_size, cpu, is_runnable }))
+    let group = field(5)? as i32;
+    let resident_pages = field(24)?;
+    Some((group, Usage { memory: resident_pages * page_size, cpu, is_runnable }))
 }
 
 /// Returns the group and the usage of every process.

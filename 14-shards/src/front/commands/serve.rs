@@ -79,10 +79,12 @@ impl Serve {
         let me = find(&self.name)?;
         let node = self.node(fresh_seed())?;
         let list = self.peer_list()?;
+
+        // Reject a name that no node can have.
         for listed in list.names() {
             find(listed)?;
         }
-        let own = list.host(&self.name).with_context(|| format!("--nodes lacks {}", self.name))?;
+        let own_host = list.host(&self.name).with_context(|| format!("--nodes lacks {}", self.name))?;
         check_peers(&list, NUMBERING.group(me))?;
         self.cluster.check_groups(&self.name)?;
 
@@ -94,8 +96,10 @@ impl Serve {
         };
         let options = self.options(me);
         // Every node needs an address, so this node's own is the placeholder for those that are not listed.
-        let hosts: Vec<_> = options.names.iter().map(|name| list.host(name).unwrap_or(own).clone()).collect();
-        let listen = own.address().unwrap_or_else(|| SocketAddr::from((Ipv4Addr::UNSPECIFIED, own.port)));
+        let hosts: Vec<_> =
+            options.names.iter().map(|name| list.host(name).unwrap_or(own_host).clone()).collect();
+        let listen =
+            own_host.address().unwrap_or_else(|| SocketAddr::from((Ipv4Addr::UNSPECIFIED, own_host.port)));
 
         let open = async || self.open_clients(me).await.map(Some);
         let print = |output: &Output| {

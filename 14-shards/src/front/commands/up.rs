@@ -26,6 +26,7 @@ pub struct Up {
 impl Up {
     /// Runs the nodes until a termination signal arrives.
     pub(super) fn run(self) -> anyhow::Result<()> {
+        // Check the flags before any node starts.
         self.cluster.timeouts.pace()?;
         self.cluster.check_groups("g0m1")?;
         block_on(async {
@@ -108,6 +109,7 @@ fn start_group(group: GroupId, nodes: &mut Supervisor) -> anyhow::Result<()> {
 fn start(node: NodeId, nodes: &mut Supervisor) -> anyhow::Result<()> {
     let name = name(node);
     let mut arguments = vec![OsString::from("serve"), OsString::from(&name)];
+    // The first two arguments are the program and `up`.
     arguments.extend(std::env::args_os().skip(2));
     let process = nodes.start(&name, arguments)?;
     warn(format_args!("{name} is process {process}"));

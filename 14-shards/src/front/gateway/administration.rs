@@ -55,7 +55,11 @@ impl Gateway {
             ctx.output(Output::Needs(*group));
         }
 
-        let Some(result) = progress.transpose() else { return };
+        let result = match progress {
+            Ok(None) => return,
+            Ok(Some(report)) => Ok(report),
+            Err(error) => Err(error),
+        };
         let needed = std::mem::take(&mut admin.needed);
         self.end_admin(id);
         if id != STARTUP {
@@ -63,6 +67,7 @@ impl Gateway {
         } else if result.is_ok() {
             self.end_search_for_leaders(needed, ctx);
         } else {
+            // `SHARDS PLACEMENT` fails only because of the directory.
             self.end_search_for_leaders(BTreeSet::from([GroupId::DIRECTORY]), ctx);
         }
     }

@@ -35,6 +35,7 @@ impl Gateway {
 
     /// Handles a reply from the member `from`.
     pub(super) fn on_reply(&mut self, from: NodeId, tag: u64, reply: Reply<Identified>, ctx: &mut Ctx<'_>) {
+        // The links do not handle identities, so convert the reply to that of a plain batch.
         let reply = match reply {
             Reply::Done(answer) => match self.on_answer(NUMBERING.group(from), answer, ctx) {
                 Some(responses) => Reply::Done(responses),

@@ -52,6 +52,7 @@ impl Gateway {
     fn combine_with_waiting_jobs(&self, job: &mut Job) {
         let Some(key) = job.sole_key().cloned() else { return };
         let stores = job.stores();
+        // The first connection in the queue is that of `job` itself.
         for id in self.latches.queue(&key).skip(1).take(MAX_COMBINED_JOBS) {
             let Some(connection) = self.connections.get(&id) else { break };
             match &connection.job {
@@ -81,6 +82,7 @@ impl Gateway {
 
     /// Replies to the requests of a job and of those that it has combined with, and releases their latches.
     fn end_job(&mut self, id: ConnectionId, mut job: Job, outcome: Outcome, ctx: &mut Ctx<'_>) {
+        // The job's count includes the requests of the combined jobs, which move to their own shares.
         let mut shares = vec![Share { connection: id, requests: job.requests() }];
         for &connection in &job.combined {
             if let Some(combined) = self.take_job(connection) {

@@ -93,15 +93,14 @@ impl Positions {
     fn choose(calls: &[Call]) -> Self {
         let mut lines = Vec::new();
         for call in calls {
-            lines.extend(call.completion.iter().map(|completion| (completion.line, completion.index)));
-            lines.push((call.invocation.line, call.invocation.index));
+            if let Some(completion) = &call.completion {
+                lines.push(completion.line);
+            }
+            lines.push(call.invocation.line);
         }
         lines.sort_unstable();
-        if lines.windows(2).any(|pair| pair[0].0 == pair[1].0) {
-            Positions::Indices
-        } else {
-            Positions::Lines
-        }
+        let has_shared_line = lines.windows(2).any(|pair| pair[0] == pair[1]);
+        if has_shared_line { Positions::Indices } else { Positions::Lines }
     }
 
     fn of(self, event: &Event) -> u64 {

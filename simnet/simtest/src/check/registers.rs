@@ -34,6 +34,7 @@ pub(super) fn has_keys(calls: &[Call]) -> bool {
     let read = calls.iter().find(|call| matches!(call.invocation.function.name(), Some("read" | "get")));
     let invocation = &read.unwrap_or(first).invocation;
     match (invocation.function.name(), invocation.value.pair()) {
+        // A `cas` has the value `[key [from to]]` with a key, and `[from to]` without one.
         (Some("cas"), Some((_, argument))) => argument.pair().is_some(),
         (_, pair) => pair.is_some(),
     }

@@ -48,12 +48,13 @@ impl Store {
     pub(super) fn new(initial: Datum, history: &History<Request, Reply>) -> Self {
         let mut observed = BTreeMap::<_, BTreeSet<_>>::new();
         for operation in history.operations() {
-            if let (Action::Cas { from: Datum::String(text), .. }, _)
-            | (_, Some((_, Reply::Value(Datum::String(text))))) =
-                (&operation.op.action, operation.response())
-            {
-                observed.entry(operation.op.key.clone()).or_default().insert(text.clone());
-            }
+            let text = match (&operation.op.action, operation.response()) {
+                (Action::Cas { from: Datum::String(expected), .. }, _) => expected,
+                (_, Some((_, Reply::Value(Datum::String(returned))))) => returned,
+                // No other operation observes a string.
+                _ => continue,
+            };
+            observed.entry(operation.op.key.clone()).or_default().insert(text.clone());
         }
         Store { initial, observed }
     }
@@ -61,6 +62,7 @@ impl Store {
     /// Returns whether some observed string of `key` begins with `prefix`.
     fn is_observed(&self, key: &Option<Datum>, prefix: &str) -> bool {
         let Some(strings) = self.observed.get(key) else { return false };
+        // If any string begins with `prefix`, then the first one from `prefix` on does.
         let next = strings.range::<str, _>((Bound::Included(prefix), Bound::Unbounded)).next();
         next.is_some_and(|next| next.starts_with(prefix))
     }

@@ -130,6 +130,7 @@ impl<'a> Parser<'a> {
         self.take(1);
         let mut entries = Vec::new();
         while self.has_item(b'}', opened_on)? {
+            // In an event, a `{` in place of a key most likely begins the next event.
             if self.depth == 1 && self.rest.starts_with('{') {
                 return Err(
                     self.error(format!("expected `}}` to close the bracket on line {opened_on}, found `{{`"))

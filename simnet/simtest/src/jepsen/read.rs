@@ -84,9 +84,9 @@ fn parse(text: &str) -> Result<Vec<Call>, LineError> {
     let mut matcher = Matcher::default();
     let first_line = text.lines().find(|line| !line.trim().is_empty()).unwrap_or_default();
     let second_word = without_log_prefix(first_line).split_whitespace().nth(1);
-    if !first_line.trim_start().starts_with(['{', '[', '(', '#', ';'])
-        && matches!(second_word, Some(":invoke" | ":info"))
-    {
+    let is_edn_or_json = first_line.trim_start().starts_with(['{', '[', '(', '#', ';']);
+    let is_jepsen_log = !is_edn_or_json && matches!(second_word, Some(":invoke" | ":info"));
+    if is_jepsen_log {
         parse_columns(text, &mut matcher)?;
     } else {
         parse_maps(text, &mut matcher)?;

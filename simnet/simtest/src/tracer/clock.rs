@@ -57,12 +57,13 @@ impl Clock {
     }
 
     /// Returns the deadline for `time`, which is a reading of the clock `absolute`, or else a duration.
+    /// Returns `None` if the deadline is so late that it means "never".
     pub(super) fn deadline(&self, absolute: Option<i32>, time: u64) -> Option<u64> {
         let deadline = match absolute {
             Some(id) => time.saturating_sub(offset_from_monotonic(id)),
             None => self.now.saturating_add(time),
         };
-        (deadline < NEVER).then_some(deadline)
+        if deadline < NEVER { Some(deadline) } else { None }
     }
 }
 
@@ -112,7 +113,8 @@ impl Tracer {
         }
     }
 
-    /// Handles a sleep whose `timespec` is at the address `time`.
+    /// Handles a sleep whose `timespec` is at the address `time`. If a signal interrupts a relative sleep, the
+    /// time that is left is stored at the address `remaining`, unless that is 0.
     pub(super) fn sleep(
         &mut self,
         call: &Call,
@@ -134,7 +136,8 @@ impl Tracer {
         timed_out: i64,
     ) -> Result<Next> {
         if deadline.is_some_and(|deadline| deadline <= self.clock.now) {
-            return call.finish(timed_out).map(|()| Next::Yield);
+            call.finish(timed_out)?;
+            return Ok(Next::Yield);
         }
         Ok(Next::Park(wait, deadline))
     }

@@ -39,6 +39,11 @@ fn holds(tid: Pid, address: u64, value: u32) -> Result<bool> {
     Ok(read_bytes(tid, address, 4)? == value.to_ne_bytes())
 }
 
+/// Returns whether a futex has changed since the thread was parked. One that cannot be read counts as unchanged.
+fn has_changed(tid: Pid, futex: FutexWait) -> bool {
+    matches!(holds(tid, futex.address, futex.value), Ok(false))
+}
+
 impl Tracer {
     pub(super) fn futex(&mut self, call: &Call) -> Result<Next> {
         let [address, operation, value, timeout, _, last] = call.args();
@@ -76,8 +81,10 @@ impl Tracer {
         }
     }
 
+    /// Wakes up to `limit` threads of the same process that wait on `target`, and makes the call return their
+    /// number. If `target` is shared, it also wakes every thread of another process that waits on a shared futex.
     fn wake_futex(&mut self, target: FutexWait, limit: u32) -> Result<Next> {
-        let mut count = 0;
+        let mut count: u32 = 0;
         self.wake_futex_waiters(|_, futex| {
             if futex.pid != target.pid {
                 // Another process may have mapped the futex at any address.
@@ -85,7 +92,9 @@ impl Tracer {
             }
             let selected =
                 futex.address == target.address && futex.bitset & target.bitset != 0 && count < limit;
-            count += u32::from(selected);
+            if selected {
+                count += 1;
+            }
             selected
         })?;
         Ok(Next::Return(count.into()))
@@ -94,9 +103,7 @@ impl Tracer {
     /// Wakes the threads that are joining a thread of `pid` that has exited. The kernel has cleared their
     /// futex, but it cannot wake them, because they do not wait in the kernel.
     pub(super) fn wake_joiners(&mut self, pid: Pid) -> Result<()> {
-        self.wake_futex_waiters(|tid, futex| {
-            futex.pid == pid && futex.shared && !holds(tid, futex.address, futex.value).unwrap_or(true)
-        })
+        self.wake_futex_waiters(|tid, futex| futex.pid == pid && futex.shared && has_changed(tid, futex))
     }
 
     /// Returns whether a thread is parked on a futex that another node may change.
@@ -106,9 +113,7 @@ impl Tracer {
 
     /// Wakes the threads whose futex another node has changed.
     pub(super) fn wake_changed_shared_futexes(&mut self) -> Result<()> {
-        self.wake_futex_waiters(|tid, futex| {
-            futex.in_shared_memory && !holds(tid, futex.address, futex.value).unwrap_or(true)
-        })
+        self.wake_futex_waiters(|tid, futex| futex.in_shared_memory && has_changed(tid, futex))
     }
 
     fn wake_futex_waiters(&mut self, mut select: impl FnMut(Pid, FutexWait) -> bool) -> Result<()> {

@@ -120,9 +120,11 @@ impl Tracer {
         match self.file_kind(call) {
             FileKind::Independent => Ok(Next::Continue),
             FileKind::Random => {
-                let lengths =
-                    buffers(call)?.into_iter().map(|[at, length]| self.fill_random(call, at, length));
-                lengths.sum::<Result<i64>>().map(Next::Return)
+                let mut total = 0;
+                for [address, length] in buffers(call)? {
+                    total += self.fill_random(call, address, length)?;
+                }
+                Ok(Next::Return(total))
             }
             FileKind::Stdin if self.streams.stdin.unread() > 0 => {
                 self.progress += 1;
@@ -189,18 +191,35 @@ impl Tracer {
         };
 
         let result = self.execute(&without_timeout)?;
-        if (ERESTART_RESTARTBLOCK..=ERESTARTSYS).contains(&result) || result == error(Errno::EINTR) {
+        let would_block =
+            (ERESTART_RESTARTBLOCK..=ERESTARTSYS).contains(&result) || result == error(Errno::EINTR);
+        if would_block {
+            // Restore the original call, with a result that makes the kernel repeat it when the thread resumes.
             let mut regs = call.regs;
             regs.rax = if result == ERESTARTSYS { ERESTARTSYS } else { ERESTARTNOHAND } as u64;
             ptrace::setregs(call.tid, regs)?;
             // The call may have unblocked a pending signal, as `sigsuspend` does.
-            self.signal_sent |=
-                matches!(call.number(), libc::SYS_rt_sigsuspend | libc::SYS_ppoll | libc::SYS_pselect6)
-                    && has_pending_signal(call.tid);
+            let sets_signal_mask =
+                matches!(call.number(), libc::SYS_rt_sigsuspend | libc::SYS_ppoll | libc::SYS_pselect6);
+            if sets_signal_mask && has_pending_signal(call.tid) {
+                self.signal_sent = true;
+            }
             return Ok(Next::Park(Wait::Io(self.io_version), deadline));
         }
 
         call.finish(result)?;
+        self.after_attempt(call, result, timeout, deadline)
+    }
+
+    /// Records the effects of an attempted call that has returned `result` without blocking.
+    fn after_attempt(
+        &mut self,
+        call: &Call,
+        result: i64,
+        timeout: Timeout,
+        deadline: Option<u64>,
+    ) -> Result<Next> {
+        let args = call.args();
         let found_no_child = match call.number() {
             libc::SYS_wait4 => result == 0,
             libc::SYS_waitid => args[3] as i32 & libc::WNOHANG != 0,
@@ -247,6 +266,7 @@ pub(super) fn time_out(call: &Call) -> i64 {
     match call.number() {
         libc::SYS_rt_sigtimedwait | libc::SYS_semtimedop => return error(Errno::EAGAIN),
         libc::SYS_select | libc::SYS_pselect6 => {
+            // A set has one bit per file descriptor, in 64-bit words.
             let empty = vec![0; (count as u32).min(1 << 20).div_ceil(64) as usize * 8];
             // Ignore errors: a set may be null, and the kernel has read the others already.
             for set in [read, write, except] {

@@ -95,9 +95,14 @@ fn environment() -> impl Iterator<Item = (&'static str, OsString)> {
         // The program sees one core, but a task that blocks on stdin must not occupy tokio's only worker.
         ("TOKIO_WORKER_THREADS", "4", None),
     ];
-    settings.into_iter().map(|(name, value, separator)| match (std::env::var_os(name), separator) {
-        (Some(own), Some(separator)) => (name, [value.into(), own].join(separator.as_ref())),
-        (own, _) => (name, own.unwrap_or(value.into())),
+    // A variable with a separator holds a list, in which the user's settings follow ours.
+    settings.into_iter().map(|(name, ours, separator)| {
+        let value: OsString = match (std::env::var_os(name), separator) {
+            (Some(users), Some(separator)) => [ours.into(), users].join(separator.as_ref()),
+            (Some(users), None) => users,
+            (None, _) => ours.into(),
+        };
+        (name, value)
     })
 }
 

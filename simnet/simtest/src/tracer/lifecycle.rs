@@ -16,6 +16,8 @@ const MAX_THREADS: usize = 4096;
 const MAX_PROCESSES: usize = 128;
 /// The value of the `cs` register in a 64-bit program.
 const CODE_SEGMENT_64: u64 = 0x33;
+/// The signal with which `PTRACE_O_TRACESYSGOOD` reports a stop at a system call.
+const SYSCALL_TRAP: i32 = libc::SIGTRAP | 0x80;
 
 /// The reason why the running thread has stopped.
 pub(super) enum Stop {
@@ -49,18 +51,26 @@ impl Tracer {
             let Some(signal) = status.stopping_signal() else {
                 // Unless the thread exits alone, its whole process is dying, and the main thread is reported
                 // last.
-                if stopped == if exiting { tid } else { pid } {
+                let last_to_exit = if exiting { tid } else { pid };
+                if stopped == last_to_exit {
                     return Ok(Stop::Exited);
                 }
                 continue;
             };
-            return Ok(match status.as_raw() >> 16 {
-                libc::PTRACE_EVENT_EXEC => Stop::Exec(stopped),
-                _ if stopped != tid => continue,
+
+            let ptrace_event = status.as_raw() >> 16;
+            // A thread that calls `exec` takes the id of its process, so `stopped` may differ from `tid`.
+            if ptrace_event == libc::PTRACE_EVENT_EXEC {
+                return Ok(Stop::Exec(stopped));
+            }
+            if stopped != tid {
+                continue;
+            }
+            return Ok(match ptrace_event {
                 libc::PTRACE_EVENT_SECCOMP => Stop::SyscallEntry,
                 libc::PTRACE_EVENT_CLONE | libc::PTRACE_EVENT_FORK => Stop::Spawned { vfork: false },
                 libc::PTRACE_EVENT_VFORK => Stop::Spawned { vfork: true },
-                0 if signal == libc::SIGTRAP | 0x80 => Stop::SyscallExit,
+                0 if signal == SYSCALL_TRAP => Stop::SyscallExit,
                 0 => Stop::Signal(signal),
                 _ => Stop::Other,
             });
@@ -72,7 +82,9 @@ impl Tracer {
         let event = wait_any(options)?;
         match event {
             Some((tid, status)) if !status.stopped() => self.remove_thread(tid, status)?,
-            Some((tid, _)) if !self.threads.contains_key(&tid) => drop(self.unclaimed.insert(tid)),
+            Some((tid, _)) if !self.threads.contains_key(&tid) => {
+                self.unclaimed.insert(tid);
+            }
             _ => {}
         }
         Ok(event)
@@ -118,25 +130,27 @@ impl Tracer {
     /// Records the thread or process that `parent` has just created, and returns its id.
     pub(super) fn adopt_child(&mut self, parent: Pid) -> Result<Pid> {
         let child = Pid::from_raw(ptrace::getevent(parent)? as i32);
-        while !self.unclaimed.remove(&child) {
-            if self.next_event(WaitOptions::empty())?.is_some_and(|(tid, end)| tid == child && !end.stopped())
-            {
+        // Wait for the child's first stop. If it dies before that, there is nothing to record.
+        while !self.unclaimed.contains(&child) {
+            let event = self.next_event(WaitOptions::empty())?;
+            let has_died = event.is_some_and(|(tid, status)| tid == child && !status.stopped());
+            if has_died {
                 return Ok(child);
             }
         }
+        self.unclaimed.remove(&child);
+
         let pid = self.thread(parent)?.pid;
         let is_thread = Path::new(&format!("/proc/{pid}/task/{child}")).exists();
         self.add_thread(child, if is_thread { pid } else { child });
-        let counts = [
-            (self.threads.len(), MAX_THREADS, "threads"),
-            (self.virtual_pids.len(), MAX_PROCESSES, "processes"),
-        ];
-        match counts.into_iter().find(|(count, limit, _)| count > limit) {
-            Some((_, limit, kind)) => {
-                Err(Failure::Untraceable(format!("has more than {limit} {kind}")).into())
-            }
-            None => Ok(child),
+
+        if self.threads.len() > MAX_THREADS {
+            return Err(Failure::Untraceable(format!("has more than {MAX_THREADS} threads")).into());
         }
+        if self.virtual_pids.len() > MAX_PROCESSES {
+            return Err(Failure::Untraceable(format!("has more than {MAX_PROCESSES} processes")).into());
+        }
+        Ok(child)
     }
 
     /// Removes the sources of nondeterminism that the kernel has passed to a new executable.
@@ -176,7 +190,8 @@ impl Tracer {
     pub(super) fn exit_thread(&mut self, call: &Call) -> Result<Next> {
         let thread = self.thread(call.tid)?;
         thread.exiting = true;
-        let must_wait = thread.pid == call.tid && self.thread_count(call.tid) > 1;
+        let is_main_thread = thread.pid == call.tid;
+        let must_wait = is_main_thread && self.thread_count(call.tid) > 1;
         Ok(if must_wait { Next::Park(Wait::Siblings, None) } else { Next::Continue })
     }
 

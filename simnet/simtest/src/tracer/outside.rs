@@ -74,6 +74,7 @@ impl Tracer {
             self.outside.steps > MAX_STEPS_TO_START && !self.streams.stdin.has_been_read();
         let has_shared_futex = self.waits_on_shared_memory();
         let outside = &mut self.outside;
+        // Forget the files that the program has closed.
         outside
             .files
             .retain(|&(pid, fd), (id, _)| stat_fd(pid, fd).is_some_and(|stat| file_id(&stat) == *id));
@@ -92,6 +93,8 @@ impl Tracer {
         }
 
         let now = self.clock.now();
-        Some(now + ((now - self.last_active) / 4).clamp(MIN_RETRY_INTERVAL, MAX_RETRY_INTERVAL))
+        // Retries become rarer the longer the program has had no input or output.
+        let quiet_for = now - self.last_active;
+        Some(now + (quiet_for / 4).clamp(MIN_RETRY_INTERVAL, MAX_RETRY_INTERVAL))
     }
 }

@@ -166,13 +166,15 @@ impl Tracer {
         if let Some(input) = input {
             self.streams.stdin.push(input)?;
             self.last_active = self.clock.now();
+            // A busy-waiting thread may be polling for this input, so cut a long pause short.
             for waiter in self.parked.iter_mut().filter(|waiter| waiter.wait == Wait::Pause) {
                 waiter.deadline = waiter.deadline.min(Some(self.last_active + BUSY_WAIT_PAUSE));
             }
         }
         self.retry_outside_waits()?;
-        let deadline = self.run_until_idle()?;
-        let deadline = deadline.into_iter().chain(self.next_outside_retry()).min();
+        let own_deadline = self.run_until_idle()?;
+        let outside_retry = self.next_outside_retry();
+        let deadline = [own_deadline, outside_retry].into_iter().flatten().min();
         let wake = deadline.map(|deadline| self.clock.simulated_time(deadline));
         Ok(Step { lines: self.streams.take_lines()?, wake })
     }
@@ -206,6 +208,8 @@ impl Tracer {
                 }
                 Err(error) => return Err(error),
             }
+
+            // No thread can run. A short wait passes within this step, and a longer one ends it.
             let deadlines = self.parked.iter().filter_map(|waiter| waiter.deadline);
             match deadlines.chain(self.timers.iter().filter_map(Timer::deadline)).min() {
                 Some(deadline) if deadline <= absorb_until.min(self.clock.now() + MAX_ABSORBED_WAIT) => {
@@ -230,7 +234,8 @@ impl Tracer {
             ptrace::cont(tid, signal.take())?;
             match self.next_stop(tid)? {
                 Stop::SyscallEntry => {
-                    if !self.handle_syscall(Call::of(tid)?)? {
+                    let keeps_running = self.handle_syscall(Call::of(tid)?)?;
+                    if !keeps_running {
                         return Ok(true);
                     }
                 }
@@ -275,18 +280,26 @@ impl Tracer {
         }
         let progress = self.progress;
         let thread = self.thread(call.tid)?;
-        if thread.poll_budget == 0 && thread.budget_progress == progress {
-            let quiet = self.clock.now() - self.last_active;
-            // Longer pauses would make a program miss `init` if it reads the clock often while it starts.
-            let is_active = quiet < QUIET_TIME || !self.streams.stdin.has_been_read();
-            let deadline = Some(self.clock.now() + if is_active { BUSY_WAIT_PAUSE } else { quiet / 50 });
-            self.parked.push(Waiter { call, wait: Wait::Pause, deadline });
-        } else if matches!(next, Next::Yield) {
-            self.ready.push_back(call.tid);
-        } else {
-            return Ok(true);
+        let has_spent_budget = thread.poll_budget == 0 && thread.budget_progress == progress;
+        if has_spent_budget {
+            self.pause(call);
+            return Ok(false);
         }
-        Ok(false)
+        if matches!(next, Next::Yield) {
+            self.ready.push_back(call.tid);
+            return Ok(false);
+        }
+        Ok(true)
+    }
+
+    /// Parks a busy-waiting thread for [`BUSY_WAIT_PAUSE`], or for longer after [`QUIET_TIME`].
+    fn pause(&mut self, call: Call) {
+        let quiet_for = self.clock.now() - self.last_active;
+        // Longer pauses would make a program miss `init` if it reads the clock often while it starts.
+        let is_active = quiet_for < QUIET_TIME || !self.streams.stdin.has_been_read();
+        let length = if is_active { BUSY_WAIT_PAUSE } else { quiet_for / 50 };
+        let deadline = Some(self.clock.now() + length);
+        self.parked.push(Waiter { call, wait: Wait::Pause, deadline });
     }
 
     /// Wakes the threads whose events have occurred, and returns the thread that runs next.
@@ -325,6 +338,7 @@ impl Tracer {
                 Wait::Futex(_) => call.finish(super::tracee::error(Errno::ETIMEDOUT))?,
                 Wait::Io(_) => call.finish(super::io::time_out(&call))?,
                 Wait::Sleep { .. } => call.finish(0)?,
+                // The only other wait with a deadline is `Pause`.
                 _ => {
                     let progress = self.progress;
                     let thread = self.thread(call.tid)?;

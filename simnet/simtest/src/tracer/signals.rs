@@ -33,9 +33,13 @@ pub(super) fn has_pending_signal(tid: Pid) -> bool {
         let digits = status.lines().find_map(|line| line.strip_prefix(name));
         digits.and_then(|digits| u64::from_str_radix(digits.trim(), 16).ok()).unwrap_or(0)
     };
-    let ignored_by_default = [libc::SIGCHLD, libc::SIGURG, libc::SIGWINCH, libc::SIGCONT].map(mask);
-    let ignored = set("SigIgn:") | ignored_by_default.iter().sum::<u64>() & !set("SigCgt:");
-    (set("SigPnd:") | set("ShdPnd:")) & !set("SigBlk:") & !ignored != 0
+    let pending = set("SigPnd:") | set("ShdPnd:");
+    let blocked = set("SigBlk:");
+    let caught = set("SigCgt:");
+    let ignored_by_default =
+        mask(libc::SIGCHLD) | mask(libc::SIGURG) | mask(libc::SIGWINCH) | mask(libc::SIGCONT);
+    let ignored = set("SigIgn:") | (ignored_by_default & !caught);
+    (pending & !blocked & !ignored) != 0
 }
 
 impl Tracer {
@@ -44,13 +48,7 @@ impl Tracer {
         if !self.signal_sent {
             return Ok(None);
         }
-        let interruptible =
-            |wait| matches!(wait, Wait::Futex(_) | Wait::Sleep { .. } | Wait::Stdin | Wait::Io(_));
-        // Like the kernel, prefer a main thread. Python runs its signal handlers only there.
-        let candidate = (self.parked.iter().enumerate())
-            .filter(|(_, waiter)| interruptible(waiter.wait) && has_pending_signal(waiter.call.tid))
-            .min_by_key(|(_, waiter)| !self.virtual_pids.contains_key(&waiter.call.tid));
-        let Some((index, _)) = candidate else {
+        let Some(index) = self.waiter_to_interrupt() else {
             self.signal_sent = false;
             return Ok(None);
         };
@@ -67,14 +65,38 @@ impl Tracer {
         Ok(Some(call.tid))
     }
 
+    /// Returns the index in `parked` of a thread whose wait a pending signal interrupts.
+    fn waiter_to_interrupt(&self) -> Option<usize> {
+        let mut first_candidate = None;
+        for (index, Waiter { call, wait, .. }) in self.parked.iter().enumerate() {
+            let is_interruptible =
+                matches!(wait, Wait::Futex(_) | Wait::Sleep { .. } | Wait::Stdin | Wait::Io(_));
+            if !is_interruptible || !has_pending_signal(call.tid) {
+                continue;
+            }
+            // Like the kernel, prefer a main thread. Python runs its signal handlers only there.
+            let is_main_thread = self.virtual_pids.contains_key(&call.tid);
+            if is_main_thread {
+                return Some(index);
+            }
+            if first_candidate.is_none() {
+                first_candidate = Some(index);
+            }
+        }
+        first_candidate
+    }
+
     /// Returns the signal to deliver to a thread that has stopped with the signal `number`.
     pub(super) fn filter_signal(&mut self, tid: Pid, number: i32) -> Result<Option<Signal>> {
         if number == libc::SIGSEGV && self.emulate_rdtsc(tid)? {
             return Ok(None);
         }
         // nix has no safe way to deliver a real-time signal.
-        let unsupported = || format!("uses the real-time signal {number}, which the tracer cannot deliver");
-        Ok(Some(Signal::try_from(number).map_err(|_| Failure::Untraceable(unsupported()))?))
+        let Ok(signal) = Signal::try_from(number) else {
+            let reason = format!("uses the real-time signal {number}, which the tracer cannot deliver");
+            return Err(Failure::Untraceable(reason).into());
+        };
+        Ok(Some(signal))
     }
 
     /// Emulates the faulting instruction if it reads the time stamp counter, and returns whether it does.
@@ -109,7 +131,10 @@ impl Tracer {
     fn real_pid(&self, argument: u64) -> i32 {
         let id = argument as i32;
         let process = self.virtual_pids.iter().find(|(_, virtual_pid)| **virtual_pid == id.wrapping_abs());
-        process.map_or(id, |(real, _)| real.as_raw() * id.signum())
+        match process {
+            Some((real, _)) => real.as_raw() * id.signum(),
+            None => id,
+        }
     }
 
     /// Executes a call whose first two arguments may be process ids. No signal number or flag resembles a
@@ -124,7 +149,7 @@ impl Tracer {
         self.io_version += 1;
         self.signal_sent = true;
         // `SIGKILL` acts even on a stopped process, so wait for the victims to keep the order of events
-        // fixed.
+        // fixed. The signal is the second or the third argument, and the registers of a victim cannot be read.
         if call.args()[1..3].contains(&(libc::SIGKILL as u64)) {
             while self.virtual_pids.keys().any(|&pid| ptrace::getregs(pid).is_err()) {
                 self.await_exit()?;

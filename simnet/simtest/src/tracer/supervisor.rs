@@ -59,6 +59,13 @@ impl Status {
     }
 }
 
+/// The CPU time that a program had used at a simulated time.
+#[derive(Clone, Copy)]
+struct CpuSample {
+    at: Time,
+    cpu: Duration,
+}
+
 struct TracedProgram {
     /// The first process, which leads the process group.
     pid: Pid,
@@ -69,8 +76,8 @@ struct TracedProgram {
     started: Option<Time>,
     /// If the program needs real time, the simulated time and the wall clock at the end of the previous step.
     paced_since: Option<(Time, Duration)>,
-    /// The simulated time and the CPU time at the beginning of the current [`BUSY_PERIOD`].
-    busy_since: Option<(Time, Duration)>,
+    /// The beginning of the current [`BUSY_PERIOD`].
+    busy_since: Option<CpuSample>,
     thread: Option<JoinHandle<()>>,
     stderr: StderrLog,
     step_timeout: Duration,
@@ -176,7 +183,8 @@ fn assigned_core() -> Option<CpuSet> {
     let cores: Vec<usize> = (0..CpuSet::count()).filter(|&core| allowed.is_set(core) == Ok(true)).collect();
     let index = (std::process::id() as usize + INDEX.with(|index| *index)).checked_rem(cores.len())?;
     let mut set = CpuSet::new();
-    set.set(cores[index]).ok().map(|()| set)
+    set.set(cores[index]).ok()?;
+    Some(set)
 }
 
 impl Program for TracedProgram {
@@ -204,17 +212,17 @@ impl Program for TracedProgram {
     }
 
     fn close_stdin(&mut self) -> Silence {
+        let Some(requests) = &self.requests else { return Silence::default() };
         let (sender, reply) = mpsc::channel();
-        if let Some(requests) = &self.requests {
-            // Ignore errors: if the tracer thread has ended, the sender is dropped and there is no reply.
-            let _ = requests.send(Request::CloseStdin(sender));
-        } else {
-            return Silence::default();
+        // Ignore errors: if the tracer thread has ended, the sender is dropped and there is no reply.
+        let _ = requests.send(Request::CloseStdin(sender));
+        if let Ok(silence) = reply.recv_timeout(self.step_timeout.min(MAX_EXIT_TIME)) {
+            return silence;
         }
-        reply.recv_timeout(self.step_timeout.min(MAX_EXIT_TIME)).unwrap_or_else(|_| {
-            self.kill();
-            reply.try_recv().unwrap_or_default()
-        })
+
+        // Killing a program that is still running lets the tracer thread reply.
+        self.kill();
+        reply.try_recv().unwrap_or_default()
     }
 }
 
@@ -230,7 +238,11 @@ impl TracedProgram {
     /// Waits for the end of a step, and kills the program if it exceeds a limit.
     fn supervise_step(&mut self, now: Time) -> std::result::Result<(Step, Status), Failure> {
         let mut blocked_for = Duration::ZERO;
-        let mut since = self.busy_since.take().filter(|&(time, _)| now < time + BUSY_PERIOD);
+        // The limit counts from the start of the current busy period, or else from the first sample of this step.
+        let mut baseline = match self.busy_since.take() {
+            Some(sample) if now < sample.at + BUSY_PERIOD => Some(sample),
+            _ => None,
+        };
         loop {
             let ended = match self.steps.recv_timeout(SAMPLE_INTERVAL) {
                 Ok((Ok(step), status)) => Some((step, status)),
@@ -244,15 +256,20 @@ impl TracedProgram {
                 self.kill();
                 return Err(failure);
             }
-            if usage.cpu.saturating_sub(since.get_or_insert((now, usage.cpu)).1) > self.step_timeout {
+            let start = *baseline.get_or_insert(CpuSample { at: now, cpu: usage.cpu });
+            if usage.cpu.saturating_sub(start.cpu) > self.step_timeout {
                 self.kill();
-                let status = self.steps.try_recv().map(|(_, status)| status);
-                return Err(self.out_of_cpu_time(status.unwrap_or(ended.unwrap_or_default().1)));
+                // If the step was still running, the tracer thread has reported its status after the kill.
+                let status = match (self.steps.try_recv(), ended) {
+                    (Ok((_, status)), _) | (Err(_), Some((_, status))) => status,
+                    (Err(_), None) => Status::default(),
+                };
+                return Err(self.out_of_cpu_time(status));
             }
 
             if let Some((step, status)) = ended {
                 if status.is_busy_waiting {
-                    self.busy_since = since;
+                    self.busy_since = baseline;
                 }
                 return Ok((step, status));
             }
@@ -295,7 +312,7 @@ impl TracedProgram {
         self.stop();
     }
 
-    /// Adds the launcher's error message, if the launcher has failed.
+    /// Stops the tracer thread, and converts its error. If the launcher has failed, its stderr is the reason.
     fn explain(&mut self, error: Error) -> Failure {
         self.stop();
         match error.into() {

@@ -48,12 +48,18 @@ impl Timer {
 
     /// Returns the interval and the remaining time.
     fn setting(&self, now: u64) -> [u64; 2] {
-        [self.interval, self.deadline.map_or(0, |deadline| deadline.saturating_sub(now).max(1))]
+        let remaining = match self.deadline {
+            // A remaining time of 0 would mean that the timer is disarmed.
+            Some(deadline) => deadline.saturating_sub(now).max(1),
+            None => 0,
+        };
+        [self.interval, remaining]
     }
 
     /// Returns whether this is a timerfd that the program has closed.
     fn is_closed(&self) -> bool {
         let Target::File { pipe, .. } = &self.target else { return false };
+        // Without requested events, `poll` reports only an error, which a pipe has once it has no reader.
         poll(&mut [PollFd::new(pipe, PollFlags::empty())], Some(&Timespec::default())) == Ok(1)
     }
 }
@@ -67,7 +73,11 @@ fn path_of(pipe: &PipeWriter) -> String {
 fn take_expirations(pipe: &PipeWriter) -> Result<u64> {
     let mut reader = File::options().read(true).custom_flags(libc::O_NONBLOCK).open(path_of(pipe))?;
     let mut count = [0; 8];
-    Ok(reader.read_exact(&mut count).map_or(0, |()| u64::from_ne_bytes(count)))
+    match reader.read_exact(&mut count) {
+        Ok(()) => Ok(u64::from_ne_bytes(count)),
+        // The read does not block, so it fails if the pipe is empty.
+        Err(_) => Ok(0),
+    }
 }
 
 /// Reads the interval and the first expiration from an `itimerspec` or `itimerval`.
@@ -75,9 +85,11 @@ fn read_setting(tid: Pid, address: u64, unit: Unit) -> Result<[u64; 2]> {
     Ok([unit.read(tid, address)?, unit.read(tid, address.wrapping_add(16))?])
 }
 
+/// Writes an `itimerspec` or `itimerval`, and makes the call return 0.
 fn write_setting(tid: Pid, address: u64, unit: Unit, setting: [u64; 2]) -> Result<Next> {
-    let [[a, b], [c, d]] = setting.map(|time| unit.split(time));
-    write_words(tid, address, [a, b, c, d]).map(|()| Next::Return(0))
+    let [interval, remaining] = setting.map(|time| unit.split(time));
+    write_words(tid, address, [interval[0], interval[1], remaining[0], remaining[1]])?;
+    Ok(Next::Return(0))
 }
 
 impl Tracer {
@@ -117,8 +129,10 @@ impl Tracer {
     /// Returns the setting of the process's alarm, and replaces it if `new` is given.
     pub(super) fn set_alarm(&mut self, tid: Pid, new: Option<[u64; 2]>) -> Result<[u64; 2]> {
         let pid = self.thread(tid)?.pid;
-        let old = self.timers.iter().find(|timer| timer.is_alarm_of(pid));
-        let old = old.map_or([0, 0], |timer| timer.setting(self.clock.now()));
+        let old = match self.timers.iter().find(|timer| timer.is_alarm_of(pid)) {
+            Some(alarm) => alarm.setting(self.clock.now()),
+            None => [0, 0],
+        };
         if let Some([interval, delay]) = new {
             self.timers.retain(|timer| !timer.is_alarm_of(pid));
             let deadline = if delay > 0 { self.clock.deadline(None, delay) } else { None };
@@ -143,6 +157,8 @@ impl Tracer {
         self.timers.retain(|timer| !timer.is_closed());
         let [clock, flags, ..] = call.args();
         let (_, pipe) = std::io::pipe()?;
+
+        // `open` needs the path in the thread's memory, so borrow some bytes below its stack, and restore them later.
         let path = path_of(&pipe) + "\0";
         let address = call.regs.rsp - RED_ZONE - path.len() as u64;
         let saved = read_bytes(call.tid, address, path.len())?;
@@ -152,6 +168,7 @@ impl Tracer {
         open.regs.orig_rax = libc::SYS_open as u64;
         let result = self.execute(&open)?;
         write_bytes(call.tid, address, &saved)?;
+
         let target = Target::File { id: file_id(&rustix::fs::fstat(&pipe)?), pipe, clock: clock as i32 };
         self.timers.push(Timer { target, deadline: None, interval: 0 });
         Ok(Next::Return(result))
@@ -169,7 +186,9 @@ impl Tracer {
             let setting = timer.setting(self.clock.now());
             if let Some(address) = new {
                 let [interval, time] = read_setting(call.tid, address, Unit::Nanos)?;
-                let absolute = (flags as i32 & libc::TFD_TIMER_ABSTIME != 0).then_some(*clock);
+                let is_absolute = flags as i32 & libc::TFD_TIMER_ABSTIME != 0;
+                let absolute = if is_absolute { Some(*clock) } else { None };
+                // Setting a timer discards its unread expirations.
                 take_expirations(pipe)?;
                 timer.deadline = if time > 0 { self.clock.deadline(absolute, time) } else { None };
                 timer.interval = interval;

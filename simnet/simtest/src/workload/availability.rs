@@ -35,11 +35,12 @@ fn required(options: &Options, total: u64) -> u64 {
 }
 
 pub(super) fn check(options: &Options, history: &[Operation]) -> Result<(), Violation> {
-    let mut operations = counted_operations(options, history);
+    let operations = counted_operations(options, history);
     let total = operations.len() as u64;
-    operations.retain(|operation| !is_served(options.workload, operation));
+    let unserved: Vec<Operation> =
+        operations.into_iter().filter(|operation| !is_served(options.workload, operation)).collect();
 
-    let served = total - operations.len() as u64;
+    let served = total - unserved.len() as u64;
     let required = required(options, total);
     if served >= required {
         return Ok(());
@@ -47,7 +48,7 @@ pub(super) fn check(options: &Options, history: &[Operation]) -> Result<(), Viol
     Err(Violation::new(
         AVAILABLE,
         format!("at least {required} of {total} requests succeed"),
-        format!("{served} succeeded; the first that did not:\n{}", operations[0]),
+        format!("{served} succeeded; the first that did not:\n{}", unserved[0]),
     ))
 }
 
@@ -72,9 +73,9 @@ pub(super) fn missing_evidence(options: &Options, history: &[Operation]) -> Opti
         }
     }
 
-    let (served, failed): (Vec<_>, Vec<_>) =
+    let (served, unserved): (Vec<_>, Vec<_>) =
         last_final_reads.into_values().partition(|read| is_served(options.workload, read));
-    let failed = failed.first()?;
+    let failed = unserved.first()?;
     if !has_audit {
         Some(format!("the final state of {} could not be read; {failed}", failed.node))
     } else if served.is_empty() {

@@ -37,12 +37,14 @@ pub(super) fn check(history: &[Operation]) -> Result<(), Violation> {
     let mut optional = Vec::new();
     for add in history.iter().filter(|add| add.kind() == "add" && add.outcome != Outcome::Failed) {
         let delta: i64 = add.argument("delta");
-        if add.outcome == Outcome::Ok && Some(add.completed) < final_reads_begin {
+        let precedes_final_reads = final_reads_begin.is_some_and(|begin| add.completed < begin);
+        if add.outcome == Outcome::Ok && precedes_final_reads {
             sum += delta;
         } else {
             optional.push(delta);
         }
     }
+
     let extras = subset_sums(&optional);
     for read in history.iter().filter(|operation| operation.is_ok("read")) {
         let value: i64 = read.result("value", "an integer")?;
@@ -77,7 +79,8 @@ fn subset_sums(deltas: &[i64]) -> BTreeSet<i64> {
         let mut bundle = 1;
         while left > 0 {
             let taken = left.min(bundle);
-            sums.extend(sums.iter().map(|sum| sum + taken * delta).collect::<Vec<_>>());
+            let sums_with_bundle: Vec<i64> = sums.iter().map(|sum| sum + taken * delta).collect();
+            sums.extend(sums_with_bundle);
             left -= taken;
             bundle *= 2;
         }

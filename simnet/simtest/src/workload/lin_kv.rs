@@ -68,6 +68,7 @@ pub(super) fn check(operations: &[Operation]) -> Result<Option<String>, Violatio
         if let Some(result) = result(operation)? {
             events.insert(operation.completed, (index, Some(result)));
         } else if operation.outcome == Outcome::Failed || operation.kind() == "read" {
+            // An operation with neither a result nor a possible effect is left out.
             continue;
         }
         events.insert(operation.invoked, (index, None));
@@ -88,7 +89,9 @@ pub(super) fn check(operations: &[Operation]) -> Result<Option<String>, Violatio
             _ => RegisterOp::Cas { expected: operation.argument("from"), new: operation.argument("to") },
         };
         let client = operation.client[1..].parse().expect("clients are named c1, c2, …");
-        ids.insert(index, history.invoke(client, at_us, (operation.argument::<u64>("key"), op)));
+        let key: u64 = operation.argument("key");
+        let id = history.invoke(client, at_us, (key, op));
+        ids.insert(index, id);
     }
 
     let verdict = linearizability::check(&Keyed::new(Register::new(None)), &history, MAX_SEARCH_STEPS);

@@ -122,7 +122,7 @@ impl Workload {
     /// Returns whether `reply` has the result of a request of the type `kind`. For `lin-kv`, some errors are
     /// regular results.
     pub(crate) fn is_result(self, kind: &str, reply: &Message) -> bool {
-        reply.kind() != "error" || self == Workload::LinKv && lin_kv::is_result(kind, reply.field("code"))
+        reply.kind() != "error" || (self == Workload::LinKv && lin_kv::is_result(kind, reply.field("code")))
     }
 }
 

@@ -57,8 +57,12 @@ pub(super) fn check(options: &Options, history: &[Operation], stats: &mut Stats)
         if !options.allow_extra_fields {
             return Err(operation.malformed(&expected));
         }
-        first_warning.get_or_insert_with(|| warning(reply, &expected));
+        if first_warning.is_none() {
+            first_warning = Some(warning(reply, &expected));
+        }
     }
-    stats.warnings.extend(first_warning);
+    if let Some(warning) = first_warning {
+        stats.warnings.push(warning);
+    }
     Ok(())
 }

@@ -24,7 +24,8 @@ impl<'a> Log<'a> {
         message: i64,
         witness: &'a Operation,
     ) -> Result<(), Violation> {
-        if self.sends.get(&message).is_none_or(|send| witness.completed < send.invoked) {
+        let was_sent = self.sends.get(&message).is_some_and(|send| send.invoked <= witness.completed);
+        if !was_sent {
             let expected =
                 format!("no message {message} in key {key}: no client had sent it, or its `send` failed");
             return Err(Violation::new(
@@ -150,6 +151,7 @@ fn observe_polls<'a>(history: &'a [Operation], logs: &mut Logs<'a>) -> Result<Ve
         let starts: BTreeMap<String, i64> = poll.argument("offsets");
         let mut is_exhausted = true;
         for key in starts.keys() {
+            // A key that the reply omits is added without records, so that it gets a `KeyPoll` too.
             let records = polled.entry(key.clone()).or_default();
             is_exhausted &= records.as_ref().is_none_or(Vec::is_empty);
         }

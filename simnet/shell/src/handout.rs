@@ -79,22 +79,26 @@ impl Handout {
             let readme = self.check_file("README.md", &self.readme());
             (readme, appendix.join().unwrap_or_else(|panic| resume_unwind(panic)))
         });
-        let mismatches = [readme.1, appendix.1].concat();
+        let (readme_count, readme_mismatches) = readme;
+        let (appendix_count, appendix_mismatches) = appendix;
+
+        let mismatches = [readme_mismatches, appendix_mismatches].concat();
         assert!(
             mismatches.is_empty(),
             "the handout differs from the actual output:\n\n{}",
             mismatches.join("\n")
         );
-        readme.0 + appendix.0
+        readme_count + appendix_count
     }
 
     /// Runs the transcripts in `text`, and returns their number and a description of each mismatch.
     fn check_file(&self, file: &str, text: &str) -> (usize, Vec<String>) {
         let transcripts = transcripts(text);
-        let mismatches = transcripts
-            .iter()
-            .flat_map(|(line, measured, lines)| self.check_transcript(file, *line, *measured, lines));
-        (transcripts.len(), mismatches.collect())
+        let mut mismatches = Vec::new();
+        for Transcript { first_line, measured, lines } in &transcripts {
+            mismatches.extend(self.check_transcript(file, *first_line, *measured, lines));
+        }
+        (transcripts.len(), mismatches)
     }
 
     /// Runs the transcript whose code block opens at `first_line`, and describes each step that does not
@@ -276,18 +280,26 @@ fn total(manifest: &str, key: &str) -> f32 {
     values.filter_map(|value| value.parse::<f32>().ok()).sum()
 }
 
-/// Finds the transcripts in Markdown text. Returns the line number of each one's opening fence, whether it is
-/// marked `measured`, and its lines.
-fn transcripts(text: &str) -> Vec<(usize, bool, Vec<&str>)> {
+/// A code block that is marked `console`.
+struct Transcript<'a> {
+    /// The line number of the opening fence.
+    first_line: usize,
+    /// Whether the block is marked `measured`, so that its numbers match any number.
+    measured: bool,
+    lines: Vec<&'a str>,
+}
+
+/// Finds the transcripts in Markdown text.
+fn transcripts(text: &str) -> Vec<Transcript<'_>> {
     let mut found = Vec::new();
     let mut lines = text.lines().zip(1..);
-    while let Some((kind, number)) =
-        lines.find_map(|(line, number)| Some((line.strip_prefix("```")?, number)))
-    {
+    while let Some((line, number)) = lines.next() {
+        let Some(kind) = line.strip_prefix("```") else { continue };
+        // Consume every block with its closing fence, which would otherwise look like an opening one.
         let block =
             lines.by_ref().map(|(line, _)| line).take_while(|line| !line.starts_with("```")).collect();
         if kind.starts_with("console") {
-            found.push((number, kind == "console measured", block));
+            found.push(Transcript { first_line: number, measured: kind == "console measured", lines: block });
         }
     }
     found
@@ -352,7 +364,10 @@ impl Terminal {
         while output.len() < count {
             match self.lines.recv_timeout(LINE_TIMEOUT) {
                 Ok(line) => output.push(line),
-                Err(why) => return [output, vec![format!("({what}: {why})")]].concat(),
+                Err(why) => {
+                    output.push(format!("({what}: {why})"));
+                    break;
+                }
             }
         }
         output
@@ -370,7 +385,7 @@ fn ports(line: &str) -> Vec<String> {
 
 /// Replaces the handout's ports in a command with the actual ones. `ports` holds (handout, actual) pairs.
 fn substitute_ports(command_line: &str, ports: &[(String, String)]) -> String {
-    let word = |word: &str| {
+    let substitute = |word: &str| {
         let mut word = word.to_string();
         for (shown, got) in ports.iter().filter(|(shown, _)| !shown.is_empty()) {
             if word == *shown {
@@ -380,7 +395,7 @@ fn substitute_ports(command_line: &str, ports: &[(String, String)]) -> String {
         }
         word
     };
-    command_line.split(' ').map(word).collect::<Vec<_>>().join(" ")
+    command_line.split(' ').map(substitute).collect::<Vec<_>>().join(" ")
 }
 
 fn is_number(word: &str) -> bool {
@@ -468,18 +483,21 @@ fn text_matches(shown: &str, got: &str) -> bool {
     starts.any(|at| text_matches(after, &rest[at..]))
 }
 
+/// Returns whether the handout's line matches the actual line. Spacing counts only if both lines are fixed.
+fn line_matches(shown: &Line, got: &Line) -> bool {
+    let are_fixed = shown.is_fixed && got.is_fixed;
+    let spacing_matches = !are_fixed || text_matches(shown.printed, got.printed);
+    (text_matches(&shown.normalized, &got.normalized) && spacing_matches) || is_annotated(shown, got)
+}
+
 /// Compares two sequences of lines. A handout line that consists of `…` matches any number of lines.
 fn matches(shown: &[Line], got: &[Line]) -> bool {
-    let same = |shown: &Line, got: &Line| {
-        let spaces = !(shown.is_fixed && got.is_fixed) || text_matches(shown.printed, got.printed);
-        (text_matches(&shown.normalized, &got.normalized) && spaces) || is_annotated(shown, got)
-    };
     match (shown, got) {
         ([], _) => got.is_empty(),
         ([first, rest @ ..], _) if first.normalized == "…" => {
             (0..=got.len()).any(|skip| matches(rest, &got[skip..]))
         }
-        ([first, rest @ ..], [line, later @ ..]) => same(first, line) && matches(rest, later),
+        ([first, rest @ ..], [line, later @ ..]) => line_matches(first, line) && matches(rest, later),
         (_, []) => false,
     }
 }
@@ -498,17 +516,17 @@ fn source_lines(folder: &Path, part: char) -> usize {
             count += source_lines(&entry.path(), part);
             continue;
         }
-        let mut counts = false;
+        let mut is_in_region = false;
         for line in fs::read_to_string(entry.path())
             .expect("the source file should be readable")
             .lines()
             .map(str::trim)
         {
             if let Some(task) = line.strip_prefix("// solution: begin — Part ") {
-                counts = task.starts_with(part);
+                is_in_region = task.starts_with(part);
             } else if line == "// solution: end" {
-                counts = false;
-            } else if counts && !line.is_empty() && !line.starts_with("//") {
+                is_in_region = false;
+            } else if is_in_region && !line.is_empty() && !line.starts_with("//") {
                 count += 1;
             }
         }

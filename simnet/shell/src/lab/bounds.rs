@@ -64,7 +64,9 @@ impl fmt::Display for Bounds {
         if !self.within.is_empty() {
             write!(f, ", {}", self.within)?;
         }
-        self.limits.iter().try_for_each(|(name, max)| write!(f, ", {name} up to {max}"))?;
+        for (name, max) in &self.limits {
+            write!(f, ", {name} up to {max}")?;
+        }
         write!(f, "; {}", self.order)
     }
 }

@@ -54,8 +54,17 @@ pub(super) fn numeric_parameters(protocol: &Protocol) -> Vec<(String, u64)> {
     let small = (protocol.small)();
     let limits = small.bounds().limits.into_iter().map(|(name, max)| (name.to_string(), max));
     let roles = small.json().unwrap_or_default();
-    let roles = roles.as_object().into_iter().flatten();
-    roles.filter_map(|(name, value)| Some((name.clone(), value.as_u64()?))).chain(limits).collect()
+
+    let mut parameters = Vec::new();
+    if let Some(fields) = roles.as_object() {
+        for (name, value) in fields {
+            if let Some(number) = value.as_u64() {
+                parameters.push((name.clone(), number));
+            }
+        }
+    }
+    parameters.extend(limits);
+    parameters
 }
 
 /// Runs the model checker, and prints the bounds, the number of states and any violation. `flags` also

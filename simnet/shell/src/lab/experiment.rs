@@ -244,8 +244,10 @@ pub fn read<T: DeserializeOwned>(path: &Path) -> anyhow::Result<T> {
 
 /// Returns the [user's original file](USERS_FILE) if it is known and can be read again, and otherwise `path`.
 pub(super) fn users_file(path: &Path) -> PathBuf {
-    let users = std::env::var_os(USERS_FILE).map(PathBuf::from).filter(|path| !is_read_once(path));
-    users.unwrap_or_else(|| path.to_path_buf())
+    match std::env::var_os(USERS_FILE).map(PathBuf::from) {
+        Some(original) if !is_read_once(&original) => original,
+        _ => path.to_path_buf(),
+    }
 }
 
 /// Returns whether `path` is a stream that can be read only once, such as `/dev/stdin` or a shell's `<(…)`.

@@ -24,6 +24,7 @@ pub(super) fn position(shell: &Shell, arguments: &Arguments) -> anyhow::Result<E
         None => (protocol.read)(None)?,
     };
     if scenario.roles().is_none() && roles.roster().names != scenario.nodes() {
+        // Infer the size of each role from the scenario's node names, such as `a1` and `a2`.
         let has_prefix = |name: &str, prefix: &str| {
             name.strip_prefix(prefix).is_some_and(|rest| rest.parse::<u32>().is_ok())
         };

@@ -188,7 +188,8 @@ impl<S: Setup> Roles for Typed<S> {
 
     fn completion_check(&self, nodes: usize) -> CompletionCheck<'_> {
         let mut node_outputs = Vec::new();
-        let mut lives = vec![Some(0); nodes];
+        // For each node, the number of outputs when it last started, or `None` while it is down.
+        let mut outputs_before_start = vec![Some(0); nodes];
         Box::new(move |event, more_follow| {
             match *event {
                 // Only the order of the outputs matters here. Their timestamps are in the trace.
@@ -197,10 +198,11 @@ impl<S: Setup> Roles for Typed<S> {
                     node,
                     output: Deserialize::deserialize(output)?,
                 }),
-                RunEvent::Killed(node) => lives[node.index()] = None,
-                RunEvent::StartedAgain(node) => lives[node.index()] = Some(node_outputs.len()),
+                RunEvent::Killed(node) => outputs_before_start[node.index()] = None,
+                RunEvent::StartedAgain(node) => outputs_before_start[node.index()] = Some(node_outputs.len()),
             }
-            Ok(!more_follow && self.0.is_done(&Progress::new(&node_outputs, &|node| lives[node.index()])))
+            Ok(!more_follow
+                && self.0.is_done(&Progress::new(&node_outputs, &|node| outputs_before_start[node.index()])))
         })
     }
 

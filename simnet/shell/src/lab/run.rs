@@ -102,8 +102,12 @@ pub(super) fn protocol_of<'a>(
     }
 }
 
+/// Returns the name by which error messages refer to the experiment.
 pub(super) fn shown(path: Option<&Path>) -> String {
-    path.map_or("the experiment".to_string(), |path| experiment::users_file(path).display().to_string())
+    match path {
+        Some(path) => experiment::users_file(path).display().to_string(),
+        None => "the experiment".to_string(),
+    }
 }
 
 /// The environment variable in which the `course` tool passes its process ID to this binary.

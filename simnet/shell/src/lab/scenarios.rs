@@ -116,7 +116,11 @@ pub(super) fn check_random_walk(program: &str, protocol: &str, nodes: &[Name]) {
         let next = replay(&longer, random.below(5) as usize);
         // Some protocols assume reliable links or no crashes. Like a user, go back after a violation.
         if next.violation.is_none() {
-            text = next.appended.iter().fold(longer, |text, step| text + step + "\n");
+            text = longer;
+            for step in &next.appended {
+                text.push_str(step);
+                text.push('\n');
+            }
             position = next;
         }
     }

@@ -125,26 +125,37 @@ impl Shell {
         })
     }
 
+    /// Builds the command line from the shared subcommands and the lab's own, which `add_own` adds. Omits the
+    /// shared ones whose name satisfies `is_own`.
     fn command(&self, is_own: fn(&str) -> bool, add_own: fn(Command) -> Command) -> Command {
         let command = Command::new(self.name).version(env!("CARGO_PKG_VERSION"));
-        let command = command.subcommand_required(true).arg_required_else_help(true);
-        let shared = Shared::augment_subcommands(Command::new(self.name));
-        let shared = shared.get_subcommands().filter(|shared| !is_own(shared.get_name()));
+        let mut command = command.subcommand_required(true).arg_required_else_help(true);
         let has_search = self.protocols.iter().any(|protocol| protocol.searched.is_some());
-        let shared = shared.filter(|shared| has_search || shared.get_name() != "search");
-        let several = self.protocols.len() > 1;
+        let has_several_protocols = self.protocols.len() > 1;
         let names = self
             .protocols
             .iter()
             .map(|protocol| PossibleValue::new(protocol.name).aliases(protocol.aliases.iter().copied()));
         let names = PossibleValuesParser::new(names);
-        let shared = shared.cloned().map(|shared| {
-            let shared = if shared.get_name() == "check" { self.add_parameter_flags(shared) } else { shared };
-            shared.mut_arg("protocol", |protocol| protocol.value_parser(names.clone()).hide(!several))
-        });
+
+        let shared = Shared::augment_subcommands(Command::new(self.name));
+        for subcommand in shared.get_subcommands() {
+            let name = subcommand.get_name();
+            if is_own(name) || (name == "search" && !has_search) {
+                continue;
+            }
+            let mut subcommand = subcommand.clone();
+            if name == "check" {
+                subcommand = self.add_parameter_flags(subcommand);
+            }
+            subcommand = subcommand
+                .mut_arg("protocol", |flag| flag.value_parser(names.clone()).hide(!has_several_protocols));
+            command = command.subcommand(subcommand);
+        }
+
         // Set the description last, because clap would otherwise use the doc comment of the lab's subcommand
         // enum.
-        add_own(command.subcommands(shared)).about(self.about).long_about(None)
+        add_own(command).about(self.about).long_about(None)
     }
 
     /// Adds a flag to the `check` command for each numeric parameter of the small clusters that the protocols

@@ -57,11 +57,15 @@ pub(super) fn simulate(shell: &Shell, arguments: &Arguments) -> anyhow::Result<E
             print_line(format_args!("  {}", id.replay_command(seeds[0])))?;
         }
     }
-    Ok(ExitCode::from(match (report.failures.is_empty(), report.unknown.is_empty()) {
-        (false, _) => INVARIANT_VIOLATED,
-        (true, false) => UNDECIDED,
-        (true, true) => 0,
-    }))
+
+    let status = if !report.failures.is_empty() {
+        INVARIANT_VIOLATED
+    } else if !report.unknown.is_empty() {
+        UNDECIDED
+    } else {
+        0
+    };
+    Ok(ExitCode::from(status))
 }
 
 /// Runs all seeds alternately on one thread and on all threads. Prints the median times and the median of the

@@ -40,10 +40,12 @@ impl Stopwatch {
     }
 
     fn stop_hashed(&mut self, name: &'static str, node: NodeId, key: u64) {
-        if let Some(started_us) = self.started_us.get(&key)
-            && *started_us >= self.warmup_us
-            && self.stopped.insert((name, node, key))
-        {
+        let Some(started_us) = self.started_us.get(&key) else { return };
+        if *started_us < self.warmup_us {
+            return;
+        }
+        let is_first_completion = self.stopped.insert((name, node, key));
+        if is_first_completion {
             let samples_us = self.samples_us.entry(name.to_string()).or_default();
             samples_us.push((node, self.now_us.saturating_sub(*started_us)));
         }

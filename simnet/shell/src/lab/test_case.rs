@@ -138,12 +138,12 @@ impl<S: Setup> TestCase<S> {
     /// Scanning all outputs after every event would take longer than the run itself, so the result is cached
     /// until a node emits an output, starts or crashes.
     pub fn when_done(&self) -> impl FnMut(&Sim<S::Node>) -> bool {
-        let mut seen = None;
+        let mut checked_counts = None;
         let mut done = false;
         move |sim| {
-            let now = Some((sim.outputs().len(), sim.starts_and_crashes()));
-            if seen != now {
-                seen = now;
+            let counts = Some((sim.outputs().len(), sim.starts_and_crashes()));
+            if checked_counts != counts {
+                checked_counts = counts;
                 done = self.setup.is_done_in(sim);
             }
             done && S::SETTLED.is_none_or(|goal| sim.coverage().count(goal) > 0)
@@ -166,8 +166,8 @@ pub(super) fn longest_delay(storm: &Storm) -> Option<Duration> {
         Delay::Uniform { max_us, .. } => max_us,
         Delay::Exponential { .. } => return None,
     };
-    let is_reliable = [loss, straggling] == [Chance::NEVER; 2] && storm.plan.faults.is_empty();
-    is_reliable.then_some(Duration::from_micros(longest_us))
+    let is_reliable = loss == Chance::NEVER && straggling == Chance::NEVER && storm.plan.faults.is_empty();
+    if is_reliable { Some(Duration::from_micros(longest_us)) } else { None }
 }
 
 /// Returns the nodes whose storage was neither damaged nor wiped by the faults in `storm`.

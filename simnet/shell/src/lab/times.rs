@@ -126,6 +126,7 @@ impl Times {
         report
     }
 
+    /// Implements [`Times::of`]. Each output consists of its time in microseconds, its node and its JSON form.
     fn from_json(
         outputs: &mut dyn Iterator<Item = (u64, NodeId, Value)>,
         recording: Recording,
@@ -316,10 +317,14 @@ impl<P: Process> Monitor<P> for TimingMonitor<P> {
         };
         let term = nodes.process(*node).and_then(leads);
         let name = nodes.name(*node);
-        let open = led.iter_mut().rev().find(|led| led.until_us.is_none() && &*led.node == name);
-        if open.as_ref().map(|led| &led.term) != term.as_ref() {
-            if let Some(led) = open {
-                led.until_us = Some(at.as_micros());
+        let current = led
+            .iter_mut()
+            .rev()
+            .find(|leadership| leadership.until_us.is_none() && &*leadership.node == name);
+        let recorded_term = current.as_ref().map(|leadership| &leadership.term);
+        if recorded_term != term.as_ref() {
+            if let Some(ended) = current {
+                ended.until_us = Some(at.as_micros());
             }
             if let Some(term) = term {
                 led.push(Leadership { node: name.into(), term, from_us: at.as_micros(), until_us: None });

@@ -26,14 +26,21 @@ pub(super) struct Wakeups {
     pub closed: Notify,
 }
 
+/// A request that has not been answered.
+struct PendingRequest {
+    admitted: Instant,
+    /// The bytes reserved for the request and its response.
+    bytes: usize,
+}
+
 /// The buffers and memory usage of one connection.
 pub(super) struct Connection {
     pub address: SocketAddr,
     pub wakeups: Arc<Wakeups>,
     /// The number of bytes received so far of an incomplete request.
     pub partial: usize,
-    /// Unanswered requests by number: when each was admitted, and the bytes reserved for it and its response.
-    pending: BTreeMap<u64, (Instant, usize)>,
+    /// Unanswered requests, by number.
+    pending: BTreeMap<u64, PendingRequest>,
     /// The total bytes reserved in `pending`.
     reserved: usize,
     /// Responses that the writer task has not picked up yet.
@@ -87,6 +94,7 @@ impl Connection {
         self.answers.len() + self.writing
     }
 
+    /// Returns the bytes that count against the limit for all clients together.
     fn shared_bytes(&self) -> usize {
         (self.partial + self.reserved + self.unread()).saturating_sub(PER_CONNECTION_BYTES)
     }
@@ -107,6 +115,7 @@ impl Connection {
     /// Reserves `needed` bytes for request `number` and its response. `left` is the number of bytes still
     /// free under the memory limit for all clients together.
     fn reserve_memory(&mut self, number: u64, needed: usize, limits: &Limits, left: usize) -> Reservation {
+        // This request replaces any earlier one with the same number.
         self.answered(number);
         let needed = needed.min(limits.unread).min(limits.all);
         let waiting = self.reserved + self.unread();
@@ -116,7 +125,7 @@ impl Connection {
         if self.partial + waiting + needed > PER_CONNECTION_BYTES && needed > left {
             return Reservation::TotalFull;
         }
-        self.pending.insert(number, (Instant::now(), needed));
+        self.pending.insert(number, PendingRequest { admitted: Instant::now(), bytes: needed });
         self.reserved += needed;
         self.last_progress = Instant::now();
         Reservation::Granted
@@ -129,7 +138,7 @@ impl Connection {
 
     /// Releases the reservation of a request that has been answered or has timed out.
     pub fn answered(&mut self, number: u64) {
-        if let Some((_, bytes)) = self.pending.remove(&number) {
+        if let Some(PendingRequest { bytes, .. }) = self.pending.remove(&number) {
             self.reserved -= bytes;
             self.wakeups.capacity.notify_one();
         }
@@ -137,8 +146,10 @@ impl Connection {
 
     /// Releases the reservations of requests that have been unanswered for [`UNANSWERED_REQUEST_TIMEOUT`].
     pub fn expire_unanswered(&mut self) {
-        let late =
-            self.pending.iter().filter(|(_, (since, _))| since.elapsed() >= UNANSWERED_REQUEST_TIMEOUT);
+        let late = self
+            .pending
+            .iter()
+            .filter(|(_, request)| request.admitted.elapsed() >= UNANSWERED_REQUEST_TIMEOUT);
         for number in late.map(|(number, _)| *number).collect::<Vec<_>>() {
             self.answered(number);
         }
@@ -152,9 +163,9 @@ impl Connection {
             self.largest_response = 0;
             self.last_progress = Instant::now();
         }
-        if unread - self.largest_response.min(unread) > limits.unread {
-            return self
-                .close(format!("the client has {unread} unread bytes, and the limit is {}", limits.unread));
+        if unread.saturating_sub(self.largest_response) > limits.unread {
+            self.close(format!("the client has {unread} unread bytes, and the limit is {}", limits.unread));
+            return;
         }
         write(&mut self.answers);
         self.largest_response = self.largest_response.max(self.unread() - unread);
@@ -231,7 +242,7 @@ impl Table {
     }
 
     /// Records that `partial` bytes of an incomplete request have arrived. Returns whether the server may
-    /// read more.
+    /// read more, and marks the connection as paused if not. Also [reclaims memory](Table::reclaim_memory).
     pub fn may_read_more(&mut self, number: u64, partial: usize, limits: &Limits) -> bool {
         self.with(number, |connection| connection.partial = partial);
         let allowed = partial <= PER_CONNECTION_BYTES || self.held <= limits.all;
@@ -303,8 +314,8 @@ mod tests {
         table.last_scan = None;
         for connection in table.connections.values_mut() {
             connection.last_progress -= time;
-            for (since, _) in connection.pending.values_mut() {
-                *since -= time;
+            for request in connection.pending.values_mut() {
+                request.admitted -= time;
             }
         }
     }

@@ -129,7 +129,10 @@ fn open_file_limit() -> usize {
     let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
     #[cfg(not(unix))]
     let limit = None;
-    limit.map_or(usize::MAX, |limit| usize::try_from(limit).unwrap_or(usize::MAX))
+    match limit {
+        Some(limit) => usize::try_from(limit).unwrap_or(usize::MAX),
+        None => usize::MAX,
+    }
 }
 
 /// A request that a [`Conversation`] has decoded.
@@ -246,7 +249,8 @@ impl<C: Conversation> ErasedConversation for Typed<C> {
             return Ok(None);
         };
         self.read = message;
-        Ok(Some(Request { length, message: self.read.is_some().then_some(()), number, answer, direct_reply }))
+        let placeholder = if self.read.is_some() { Some(()) } else { None };
+        Ok(Some(Request { length, message: placeholder, number, answer, direct_reply }))
     }
 
     fn forward(&mut self) -> Boxed<'_, bool> {
@@ -258,6 +262,7 @@ impl<C: Conversation> ErasedConversation for Typed<C> {
     }
 }
 
+/// Sends `message`, if there is one, to the process. Returns `false` if that fails because the node has stopped.
 fn send<M: Send + 'static>(requests: mpsc::Sender<M>, message: Option<M>) -> Boxed<'static, bool> {
     Box::pin(async move {
         let Some(message) = message else { return true };
@@ -276,7 +281,8 @@ pub async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
             Ok(accepted) => return accepted,
             Err(error) if is_connection_error(&error) => tokio::task::yield_now().await,
             Err(error) => {
-                if !std::mem::replace(&mut warned, true) {
+                if !warned {
+                    warned = true;
                     warn(format_args!("cannot accept a connection: {error}; retrying"));
                 }
                 sleep(RETRY_INTERVAL).await;
@@ -327,6 +333,8 @@ impl Clients {
         self.add(connection, |_| None, write);
     }
 
+    /// Buffers output for connection `number`. `answered` selects the request, if any, whose reservation is
+    /// released. If memory is short, this may close a stalled connection.
     fn add(
         &self,
         number: u64,
@@ -433,7 +441,8 @@ impl Clients {
             () = wakeups.closed.notified() => Ok(()),
         };
         let connection = self.table().remove(number);
-        if let Some(why) = done.err().or(connection.and_then(|connection| connection.closed)) {
+        let closed_by_server = connection.and_then(|connection| connection.closed);
+        if let Some(why) = done.err().or(closed_by_server) {
             self.warn(format_args!("closed the connection of {address}: {why}"));
         }
         conversation.gone().await;
@@ -453,11 +462,11 @@ impl Clients {
         let mut bytes = Vec::new();
         let mut sequence = 0;
         loop {
-            let mut read = 0;
-            while let Some(request) = conversation.read(&bytes[read..])? {
+            let mut consumed = 0;
+            while let Some(request) = conversation.read(&bytes[consumed..])? {
                 deadline = None;
                 sequence += 1;
-                read += request.length;
+                consumed += request.length;
                 if !request.direct_reply.is_empty() {
                     self.push(number, |bytes| bytes.extend(request.direct_reply));
                 }
@@ -470,10 +479,11 @@ impl Clients {
                     return Ok(()); // The node has stopped.
                 }
             }
-            bytes.drain(..read);
+            bytes.drain(..consumed);
             if bytes.is_empty() {
                 bytes.shrink_to(READ_CHUNK_BYTES);
             }
+
             while !self.table().may_read_more(number, bytes.len(), &self.0.limits) {
                 sleep(RETRY_INTERVAL).await;
             }
@@ -542,6 +552,7 @@ impl Clients {
                 bytes.shrink_to(READ_CHUNK_BYTES);
                 wakeups.capacity.notify_one();
             } else if closing != Some(false) {
+                // All output is written, and the connection is closing or already gone.
                 let _ = writer.shutdown().await;
                 return Ok(());
             } else {
@@ -561,6 +572,7 @@ impl fmt::Debug for Clients {
 /// because a machine that loses power or its network never closes its connections.
 fn keep_alive(stream: &TcpStream, stalled: Duration) {
     let socket = socket2::SockRef::from(stream);
+    // Wait for half of the timeout, and spread three probes over the other half.
     let keepalive = socket2::TcpKeepalive::new().with_time(DEAD_CLIENT_TIMEOUT / 2);
     #[cfg(any(target_os = "linux", target_os = "macos"))]
     let keepalive = keepalive.with_interval(DEAD_CLIENT_TIMEOUT / 6).with_retries(3);
@@ -584,10 +596,10 @@ struct Warnings {
 impl Warnings {
     fn warn(&mut self, line: &dyn fmt::Display) {
         let now = Instant::now();
-        let (window_start, count) = self
-            .minute
-            .filter(|(window_start, _)| now - *window_start < Duration::from_secs(60))
-            .unwrap_or((now, 0));
+        let (window_start, count) = match self.minute {
+            Some((start, count)) if now - start < Duration::from_secs(60) => (start, count),
+            _ => (now, 0),
+        };
         self.minute = Some((window_start, count.saturating_add(1)));
         if count >= MAX_WARNINGS_PER_MINUTE {
             self.suppressed += 1;

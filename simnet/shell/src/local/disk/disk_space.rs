@@ -44,16 +44,24 @@ pub fn keep_reserve(directory: &Path) -> io::Result<()> {
 /// Shrinks the reserve if `error` reports a lack of space. Returns whether it freed any.
 pub(crate) fn free_some_reserve(directory: &Path, error: &io::Error) -> bool {
     let size = size_of(directory, RESERVE);
-    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
-        && size > 0
-        && shrink_reserve(directory, size.saturating_sub(RESERVE_STEP_BYTES))
+    let lacks_space = matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
+    if !lacks_space || size == 0 {
+        return false;
+    }
+    shrink_reserve(directory, size.saturating_sub(RESERVE_STEP_BYTES))
 }
 
 /// Returns whether a compaction can write `bytes` bytes. Shrinks the reserve if that makes it possible.
 pub(super) fn make_space_for_compaction(directory: &Path, bytes: u64) -> bool {
     let missing = free_bytes(directory).map_or(0, |free| bytes.saturating_sub(free));
     let left = size_of(directory, RESERVE).saturating_sub(missing.next_multiple_of(RESERVE_STEP_BYTES));
-    missing == 0 || left >= JOURNAL_RESERVE_BYTES && shrink_reserve(directory, left)
+    if missing == 0 {
+        return true;
+    }
+    if left < JOURNAL_RESERVE_BYTES {
+        return false;
+    }
+    shrink_reserve(directory, left)
 }
 
 /// Truncates the reserve to `bytes` bytes, and returns whether that succeeded.

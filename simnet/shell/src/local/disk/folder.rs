@@ -46,7 +46,9 @@ const OLD: &str = "journal.old";
 impl Drop for Folder {
     /// Trims the preallocated space, so that a clean shutdown leaves only the written bytes.
     fn drop(&mut self) {
-        let _ = self.journal.as_mut().map(PreallocatedFile::close);
+        if let Some(journal) = &mut self.journal {
+            let _ = journal.close();
+        }
         let _ = fs::remove_file(self.path.join(NEXT));
         // Closing the file is not enough. A child process that another thread is starting has a copy of the
         // descriptor until it executes its program, and that copy would keep the lock.
@@ -142,7 +144,8 @@ impl Medium for Folder {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(error),
         };
-        self.journal.insert(PreallocatedFile::open(file)?).read().map(Some)
+        let journal = self.journal.insert(PreallocatedFile::open(file)?);
+        journal.read().map(Some)
     }
 
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {

@@ -297,8 +297,10 @@ pub fn recover_marked(bytes: &[u8], mark: &[u8]) -> Result<(Recovered, Option<Ga
             Ok((tag, writes)) => {
                 if tag == Tag::Writes {
                     found.written += writes.len() as u64;
-                    can_repair |= writes.iter().any(|write| matches!(write, Write::Append { .. }))
-                        && writes.iter().any(|write| matches!(write, Write::Record { .. }));
+                    let has_log_entry = writes.iter().any(|write| matches!(write, Write::Append { .. }));
+                    if has_log_entry && writes.iter().any(|write| matches!(write, Write::Record { .. })) {
+                        can_repair = true;
+                    }
                 }
                 found.writes.extend(writes);
             }
@@ -359,9 +361,10 @@ impl<'a> Entries<'a> {
     /// the entry's length.
     fn is_valid(&mut self, offset: usize) -> bool {
         let Ok((_, head, end)) = read_entry_header(self.bytes, offset) else { return false };
-        let before = checksum(self.generation, offset, &head[..5], &[]);
-        read_le(&head[5..])
-            == u64::from(self.checksums.extend_with_range(before, offset + ENTRY_HEADER_LEN, end))
+        let header_checksum = checksum(self.generation, offset, &head[..5], &[]);
+        let computed = self.checksums.extend_with_range(header_checksum, offset + ENTRY_HEADER_LEN, end);
+        let stored = read_le(&head[5..]);
+        stored == u64::from(computed)
     }
 }
 
@@ -371,7 +374,7 @@ impl Iterator for Entries<'_> {
     fn next(&mut self) -> Option<Self::Item> {
         loop {
             let rest = self.bytes.get(self.at..)?;
-            if rest.first().is_none_or(|first| *first == 0 && rest.iter().all(|byte| *byte == 0)) {
+            if rest.iter().all(|byte| *byte == 0) {
                 // Only preallocated space remains.
                 return None;
             }
@@ -382,12 +385,12 @@ impl Iterator for Entries<'_> {
                 }
                 Err(reason) => reason,
             };
-            let behind = self.at + ENTRY_HEADER_LEN;
-            if rest.iter().take(ENTRY_HEADER_LEN).all(|byte| *byte == 0) && self.is_valid(behind) {
+            let after_header = self.at + ENTRY_HEADER_LEN;
+            if rest.iter().take(ENTRY_HEADER_LEN).all(|byte| *byte == 0) && self.is_valid(after_header) {
                 // These zeros are a lost `S` (synced) entry, the only kind that is this short. It is not
                 // synced separately, so the power can fail after the disk wrote the next entry but before it
                 // wrote this one. No data is missing, so skip it.
-                self.at = behind;
+                self.at = after_header;
                 continue;
             }
             let Some(later) = (self.at + 1..self.bytes.len()).find(|position| self.is_valid(*position))

@@ -425,6 +425,7 @@ impl<M: Medium> FileStorage<M> {
                     self.damage = None;
                     return Ok(());
                 }
+                // The old journal cannot take the writes instead.
                 Err(error) if self.failed || self.damage.is_some() => {
                     self.failed = true;
                     return Err(error);
@@ -501,7 +502,8 @@ impl<M: Medium> FileStorage<M> {
         if self.failed {
             return Err(StorageError::Failed { file: self.medium.name() });
         }
-        if std::mem::take(&mut self.is_unmarked) {
+        if self.is_unmarked {
+            self.is_unmarked = false;
             let position = self.length;
             self.append(Tag::Synced, &[])?;
             self.keep_mark(position);
@@ -528,7 +530,8 @@ impl<M: Medium> FileStorage<M> {
     /// remains usable unless `self.failed` is set.
     fn replace<'a>(&mut self, log: impl Iterator<Item = Cow<'a, Write>>) -> Result<(), StorageError> {
         self.rewrite = None;
-        let generation = self.generation + u64::from(self.length > 0);
+        let is_first_journal = self.length == 0;
+        let generation = if is_first_journal { self.generation } else { self.generation + 1 };
         let mut length = 0;
         let log = log.filter(|write| !matches!(**write, Write::Record { .. }));
         let writes = self.records.as_writes().map(Cow::Owned).chain(log);
@@ -562,8 +565,11 @@ impl<M: Medium> FileStorage<M> {
         result.map_err(|source| StorageError::Io { what, file: self.medium.name(), source })
     }
 
+    /// Adds context to the error of an operation, and marks the storage as failed if there is one.
     fn io<T>(&mut self, what: &'static str, result: io::Result<T>) -> Result<T, StorageError> {
-        self.failed |= result.is_err();
+        if result.is_err() {
+            self.failed = true;
+        }
         self.with_context(what, result)
     }
 
@@ -592,20 +598,25 @@ fn compacted<'a>(
         if is_over {
             return None;
         }
-        let mut bytes = journal::head(generation, written);
-        if length > 0 {
-            let mut piece = Vec::new();
-            let mut size = 0;
-            while size < COMPACTED_ENTRY_BYTES
-                && let Some(write) = writes.next()
-            {
-                size += 1 + write.size();
-                piece.push(write);
-            }
-            is_over = piece.is_empty();
-            let tag = if is_over { Tag::Synced } else { Tag::Base };
-            bytes = journal::entry_of(generation, length, tag, &piece);
+        if length == 0 {
+            let header = journal::head(generation, written);
+            length = header.len();
+            return Some(header);
         }
+
+        let mut piece = Vec::new();
+        let mut size = 0;
+        while size < COMPACTED_ENTRY_BYTES
+            && let Some(write) = writes.next()
+        {
+            size += 1 + write.size();
+            piece.push(write);
+        }
+
+        // After the last write, an `S` entry ends the journal.
+        is_over = piece.is_empty();
+        let tag = if is_over { Tag::Synced } else { Tag::Base };
+        let bytes = journal::entry_of(generation, length, tag, &piece);
         length += bytes.len();
         Some(bytes)
     })
@@ -615,17 +626,17 @@ fn compacted<'a>(
 /// one at a time to save memory.
 fn log_of(bytes: &[u8], generation: u64, length: usize) -> Result<impl Iterator<Item = Write>, Damage> {
     let mut entries = Entries::of(bytes, generation);
-    let mut count = 0;
-    let mut from = 0;
+    let mut writes_seen = 0;
+    let mut checkpoint_index = 0;
     let mut reason = "the file ends";
     for entry in &mut entries {
         match entry {
             Ok((_, writes)) => {
                 let last = writes.iter().rposition(|write| matches!(write, Write::Checkpoint { .. }));
                 if let Some(last) = last {
-                    from = count + last;
+                    checkpoint_index = writes_seen + last;
                 }
-                count += writes.len();
+                writes_seen += writes.len();
             }
             Err(InvalidEntry::Damaged(damage)) => return Err(damage),
             Err(InvalidEntry::Last(why)) => {
@@ -638,5 +649,5 @@ fn log_of(bytes: &[u8], generation: u64, length: usize) -> Result<impl Iterator<
         return Err(Damage::End { offset: entries.at(), reason, synced: length as u64 });
     }
     let writes = Entries::of(bytes, generation).map_while(Result::ok).flat_map(|(_, writes)| writes);
-    Ok(writes.skip(from))
+    Ok(writes.skip(checkpoint_index))
 }

@@ -175,6 +175,8 @@ fn run_node<P: Observe>(
     run_to_completion(options, configured, Box::pin(open), &finished, within)
 }
 
+/// Binds the node's socket, awaits `open`, and runs the node until `finished` is notified, `within` expires or
+/// a shutdown is requested.
 fn run_to_completion<'a>(
     mut options: Options,
     configured: Option<StaticAddresses<'_>>,
@@ -186,8 +188,12 @@ fn run_to_completion<'a>(
     let ended = runtime.block_on(async {
         let mut signals = Signals::listen()?;
         let (address_book, addresses) = watch::channel(vec![None; options.names.len()]);
-        let parent = if configured.is_none() { Some(listen_to_parent(address_book.clone())?) } else { None };
-        let (parent, stdin_closed) = parent.unzip();
+        let (parent, stdin_closed) = if configured.is_none() {
+            let (parent, stdin_closed) = listen_to_parent(address_book.clone())?;
+            (Some(parent), Some(stdin_closed))
+        } else {
+            (None, None)
+        };
 
         let reason = Cell::new(Ended::Told);
         let stop = async {

@@ -167,6 +167,7 @@ impl<P: Process> Embedded<P> {
         }
     }
 
+    /// Executes actions until none is left. Returns `Break`, after the current batch, if `notify` does.
     fn execute_actions(
         &mut self,
         send: &mut impl FnMut(NodeId, Envelope),
@@ -181,9 +182,13 @@ impl<P: Process> Embedded<P> {
             }
             // Deliver to the embedding program before sending to peers, so that no message is acknowledged
             // before the program has it.
-            let should_stop = for_program
-                .into_iter()
-                .fold(false, |should_stop, message| should_stop | notify(message).is_break());
+            let mut should_stop = false;
+            for message in for_program {
+                let flow = notify(message);
+                if flow.is_break() {
+                    should_stop = true;
+                }
+            }
             for action in actions {
                 match action {
                     Action::Send { to, letter: envelope } => {

@@ -154,7 +154,7 @@ impl<P: Process> Engine<P> {
     /// # Errors
     /// Returns a violation if the handler panics. The node must then stop.
     pub fn start(&mut self, written: u64, now_us: u64) -> Result<(), Violation> {
-        let body = self.is_recording.then(|| json!({ "writes": written }));
+        let body = if self.is_recording { Some(json!({ "writes": written })) } else { None };
         self.record(now_us, Kind::Start, Detail { body, ..Detail::default() });
         self.handle(now_us, Box::new(|process, ctx| process.start(ctx)))
     }
@@ -226,7 +226,7 @@ impl<P: Process> Engine<P> {
             return self.deliver(self.identity.me, id, message, now_us);
         }
         let Some(timer) = self.timers.due(now_us) else { return Ok(()) };
-        let name = self.is_recording.then(|| format!("{timer:?}"));
+        let name = if self.is_recording { Some(format!("{timer:?}")) } else { None };
         self.record(now_us, Kind::Timer, Detail { name: name.as_deref(), ..Detail::default() });
         self.handle(now_us, Box::new(move |process, ctx| process.alarm(timer, ctx)))
     }
@@ -304,6 +304,7 @@ impl<P: Process> Engine<P> {
         for effect in effects.drain(..) {
             self.perform(effect, now_us);
         }
+        // Reuse the empty vector's allocation for the next handler.
         self.effects = effects;
         Ok(())
     }
@@ -326,7 +327,9 @@ impl<P: Process> Engine<P> {
                     Detail::default()
                 };
                 self.record(now_us, Kind::Write, detail);
-                self.has_logged |= !matches!(*write, Write::Record { .. });
+                if matches!(*write, Write::Append { .. } | Write::Checkpoint { .. }) {
+                    self.has_logged = true;
+                }
                 self.unsynced.push(*write);
             }
             Effect::Note(note) => {
@@ -337,7 +340,8 @@ impl<P: Process> Engine<P> {
 
     fn sync(&mut self, now_us: u64) {
         if self.unsynced.is_empty() {
-            return self.record(now_us, Kind::Sync, Detail::default());
+            self.record(now_us, Kind::Sync, Detail::default());
+            return;
         }
         self.syncing = true;
         // The commit is empty for now. `take_actions` fills in the writes, so that any made before the commit
@@ -345,6 +349,9 @@ impl<P: Process> Engine<P> {
         self.actions.push(Action::Commit(Vec::new()));
     }
 
+    /// Records a send, and queues the message for the gateway, this node or the transport. Drops a message that
+    /// is too long for the transport.
+    ///
     /// # Panics
     /// Panics if node `to` does not exist.
     fn transmit(&mut self, to: NodeId, message: P::Message, now_us: u64) {
@@ -356,13 +363,17 @@ impl<P: Process> Engine<P> {
             self.record_of(to, now_us, Kind::Deliver, Detail::message(self.identity.me, id, name));
             // Count 0 bytes, because the gateway encodes the message in the external protocol.
             self.tally.sent(self.identity.me, to, name, 0);
-            return self.foreign.push(message);
+            self.foreign.push(message);
+            return;
         }
+
         let bytes = postcard::to_allocvec(&message).expect("messages are plain data");
         self.tally.sent(self.identity.me, to, name, bytes.len() as u64);
         if to == self.identity.me {
-            return self.loopback.push_back((id, message));
+            self.loopback.push_back((id, message));
+            return;
         }
+
         if bytes.len() > self.longest_message {
             let (expected, got) = too_long(name, bytes.len(), self.longest_message);
             simnet_core::text::warn(format_args!(
@@ -372,8 +383,10 @@ impl<P: Process> Engine<P> {
             ));
             let broken = Detail::violation(&Violation::new(FITS, expected, got));
             let dropped = Detail { peer: Some(to), id: Some(id), name: Some(name), ..broken };
-            return self.record(now_us, Kind::Drop, dropped);
+            self.record(now_us, Kind::Drop, dropped);
+            return;
         }
+
         let envelope = Envelope { from: self.identity.me, id, clock: self.clock.clone(), message: bytes };
         self.actions.push(Action::Send { to, letter: envelope });
     }
@@ -398,7 +411,7 @@ impl<P: Process> Engine<P> {
     }
 
     /// Records a trace event of `node`, which is either this node or the node that represents its external
-    /// clients.
+    /// clients. The vector clock advances even if recording is off.
     fn record_of(&mut self, node: NodeId, now_us: u64, kind: Kind, detail: Detail<'_>) {
         if !matches!(kind, Kind::Drop | Kind::State | Kind::Violation) {
             self.clock[node.index()] += 1;

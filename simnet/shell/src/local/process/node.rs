@@ -303,6 +303,7 @@ pub(super) async fn run_with_hosts(
             contents.enable_background_checkpoints();
         }
     }
+
     let ahead = Duration::from_micros(options.epoch_us.saturating_sub(unix_us()));
     // Limit the wait, because the start time may come from a machine whose clock is wrong.
     sleep(ahead.min(MAX_START_DELAY)).await;
@@ -317,12 +318,14 @@ pub(super) async fn run_with_hosts(
         None => None,
     };
     inner.open(identity, &options, contents);
+
     let delays = Random::new(options.seed, Purpose::Network);
     // Give each node a different sequence of injected faults.
     let wire_seed = options.seed.wrapping_add(u64::from(options.me.0) << 32);
-    let last_send_us = bound.keeps_order().then(|| vec![0; options.names.len()]);
+    let last_send_us = if bound.keeps_order() { Some(vec![0; options.names.len()]) } else { None };
     let wire = bound.over(wire_seed, options.wire).start(identity, addresses);
     wire.counts().set_labels(NodeLabels { names: options.names.clone(), hosts });
+
     let mut event_loop = EventLoop {
         options,
         inner,
@@ -345,6 +348,7 @@ pub(super) async fn run_with_hosts(
     event_loop.record()?;
     ended?;
     event_loop.save().await?;
+
     let counts = event_loop.wire.counts();
     let wire = WireReport {
         bytes_sent: counts.bytes_sent(),
@@ -357,6 +361,7 @@ pub(super) async fn run_with_hosts(
 }
 
 impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
+    /// Starts the process, whose storage reflects `written` writes, and handles events until `stop` completes.
     async fn run_until(
         &mut self,
         identity: Identity,
@@ -389,6 +394,7 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
         }
     }
 
+    /// Passes `envelope` to the gate, and delivers every envelope that the gate then admits.
     fn receive(&mut self, envelope: Envelope) -> Result<(), NodeError> {
         let now_us = self.clock.now_us();
         self.gate.receive(envelope, now_us)?;
@@ -425,6 +431,9 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
             // `halt_after` message, and that message may be waiting for this sync.
             return Ok(());
         }
+
+        // Count this sync as unshared until a request joins it. After many unshared syncs, wait for requests
+        // only each time the count is reset here.
         self.unshared_syncs += 1;
         if self.unshared_syncs == 2 * MAX_UNSHARED_SYNCS {
             self.unshared_syncs = MAX_UNSHARED_SYNCS;
@@ -436,6 +445,7 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
             }
             return Ok(());
         }
+
         let started = Instant::now();
         while matches!(self.disk, Disk::Idle { .. }) && started.elapsed() < GROUP_COMMIT_WINDOW {
             // The first yield lets the runtime poll the sockets, and the second runs the tasks that read
@@ -443,18 +453,24 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
             yield_now().await;
             yield_now().await;
             let envelopes = self.wire.try_receive_many(BATCH_SIZE);
-            if !self.inner.take_requests(BATCH_SIZE) && envelopes.is_empty() {
+            let has_requests = self.inner.take_requests(BATCH_SIZE);
+            if !has_requests && envelopes.is_empty() {
                 break;
             }
             self.unshared_syncs = 0;
-            envelopes.into_iter().try_for_each(|envelope| self.receive(envelope))?;
+            for envelope in envelopes {
+                self.receive(envelope)?;
+            }
             self.inner.serve(self.clock.now_us())?;
-            writes.extend(self.act()?.into_iter().flatten());
+            if let Some(more_writes) = self.act()? {
+                writes.extend(more_writes);
+            }
             writes.append(&mut self.inner.take_unsynced());
         }
         Ok(())
     }
 
+    /// Schedules the sync marker, and reports the completed sync to the engine.
     fn synced(&mut self) {
         let now_us = self.clock.now_us();
         self.marker_due_us = match self.disk {
@@ -467,14 +483,11 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
     fn wakes_at(&mut self) -> Option<Instant> {
         let delayed = self.delayed.keys().next().map(|(at_us, _)| *at_us);
         let engine = if self.halted { None } else { self.inner.wakes_at() };
-        delayed
-            .into_iter()
-            .chain(engine)
-            .chain(self.marker_due_us)
-            .min()
-            .map(|at_us| self.clock.instant(at_us))
+        let earliest_us = [delayed, engine, self.marker_due_us].into_iter().flatten().min()?;
+        Some(self.clock.instant(earliest_us))
     }
 
+    /// Handles what is due: delayed messages, the sync marker, and the process's own events.
     fn wake(&mut self) -> Result<(), NodeError> {
         let now_us = self.clock.now_us();
         while let Some(entry) = self.delayed.first_entry()
@@ -502,6 +515,8 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
         Ok(())
     }
 
+    /// Writes the pending events to the trace, if there is one. Also halts the node if it has sent its
+    /// `halt_after` message, and notes the senders of watched messages.
     fn record(&mut self) -> io::Result<()> {
         let events = self.inner.take_events();
         for event in &events {
@@ -525,15 +540,23 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
 
     /// Records the pending events, and executes all actions except a commit, whose writes it returns.
     fn act(&mut self) -> Result<Option<Vec<Write>>, NodeError> {
-        let before = self.halted;
+        // Recording may halt the node. That is reported once, after the pending actions.
+        let was_halted = self.halted;
         self.record()?;
+
+        let has_answered_clients = self.inner.answer();
+        if has_answered_clients {
+            self.has_sent = true;
+        }
+
+        let watched_senders = std::mem::take(&mut self.watched_senders);
         let mut envelopes = Vec::new();
-        self.has_sent |= self.inner.answer();
-        let commit = self.inner.act(&std::mem::take(&mut self.watched_senders), &mut envelopes);
+        let commit = self.inner.act(&watched_senders, &mut envelopes);
         for (to, envelope) in envelopes {
             self.send(to, envelope);
         }
-        if self.halted && !before {
+
+        if self.halted && !was_halted {
             self.inner.notify_halted();
         }
         Ok(commit)
@@ -550,7 +573,10 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
             };
             self.gate.observe(&writes);
             self.flush_gate();
-            if !self.disk.commit(writes, self.inner.take_background_checkpoint(), threshold)? {
+
+            let checkpoint = self.inner.take_background_checkpoint();
+            let is_in_progress = self.disk.commit(writes, checkpoint, threshold)?;
+            if !is_in_progress {
                 self.synced();
             }
         }
@@ -561,7 +587,8 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
         self.has_sent = true;
         if self.options.delay == Delay::NONE {
             self.gate.send(to, envelope);
-            return self.flush_gate();
+            self.flush_gate();
+            return;
         }
         let mut send_at_us = self.clock.now_us() + self.options.delay.sample_us(&mut self.delays);
         if let Some(last) = &mut self.last_send_us {
@@ -578,8 +605,11 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
             self.disk.finished().await?;
         }
         let unsynced = self.inner.take_unsynced();
-        if !unsynced.is_empty() && self.disk.commit(unsynced, None, INLINE_COMMIT_THRESHOLD)? {
-            self.disk.finished().await?;
+        if !unsynced.is_empty() {
+            let is_in_progress = self.disk.commit(unsynced, None, INLINE_COMMIT_THRESHOLD)?;
+            if is_in_progress {
+                self.disk.finished().await?;
+            }
         }
         Ok(self.disk.mark()?)
     }

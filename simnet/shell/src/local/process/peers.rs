@@ -180,16 +180,20 @@ pub(crate) async fn resolve_hosts(
                     Err(_) => continue,
                 },
             };
-            *address = reachable(&addresses, listen).or(*address);
+            if let Some(resolved) = reachable(&addresses, listen) {
+                *address = Some(resolved);
+            }
         }
-        let all = found.iter().all(Option::is_some);
+
+        let all_resolved = found.iter().all(Option::is_some);
         if *address_book.borrow() != found {
             address_book.send_replace(found);
         }
-        if all && hosts.iter().all(|host| host.address().is_some()) {
+        // Unlike names, IP addresses need no refreshing.
+        if all_resolved && hosts.iter().all(|host| host.address().is_some()) {
             return;
         }
-        sleep(if all { RESOLVE_REFRESH_INTERVAL } else { RESOLVE_RETRY_INTERVAL }).await;
+        sleep(if all_resolved { RESOLVE_REFRESH_INTERVAL } else { RESOLVE_RETRY_INTERVAL }).await;
     }
 }
 

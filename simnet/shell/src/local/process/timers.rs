@@ -47,13 +47,14 @@ impl Index {
     /// Removes the timer with this hash whose slot satisfies `matches`, and returns the slot.
     fn remove(&mut self, hash: u64, matches: &dyn Fn(usize) -> bool) -> Option<usize> {
         let mut of_hash = self.by_timer.range((hash, 0)..=(hash, u64::MAX));
-        let (&key, deadline) = of_hash.find(|(key, _)| matches(key.1 as usize))?;
+        let (&(_, slot), deadline) = of_hash.find(|((_, slot), _)| matches(*slot as usize))?;
         self.by_time.remove(deadline);
-        self.by_timer.remove(&key);
-        self.free.push(key.1 as usize);
-        Some(key.1 as usize)
+        self.by_timer.remove(&(hash, slot));
+        self.free.push(slot as usize);
+        Some(slot as usize)
     }
 
+    /// Returns the time and the key of the earliest timer.
     fn next(&self) -> Option<(u64, Key)> {
         self.by_time.first_key_value().map(|((at_us, _), key)| (*at_us, *key))
     }
@@ -90,8 +91,12 @@ impl<T: Eq + Hash> TimerQueue<T> {
 
     /// Removes and returns the earliest timer if it is due.
     pub fn due(&mut self, now_us: u64) -> Option<T> {
-        let (_, (hash, slot)) = self.index.next().filter(|(at_us, _)| *at_us <= now_us)?;
-        self.timers[self.index.remove(hash, &|other| other as u64 == slot)?].take()
+        let (at_us, (hash, slot)) = self.index.next()?;
+        if at_us > now_us {
+            return None;
+        }
+        let freed = self.index.remove(hash, &|other| other as u64 == slot)?;
+        self.timers[freed].take()
     }
 }
 

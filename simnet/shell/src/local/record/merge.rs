@@ -29,13 +29,15 @@ pub(super) fn merge_owned(incarnations: Vec<Trace>, dead: &[Name]) -> Option<Tra
     let mut recorder = Recorder::new(&header.nodes);
     let mut message_ids = BTreeMap::new();
     while let Some((me, Pending { event, peer, .. })) = order.next() {
-        let id = event.id.and_then(|id| match event.kind {
-            Kind::Send => {
+        // A send gets the next free number. Other events look up the number of their peer's send.
+        let id = match (event.id, peer) {
+            (Some(id), _) if event.kind == Kind::Send => {
                 let number = message_ids.len() as u64;
                 Some(*message_ids.entry((me, id)).or_insert(number))
             }
-            _ => message_ids.get(&(peer?, id)).copied(),
-        });
+            (Some(id), Some(sender)) => message_ids.get(&(sender, id)).copied(),
+            _ => None,
+        };
         let detail = Detail { peer, id, name: event.name.as_deref(), body: event.body, why: event.why };
         recorder.event(event.at, event.kind, Some(me), detail);
     }
@@ -155,8 +157,10 @@ impl CausalOrder {
         {
             send = Some((sender, index));
         }
-        let mut predecessors = send.into_iter().chain(*previous);
-        match predecessors.find(|(other, index)| self.taken[other.index()] <= *index) {
+
+        let mut predecessors = [send, *previous].into_iter().flatten();
+        let unmerged = predecessors.find(|(other, index)| *index >= self.taken[other.index()]);
+        match unmerged {
             Some(awaited) => self.blocked.entry(awaited).or_default().push(node),
             None => self.ready.push(Reverse((event.at, node))),
         }
@@ -171,9 +175,10 @@ impl CausalOrder {
         let pending = self.streams[node.index()].pop_front()?;
         let unblocked = self.blocked.remove(&(node, self.taken[node.index()])).unwrap_or_default();
         self.taken[node.index()] += 1;
-        for node in unblocked.into_iter().chain([node]) {
-            self.schedule(node);
+        for other in unblocked {
+            self.schedule(other);
         }
+        self.schedule(node);
         Some((node, pending))
     }
 

@@ -109,7 +109,8 @@ impl<'a, P: Process> Typed<'a, P> {
     }
 }
 
-fn number<M: Message>(messages: &mut Vec<M>, message: M) -> MessageHandle {
+/// Appends `message` to `messages`, and returns its handle.
+fn store<M: Message>(messages: &mut Vec<M>, message: M) -> MessageHandle {
     let bytes = postcard::experimental::serialized_size(&message).map_or(0, |size| size as u64);
     let name = message.name();
     let waits_for_sync = message.waits_for_sync();
@@ -163,6 +164,7 @@ impl<P: Process<Output: DeserializeOwned>> Processes for Typed<'_, P> {
 
         for effect in typed {
             let is_set = matches!(effect, Effect::SetTimer { .. });
+            // Both setting and canceling a timer remove its pending instance.
             let track_timer = |timer| {
                 timers.retain(|other| *other != timer);
                 if is_set {
@@ -170,13 +172,14 @@ impl<P: Process<Output: DeserializeOwned>> Processes for Typed<'_, P> {
                 }
             };
             let to_json = |output| serde_json::to_value(&output).unwrap_or_default();
-            effects.push(effect.map(|message| number(&mut self.messages, message), track_timer, to_json));
+            effects.push(effect.map(|message| store(&mut self.messages, message), track_timer, to_json));
         }
         Some(effects)
     }
 
     fn read_message(&mut self, json: &Value) -> Option<MessageHandle> {
-        Some(number(&mut self.messages, Deserialize::deserialize(json).ok()?))
+        let message = Deserialize::deserialize(json).ok()?;
+        Some(store(&mut self.messages, message))
     }
 
     fn read_output(&mut self, node: NodeId, at: Time, json: &Value) -> bool {

@@ -84,8 +84,12 @@ pub fn collect(folder: &Path, dead: &[Name]) -> Result<Option<Trace>, ReadError>
     Ok(merge_owned(traces, dead))
 }
 
+/// Reads a trace file, without its last line if that is incomplete.
 fn read(path: &Path) -> Result<Trace, ReadError> {
     let bytes = fs::read(path)?;
-    let whole = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
-    Trace::read(&bytes[..whole])
+    let end = match bytes.iter().rposition(|byte| *byte == b'\n') {
+        Some(last_newline) => last_newline + 1,
+        None => 0,
+    };
+    Trace::read(&bytes[..end])
 }

@@ -199,6 +199,7 @@ impl Replayer<'_> {
         self.roster.find(name?)
     }
 
+    /// Replays a start or restart, from the storage that the node had after the recorded number of writes.
     fn start(&mut self, id: NodeId, event: &Event) -> Result<(), Violation> {
         let node = &mut self.nodes[id.index()];
         if self.processes.is_outsider(id) {
@@ -267,9 +268,13 @@ impl Replayer<'_> {
     /// Effects must match in order, except that messages that do not wait for a sync may overtake those that
     /// do.
     fn expect(&mut self, node: NodeId, recorded: &Expected) -> Result<Expected, Violation> {
-        let expected = &mut self.nodes[node.index()].expected;
-        let next = expected.iter().position(|other| other.waits_for_sync() == recorded.waits_for_sync());
-        let expected = next.and_then(|position| expected.remove(position));
+        let unmatched = &mut self.nodes[node.index()].expected;
+        let next = unmatched.iter().position(|other| other.waits_for_sync() == recorded.waits_for_sync());
+        let expected = match next {
+            Some(position) => unmatched.remove(position),
+            None => None,
+        };
+
         let is_equal = match (&expected, recorded) {
             (Some(Expected::Output(one)), Expected::Output(other)) => one == other,
             (Some(Expected::Send(to, one)), Expected::Send(recorded_to, other)) => {
@@ -292,6 +297,8 @@ impl Replayer<'_> {
         Violation::new(FAITHFUL, format!("at {}: {expected}", self.roster.names[node.index()]), got)
     }
 
+    /// Calls a process's handler, stores its writes and the effects that the trace must show, and notifies the
+    /// monitors.
     fn handle(&mut self, id: NodeId, at: Time, cause: Cause) -> Result<(), Violation> {
         let node = &mut self.nodes[id.index()];
         let react = || self.processes.react(id, at, cause, &mut node.random, &mut node.contents);

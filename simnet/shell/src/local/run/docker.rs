@@ -207,6 +207,7 @@ impl World for Docker {
         self.disconnected.clear();
         self.blackholed.clear();
 
+        // Import an empty image. An empty tar archive consists of two 512-byte blocks of zeros.
         let archive = run.folder.join("nothing.tar");
         fs::write(&archive, [0; 1024])?;
         let image = docker_command(&[
@@ -312,19 +313,25 @@ fn remove_abandoned() -> io::Result<()> {
 /// Removes the containers, networks and images of the run whose directory is `folder`.
 fn remove(folder: &str) -> io::Result<()> {
     let label = format!("{LABEL}={folder}");
-    let all = |command: &[&str], ids: &str| {
-        let ids: Vec<&str> = ids.split_whitespace().collect();
-        if ids.is_empty() { Ok(()) } else { docker_command(&[command, &ids].concat()).map(drop) }
-    };
     // Remove the containers first, because a network or image that is in use cannot be removed.
     let containers = listed("ps", &label)?;
-    let _ = all(&["kill"], &containers);
-    all(&["rm", "--force"], &containers)?;
-    all(
-        &["network", "rm"],
-        &docker_command(&["network", "ls", "--quiet", "--filter", &format!("label={label}")])?,
-    )?;
-    all(&["rmi", "--force"], &listed("images", &label)?)
+    let _ = apply_to_all(&["kill"], &containers);
+    apply_to_all(&["rm", "--force"], &containers)?;
+
+    let networks = docker_command(&["network", "ls", "--quiet", "--filter", &format!("label={label}")])?;
+    apply_to_all(&["network", "rm"], &networks)?;
+
+    let images = listed("images", &label)?;
+    apply_to_all(&["rmi", "--force"], &images)
+}
+
+/// Runs a `docker` command on the whitespace-separated `ids`, unless there are none.
+fn apply_to_all(command: &[&str], ids: &str) -> io::Result<()> {
+    let ids: Vec<&str> = ids.split_whitespace().collect();
+    if !ids.is_empty() {
+        docker_command(&[command, &ids].concat())?;
+    }
+    Ok(())
 }
 
 /// Lists the IDs of all containers (`ps`) or `images` with this label, one per line. Newer engines list
@@ -338,10 +345,12 @@ fn subnets(answer: &str) -> Vec<String> {
     let answer: Value = serde_json::from_str(answer).unwrap_or_default();
     let docker = &answer[0]["IPAM"]["Config"];
     let podman = &answer[0]["subnets"];
-    let subnets = [(docker, "Subnet"), (podman, "subnet")].into_iter().flat_map(|(list, key)| {
-        list.as_array().into_iter().flatten().filter_map(move |entry| entry[key].as_str())
-    });
-    subnets.map(str::to_string).collect()
+    let mut subnets = Vec::new();
+    for (list, key) in [(docker, "Subnet"), (podman, "subnet")] {
+        let Some(entries) = list.as_array() else { continue };
+        subnets.extend(entries.iter().filter_map(|entry| entry[key].as_str()).map(str::to_string));
+    }
+    subnets
 }
 
 /// Returns whether the output of Docker's or Podman's `info` describes a rootless engine.
@@ -420,12 +429,13 @@ fn command_error(stderr: &[u8]) -> Error {
 
 /// Converts a path to a string that is safe in a comma-separated Docker option.
 fn path_argument(path: &Path) -> io::Result<&str> {
-    path.to_str().filter(|path| !path.contains([',', '"', '\n'])).ok_or_else(|| {
-        Error::other(format!(
+    match path.to_str() {
+        Some(text) if !text.contains([',', '"', '\n']) => Ok(text),
+        _ => Err(Error::other(format!(
             "docker cannot mount {}: the path must be UTF-8 without commas, quotes or newlines",
             path.display()
-        ))
-    })
+        ))),
+    }
 }
 
 /// Returns the first node address in a subnet such as `172.18.0.0/16`, and the number of usable addresses.
@@ -433,8 +443,12 @@ fn path_argument(path: &Path) -> io::Result<&str> {
 fn address_range(subnet: &str) -> Option<(Ipv4Addr, u32)> {
     let (base, bits) = subnet.split_once('/')?;
     let base: Ipv4Addr = base.parse().ok()?;
-    let size = 1u32.checked_shl(32u32.checked_sub(bits.parse().ok()?)?).unwrap_or(u32::MAX);
-    Some((Ipv4Addr::from(u32::from(base).checked_add(2)?), size.saturating_sub(3)))
+    let host_bits = 32u32.checked_sub(bits.parse().ok()?)?;
+    let size = 1u32.checked_shl(host_bits).unwrap_or(u32::MAX);
+
+    // The first two addresses are the network's and the gateway's, and the last is for broadcasts.
+    let first = Ipv4Addr::from(u32::from(base).checked_add(2)?);
+    Some((first, size.saturating_sub(3)))
 }
 
 #[cfg(unix)]

@@ -132,6 +132,7 @@ impl<'a> Driver<'a> {
                 "skipping packet loss, duplication and reordering, because {transport} hides them"
             ));
         }
+
         let (mut actions, skipped) =
             plan_actions(faults, &roster.names, &world, |fault| self.world.can(fault));
         for warning in &skipped {
@@ -139,19 +140,15 @@ impl<'a> Driver<'a> {
         }
         // Simultaneous actions happen in this order: planned faults, network changes that the world schedules
         // (such as Mininet link failures), then nodes joining.
-        let changes = self.changes.iter().enumerate();
+        for (position, change) in self.changes.iter().enumerate() {
+            actions.push(Action { at: change.at, fault: 0, effect: ActionKind::Change(position) });
+        }
         let joining = roster.joining();
-        actions.extend(changes.map(|(position, change)| Action {
-            at: change.at,
-            fault: 0,
-            effect: ActionKind::Change(position),
-        }));
-        actions.extend(joining.iter().map(|&(node, at)| Action {
-            at,
-            fault: 0,
-            effect: ActionKind::Join(node),
-        }));
+        for &(node, at) in &joining {
+            actions.push(Action { at, fault: 0, effect: ActionKind::Join(node) });
+        }
         sort(&mut actions);
+
         let run = Run { lab, names: &roster.names, folder: self.folder };
         self.hosts = self.world.open(&run).map_err(failed(format!("could not set up the {world} world")))?;
         let mut commands = Vec::new();
@@ -159,6 +156,7 @@ impl<'a> Driver<'a> {
             let command = self.command(node).map_err(failed("could not build a node's command"))?;
             commands.push((command, Listens { on: host.listen, announced: host.announce }));
         }
+
         let mut launch = Launch::empty();
         let start_and_drive = async {
             let started = launch.start_all_but(commands, joining.iter().map(|(node, _)| *node).collect());
@@ -172,11 +170,14 @@ impl<'a> Driver<'a> {
             () = signals.arrive() => true,
             result = start_and_drive => { result?; false }
         };
+
         if let Some(meter) = &mut self.meter {
             meter.stop();
         }
         // Resume paused nodes, so that they can shut down cleanly.
-        self.ids().try_for_each(|node| self.resume(&launch, node))?;
+        for node in self.ids() {
+            self.resume(&launch, node)?;
+        }
         let wire = launch.stop().await.map_err(failed("could not stop the cluster"))?;
         Ok((wire, interrupted))
     }
@@ -186,7 +187,10 @@ impl<'a> Driver<'a> {
         let begun = Instant::now();
         let limit = self.description.limit;
         while !(self.done && actions.is_empty()) && self.ended.is_none() {
-            let next = actions.first().map_or(limit, |action| action.at.min(limit));
+            let next = match actions.first() {
+                Some(action) => action.at.min(limit),
+                None => limit,
+            };
             tokio::select! {
                 () = sleep_until(begun + next) => {
                     if next == limit {
@@ -322,9 +326,10 @@ impl<'a> Driver<'a> {
     /// Pauses a node on behalf of `fault`, unless it is down or already paused.
     fn pause(&mut self, launch: &Launch, node: NodeId, fault: usize) -> Result<(), LiveRunError> {
         let name = self.name(node);
-        let state @ Node { is_down: false, paused_by: None, .. } = &mut self.nodes[node.index()] else {
+        let state = &mut self.nodes[node.index()];
+        if state.is_down || state.paused_by.is_some() {
             return Ok(());
-        };
+        }
         state.paused_by = Some(fault);
         // A node that has exited unexpectedly is reported separately.
         let Some(process) = launch.process_id(node) else { return Ok(()) };
@@ -338,7 +343,10 @@ impl<'a> Driver<'a> {
     fn resume(&mut self, launch: &Launch, node: NodeId) -> Result<(), LiveRunError> {
         let name = self.name(node);
         let paused_by = self.nodes[node.index()].paused_by.take();
-        let Some(process) = paused_by.and_then(|_| launch.process_id(node)) else { return Ok(()) };
+        if paused_by.is_none() {
+            return Ok(());
+        }
+        let Some(process) = launch.process_id(node) else { return Ok(()) };
         // Record this before resuming the node, so that it precedes the node's next events.
         self.fault_events.push(now(launch, Kind::Resume, Some(name.clone())));
         self.world.resume(node, process).map_err(failed(format!("could not resume {name}")))?;
@@ -363,12 +371,18 @@ impl<'a> Driver<'a> {
         let description = self.description;
         let name = self.name(node);
         let host = &self.hosts[node.index()];
-        let first = !self.nodes[node.index()].was_killed;
-        let ambush = description.ambush;
-        let data = match ambush {
-            Some(ambush) if ambush.forget && !first => format!("{name}-{}", self.kills),
+        let is_restart = self.nodes[node.index()].was_killed;
+        let kill_trigger = description.ambush;
+        let data = match kill_trigger {
+            // A new directory name makes the node restart without its data.
+            Some(trigger) if trigger.forget && is_restart => format!("{name}-{}", self.kills),
             _ => name.to_string(),
         };
+        let halt_after = match kill_trigger {
+            Some(trigger) if !is_restart && trigger.nodes.contains(&node) => Some(trigger.after.clone()),
+            _ => None,
+        };
+
         let options = Options {
             lab: description.lab.to_string(),
             run_text: format!("{}, over {}", description.described, description.transport),
@@ -383,10 +397,8 @@ impl<'a> Driver<'a> {
             data: Some(host.folder.join("data").join(data)),
             traces: Some(traces(&host.folder)),
             delay: description.delay,
-            halt_after: ambush
-                .filter(|ambush| first && ambush.nodes.contains(&node))
-                .map(|ambush| ambush.after.clone()),
-            tell_of: ambush.map(|ambush| ambush.after.clone()),
+            halt_after,
+            tell_of: kill_trigger.map(|trigger| trigger.after.clone()),
         };
         let mut command = host.wrap((self.command)(&options)?);
         command.stderr(Stdio::inherit());

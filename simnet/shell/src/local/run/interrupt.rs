@@ -37,6 +37,7 @@ impl Interrupt {
             }
         };
         thread::scope(|scope| {
+            // Dropping this sender ends the watching thread, whether `work` returns or panics.
             let _working = working;
             scope.spawn(|| runtime.block_on(watch));
             work()

@@ -76,17 +76,25 @@ struct Member {
 
 impl Member {
     async fn send(&mut self, message: &ToNode) {
-        if let Some(stdin) = &mut self.stdin
-            && (stdin.write_all(line(message).as_bytes()).await.is_err() || stdin.flush().await.is_err())
-        {
+        let Some(stdin) = &mut self.stdin else { return };
+        let mut sent = stdin.write_all(line(message).as_bytes()).await;
+        if sent.is_ok() {
+            sent = stdin.flush().await;
+        }
+        if sent.is_err() {
             // The node has exited, which is reported separately.
             self.stdin = None;
         }
     }
 }
 
-/// A node, its incarnation, and a line from its stdout (`None` at the end of the stream).
-type ControlLine = (NodeId, u32, Option<FromNode>);
+/// A line from the stdout of one incarnation of a node.
+struct ControlLine {
+    node: NodeId,
+    incarnation: u32,
+    /// The decoded line, or `None` at the end of the stream.
+    message: Option<FromNode>,
+}
 
 /// A running cluster. Dropping it kills the remaining processes.
 pub struct Launch {
@@ -199,13 +207,16 @@ impl Launch {
             let mut lines = BufReader::new(stdout).lines();
             while let Ok(Some(line)) = lines.next_line().await {
                 match serde_json::from_str(&line) {
-                    Ok(message) => drop(incoming_sender.send((node, incarnation, Some(message)))),
+                    Ok(message) => {
+                        let control_line = ControlLine { node, incarnation, message: Some(message) };
+                        let _ = incoming_sender.send(control_line);
+                    }
                     Err(error) => warn(format_args!(
                         "{node} wrote `{line}`, which is not a JSON control message: {error}"
                     )),
                 }
             }
-            let _ = incoming_sender.send((node, incarnation, None));
+            let _ = incoming_sender.send(ControlLine { node, incarnation, message: None });
         });
         let stdin = child.stdin.take();
         Ok(Member { child, listens, stdin, incarnation, ended: false, joins_at: None })
@@ -247,7 +258,8 @@ impl Launch {
         self.handle(line);
     }
 
-    /// Returns whether [`Launch::next`] would return an output immediately.
+    /// Handles one control message if one has arrived, and returns whether [`Launch::next`] would then return an
+    /// output immediately.
     pub(super) fn has_output_ready(&mut self) -> bool {
         if let Ok(line) = self.incoming.try_recv() {
             self.handle(line);
@@ -255,10 +267,14 @@ impl Launch {
         matches!(self.events.front(), Some((_, NodeEvent::Output(_))))
     }
 
-    fn handle(&mut self, (node, incarnation, message): ControlLine) {
+    /// Records a node's address, or queues the event that the line reports. Ignores killed incarnations.
+    fn handle(&mut self, ControlLine { node, incarnation, message }: ControlLine) {
         let member = &mut self.members[node.index()];
+        if incarnation != member.incarnation {
+            return;
+        }
+
         let event = match message {
-            _ if incarnation != member.incarnation => return,
             Some(FromNode::Listening(address)) => {
                 let announced = member.listens.announced.unwrap_or(address.ip());
                 self.address_book[node.index()] = Some((announced, address.port()).into());

@@ -148,14 +148,14 @@ pub struct LiveRunResult {
 impl LiveRunResult {
     /// How often each kind of fault took effect.
     pub fn faults(&self) -> BTreeMap<&'static str, u64> {
-        let done = self.wire.mischief;
+        let injected = self.wire.mischief;
         let all = [
             // A node may be killed before it has recorded anything, so use the kill counter instead of
             // counting crashes in the trace.
             ("crash", self.kills),
-            ("drop", done.dropped),
-            ("duplicate", done.duplicated),
-            ("reorder", done.reordered),
+            ("drop", injected.dropped),
+            ("duplicate", injected.duplicated),
+            ("reorder", injected.reordered),
         ];
         let mut faults = BTreeMap::new();
         faults.extend(all.into_iter().filter(|(_, count)| *count > 0));
@@ -408,8 +408,8 @@ fn insert(trace: &mut Trace, fault_events: Vec<Event>) {
 fn crash_at(events: &[Event], kill: &Event) -> Option<usize> {
     let mut own = events.iter().enumerate().filter(|(_, event)| event.node == kill.node).peekable();
     while let Some((position, event)) = own.next() {
-        let is_over = own.peek().is_none_or(|(_, next)| next.at > kill.at);
-        if event.kind == Kind::Crash && event.at <= kill.at && is_over {
+        let is_last_before_kill = own.peek().is_none_or(|(_, next)| next.at > kill.at);
+        if event.kind == Kind::Crash && event.at <= kill.at && is_last_before_kill {
             return Some(position);
         }
     }

@@ -103,6 +103,7 @@ async fn outside(placed: &Placed) -> io::Result<u8> {
     Ok(code(status))
 }
 
+/// Converts `status` to an exit code. As in a shell, a signal becomes 128 plus its number.
 fn code(status: ExitStatus) -> u8 {
     use std::os::unix::process::ExitStatusExt;
     let code = match (status.code(), status.signal()) {
@@ -129,7 +130,8 @@ fn changes(placed: &Placed) -> Vec<(Change, Value)> {
             let state = if heals { "up" } else { "down" };
             let described = format!("link {name} {state}");
             let change = Change { at: Duration::from_micros(at_us), heals, kind: CUT, described };
-            let routes = placed.graph().has_loops().then(|| placed.graph().routes_at(Some(at_us)));
+            let graph = placed.graph();
+            let routes = if graph.has_loops() { Some(graph.routes_at(Some(at_us))) } else { None };
             changes.push((change, json!({ state: name, "routes": routes })));
         };
         for (from_us, until_us) in merge_intervals(&link.down_us) {
@@ -150,8 +152,12 @@ fn merge_intervals(times: &[(u64, Option<u64>)]) -> Vec<(u64, Option<u64>)> {
     let mut merged: Vec<(u64, Option<u64>)> = Vec::new();
     for (from, until) in times {
         match merged.last_mut() {
-            Some((_, last)) if last.is_none_or(|last| from <= last) => {
-                *last = last.and_then(|last| Some(last.max(until?)));
+            // The previous interval never ends, so it contains this one.
+            Some((_, None)) => {}
+            Some((start, Some(end))) if from <= *end => {
+                let extended = (*start, until.map(|until| until.max(*end)));
+                merged.pop();
+                merged.push(extended);
             }
             _ => merged.push((from, until)),
         }

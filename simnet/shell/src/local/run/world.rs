@@ -61,7 +61,10 @@ impl Host {
 
     /// Wraps `command` so that it runs on this host.
     pub(crate) fn wrap(&self, command: Command) -> Command {
-        let program = self.program.as_ref().map_or(command.get_program(), |program| program.as_os_str());
+        let program = match &self.program {
+            Some(program) => program.as_os_str(),
+            None => command.get_program(),
+        };
         let mut arguments =
             self.prefix.iter().map(OsString::as_os_str).chain([program]).chain(command.get_args());
         let mut wrapped = Command::new(arguments.next().expect("there is a program"));

@@ -53,6 +53,7 @@ pub(super) async fn serve(
             time::sleep(LONGEST_PAUSE).await;
             continue;
         };
+        // Remove the tasks of closed connections, so that they do not count against the limit.
         while connections.try_join_next().is_some() {}
         if connections.len() >= limit {
             counts.refuse(identity.me, &remote, &Rejection::TooMany(limit));
@@ -85,30 +86,33 @@ async fn read(
     let mut buffer = vec![0; BATCH];
     let mut peer = None;
     loop {
-        let reads = stream.read(&mut buffer);
-        let read = match peer {
-            Some(_) => reads.await,
+        let reading = stream.read(&mut buffer);
+        let result = match peer {
+            Some(_) => reading.await,
             None => {
-                time::timeout(HELLO_TIMEOUT, reads).await.map_err(|_| Rejection::Silent(HELLO_TIMEOUT))?
+                time::timeout(HELLO_TIMEOUT, reading).await.map_err(|_| Rejection::Silent(HELLO_TIMEOUT))?
             }
         };
-        let read = match read {
+        let length = match result {
             Ok(0) | Err(_) => return Ok(()),
-            Ok(read) => read,
+            Ok(length) => length,
         };
-        counts.received(read);
-        let mut bytes = &buffer[..read];
+        counts.received(length);
+
+        let mut bytes = &buffer[..length];
         while let Some(frame) = frames.read(&mut bytes)? {
             match (peer, frame) {
                 (None, Frame::Hello(hello)) => peer = Some(identity.admit(&hello)?),
                 (None, Frame::Letter(_)) => return Err(Rejection::MissingHello),
-                (Some(from), _) if !generation.claim(from) => {
-                    counts.dropped(1);
-                    counts.warn_of_loss(identity.me, from, Loss::Superseded);
-                    return Ok(());
-                }
                 (Some(from), frame) => {
-                    if !arrived.send(identity.envelope(from, frame)?).await {
+                    let is_newest = generation.claim(from);
+                    if !is_newest {
+                        counts.dropped(1);
+                        counts.warn_of_loss(identity.me, from, Loss::Superseded);
+                        return Ok(());
+                    }
+                    let is_node_running = arrived.send(identity.envelope(from, frame)?).await;
+                    if !is_node_running {
                         return Ok(());
                     }
                 }

@@ -76,6 +76,8 @@ async fn run(mut task: TransportTask) {
     }
 }
 
+/// Sends an envelope, or adds it to `waiting` if the receiver's address is unknown. Drops it with a warning if
+/// neither is possible.
 async fn send(task: &mut TransportTask, (to, envelope): OutgoingFrame, waiting: &mut Vec<OutgoingFrame>) {
     let datagram = [&task.identity.hello(to).encode()[..], &envelope].concat();
     let address = task.addresses.borrow()[to.index()];
@@ -103,6 +105,7 @@ fn has_capacity(waiting: &[OutgoingFrame]) -> bool {
     waiting.len() < QUEUE && waiting.iter().map(|(_, envelope)| envelope.len()).sum::<usize>() < QUEUE_BYTES
 }
 
+/// Decodes a datagram, which must hold exactly a peer's hello and one envelope.
 fn read(identity: &Identity, datagram: &[u8]) -> Result<Envelope, Rejection> {
     let mut decoder = Decoder::default();
     decoder.push(datagram);

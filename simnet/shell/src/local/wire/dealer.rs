@@ -42,7 +42,8 @@ impl Messages {
             match part {
                 Part::Head(_) => {}
                 Part::Body(body) => self.body.extend_from_slice(body),
-                _ => continue,
+                // These are not part of a message, so they cannot complete one.
+                Part::Greeting(_) | Part::Ready(_) | Part::Command(_) => continue,
             }
             if self.reader.is_between_frames() {
                 return Ok(Some(take(&mut self.body)));
@@ -83,13 +84,15 @@ impl Gate {
     pub fn pass(&mut self, mut bytes: &[u8]) -> Result<Vec<u8>, ZmtpError> {
         let mut out = Vec::with_capacity(bytes.len());
         while let Some(part) = allowed(&mut self.reader, &mut bytes)? {
-            out.extend(match part {
-                Part::Ready(_) => zmtp::ready(&[("Socket-Type", b"DEALER"), ("Identity", &self.identity)]),
-                Part::Greeting(whole) => whole,
-                Part::Command(_) => continue,
-                Part::Head(head) => head.to_bytes(),
-                Part::Body(body) => body.to_vec(),
-            });
+            match part {
+                Part::Ready(_) => {
+                    out.extend(zmtp::ready(&[("Socket-Type", b"DEALER"), ("Identity", &self.identity)]))
+                }
+                Part::Greeting(whole) => out.extend(whole),
+                Part::Command(_) => {}
+                Part::Head(head) => out.extend(head.to_bytes()),
+                Part::Body(body) => out.extend_from_slice(body),
+            }
         }
         Ok(out)
     }

@@ -145,7 +145,12 @@ impl Connection {
         stream.set_nodelay(true)?;
         // Some sandboxes lack these socket options, and the connection is usable without them.
         let _ = detect_dead_peer(&stream);
-        let mut connection = Connection { stream, zmtp: (framing == Framing::Zmtp).then(Reader::default) };
+
+        let zmtp = match framing {
+            Framing::Bare => None,
+            Framing::Zmtp => Some(Reader::default()),
+        };
+        let mut connection = Connection { stream, zmtp };
         time::timeout(HELLO_TIMEOUT, connection.handshake()).await??;
         Ok(connection)
     }

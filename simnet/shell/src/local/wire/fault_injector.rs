@@ -90,13 +90,14 @@ impl FaultInjector {
                 out.push(datagram);
             }
         }
-        self.held.retain_mut(|(overtaken, held)| {
-            *overtaken -= 1;
-            if *overtaken == 0 {
+
+        for (sends_left, held) in &mut self.held {
+            *sends_left -= 1;
+            if *sends_left == 0 {
                 out.push(std::mem::take(held));
             }
-            *overtaken > 0
-        });
+        }
+        self.held.retain(|(sends_left, _)| *sends_left > 0);
         out
     }
 }

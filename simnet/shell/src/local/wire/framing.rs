@@ -44,15 +44,18 @@ pub(super) enum Frames {
 impl Frames {
     /// Reads the next frame from the front of `bytes`. Returns `None` if more bytes are needed.
     pub(super) fn read(&mut self, bytes: &mut &[u8]) -> Result<Option<Frame>, Rejection> {
-        Ok(match self {
+        match self {
             Frames::Bare(decoder) => {
                 if !bytes.is_empty() {
                     decoder.push(take(bytes));
                 }
-                decoder.next()?
+                Ok(decoder.next()?)
             }
-            Frames::Zmtp(messages) => messages.read(bytes)?.map(|body| Frame::decode(&body)).transpose()?,
-        })
+            Frames::Zmtp(messages) => {
+                let Some(body) = messages.read(bytes)? else { return Ok(None) };
+                Ok(Some(Frame::decode(&body)?))
+            }
+        }
     }
 
     /// Takes the reply to the peer's latest heartbeat, if one is owed.

@@ -43,7 +43,8 @@ impl Mutations {
     fn mutate_once(&mut self) {
         let length = self.bytes.len();
         if length == 0 {
-            return self.bytes.push(self.random.bits() as u8);
+            self.bytes.push(self.random.bits() as u8);
+            return;
         }
         let at = self.random.below(length as u64) as usize;
         match self.random.below(7) {

@@ -117,7 +117,9 @@ impl Segment {
     pub fn encode(&self, route: Route) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(HEAD + self.fragment.as_ref().map_or(0, |data| data.bytes.len()));
         bytes.extend_from_slice(&MAGIC);
-        bytes.extend_from_slice(&[VERSION, 0, 0, 0, 0]);
+        bytes.push(VERSION);
+        // Leave space for the checksum, which `seal` fills in.
+        bytes.extend_from_slice(&[0; 4]);
         bytes.extend_from_slice(&route.run.to_le_bytes());
         bytes.extend_from_slice(&route.from.0.to_le_bytes());
         bytes.extend_from_slice(&route.to.0.to_le_bytes());
@@ -155,9 +157,9 @@ impl Segment {
             return Err(PacketError::Checksum);
         }
 
-        let u64_at =
-            |at: usize| head[at..at + 8].iter().rev().fold(0, |number, byte| number << 8 | u64::from(*byte));
-        let u32_at = |at: usize| u32::from_le_bytes([head[at], head[at + 1], head[at + 2], head[at + 3]]);
+        // The offsets follow from the table in the module documentation.
+        let u32_at = |at: usize| u32::from_le_bytes(head[at..at + 4].try_into().expect("4 bytes"));
+        let u64_at = |at: usize| u64::from_le_bytes(head[at..at + 8].try_into().expect("8 bytes"));
         let flags = head[52];
         let rest = &bytes[HEAD..];
         let fragment = match flags & !ASKS {

@@ -225,8 +225,13 @@ impl Link {
     /// previous one.
     fn reset_for_peer(&mut self, incarnation: u64) {
         self.peer_incarnation = Some(incarnation);
-        let ends = self.in_flight.iter().filter(|fragment| !fragment.more).count() as u64;
-        self.counts.lost += ends + u64::from(self.fragmenting.is_some());
+        // Count each message once: by its last fragment, or as the message that is still being fragmented.
+        let last_fragments = self.in_flight.iter().filter(|fragment| !fragment.more).count();
+        self.counts.lost += last_fragments as u64;
+        if self.fragmenting.is_some() {
+            self.counts.lost += 1;
+        }
+
         self.fragmenting = None;
         self.in_flight.clear();
         self.next_seq = self.settings.first_seq;
@@ -241,6 +246,8 @@ impl Link {
         self.next_seq.wrapping_sub(self.in_flight.len() as u32)
     }
 
+    /// Removes the fragments before sequence number `ack` from the window, and marks those in the bitmap `sack`.
+    /// Ignores both if `ack` covers a fragment that has not been sent.
     fn acknowledged(&mut self, ack: u32, sack: u64, now_us: u64) {
         let count = ack.wrapping_sub(self.oldest()) as usize;
         // Ignore a stale acknowledgment. It is behind the window, so the subtraction wraps to a large count.
@@ -293,6 +300,7 @@ impl Link {
             return;
         }
         let trip = now_us.saturating_sub(last_sent_us);
+        // As in RFC 6298, a new sample has a weight of 1/8 in the average and 1/4 in the variation.
         self.round_trip_us = Some(match self.round_trip_us {
             None => (trip, trip / 2),
             Some((smooth, variation)) => {
@@ -301,6 +309,7 @@ impl Link {
         });
     }
 
+    /// Buffers a received fragment, and reassembles all fragments that are now in order.
     fn arrived(&mut self, fragment: Fragment) {
         self.owes_ack = true;
         let index = fragment.seq.wrapping_sub(self.expected) as usize;
@@ -313,22 +322,31 @@ impl Link {
             self.out_of_order.resize(index + 1, None);
         }
         self.out_of_order[index] = Some(fragment);
-        while let Some(Some(fragment)) = self.out_of_order.front_mut().map(Option::take) {
+        while let Some(slot) = self.out_of_order.front_mut()
+            && let Some(fragment) = slot.take()
+        {
             self.out_of_order.pop_front();
             self.expected = self.expected.wrapping_add(1);
             self.reassemble(fragment);
         }
     }
 
+    /// Adds the next fragment to its message, and makes the message ready if it is complete. A message that is
+    /// too long is discarded.
     fn reassemble(&mut self, fragment: Fragment) {
-        let longest = self.settings.longest_message;
-        self.reassembling =
-            self.reassembling.take().filter(|partial| partial.len() + fragment.bytes.len() <= longest);
         if let Some(partial) = &mut self.reassembling {
-            partial.extend_from_slice(&fragment.bytes);
+            if partial.len() + fragment.bytes.len() <= self.settings.longest_message {
+                partial.extend_from_slice(&fragment.bytes);
+            } else {
+                self.reassembling = None;
+            }
         }
+
         if !fragment.more {
-            self.ready.extend(self.reassembling.replace(Vec::new()));
+            if let Some(message) = self.reassembling.take() {
+                self.ready.push_back(message);
+            }
+            self.reassembling = Some(Vec::new());
         }
     }
 
@@ -373,28 +391,38 @@ impl Link {
     /// never.
     fn due_us(&self, index: usize) -> u64 {
         let fragment = &self.in_flight[index];
-        match fragment.attempts {
-            _ if fragment.acknowledged => u64::MAX,
-            0 => 0,
+        if fragment.acknowledged {
+            return u64::MAX;
+        }
+        if fragment.attempts == 0 {
+            return 0;
+        }
+        if fragment.overtaken_by >= DUPLICATE_ACK_THRESHOLD {
             // The fragment may only have been reordered, so allow one round trip for its acknowledgment.
-            _ if fragment.overtaken_by >= DUPLICATE_ACK_THRESHOLD => {
-                fragment.last_sent_us.saturating_add(self.round_trip_us.map_or(0, |(smooth, _)| smooth))
-            }
-            attempts if index > 0 && attempts >= UNREACHABLE_AFTER_ATTEMPTS => u64::MAX,
-            attempts => {
-                fragment.last_sent_us.saturating_add(self.backed_off(self.timeout_us(), attempts - 1))
-            }
+            let round_trip_us = self.round_trip_us.map_or(0, |(smooth, _)| smooth);
+            return fragment.last_sent_us.saturating_add(round_trip_us);
+        }
+        if index > 0 && fragment.attempts >= UNREACHABLE_AFTER_ATTEMPTS {
+            // Only the oldest fragment is retransmitted to an unreachable peer.
+            return u64::MAX;
+        }
+        fragment.last_sent_us.saturating_add(self.backed_off(self.timeout_us(), fragment.attempts - 1))
+    }
+
+    /// Returns the retransmission timeout before any backoff, by the formula of RFC 6298.
+    fn timeout_us(&self) -> u64 {
+        match self.round_trip_us {
+            Some((smooth, variation)) => smooth + 4 * variation,
+            None => self.settings.first_timeout_us,
         }
     }
 
-    fn timeout_us(&self) -> u64 {
-        self.round_trip_us
-            .map_or(self.settings.first_timeout_us, |(smooth, variation)| smooth + 4 * variation)
-    }
-
+    /// Doubles `timeout_us` this many `times`, within the configured minimum and maximum.
     fn backed_off(&self, timeout_us: u64, times: u32) -> u64 {
+        const MAX_DOUBLINGS: u32 = 16;
         let (shortest, longest) = self.settings.timeouts_us;
-        (timeout_us.max(shortest) << times.min(16)).min(longest)
+        let doubled = timeout_us.max(shortest) << times.min(MAX_DOUBLINGS);
+        doubled.min(longest)
     }
 
     /// Splits queued messages into fragments until the window is full.
@@ -425,11 +453,18 @@ impl Link {
         }
     }
 
+    /// Builds a segment to send. It acknowledges everything received, so no acknowledgment is owed afterwards.
     fn segment(&mut self, fragment: Option<Fragment>) -> Segment {
         self.owes_ack = false;
-        let out_of_order = self.out_of_order.iter().skip(1).take(64).enumerate();
-        let sack =
-            out_of_order.filter(|(_, slot)| slot.is_some()).fold(0, |bits, (index, _)| bits | 1 << index);
+
+        // The first slot is for the expected fragment, and the bitmap describes the 64 after it.
+        let mut sack: u64 = 0;
+        for (bit, slot) in self.out_of_order.iter().skip(1).take(64).enumerate() {
+            if slot.is_some() {
+                sack |= 1 << bit;
+            }
+        }
+
         Segment {
             life: self.incarnation,
             to_life: self.peer_incarnation.unwrap_or(0),
@@ -453,9 +488,9 @@ impl Link {
             return Some(self.ask_at_us);
         }
 
-        let has_capacity =
+        let can_send_more =
             self.in_flight.len() < WINDOW && (self.fragmenting.is_some() || !self.waiting.is_empty());
-        if self.owes_ack || has_capacity {
+        if self.owes_ack || can_send_more {
             return Some(0);
         }
         (0..self.in_flight.len()).map(|index| self.due_us(index)).min().filter(|due| *due < u64::MAX)

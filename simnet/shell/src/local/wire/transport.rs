@@ -217,7 +217,7 @@ pub(crate) enum Rejection {
 
 impl Rejection {
     /// Returns the node that the sender claims to be, if known.
-    fn from(&self) -> Option<NodeId> {
+    fn claimed_sender(&self) -> Option<NodeId> {
         match self {
             Rejection::OtherCluster(from)
             | Rejection::WrongReceiver(from)
@@ -300,7 +300,7 @@ impl WireCounts {
         // for the sender. Omit it if it equals this node's own address, because it then does not identify the
         // sender.
         let mut configured_host = String::new();
-        if let Some(from) = why.from()
+        if let Some(from) = why.claimed_sender()
             && let Some(host) = self.configured_host(from)
             && Some(host) != self.configured_host(me)
         {
@@ -315,7 +315,8 @@ impl WireCounts {
     /// Warns that messages to or from `peer` were lost, unless that warning has already been printed since the
     /// peer was last [reached](Self::reached).
     pub(crate) fn warn_of_loss(&self, me: NodeId, peer: NodeId, loss: Loss) {
-        if self.reported_losses.lock().unwrap_or_else(PoisonError::into_inner).insert((peer, loss)) {
+        let is_new = self.reported_losses.lock().unwrap_or_else(PoisonError::into_inner).insert((peer, loss));
+        if is_new {
             warn(format_args!("{}: {}", self.node(me), loss.describe(&self.node(peer))));
         }
     }
@@ -496,17 +497,13 @@ impl Bound {
 
 /// Waits until the address of `peer` is known, and returns it.
 pub(crate) async fn address_of(peer: NodeId, addresses: &mut Addresses) -> SocketAddr {
-    let of_peer = |address_book: &[Option<SocketAddr>]| address_book[peer.index()];
-    match addresses
-        .wait_for(|address_book| of_peer(address_book).is_some())
-        .await
-        .ok()
-        .and_then(|address_book| of_peer(&address_book))
+    if let Ok(address_book) = addresses.wait_for(|address_book| address_book[peer.index()].is_some()).await
+        && let Some(address) = address_book[peer.index()]
     {
-        Some(address) => address,
-        // The address will never become known.
-        None => pending().await,
+        return address;
     }
+    // The channel is closed, so the address will never become known.
+    pending().await
 }
 
 /// Waits until the address of `peer` differs from `address`.

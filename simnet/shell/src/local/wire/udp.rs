@@ -42,6 +42,7 @@ impl Transport for Udp {
     }
 }
 
+/// Passes messages between the node's queues, the links and the socket, until the node stops.
 async fn run(mut task: TransportTask) {
     let Identity { me, nodes, life, .. } = task.identity;
     let mut links: Vec<Link> = (0..nodes).map(|_| Link::new(life, Settings::default())).collect();
@@ -92,8 +93,8 @@ async fn deliver(task: &TransportTask, from: NodeId, link: &mut Link) -> bool {
                 }
             }
             Err(why) => {
-                let remote = task.addresses.borrow()[from.index()];
-                let remote = match remote {
+                let address = task.addresses.borrow()[from.index()];
+                let remote = match address {
                     Some(address) => address.to_string(),
                     None => task.counts.node(from),
                 };
@@ -120,7 +121,7 @@ async fn flush(task: &mut TransportTask, links: &mut [Link], epoch: Instant) -> 
                 task.counts.warn_of_loss(me, peer, Loss::SendFailed(error.kind()));
             }
         }
-        wakes_at_us = link.wakes_at().into_iter().chain(wakes_at_us).min();
+        wakes_at_us = [wakes_at_us, link.wakes_at()].into_iter().flatten().min();
     }
     wakes_at_us.map(|at_us| epoch + Duration::from_micros(at_us))
 }

@@ -294,7 +294,7 @@ impl Reader {
     pub fn read<'a>(&mut self, bytes: &mut &'a [u8]) -> Result<Option<Part<'a>>, ZmtpError> {
         while let Some((&byte, rest)) = bytes.split_first() {
             if self.body > 0 {
-                let length = usize::try_from(self.body).map_or(bytes.len(), |body| body.min(bytes.len()));
+                let length = self.body.min(bytes.len() as u64) as usize;
                 let (body, rest) = bytes.split_at(length);
                 self.body -= length as u64;
                 *bytes = rest;
@@ -313,8 +313,9 @@ impl Reader {
     /// Validates a partial greeting, so that another protocol is rejected at its first byte. `rest` is the
     /// remaining input, which the error quotes.
     fn greeting(&mut self, rest: &[u8]) -> Result<Option<Part<'static>>, ZmtpError> {
-        let wrong = |at: usize, byte: u8| self.piece.get(at).is_some_and(|read| *read != byte);
-        if wrong(0, 0xFF) || wrong(9, 0x7F) {
+        // Bytes 0 and 9 are the signature, byte 10 is the major version, and bytes 12 to 31 are the mechanism.
+        let differs_at = |at: usize, byte: u8| self.piece.get(at).is_some_and(|read| *read != byte);
+        if differs_at(0, 0xFF) || differs_at(9, 0x7F) {
             let found: Vec<u8> = self.piece.iter().chain(rest).take(16).copied().collect();
             return Err(ZmtpError::NotZmtp { found: String::from_utf8_lossy(&found).into_owned() });
         }
@@ -336,10 +337,12 @@ impl Reader {
 
     /// Validates a partial header or command, and returns it once it is complete.
     fn frame(&mut self) -> Result<Option<Part<'static>>, ZmtpError> {
-        let found = self.piece[0];
+        let flags = self.piece[0];
+        let has_reserved_flags = flags & !(MORE | LONG | COMMAND) != 0;
         // A command has one frame, so it never has `MORE`.
-        if found & !(MORE | LONG | COMMAND) != 0 || found & (COMMAND | MORE) == COMMAND | MORE {
-            return Err(ZmtpError::Flags { found });
+        let is_multipart_command = flags & COMMAND != 0 && flags & MORE != 0;
+        if has_reserved_flags || is_multipart_command {
+            return Err(ZmtpError::Flags { found: flags });
         }
         let Some((head, body)) = Head::split(&self.piece) else { return Ok(None) };
         let is_command = head.flags & COMMAND != 0;
@@ -369,9 +372,10 @@ impl Reader {
         }
 
         let types = socket_types(&self.piece).map_err(|reason| ZmtpError::Ready { reason })?;
-        let is_known = |found: &&[u8]| SOCKET_TYPES.iter().any(|known| known.as_bytes() == *found);
-        if let Some(found) = types.into_iter().find(|found| !is_known(found)) {
-            return Err(wrong_type(found));
+        for found in types {
+            if !SOCKET_TYPES.iter().any(|known| known.as_bytes() == found) {
+                return Err(wrong_type(found));
+            }
         }
         self.ready = true;
         Ok(Some(Part::Ready(take(&mut self.piece))))

@@ -120,7 +120,8 @@ impl SharedStorage {
 }
 
 impl FileStorage<Folder> {
-    /// Returns whether to start a compaction whose result has about `bytes` bytes.
+    /// Returns whether to start a compaction whose result has about `bytes` bytes. Shrinks the disk
+    /// reserve if the compaction needs the space.
     fn should_compact_to(&self, bytes: usize) -> bool {
         let needed = bytes + MIN_SAVED_BYTES;
         self.rewrite.is_none()
@@ -129,7 +130,8 @@ impl FileStorage<Folder> {
             && make_space_for_compaction(self.medium.path(), needed as u64)
     }
 
-    /// Prints a warning if the compacted copy could not be written. Returns the value otherwise.
+    /// Returns the length of the compacted copy. If it could not be written, postpones the compaction with a
+    /// warning.
     fn report(&mut self, written: io::Result<usize>) -> Option<usize> {
         match self.with_context("write a compacted copy of", written) {
             Ok(length) => Some(length),
@@ -156,11 +158,14 @@ struct Job {
 }
 
 impl Job {
+    /// Writes the new journal and switches to it, unless the compaction has been abandoned meanwhile.
     fn run(mut self) {
         let length = self.write_checkpoint();
         let Some(storage) = self.storage.upgrade().map(SharedStorage) else { return };
         let mut storage = storage.lock();
-        let rewrite = storage.rewrite.take_if(|rewrite| Arc::ptr_eq(&rewrite.token, &self.token));
+        let is_current =
+            storage.rewrite.as_ref().is_some_and(|rewrite| Arc::ptr_eq(&rewrite.token, &self.token));
+        let rewrite = if is_current { storage.rewrite.take() } else { None };
         let rewrite = match rewrite {
             Some(rewrite) if !storage.failed => rewrite,
             _ => {

@@ -41,6 +41,8 @@ const MAX_PAUSE_WHILE_HOLDING_US: u64 = 1_000_000;
 const MAX_PAUSE_US: u64 = 3_600_000_000;
 /// The number of unanswered requests after which the operator is warned that messages are held back.
 const REQUESTS_BEFORE_WARNING: u32 = 5;
+/// The number of further requests after which that warning is repeated.
+const REQUESTS_BETWEEN_WARNINGS: u32 = 60;
 
 #[derive(Debug, Serialize, Deserialize)]
 struct Announcement {
@@ -78,7 +80,9 @@ impl Peer {
         self.held_bytes += envelope.message.len();
         self.held.push_back(envelope);
         while self.held.len() > QUEUE || self.held_bytes > QUEUE_BYTES {
-            self.held_bytes -= self.held.pop_front().map_or(0, |lost| lost.message.len());
+            if let Some(lost) = self.held.pop_front() {
+                self.held_bytes -= lost.message.len();
+            }
         }
     }
 }
@@ -238,7 +242,9 @@ impl Gate {
             }
             return Ok(());
         };
-        if let Some(Ok(announcement)) = envelope.message.strip_prefix(MAGIC).map(postcard::from_bytes) {
+        if let Some(bytes) = envelope.message.strip_prefix(MAGIC)
+            && let Ok(announcement) = postcard::from_bytes(bytes)
+        {
             return self.receive_announcement(from, announcement);
         }
         if self.directory.is_none() || peer.vouches_for(&envelope) {
@@ -247,6 +253,8 @@ impl Gate {
             }
             return Ok(());
         }
+
+        // No announcement vouches for this message.
         let name = &self.names[from.index()];
         let holds = peer.is_refused || self.claim.identity.requires_proof_from(name);
         if holds {
@@ -254,11 +262,15 @@ impl Gate {
         } else {
             self.admitted.push_back(envelope);
         }
+
+        // Request an announcement, unless a pause within the current limit is still running.
         let max_pause_us = if holds { MAX_PAUSE_WHILE_HOLDING_US } else { MAX_PAUSE_US };
         if now_us >= peer.next_request_us || peer.next_request_us - now_us > max_pause_us {
-            peer.next_request_us = now_us + max_pause_us.min(FIRST_PAUSE_US << (2 * peer.requests.min(8)));
+            // Each request quadruples the pause. The exponent is capped to prevent an overflow.
+            let pause_us = FIRST_PAUSE_US * 4u64.pow(peer.requests.min(8));
+            peer.next_request_us = now_us + pause_us.min(max_pause_us);
             peer.requests = peer.requests.wrapping_add(1);
-            if holds && peer.requests % 60 == REQUESTS_BEFORE_WARNING {
+            if holds && peer.requests % REQUESTS_BETWEEN_WARNINGS == REQUESTS_BEFORE_WARNING {
                 warn(format_args!(
                     "{}: refusing the messages of {name}, which does not identify its cluster; next: upgrade {name} if it runs an older release",
                     self.claim.member
@@ -269,8 +281,10 @@ impl Gate {
         Ok(())
     }
 
+    /// Learns from a peer's announcement, replies if necessary, and admits or drops the peer's held messages.
+    /// Fails like [`Gate::check_majority`].
     fn receive_announcement(&mut self, from: NodeId, announcement: Announcement) -> io::Result<()> {
-        let before = self.claim.identity.clone();
+        let old_identity = self.claim.identity.clone();
         let wants_reply = announcement.wants_reply;
         if self.directory.is_some() && self.claim.conflict(&announcement.claim).is_none() {
             self.claim.learn_from(&announcement.claim);
@@ -281,15 +295,17 @@ impl Gate {
                 warn(error);
             }
         }
+
         let peer = self.peers.entry(from).or_default();
         peer.announced = Some(announcement);
         peer.requests = 0;
         peer.next_request_us = 0;
-        if self.claim.identity != before {
+        if self.claim.identity != old_identity {
             self.announce_to(|peer| peer.announced.is_some(), false);
         } else if wants_reply {
             self.announce(from, false);
         }
+
         self.judge_peers();
         let peer = self.peers.entry(from).or_default();
         peer.held_bytes = 0;
@@ -349,6 +365,7 @@ impl Gate {
         self.ids.end = self.ids.end.max(envelope.id);
         match self.peers.get(&to) {
             Some(peer) if peer.is_refused => return,
+            // Renew the announcement once half of the IDs that it vouches for are used.
             Some(peer) if peer.announced.is_some() && envelope.id + VOUCHED_IDS / 2 > peer.vouched_until => {
                 self.announce(to, false);
             }
@@ -371,8 +388,10 @@ impl Gate {
         if self.directory.is_none() || self.claim.has_log {
             return;
         }
-        let sender = self.peers.get(&envelope.from).filter(|peer| peer.vouches_for(envelope));
-        if let Some(announcement) = sender.and_then(|peer| peer.announced.as_ref()) {
+        if let Some(sender) = self.peers.get(&envelope.from)
+            && sender.vouches_for(envelope)
+            && let Some(announcement) = &sender.announced
+        {
             self.claim.join(&announcement.claim);
             if let Err(error) = self.save() {
                 // The next announcement saves the record again.

@@ -70,10 +70,10 @@ impl Claim {
         let is_too_late = |late: &Claim, cluster: &Identity| {
             late.identity.is_migrated && cluster.requires_proof_from(&late.member)
         };
-        let differs = ours.is_established() && theirs.is_established()
+        let must_share_a_token = ours.is_established() && theirs.is_established()
             || is_too_late(self, theirs)
             || is_too_late(other, ours);
-        if self.has_log && other.has_log && !shares_a_token && differs {
+        if self.has_log && other.has_log && !shares_a_token && must_share_a_token {
             return Some("its data directory belongs to a different cluster".to_string());
         }
         None
@@ -82,26 +82,32 @@ impl Claim {
     /// Replaces the tokens of this member, which has no log yet, with those of `source`, which sent its first
     /// entry. Does nothing unless `source` has a log and an established identity.
     pub fn join(&mut self, source: &Claim) {
-        if source.has_log && source.identity.is_established() {
+        if source.has_established_log() {
             self.identity.tokens.retain(|name, _| *name == self.member);
             self.learn_from(source);
         }
     }
 
-    /// Copies tokens from `other`, which has no conflict with this member.
+    /// Returns whether the member has both a log and an established identity.
+    fn has_established_log(&self) -> bool {
+        self.has_log && self.identity.is_established()
+    }
+
+    /// Copies tokens from `other`, which has no conflict with this member. If `other` has a log, its voters and
+    /// its `is_forced` flag may be copied too.
     pub fn learn_from(&mut self, other: &Claim) {
         for (name, token) in &other.identity.tokens {
-            let is_own = *name == other.member;
-            if !self.has_log && (other.has_log || is_own) {
+            // A member without a log is reliable only about its own token. A member with a log never replaces
+            // a token, and adds only reliable ones.
+            let is_reliable = other.has_log || *name == other.member;
+            if !self.has_log && is_reliable {
                 self.identity.tokens.insert(name.clone(), *token);
-            } else if !self.has_log || other.has_log || is_own {
+            } else if !self.has_log || is_reliable {
                 self.identity.tokens.entry(name.clone()).or_insert(*token);
             }
         }
-        if other.has_log
-            && other.identity.is_established()
-            && !(self.has_log && self.identity.is_established())
-        {
+
+        if other.has_established_log() && !self.has_established_log() {
             self.identity.voters.clone_from(&other.identity.voters);
         }
         if !self.has_log && other.has_log {

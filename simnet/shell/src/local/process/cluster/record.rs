@@ -56,7 +56,11 @@ impl Record {
             File::open(directory)?.sync_all()
         };
         let mut written = write();
-        while written.as_ref().is_err_and(|error| free_some_reserve(directory, error)) {
+        while let Err(error) = &written {
+            let has_freed_space = free_some_reserve(directory, error);
+            if !has_freed_space {
+                break;
+            }
             written = write();
         }
         written.map_err(|error| {

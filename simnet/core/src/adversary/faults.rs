@@ -2,7 +2,7 @@
 
 use super::node_set::NodeSet;
 use super::run::Run;
-use super::scheduler::{Chances, Delays, Scheduler, pick_percent};
+use super::scheduler::{Chances, Cut, Delays, Scheduler, pick_percent};
 use super::world::Packet;
 use crate::node::NodeId;
 use crate::random::{Chance, Random};
@@ -85,7 +85,10 @@ impl FaultyScheduler {
     /// Takes one step, which a fault may follow. Returns the node that took it, if its state has changed.
     pub fn take_step(&mut self, run: &mut Run, random: &mut Random) -> Option<NodeId> {
         let taken = self.scheduler.take_step(run, random);
-        let changed = taken.filter(|taken| taken.outcome.has_changed).map(|taken| taken.node);
+        let changed = match taken {
+            Some(taken) if taken.outcome.has_changed => Some(taken.node),
+            _ => None,
+        };
 
         let chance = if changed.is_some() { self.after_change } else { self.otherwise };
         if random.happens(chance) {
@@ -101,13 +104,13 @@ impl FaultyScheduler {
             Some(node) if possible_victims.contains(node) && random.happens(STRIKE_ACTIVE_NODE) => node,
             _ => possible_victims.pick(random).expect("a target has a server"),
         };
-        let before = self.scheduler.delays.clone();
+        let old_delays = self.scheduler.delays.clone();
         let fault = *random.pick(&self.faults);
         apply(fault, victim, run, &mut self.scheduler.delays, random);
 
         // In half of the cases, the messages that the previous fault has held are lost.
-        if before.cuts != self.scheduler.delays.cuts && random.happens(Chance::percent(50)) {
-            lose_held_messages(run, &before, random);
+        if old_delays.cuts != self.scheduler.delays.cuts && random.happens(Chance::percent(50)) {
+            lose_held_messages(run, &old_delays, random);
         }
     }
 }
@@ -134,15 +137,16 @@ fn apply(fault: Fault, victim: NodeId, run: &mut Run, delays: &mut Delays, rando
         Fault::Heal => *delays = Delays::default(),
         Fault::Restart => run.restart(only_victim, random),
         Fault::RestartMany => run.restart(all_or_some(roles.all, random), random),
-        Fault::HoldIncoming => delays.cuts = vec![(roles.all, only_victim)],
+        Fault::HoldIncoming => delays.cuts = vec![Cut { from: roles.all, to: only_victim }],
         Fault::HoldOutgoing => {
-            delays.cuts.retain(|(from, _)| *from != only_victim);
-            delays.cuts.push((only_victim, all_or_some(roles.servers, random)));
+            delays.cuts.retain(|cut| cut.from != only_victim);
+            delays.cuts.push(Cut { from: only_victim, to: all_or_some(roles.servers, random) });
         }
         Fault::HoldKind if delays.held_kind.is_some() || run.in_flight.is_empty() => delays.held_kind = None,
         Fault::HoldKind => delays.held_kind = Some(random.pick(&run.in_flight).kind),
         Fault::SlowDisk if delays.slow_disks == NodeSet::EMPTY => delays.slow_disks = only_victim,
         Fault::SlowDisk => delays.slow_disks = NodeSet::EMPTY,
+        // Halving the set twice selects a quarter of the nodes.
         Fault::StopTimers => delays.stopped_timers = roles.all.random_subset(random).random_subset(random),
     }
 }

@@ -171,11 +171,13 @@ impl<'a> Adversary<'a> {
     pub fn find(&self, target: Targets<'_>) -> Finding {
         let campaign = self.campaign();
         let report = campaign.run_until_failure(&|trial| run_trial(&target(trial.seed), trial));
-        match (report.failures.into_iter().next(), report.unknown.into_iter().next()) {
-            (Some(failure), _) => Finding::Violation { seed: failure.seed, violation: failure.violation },
-            (None, Some((seed, why))) => Finding::Unknown { seed, why },
-            (None, None) => Finding::Nothing { events: report.seeds * EVENTS_PER_SEED },
+        if let Some(failure) = report.failures.into_iter().next() {
+            return Finding::Violation { seed: failure.seed, violation: failure.violation };
         }
+        if let Some((seed, why)) = report.unknown.into_iter().next() {
+            return Finding::Unknown { seed, why };
+        }
+        Finding::Nothing { events: report.seeds * EVENTS_PER_SEED }
     }
 
     fn campaign(&self) -> Campaign<'a> {
@@ -288,9 +290,9 @@ fn run_trial(target: &AnyTarget, trial: &Trial) -> Box<dyn Run> {
 
     let script = target.0.script(trial.seed, &failed.steps);
     let rule = failed.world.violation().map_or("an invariant", |violation| &violation.rule);
-    let unless_repeated = Judgement::Unknown(format!(
+    let verdict_if_not_repeated = Judgement::Unknown(format!(
         "the search found a violation of `{rule}`, but the same steps do not repeat it; \
          next: look for a HashMap, a system clock or a global variable in the processes"
     ));
-    target.0.replay(trial, Some(script), unless_repeated)
+    target.0.replay(trial, Some(script), verdict_if_not_repeated)
 }

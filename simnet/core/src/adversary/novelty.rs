@@ -42,7 +42,8 @@ struct Corpus {
 }
 
 impl Corpus {
-    /// Counts a visit of `class`, and saves `run` if it is the first or the shortest to reach that class.
+    /// Counts a visit of `class`, and saves `run` if it is the first or the shortest to reach that class. Any other
+    /// run is saved with the probability [`REPLACE`]. A full corpus ignores new classes.
     fn visit(&mut self, class: u64, run: &Run, delays: &Delays, random: &mut Random) {
         if let Some(index) = self.classes.get(&class) {
             let saved = &mut self.states[*index];
@@ -59,8 +60,15 @@ impl Corpus {
 
     /// Chooses a rarely visited state, and counts the visit. The corpus must not be empty.
     fn choose_rare(&mut self, random: &mut Random) -> &SavedState {
-        let candidates = (0..TOURNAMENT_SIZE).map(|_| random.between(0..self.states.len() as u64) as usize);
-        let index = candidates.min_by_key(|index| self.states[*index].visits).expect("there are candidates");
+        let count = self.states.len() as u64;
+        let mut index = random.between(0..count) as usize;
+        for _ in 1..TOURNAMENT_SIZE {
+            let rival = random.between(0..count) as usize;
+            if self.states[rival].visits < self.states[index].visits {
+                index = rival;
+            }
+        }
+
         self.states[index].visits += 1;
         &self.states[index]
     }
@@ -85,7 +93,8 @@ pub(super) fn search(start: &Run, max_events: u64, random: &mut Random) -> Optio
             extend(&mut run, scheduler, STEPS_PER_RUN, &mut corpus, random);
         }
 
-        if run.finish() {
+        let must_report = run.finish();
+        if must_report {
             return Some(run);
         }
     }

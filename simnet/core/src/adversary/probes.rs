@@ -7,7 +7,7 @@ use super::STEPS_PER_RUN;
 use super::faults::{FaultyScheduler, extend_to_majority};
 use super::node_set::NodeSet;
 use super::run::Run;
-use super::scheduler::{Chances, Delays, Scheduler, pick_percent};
+use super::scheduler::{Chances, Cut, Delays, Scheduler, pick_percent};
 use super::world::Packet;
 use crate::node::NodeId;
 use crate::random::{Chance, Random};
@@ -60,7 +60,8 @@ pub(super) fn search(start: &Run, max_events: u64, random: &mut Random) -> Optio
                 return Some(failed);
             }
         }
-        if run.finish() {
+        let must_report = run.finish();
+        if must_report {
             return Some(run);
         }
     }
@@ -93,13 +94,15 @@ pub(super) fn probe(
             }
             Stage::TakeOver => {
                 let majority = choose_majority(&run, random);
-                if take_over(&mut run, majority, chances, random) {
+                let has_responded = take_over(&mut run, majority, chances, random);
+                if has_responded {
                     read_from_minority(&mut run, majority, chances, random);
                 }
             }
         }
     }
-    if run.finish() { Some(run) } else { None }
+    let must_report = run.finish();
+    if must_report { Some(run) } else { None }
 }
 
 /// Delivers copies of the old messages and the messages in flight to `receivers`.
@@ -136,7 +139,7 @@ fn take_over(run: &mut Run, majority: NodeSet, chances: Chances, random: &mut Ra
     }
     let frozen = run.roles.all.without(side);
     let delays = Delays {
-        cuts: vec![(run.roles.all, frozen), (frozen, run.roles.all)],
+        cuts: vec![Cut { from: run.roles.all, to: frozen }, Cut { from: frozen, to: run.roles.all }],
         slow_disks: frozen,
         stopped_timers: frozen,
         ..Delays::default()
@@ -165,6 +168,6 @@ fn read_from_minority(run: &mut Run, majority: NodeSet, chances: Chances, random
     if random.happens(Chance::percent(30)) {
         repeat_old_messages(run, roles.servers.without(majority), random);
     }
-    scheduler.delays.cuts = vec![(roles.all, majority)];
+    scheduler.delays.cuts = vec![Cut { from: roles.all, to: majority }];
     scheduler.take_steps(run, STEPS_AFTER_STAGE, random);
 }

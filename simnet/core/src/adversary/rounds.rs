@@ -9,7 +9,7 @@ use super::faults::{extend_to_majority, lose_held_messages};
 use super::node_set::NodeSet;
 use super::probes::{Stage, probe};
 use super::run::Run;
-use super::scheduler::{Chances, Delays, Scheduler, pick_percent};
+use super::scheduler::{Chances, Cut, Delays, Scheduler, pick_percent};
 use super::target::NodeRoles;
 use crate::node::NodeId;
 use crate::random::{Chance, Random};
@@ -49,7 +49,8 @@ pub(super) fn search(start: &Run, max_events: u64, random: &mut Random) -> Optio
                 return Some(failed);
             }
         }
-        if run.finish() {
+        let must_report = run.finish();
+        if must_report {
             return Some(run);
         }
     }
@@ -115,9 +116,16 @@ impl Rounds {
         {
             return earlier;
         }
-        let latest: NodeSet = self.leaders.last().copied().into_iter().collect();
+
         let servers = run.roles.servers;
-        servers.without(latest).pick(random).or(servers.pick(random)).expect("a target has a server")
+        let others = match self.leaders.last() {
+            Some(latest) => servers.without(NodeSet::only(*latest)),
+            None => servers,
+        };
+        let other_server = others.pick(random);
+        // The fallback is for a cluster with a single server.
+        let any_server = servers.pick(random);
+        other_server.or(any_server).expect("a target has a server")
     }
 
     /// Connects `candidate` to a bare majority until one of those servers becomes the leader, and returns that
@@ -127,7 +135,7 @@ impl Rounds {
         let voters = extend_to_majority(NodeSet::only(candidate), roles.servers, roles.servers, random);
         let others = roles.all.without(voters);
         let delays = Delays {
-            cuts: vec![(roles.all, others), (others, roles.all)],
+            cuts: vec![Cut { from: roles.all, to: others }, Cut { from: others, to: roles.all }],
             stopped_timers: others,
             first_to_time_out: Some(candidate),
             ..Delays::default()
@@ -141,7 +149,7 @@ impl Rounds {
         let leader = await_new_leader(run, &scheduler, random).unwrap_or(candidate);
         if random.happens(self.lose_held) {
             // The clients' requests stay in flight, so that the new leader has something to propose.
-            let between_servers = vec![(voters, roles.servers.without(voters))];
+            let between_servers = vec![Cut { from: voters, to: roles.servers.without(voters) }];
             lose_held_messages(run, &Delays { cuts: between_servers, ..Delays::default() }, random);
         }
         leader
@@ -183,12 +191,15 @@ impl Rounds {
 
         // In some phases, the delayed messages of the other servers reach the leader. In some, the
         // acknowledgments of its followers do not.
-        let mut cuts = vec![(roles.all, others), (others, roles.all.without(only_leader))];
+        let mut cuts = vec![
+            Cut { from: roles.all, to: others },
+            Cut { from: others, to: roles.all.without(only_leader) },
+        ];
         if random.happens(Chance::percent(75)) {
-            cuts.push((others, only_leader));
+            cuts.push(Cut { from: others, to: only_leader });
         }
         if random.happens(Chance::percent(25)) {
-            cuts.push((reached, only_leader));
+            cuts.push(Cut { from: reached, to: only_leader });
         }
         Delays { cuts, stopped_timers: roles.servers.without(only_leader), ..Delays::default() }
     }
@@ -196,12 +207,14 @@ impl Rounds {
 
 /// Takes steps until a server becomes a leader, and returns it.
 fn await_new_leader(run: &mut Run, scheduler: &Scheduler, random: &mut Random) -> Option<NodeId> {
-    let mut leading: NodeSet = run.roles.servers.iter().filter(|server| run.world.leads(*server)).collect();
+    // A server that already leads counts only if it steps down and is elected again.
+    let mut old_leaders: NodeSet =
+        run.roles.servers.iter().filter(|server| run.world.leads(*server)).collect();
     for _ in 0..MAX_ELECTION_STEPS {
         let Some(taken) = scheduler.take_step(run, random) else { continue };
         if !run.world.leads(taken.node) {
-            leading = leading.without(NodeSet::only(taken.node));
-        } else if !leading.contains(taken.node) {
+            old_leaders = old_leaders.without(NodeSet::only(taken.node));
+        } else if !old_leaders.contains(taken.node) {
             return Some(taken.node);
         }
     }

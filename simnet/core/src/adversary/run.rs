@@ -108,7 +108,7 @@ impl Run {
         self.take_step(Step { at, node, input: Input::Timer })
     }
 
-    /// Delivers a copy of `packet`.
+    /// Delivers a copy of `packet`, and counts a response if that makes a client produce an output.
     pub fn deliver(&mut self, packet: &Packet) -> Outcome {
         let outcome = self.give(packet.to, packet.input());
         if outcome.has_output && self.roles.clients().contains(packet.to) {
@@ -156,9 +156,9 @@ impl Run {
         if self.has_failed() {
             return Outcome::default();
         }
-        let before = self.world.events();
+        let earlier_events = self.world.events();
         let outcome = self.world.take_step(&step);
-        self.spend(self.world.events() - before);
+        self.spend(self.world.events() - earlier_events);
 
         self.world.collect_sent(&mut self.in_flight);
         self.steps.push(step);

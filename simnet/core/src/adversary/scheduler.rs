@@ -50,11 +50,18 @@ pub(super) fn pick_percent(random: &mut Random, percentages: &[u32]) -> Chance {
     Chance::percent(*random.pick(percentages))
 }
 
+/// The links from each node of one set to each node of another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Cut {
+    pub from: NodeSet,
+    pub to: NodeSet,
+}
+
 /// The faults that currently delay steps.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Delays {
-    /// A message is held if its sender is in the first set of a pair, and its receiver in the second.
-    pub cuts: Vec<(NodeSet, NodeSet)>,
+    /// The links whose messages are held.
+    pub cuts: Vec<Cut>,
     /// Messages of this kind are held.
     pub held_kind: Option<&'static str>,
     /// The nodes whose syncs do not complete.
@@ -69,12 +76,12 @@ impl Delays {
     /// Replaces the cuts with a partition between `side` and the rest of `all`.
     pub fn partition(&mut self, side: NodeSet, all: NodeSet) {
         let rest = all.without(side);
-        self.cuts = vec![(side, rest), (rest, side)];
+        self.cuts = vec![Cut { from: side, to: rest }, Cut { from: rest, to: side }];
     }
 
     pub fn holds(&self, packet: &Packet) -> bool {
         self.held_kind == Some(packet.kind)
-            || self.cuts.iter().any(|(from, to)| from.contains(packet.from) && to.contains(packet.to))
+            || self.cuts.iter().any(|cut| cut.from.contains(packet.from) && cut.to.contains(packet.to))
     }
 }
 
@@ -108,7 +115,8 @@ impl Scheduler {
         }
     }
 
-    /// Takes one step. Returns `None` if no step was possible, or if a message was lost instead.
+    /// Loses random messages beyond [`MAX_IN_FLIGHT`], and takes one step.
+    /// Returns `None` if no step was possible, or if a message was lost instead.
     pub fn take_step(&self, run: &mut Run, random: &mut Random) -> Option<Taken> {
         while run.in_flight.len() > MAX_IN_FLIGHT {
             run.in_flight.remove(random.between(0..run.in_flight.len() as u64) as usize);
@@ -180,8 +188,9 @@ impl Scheduler {
             return with_timer.pick(random);
         }
         let candidates = running.without(self.clients_with_due_timer(run)).iter();
-        let earliest = candidates.filter_map(|node| Some((run.next_timer(node)?, node))).min();
-        earliest.map(|(_, node)| node)
+        let timers = candidates.filter_map(|node| Some((node, run.next_timer(node)?)));
+        let (earliest, _) = timers.min_by_key(|(_, due)| *due)?;
+        Some(earliest)
     }
 
     /// Fires the timers of one node until one of them has a visible effect.
@@ -190,10 +199,11 @@ impl Scheduler {
             run.idle();
             return None;
         };
-        let in_flight = run.in_flight.len();
+        let initially_in_flight = run.in_flight.len();
         let mut outcome = run.fire_timer(node);
         for _ in 1..MAX_TICKS {
-            if outcome.has_changed || run.in_flight.len() > in_flight || run.world.is_syncing(node) {
+            let has_sent = run.in_flight.len() > initially_in_flight;
+            if outcome.has_changed || has_sent || run.world.is_syncing(node) {
                 break;
             }
             outcome = run.fire_timer(node);

@@ -217,15 +217,17 @@ impl<P: Observe> World for Stepped<P> {
             Input::Crash(disk) => Input::Crash(*disk),
             Input::Restart => Input::Restart,
         };
-        let view = self.view(step.node);
-        let written = self.sim.write_position(step.node);
-        let outputs = self.sim.outputs().len();
+
+        let old_view = self.view(step.node);
+        let old_write_position = self.sim.write_position(step.node);
+        let old_output_count = self.sim.outputs().len();
 
         self.sim.take_step(step.at, step.node, input);
 
         Outcome {
-            has_changed: self.view(step.node) != view || self.sim.write_position(step.node) != written,
-            has_output: self.sim.outputs().len() > outputs,
+            has_changed: self.view(step.node) != old_view
+                || self.sim.write_position(step.node) != old_write_position,
+            has_output: self.sim.outputs().len() > old_output_count,
         }
     }
 

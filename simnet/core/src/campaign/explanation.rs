@@ -36,8 +36,9 @@ impl Campaign<'_> {
 
         work_limit::with_timeout(self.explanation_timeout, || {
             let recorded = attempt_quietly(test, Trial::new(seed, true));
-            if let different @ Repetition::Different(_) = first.compare(&recorded) {
-                repetition = different;
+            let comparison = first.compare(&recorded);
+            if matches!(comparison, Repetition::Different(_)) {
+                repetition = comparison;
             }
             // The recorded run may differ from the first. The report then describes it, because only it has a trace.
             let (violation, trace) = match self.failing_trace(&recorded, &violation.rule) {
@@ -149,7 +150,7 @@ impl Campaign<'_> {
             seed,
             nodes: trace.header.nodes.clone(),
             script: (**script).clone(),
-            campaign: Some(self.number()).filter(|number| *number > 1),
+            campaign: if self.number() > 1 { Some(self.number()) } else { None },
             ..Scenario::default()
         });
         let summary = format!("A shorter run violates the same invariant: {short}");

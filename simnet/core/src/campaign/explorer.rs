@@ -4,7 +4,7 @@
 //! replaces the file's contents with a [`Response`]. A handler that loops forever or aborts therefore cannot end
 //! the explorer.
 
-use super::{RunMode, Test, Trial, attempt};
+use super::{Attempt, RunMode, Test, Trial, attempt};
 use crate::scenario::{Deviation, End, Scenario};
 pub use crate::sim::position::{Advance, InFlight, NodeSummary, PendingTimer, Position};
 use crate::sim::position::{PROBE, Probe};
@@ -50,15 +50,9 @@ impl Request {
         PROBE.set(Probe { nodes: scenario.nodes.clone(), lab, advance: self.advance.clone(), found: None });
         let attempted = attempt(test, trial(RunMode::Explored(script.clone())));
 
-        let mut position = PROBE.take().found.unwrap_or_else(|| {
-            // The test ended without sending a message that the scenario expects from it.
-            let why = match attempted.map(|sim| sim.results().end_of_script()) {
-                Ok(End::Deviated(deviation)) => return Err(deviation),
-                Ok(End::Held) => "the test does not run its simulation".to_owned(),
-                Ok(End::Broken(violation)) | Err(violation) => violation.to_string(),
-            };
-            Err(Deviation { line: 0, step: "the test runs the whole scenario".to_owned(), why })
-        })?;
+        let Some(found) = PROBE.take().found else { return Err(explain_missing_position(attempted)) };
+        drop(attempted);
+        let mut position = found?;
 
         if self.with_assertions && position.violation.is_none() {
             let replayed = attempt(test, trial(RunMode::Scripted(script)));
@@ -69,6 +63,17 @@ impl Request {
         }
         Ok(position)
     }
+}
+
+/// Explains why a run has stored no position. Usually the test has ended without sending a message that the scenario
+/// expects from it.
+fn explain_missing_position(attempted: Attempt) -> Deviation {
+    let why = match attempted.map(|sim| sim.results().end_of_script()) {
+        Ok(End::Deviated(deviation)) => return deviation,
+        Ok(End::Held) => "the test does not run its simulation".to_owned(),
+        Ok(End::Broken(violation)) | Err(violation) => violation.to_string(),
+    };
+    Deviation { line: 0, step: "the test runs the whole scenario".to_owned(), why }
 }
 
 /// Replaces the request at `path` with its response.

@@ -29,6 +29,9 @@ pub fn failures_dir(lab: &str) -> PathBuf {
 impl Campaign<'_> {
     /// Reruns the seeds that failed in earlier invocations, and removes those that now pass from the saved
     /// list.
+    ///
+    /// # Panics
+    /// Panics with the failure report if one of them still fails.
     pub(super) fn retry_saved_seeds(&self, trial: Test<'_>) {
         if self.settings.skip_saved_seeds {
             return;

@@ -215,7 +215,7 @@ impl<'a> Campaign<'a> {
         let runs = self.run_seeds(true, trial);
         if let Some(Failure { seed, .. }) = runs.report.failures.first() {
             self.save_seed(*seed);
-            let tried = self.tried(self.position(*seed) + 1);
+            let tried = self.describe_tried(self.position(*seed) + 1);
             panic!("{}", self.explain(&runs.outcomes[seed], &tried, trial));
         }
 
@@ -234,13 +234,13 @@ impl<'a> Campaign<'a> {
     /// Formats the suffix of the `seed:` line of a failure report, such as `(tried 3 of 200)`. `current` is
     /// the number of seeds that this campaign has tried. Seeds from the test's earlier campaigns are added to
     /// the first number, which the `course` tool parses.
-    fn tried(&self, current: u64) -> String {
-        let of = self.count();
+    fn describe_tried(&self, current: u64) -> String {
+        let total = self.count();
         match SEEDS_TRIED.with_borrow(|tried| tried.get(&self.id.test).copied().unwrap_or(0)) {
-            0 => format!(" (tried {current} of {of})"),
+            0 => format!(" (tried {current} of {total})"),
             earlier => {
                 format!(
-                    " (tried {}: {earlier} in earlier campaigns, then {current} of {of})",
+                    " (tried {}: {earlier} in earlier campaigns, then {current} of {total})",
                     earlier + current
                 )
             }

@@ -63,7 +63,8 @@ impl Outcome {
         if second == *self {
             return Repetition::Same;
         }
-        if again.is_err() && work_limit::has_elapsed(100) {
+        let was_aborted = again.is_err() && work_limit::has_elapsed(100);
+        if was_aborted {
             return Repetition::TimedOut;
         }
         Repetition::Different(match (&self.violation, &second.violation) {

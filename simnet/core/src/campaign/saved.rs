@@ -58,7 +58,8 @@ impl Campaign<'_> {
         }
 
         let response = request.answer(&scenario, test);
-        // A scenario without a `campaign` line belongs to the first campaign that has its nodes.
+        // A scenario without a `campaign` line belongs to the first campaign that has its nodes. Other nodes cause a
+        // deviation at line 0.
         if let Err(deviation) = &response
             && deviation.line == 0
             && scenario.campaign.is_none()

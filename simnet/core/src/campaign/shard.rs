@@ -141,7 +141,8 @@ impl Summary {
 
     /// Returns the shards of the campaign that have not been merged yet.
     pub fn missing(&self) -> Vec<String> {
-        let of = self.shards.first().and_then(|shard| shard.parse().ok()).unwrap_or(Shard::WHOLE).of;
+        let first: Option<Shard> = self.shards.first().and_then(|shard| shard.parse().ok());
+        let Shard { of, .. } = first.unwrap_or(Shard::WHOLE);
         (0..of)
             .map(|index| Shard { index, of }.to_string())
             .filter(|shard| !self.shards.contains(shard))

@@ -110,20 +110,22 @@ pub(crate) fn shrink(
     attempt: &dyn Fn(Trial) -> Option<Box<dyn Run>>,
 ) -> Option<ShrinkResult> {
     let trial = |mode: RunMode| Trial { seed, record: false, mode };
-    let first = attempt(trial(RunMode::Logged))?;
-    let first = first.results();
-    let before = first.size();
+    let logged_run = attempt(trial(RunMode::Logged))?;
+    let original = logged_run.results();
+    let before = original.size();
 
     let mut search =
-        Search { rule, budget, runs: 1, events: first.events, attempt: &|mode| attempt(trial(mode)) };
+        Search { rule, budget, runs: 1, events: original.events, attempt: &|mode| attempt(trial(mode)) };
     // Abort candidates that run much longer than the original, because they cannot be an improvement.
-    let (mode, after) = work_limit::with_event_limit(2 * first.events + 1_000, || {
-        if !first.liveness_failed
-            && let Some(schedule) = search.shrink_schedule(first.logged)
+    let max_events = 2 * original.events + 1_000;
+    let (mode, after) = work_limit::with_event_limit(max_events, || {
+        // A script cannot reproduce a liveness failure, because missing a deadline is no violation there.
+        if !original.liveness_failed
+            && let Some(schedule) = search.shrink_schedule(original.logged)
         {
             return schedule;
         }
-        search.shrink_seeded_run(&first)
+        search.shrink_seeded_run(&original)
     });
     Some(ShrinkResult { mode, before, after, cost: (search.runs, search.events) })
 }
@@ -183,18 +185,21 @@ impl Search<'_> {
         // First replay the steps with disk syncs that complete instantly. Fall back to explicit `sync` steps
         // (`ByHand`), which are needed only if a crash interrupted a sync.
         let by_hand = Script { syncs: Syncs::ByHand, ..lenient.clone() };
-        let mut found = self.run_script(&lenient).or_else(|| self.run_script(&by_hand))?;
+        let mut found = match self.run_script(&lenient) {
+            Some(found) => found,
+            None => self.run_script(&by_hand)?,
+        };
 
         self.remove_crashes(&mut found);
         self.remove_idle_deliveries(&mut found);
         self.remove_steps_by_node(&mut found);
         // Remove large chunks first, because that makes all later runs cheaper.
         loop {
-            let before = found.script.steps.len();
+            let previous_len = found.script.steps.len();
             self.remove_chunks(&mut found);
             self.shrink_approximately(&mut found);
             self.remove_pairs(&mut found);
-            if found.script.steps.len() == before || self.is_exhausted() {
+            if found.script.steps.len() == previous_len || self.is_exhausted() {
                 break;
             }
         }
@@ -228,11 +233,11 @@ impl Search<'_> {
         }
 
         deliver_before_repeating(&mut steps);
-        self.replace(found, Script { steps, ..found.script.clone() })
+        self.try_adopting(found, Script { steps, ..found.script.clone() })
     }
 
     /// Adopts `script` if it still fails and is no longer than the current schedule. Returns whether it did.
-    fn replace(&mut self, found: &mut FailingSchedule, script: Script) -> bool {
+    fn try_adopting(&mut self, found: &mut FailingSchedule, script: Script) -> bool {
         match self.run_script(&script) {
             Some(shorter) if shorter.script.steps.len() <= found.script.steps.len() => {
                 *found = shorter;
@@ -242,6 +247,7 @@ impl Search<'_> {
         }
     }
 
+    /// Tries to remove all crashes and restarts at once, and otherwise one crash at a time.
     fn remove_crashes(&mut self, found: &mut FailingSchedule) {
         if self.try_removing(found, &|_, step| step.action.is_fault()) {
             return;
@@ -279,6 +285,7 @@ impl Search<'_> {
             while end > 0 && !self.is_exhausted() {
                 let start = end.saturating_sub(size);
                 self.try_removing(found, &|index, _| (start..end).contains(&index));
+                // A removal may also shorten the schedule before `start`, because only executed steps are kept.
                 end = start.min(found.script.steps.len());
             }
             size /= 2;
@@ -342,7 +349,7 @@ impl Search<'_> {
                 && !matches!(disk, DiskOutcome::LoseUnsynced)
             {
                 *disk = DiskOutcome::LoseUnsynced;
-                self.replace(found, script);
+                self.try_adopting(found, script);
             }
         }
     }
@@ -351,24 +358,27 @@ impl Search<'_> {
     fn simplify_syncs(&mut self, found: &mut FailingSchedule) {
         if found.script.syncs == Syncs::ByHand {
             let script = Script { syncs: Syncs::AtOnce, ..found.script.clone() };
-            self.replace(found, script);
+            self.try_adopting(found, script);
         }
     }
 
     /// Prevents nodes that appear in no step from starting, if the schedule still fails without them.
     fn omit_unused_nodes(&mut self, found: &mut FailingSchedule) {
         let Some(sim) = self.failing_run(RunMode::Scripted(Arc::new(found.script.clone()))) else { return };
-        let busy = found.nodes();
-        let idle: Vec<_> = sim.results().names.iter().filter(|name| !busy.contains(*name)).cloned().collect();
-        let mut all = found.script.clone();
-        all.without.extend(idle.iter().cloned());
-        if self.replace(found, all) {
+        let used = found.nodes();
+        let unused: Vec<_> =
+            sim.results().names.iter().filter(|name| !used.contains(*name)).cloned().collect();
+
+        // Try to omit all of them at once, and otherwise one at a time.
+        let mut without_all = found.script.clone();
+        without_all.without.extend(unused.iter().cloned());
+        if self.try_adopting(found, without_all) {
             return;
         }
-        for name in idle {
+        for name in unused {
             let mut candidate = found.script.clone();
             candidate.without.insert(name);
-            self.replace(found, candidate);
+            self.try_adopting(found, candidate);
         }
     }
 
@@ -378,37 +388,37 @@ impl Search<'_> {
         for (index, step) in script.steps.iter_mut().enumerate() {
             step.at_us = 1_000 * (index as u64 + 1);
         }
-        self.replace(found, script);
+        self.try_adopting(found, script);
     }
 
     /// Removes faults and nodes from the seeded run, for a failure that no schedule reproduces.
-    fn shrink_seeded_run(&mut self, first: &Results<'_>) -> (RunMode, Size) {
-        let faults = (0..first.faults.len()).map(Item::Fault);
+    fn shrink_seeded_run(&mut self, original: &Results<'_>) -> (RunMode, Size) {
+        let faults = (0..original.faults.len()).map(Item::Fault);
         // Keep all nodes for a liveness failure, because a cluster without its nodes trivially makes no
         // progress.
-        let nodes = if first.liveness_failed { 0 } else { first.names.len() as u32 };
-        let nodes = (0..nodes).map(|node| Item::Node(NodeId(node)));
+        let removable_nodes = if original.liveness_failed { 0 } else { original.names.len() as u32 };
+        let nodes = (0..removable_nodes).map(|node| Item::Node(NodeId(node)));
         let items: Vec<Item> = faults.chain(nodes).collect();
 
         let mut omitted = BTreeSet::new();
-        let mut best = first.size();
-        let mut size = items.len().next_power_of_two();
-        while size >= 1 {
-            for group in items.rchunks(size) {
-                let mut fewer: BTreeSet<Item> = omitted.clone();
-                fewer.extend(group);
-                if fewer == omitted {
+        let mut best = original.size();
+        let mut group_len = items.len().next_power_of_two();
+        while group_len >= 1 {
+            for group in items.rchunks(group_len) {
+                let mut candidate: BTreeSet<Item> = omitted.clone();
+                candidate.extend(group);
+                if candidate == omitted {
                     continue;
                 }
                 // Reject a candidate that has more events, even though it has fewer faults or nodes.
-                if let Some(sim) = self.failing_run(RunMode::Without(fewer.clone()))
+                if let Some(sim) = self.failing_run(RunMode::Without(candidate.clone()))
                     && sim.results().events <= best.events
                 {
-                    omitted = fewer;
+                    omitted = candidate;
                     best = sim.results().size();
                 }
             }
-            size /= 2;
+            group_len /= 2;
         }
         (RunMode::Without(omitted), best)
     }

@@ -17,7 +17,8 @@ impl TestId {
     #[doc(hidden)]
     pub fn here(manifest_dir: &str, path: &str) -> Self {
         let lab = Path::new(manifest_dir).file_name().unwrap_or_default().to_string_lossy().into_owned();
-        // Skip the `{{closure}}` parts that an async test adds. The last part that remains is the item's name.
+        // Skip the `{{closure}}` parts that an async test adds. The last part that remains is the item's name,
+        // and the one before it is the test's.
         let mut parts = path.rsplit("::").filter(|part| !part.starts_with("{{"));
         let test = parts.nth(1).unwrap_or(path).to_string();
         TestId { lab, test }

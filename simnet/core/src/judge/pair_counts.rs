@@ -114,14 +114,15 @@ impl PairCounts {
     #[cold]
     fn compact(&mut self) {
         self.list.sort_unstable_by_key(|sent| sent.key);
-        self.list.dedup_by(|sent, before| {
-            if before.key != sent.key {
+        // `dedup_by` removes `sent` if the closure returns true. `kept` is the entry that precedes it.
+        self.list.dedup_by(|sent, kept| {
+            if kept.key != sent.key {
                 return false;
             }
             // If the sum would overflow, keep both entries.
-            let Some(count) = before.count.checked_add(sent.count) else { return false };
-            before.count = count;
-            before.bytes += sent.bytes;
+            let Some(count) = kept.count.checked_add(sent.count) else { return false };
+            kept.count = count;
+            kept.bytes += sent.bytes;
             true
         });
         self.compacted_len = self.list.len();

@@ -26,14 +26,14 @@ const TODO_PREFIX: &str = "not yet implemented";
 pub fn install_hook() {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
-        let before = panic::take_hook();
+        let previous_hook = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
             let location = info.location().map(|location| format!("{}:{}", location.file(), location.line()));
             let text = message(info.payload());
             if !QUIET.get() {
                 match &location {
                     Some(location) if text.starts_with(TODO_PREFIX) => eprintln!("{location}: {text}"),
-                    _ => before(info),
+                    _ => previous_hook(info),
                 }
             }
             LOCATION.set(location);

@@ -80,11 +80,11 @@ impl Tally {
     pub fn sent(&mut self, from: NodeId, to: NodeId, name: &'static str, bytes: u64) {
         // Message names are a few string constants, so comparing addresses almost always finds the name.
         let known = self.names.iter().position(|known| std::ptr::eq(*known, name));
-        let name = known.unwrap_or_else(|| self.name_index(name));
+        let index = known.unwrap_or_else(|| self.name_index(name));
         if self.nodes <= MAX_DENSE_NODES {
-            *self.sent[name].at(from, to) += Count { count: 1, bytes };
+            *self.sent[index].at(from, to) += Count { count: 1, bytes };
         } else {
-            self.pair_counts.sent(from, to, name, bytes);
+            self.pair_counts.sent(from, to, index, bytes);
         }
     }
 
@@ -117,15 +117,16 @@ impl Tally {
             self.pair_counts.arrived(from, to, Some(id))
         } else {
             let newest = self.newest.at(from, to);
-            let before = *newest;
-            *newest = before.max(id);
-            id < before
+            let is_older = id < *newest;
+            *newest = id.max(*newest);
+            is_older
         };
         if overtaken {
             self.fault("reorder");
         }
     }
 
+    /// Returns the index of `name`, after adding it if it is new.
     #[cold]
     fn name_index(&mut self, name: &'static str) -> usize {
         if let Some(known) = self.names.iter().position(|known| *known == name) {

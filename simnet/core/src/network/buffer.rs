@@ -182,8 +182,8 @@ impl<P: Process, B: Buffer<(NodeId, P::Message)>> Steps<P, B> {
     }
 
     fn apply_effects(&mut self, me: NodeId, sent: Vec<Sent<P::Message>>) {
-        for sent in sent {
-            self.buffer.send(sent.to, (me, sent.message));
+        for Sent { to, message, .. } in sent {
+            self.buffer.send(to, (me, message));
         }
         for output in self.nodes[me.index()].take_outputs() {
             self.outputs.push((me, output));

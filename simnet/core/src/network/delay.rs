@@ -73,7 +73,7 @@ impl Delay {
 #[inline(never)] // Inlined, it makes `sample_us` save registers for the other distributions too.
 fn exponential_us(mean_us: u64, bits: u64) -> u64 {
     // -log2(u) is the number of leading zeros, plus 1, minus log2 of the mantissa, which is in [1, 2).
-    let bits = bits | 1;
+    let bits = bits | 1; // Zero has no logarithm.
     let zeros = bits.leading_zeros();
     let mut mantissa = u128::from(bits << zeros); // 1.63 fixed point
     let mut fraction: u64 = 0; // log2 of the mantissa to 16 bits; each squaring yields one bit

@@ -51,6 +51,7 @@ struct Resolver<'a> {
 
 impl Resolver<'_> {
     fn partition(&self, sides: &[Vec<Name>]) -> Links {
+        // Sides are numbered from 1, because 0 stands for no side.
         let mut side_of = vec![0; self.nodes];
         for (side, names) in (1..).zip(sides) {
             for name in names {
@@ -60,6 +61,7 @@ impl Resolver<'_> {
         Links::BetweenSides(side_of)
     }
 
+    /// Returns a partition that has `node` on side 2, and all other nodes on side 1.
     fn isolation(&self, node: &Name) -> Links {
         let mut side_of = vec![1; self.nodes];
         side_of[self.index(node)] = 2;

@@ -24,7 +24,8 @@ impl Rate {
 
     /// Returns the time to transmit `bytes` bytes, in microseconds, rounded up.
     pub fn takes_us(self, bytes: u64) -> u64 {
-        let us = (u128::from(bytes) * 8_000_000).div_ceil(u128::from(self.0));
+        let bits = u128::from(bytes) * 8;
+        let us = (bits * 1_000_000).div_ceil(u128::from(self.0));
         u64::try_from(us).unwrap_or(u64::MAX)
     }
 }
@@ -61,6 +62,7 @@ fn parse_bits(text: &str) -> Option<u64> {
     }
 
     let whole: u64 = whole.parse().ok()?;
+    // Padding with zeros converts the decimals to bits: the `5` of `1.5kbit` becomes 500.
     let decimals: u64 = format!("{decimals:0<max_decimals$}").parse().ok()?;
     whole.checked_mul(scale)?.checked_add(decimals)
 }

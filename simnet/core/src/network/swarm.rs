@@ -240,7 +240,7 @@ impl Swarm {
         self.add_permanent_failures(random, plan);
     }
 
-    /// Adds permanent failures of distinct nodes, never more than the protocol tolerates.
+    /// With probability 1/4, adds permanent failures of distinct nodes, never more than the protocol tolerates.
     fn add_permanent_failures(&self, random: &mut Random, plan: &mut Plan) {
         if self.most_lost == 0 || random.below(4) != 0 {
             return;

@@ -75,7 +75,7 @@ const fn product(left: u32, mut right: u32) -> u32 {
 /// `SQUARES[n]` is x to the power of 8·2ⁿ. Multiplying by it is equivalent to appending 2ⁿ zero bytes.
 const SQUARES: [u32; 64] = {
     let mut squares = [0; 64];
-    let mut power = 1 << 23;
+    let mut power = 1 << 23; // This is x⁸, because bit 31 is x⁰.
     let mut n = 0;
     while n < 64 {
         squares[n] = power;

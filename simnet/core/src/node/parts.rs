@@ -193,7 +193,8 @@ impl Parts {
         if offset == received.len() as u64 {
             received.extend(bytes);
         } else if offset > 0 {
-            // Ignore duplicates. Replying to each would multiply the number of parts in flight.
+            // Ignore duplicates. Replying to each would multiply the number of parts in flight. Only a repeated
+            // first part gets a reply, because that is how the sender resumes a transfer.
             return (None, None);
         }
 

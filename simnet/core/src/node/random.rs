@@ -185,6 +185,7 @@ fn percentage_in_millionths(text: &str) -> Option<u32> {
     }
 
     let whole: u32 = whole.parse().ok()?;
+    // One percent is 10,000 millionths, so padding to 4 digits converts the decimals to millionths.
     let decimals: u32 = format!("{decimals:0<4}").parse().ok()?;
     whole.checked_mul(10_000)?.checked_add(decimals)
 }

@@ -497,6 +497,7 @@ impl Disk {
             return;
         }
 
+        // The candidates are the checkpoint, if any, and then the log entries, without the last of all these.
         let has_checkpoint = self.durable.checkpoint.is_some();
         let candidates = (usize::from(has_checkpoint) + self.durable.log.len()).saturating_sub(1);
         if candidates == 0 {
@@ -508,8 +509,8 @@ impl Disk {
             self.durable.checkpoint = None;
             self.durable.after_damage = Some(std::mem::take(&mut self.durable.log));
         } else {
-            let index = index - usize::from(has_checkpoint);
-            self.durable.after_damage = Some(self.durable.log.split_off(index + 1));
+            let log_index = index - usize::from(has_checkpoint);
+            self.durable.after_damage = Some(self.durable.log.split_off(log_index + 1));
             self.durable.log.pop();
         }
         self.contents = self.durable.clone();

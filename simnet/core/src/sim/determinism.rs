@@ -67,7 +67,7 @@ pub(crate) fn check_seed<P: Process>(
     run: impl Fn() -> Sim<P> + Sync,
 ) -> Result<Trace, Box<Difference>> {
     let record = || {
-        let _compared = ScopedSetting::new(&CHECKING_DETERMINISM, true);
+        let _checking = ScopedSetting::new(&CHECKING_DETERMINISM, true);
         let sim = run();
         // A violation is an event of the trace, which the caller gets.
         sim.checks.unread.mark_read();
@@ -79,12 +79,12 @@ pub(crate) fn check_seed<P: Process>(
     let record = || crate::intercept::on_seeded_thread(seed, record);
 
     let (hash, first) = record();
-    let again = record();
-    let elsewhere = std::thread::scope(|scope| scope.spawn(record).join())
+    let repeated = record();
+    let on_new_thread = std::thread::scope(|scope| scope.spawn(record).join())
         .unwrap_or_else(|panic| std::panic::resume_unwind(panic));
 
     let second_thread = if cfg!(feature = "intercept") { "a new thread" } else { "the same thread" };
-    for (second_run, (other_hash, second)) in [(second_thread, again), ("a new thread", elsewhere)] {
+    for (second_run, (other_hash, second)) in [(second_thread, repeated), ("a new thread", on_new_thread)] {
         if let Some(difference) = compare(second_run, &first, &second) {
             return Err(Box::new(difference));
         }

@@ -31,7 +31,8 @@ impl<P: Process> Sim<P> {
         self.handler.effects.reverse();
         self.handler.applied = 0;
         while !self.handler.effects.is_empty() {
-            if self.checks.violation.is_some() || !self.survives_next_effect(id) {
+            let may_continue = self.checks.violation.is_none() && self.count_down_to_crash(id);
+            if !may_continue {
                 self.handler.effects.clear();
                 break;
             }
@@ -51,10 +52,10 @@ impl<P: Process> Sim<P> {
         }
     }
 
-    /// Returns whether the node is still up to apply its next effect. A pending mid-handler crash
-    /// (`Fault::CrashAmid`) crashes the node here, between two effects.
+    /// Counts the node's next effect toward its pending mid-handler crash (`Fault::CrashAmid`), and crashes the node
+    /// if no effect is left. Returns whether the node is still up to apply the effect.
     #[inline]
-    fn survives_next_effect(&mut self, id: NodeId) -> bool {
+    fn count_down_to_crash(&mut self, id: NodeId) -> bool {
         let node = &mut self.nodes[id];
         let Some(crash) = &mut node.crash_amid else { return node.process.is_some() };
         if crash.effects_left > 0 {
@@ -64,7 +65,8 @@ impl<P: Process> Sim<P> {
 
         let PendingCrash { disk, fault, .. } = *crash;
         node.crash_amid = None;
-        if self.crash_by(fault, id, disk) {
+        let has_crashed = self.crash_by(fault, id, disk);
+        if has_crashed {
             self.fired(fault);
         }
         false
@@ -200,7 +202,9 @@ impl<P: Process> Sim<P> {
         }
 
         for (copy, delay_us) in delays_us.into_iter().enumerate() {
-            if copy > 0 || self.network.copies.is_held() {
+            // If a copy is held, that one counts as the original.
+            let is_duplicate = copy > 0 || self.network.copies.is_held();
+            if is_duplicate {
                 self.recording.tally.fault("duplicate");
                 self.record(Kind::Duplicate, Some(from), Detail::message(to, id, message.name()));
             }
@@ -215,6 +219,7 @@ impl<P: Process> Sim<P> {
         let is_its_delivery =
             |event: &Event<P>| matches!(event, Event::Deliver { id, .. } if *id == message_id);
         if let Some(event) = self.queue.take(is_its_delivery, Event::Tombstone) {
+            // Every tombstone in the queue is counted as a canceled timer.
             self.timers.canceled += 1;
             self.queue.push(at_us, event);
         }

@@ -194,7 +194,8 @@ impl<P: Process> Sim<P> {
         let node = self.find(fault.nodes()[0]);
         match *fault {
             Fault::Crash { disk, .. } => {
-                if self.crash_by(index, node, disk) {
+                let has_crashed = self.crash_by(index, node, disk);
+                if has_crashed {
                     self.fired(index);
                 }
             }

@@ -36,6 +36,7 @@ impl<P: Process> Sim<P> {
                 unsent.push(message);
             }
         }
+        // Effects remain only if the crash has happened in the middle of a handler.
         let is_interrupted = !self.handler.effects.is_empty();
         let unsent = if is_interrupted { Some(unsent.as_slice()) } else { None };
 

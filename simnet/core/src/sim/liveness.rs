@@ -32,11 +32,13 @@ impl<P: Process> Sim<P> {
         self.end_storm(core, None)
     }
 
+    /// Implements [`Sim::stop_faults`]. If `hub` is `None`, the current hub is kept.
     fn end_storm(&mut self, core: &[NodeId], hub: Option<Box<dyn Hub<P::Message>>>) -> Vec<NodeId> {
         self.start_initial_nodes();
         if let Some(kernel) = &mut self.kernel {
             kernel.stop_faults();
         }
+        // In a run that follows a script, only its steps crash and restart nodes.
         if self.script.playback.is_some() {
             return Vec::new();
         }

@@ -464,9 +464,13 @@ impl<P: Process> Sim<P> {
         if self.script.log.is_some() {
             self.log_send(from, to, &message);
         }
-        if self.script.playback.is_none() || self.script_sends(from, to, &message) {
-            self.transmit(from, to, message);
+        if self.script.playback.is_some() {
+            let is_in_script = self.claim_send_step(from, to, &message);
+            if !is_in_script {
+                return;
+            }
         }
+        self.transmit(from, to, message);
     }
 
     /// Reports a violation and stops the run. Does nothing if the run already has a violation.
@@ -566,6 +570,7 @@ impl<P: Process> Sim<P> {
     /// Starts the initial nodes if the run has not begun, so that they are up before a test injects a message
     /// or a fault.
     fn start_initial_nodes(&mut self) {
+        // Their starts are the first events in the queue.
         if self.events == 0 {
             let starts = self.initial_nodes;
             self.run_until(Duration::ZERO, |sim| sim.events >= starts);

@@ -124,6 +124,7 @@ pub(super) struct Clock {
 }
 
 impl Clock {
+    /// Applies the offset and the drift of a clock fault, which has this `index` in the run's list of faults.
     pub fn set(&mut self, now: Time, fault: &Fault, index: usize) {
         let Fault::Clock { ahead_us, drift_ppm, .. } = fault else { return };
         // Limit the drift so that the clock always runs forward.

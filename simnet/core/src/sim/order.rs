@@ -136,11 +136,12 @@ impl Order {
                 continue;
             }
             // Partition the bucket so that its earliest entries are at the end, then split them off.
-            let others = count - (count / SPLIT_FACTOR).max(MAX_REFILL / 2);
-            bucket.entries.select_nth_unstable_by_key(others - 1, |entry| Reverse(entry.key()));
-            let next = Bucket { from: bucket.from, entries: bucket.entries.split_off(others) };
-            bucket.from = bucket.entries[others - 1].key();
-            self.later.push(next);
+            let moved = (count / SPLIT_FACTOR).max(MAX_REFILL / 2);
+            let kept = count - moved;
+            bucket.entries.select_nth_unstable_by_key(kept - 1, |entry| Reverse(entry.key()));
+            let earliest = Bucket { from: bucket.from, entries: bucket.entries.split_off(kept) };
+            bucket.from = bucket.entries[kept - 1].key();
+            self.later.push(earliest);
         }
         self.horizon = self.later.last().map_or(u128::MAX, |bucket| bucket.from);
     }

@@ -31,9 +31,9 @@ impl<P: Process> Sim<P> {
         self.playback().partition = sides;
 
         for sent in std::mem::take(&mut self.playback().in_flight) {
-            let StoredMessage { from, to, id, message } = sent.kept;
+            let StoredMessage { from, to, id, message: index } = sent.kept;
             if self.are_partitioned(from, to) {
-                let message = self.network.stored[message].clone().expect("a script keeps its messages");
+                let message = self.network.stored[index].clone().expect("a script keeps its messages");
                 self.lose(from, to, id, &message, from, PARTITION);
             } else {
                 self.playback().in_flight.push(sent);

@@ -182,37 +182,41 @@ impl<P: Observe> Sim<P> {
     /// Executes the rest of the script and the steps of the [`Advance`], and stores the position.
     fn probe(&mut self) {
         let Probe { nodes, lab, advance, .. } = PROBE.take();
-        let found =
-            Deviation::of_nodes(&nodes, self.nodes.names()).map_or_else(|| self.explore(&advance, &lab), Err);
+        let found = match Deviation::of_nodes(&nodes, self.nodes.names()) {
+            Some(deviation) => Err(deviation),
+            None => self.explore(&advance, &lab),
+        };
         PROBE.set(Probe { nodes, lab, advance, found: Some(found) });
     }
 
+    /// Runs to the end of the script, appends and runs the steps of `advance` one at a time, and returns the final
+    /// position.
     fn explore(&mut self, advance: &Advance, lab: &str) -> Result<Position, Deviation> {
         let mut appended = Vec::new();
-        loop {
+        let mut position = loop {
             let end = Time(self.playback().script.end_us());
             self.run_for(if end > self.now { end - self.now } else { Duration::ZERO });
             if let End::Deviated(deviation) = self.results().end_of_script() {
                 return Err(deviation);
             }
 
-            let mut position = self.pending();
+            let position = self.pending();
+            if self.checks.violation.is_some() || appended.len() >= advance.steps {
+                break position;
+            }
             let next_start_us = self.queue.next_us();
-            if self.checks.violation.is_none()
-                && appended.len() < advance.steps
-                && let Some(step) = append(&mut self.playback().script, &position, next_start_us, advance)
-            {
-                appended.push(step);
-                continue;
+            match append(&mut self.playback().script, &position, next_start_us, advance) {
+                Some(step) => appended.push(step),
+                None => break position,
             }
+        };
 
-            for (id, summary) in (0..).map(NodeId).zip(&mut position.nodes) {
-                self.add_state(id, summary);
-            }
-            let line = self.playback().last_line();
-            let trace = self.trace(lab);
-            return Ok(complete(Position { appended, line, ..position }, self, trace));
+        for (id, summary) in self.nodes().zip(&mut position.nodes) {
+            self.add_state(id, summary);
         }
+        let line = self.playback().last_line();
+        let trace = self.trace(lab);
+        Ok(complete(Position { appended, line, ..position }, self, trace))
     }
 
     /// Adds the state of a running node to its summary, or the durable state of a crashed one.
@@ -262,11 +266,13 @@ impl<P: Observe> Sim<P> {
                 position.timers.push(PendingTimer { node: node.name.clone(), name, due_us, wait_ms });
             }
         }
+
         let playback = self.script.playback.as_ref().expect("a script is being played");
         for (message, text) in playback.in_flight() {
             let from = &self.nodes[message.from];
             let to = &self.nodes[message.to];
-            position.add_message((&from.name, &to.name), text, message.id, to.status != NodeStatus::Down);
+            let is_deliverable = to.status != NodeStatus::Down;
+            position.add_message(&from.name, &to.name, text, message.id, is_deliverable);
         }
         position.partition = playback.partition.clone();
         position.sort_timers();
@@ -276,12 +282,14 @@ impl<P: Observe> Sim<P> {
 
 impl Position {
     /// Adds a message in flight, as another copy if an equal message is on the same link.
-    fn add_message(&mut self, (from, to): (&Name, &Name), text: &str, id: u64, is_deliverable: bool) {
-        let is_equal = |other: &&mut InFlight| (&other.from, &other.to, &*other.text) == (from, to, text);
-        if let Some(equal) = self.messages.iter_mut().find(is_equal) {
-            equal.ids.push(id);
-            return;
+    fn add_message(&mut self, from: &Name, to: &Name, text: &str, id: u64, is_deliverable: bool) {
+        for other in &mut self.messages {
+            if other.from == *from && other.to == *to && other.text == text {
+                other.ids.push(id);
+                return;
+            }
         }
+
         let from = from.clone();
         let to = to.clone();
         let text = text.to_owned();
@@ -302,38 +310,53 @@ fn append(
     advance: &Advance,
 ) -> Option<String> {
     let takes_part = |node: &Name| advance.among.is_empty() || advance.among.contains(node);
-    let sync = position.nodes.iter().find(|node| node.is_syncing && takes_part(&node.name));
-    let message =
-        position.messages.iter().find(|message| takes_part(&message.from) && takes_part(&message.to));
-    let timer = position.timers.iter().find(|timer| advance.timers && takes_part(&timer.node));
     let script = Arc::make_mut(script);
 
-    let (wait_ms, action) = if let Some(node) = sync {
-        (0, Action::Sync { node: node.name.clone() })
-    } else if let Some(message) = message {
+    if let Some(node) = position.nodes.iter().find(|node| node.is_syncing && takes_part(&node.name)) {
+        return Some(append_action(script, Action::Sync { node: node.name.clone() }));
+    }
+
+    let message =
+        position.messages.iter().find(|message| takes_part(&message.from) && takes_part(&message.to));
+    if let Some(message) = message {
         let verb = if message.is_deliverable { Verb::Deliver } else { Verb::Lose };
         let from = message.from.clone();
         let to = message.to.clone();
-        (0, Action::Message { verb, from, to, words: message.pattern() })
-    } else if advance.timers
-        && let Some(start_us) = next_start_us
+        return Some(append_action(script, Action::Message { verb, from, to, words: message.pattern() }));
+    }
+
+    if !advance.timers {
+        return None;
+    }
+    let timer = position.timers.iter().find(|timer| takes_part(&timer.node));
+    // A node that joins before any timer is due starts by itself, so waiting is enough.
+    if let Some(start_us) = next_start_us
         && timer.is_none_or(|timer| start_us < timer.due_us)
     {
         let wait_ms = start_us.saturating_sub(script.end_us()).div_ceil(1_000);
-        script.wait(wait_ms.saturating_mul(1_000));
-        return Some(format!("wait {wait_ms} ms"));
-    } else {
-        let timer = timer?;
-        (timer.wait_ms, Action::Alarm { node: timer.node.clone(), timer: timer.name.clone() })
-    };
-
-    let mut text = action.to_string();
-    if wait_ms > 0 {
-        script.wait(wait_ms.saturating_mul(1_000));
-        text = format!("wait {wait_ms} ms\n{text}");
+        return Some(append_wait(script, wait_ms));
     }
+
+    let timer = timer?;
+    let mut lines = Vec::new();
+    if timer.wait_ms > 0 {
+        lines.push(append_wait(script, timer.wait_ms));
+    }
+    lines.push(append_action(script, Action::Alarm { node: timer.node.clone(), timer: timer.name.clone() }));
+    Some(lines.join("\n"))
+}
+
+/// Appends a step without a line number to `script`, and returns its text.
+fn append_action(script: &mut Script, action: Action) -> String {
+    let text = action.to_string();
     script.push(action, 0);
-    Some(text)
+    text
+}
+
+/// Appends a `wait` to `script`, and returns its text.
+fn append_wait(script: &mut Script, wait_ms: u64) -> String {
+    script.wait(wait_ms.saturating_mul(1_000));
+    format!("wait {wait_ms} ms")
 }
 
 /// Adds the trace and the verdict of `run` to `position`.

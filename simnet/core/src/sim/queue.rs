@@ -36,8 +36,10 @@ pub(crate) struct Slot(u32);
 const SLOT_BITS: u32 = 24;
 
 /// The first sequence number of each `Rank`. Lower numbers are popped first among events with the same time.
-/// The distance between these values limits how many events of one rank a run can schedule.
-const FIRST_RANKED: [u64; 3] = [0, 1 << (61 - SLOT_BITS), 2 << (61 - SLOT_BITS)];
+const FIRST_RANKED: [u64; 3] = [0, MAX_EVENTS_PER_RANK, 2 * MAX_EVENTS_PER_RANK];
+/// The number of events of one rank that a run can schedule.
+const MAX_EVENTS_PER_RANK: u64 = 1 << (61 - SLOT_BITS);
+/// The first sequence number of unranked events.
 const FIRST_OTHER: u64 = 1 << (63 - SLOT_BITS);
 
 fn slot(entry: Entry) -> usize {
@@ -85,7 +87,7 @@ impl<E> Queue<E> {
     pub fn push_ranked(&mut self, rank: Rank, at_us: u64, event: E) {
         let seq = self.ranked[rank as usize];
         let scheduled = seq - FIRST_RANKED[rank as usize];
-        assert!(scheduled < FIRST_RANKED[1], "too many events of one rank: {scheduled}");
+        assert!(scheduled < MAX_EVENTS_PER_RANK, "too many events of one rank: {scheduled}");
         self.ranked[rank as usize] += 1;
         self.insert(at_us, seq, event);
     }

@@ -49,6 +49,7 @@ impl<P: Process> Sim<P> {
     fn check_in_flight(&mut self) {
         let nodes = self.nodes.all.len();
         let interval = self.events / LIMIT_CHECK_INTERVAL;
+        // Counting scans the whole queue, so a larger cluster skips more intervals.
         let intervals_per_count = 1 + nodes as u64 / 16;
         if !IN_CAMPAIGN.get() || !interval.is_multiple_of(intervals_per_count) {
             return;
@@ -56,15 +57,15 @@ impl<P: Process> Sim<P> {
 
         let mut count = 0;
         let mut bytes = 0;
-        let mut last = "";
+        let mut example = "";
         for event in self.queue.iter() {
             if let Event::Deliver { message, .. } = event {
                 count += 1;
                 bytes += encoded_len(message);
-                last = message.name();
+                example = message.name();
             }
         }
-        if let Some(violation) = too_many(count, bytes, nodes, last) {
+        if let Some(violation) = too_many(count, bytes, nodes, example) {
             self.violate(violation);
         }
     }

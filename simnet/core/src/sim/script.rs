@@ -148,7 +148,7 @@ impl Playback {
 
     /// Matches a message that the test injects, given as JSON, to an unused `send` step. Returns whether
     /// there was one.
-    fn expects(&mut self, sender: &Name, receiver: &Name, message: &str) -> bool {
+    fn claim_send_step(&mut self, sender: &Name, receiver: &Name, message: &str) -> bool {
         for (index, step) in self.script.steps.iter().enumerate() {
             let Action::Send { from, to, json } = &step.action else { continue };
             if from == sender && to == receiver && json == message && !self.sent.contains(&index) {
@@ -186,14 +186,14 @@ impl Playback {
     }
 
     /// Returns the text of the message that has the same link and name as `words`, and the most fields in common
-    /// with it. Ties go to the newest message.
+    /// with it. An exact match always wins, and ties go to the newest message.
     fn most_similar(&self, verb: Verb, link: (NodeId, NodeId), words: &str) -> Option<String> {
         let name = words.split_whitespace().next()?;
         let fields: BTreeSet<&str> = words.split_whitespace().collect();
         let same_name = self.candidates(verb).iter().filter(|sent| sent.matches(link, name));
         let best = same_name.max_by_key(|sent| {
             let common = sent.words.split_whitespace().filter(|word| fields.contains(word)).count();
-            (sent.words == words, common)
+            if sent.words == words { usize::MAX } else { common }
         })?;
         Some(best.words.clone())
     }
@@ -216,7 +216,7 @@ impl Playback {
     }
 
     /// Explains that no message matches, and lists the candidates: first those on the same link, then those
-    /// from the same sender, then the rest.
+    /// from the same sender, then those to the same receiver, then the rest.
     fn explain_missing(
         &self,
         names: &[Name],
@@ -238,7 +238,12 @@ impl Playback {
             "no matching message"
         };
 
-        others.sort_by_cached_key(|sent| (sent.kept.from != from, sent.kept.to != to));
+        others.sort_by_cached_key(|sent| match (sent.kept.from == from, sent.kept.to == to) {
+            (true, true) => 0,
+            (true, false) => 1,
+            (false, true) => 2,
+            (false, false) => 3,
+        });
         let mut lines: Vec<String> =
             others.iter().take(MAX_LISTED).map(|sent| sent.describe(names)).collect();
         let more = others.len().saturating_sub(MAX_LISTED);
@@ -292,15 +297,9 @@ impl<P: Process> Sim<P> {
         self
     }
 
-    /// Executes the script until `deadline`, or until `done` returns true.
+    /// Executes the script until `deadline`, or until `done` returns true. Returns whether it did.
     pub(super) fn play_to(&mut self, deadline: Time, done: &mut dyn FnMut(&Self) -> bool) -> bool {
-        // The explorer runs all steps at once, because the test may stop before the last one.
-        if self.script.probe.is_some()
-            && (self.script.parse_message.is_some() || !self.playback().awaits_injection())
-            && let Some(probe) = self.script.probe.take()
-        {
-            probe(self);
-        }
+        self.run_probe_if_ready();
 
         let deadline = deadline.max(self.now);
         loop {
@@ -314,7 +313,10 @@ impl<P: Process> Sim<P> {
 
             let next = self.playback().next;
             let script = self.playback().script.clone();
-            let step = script.steps.get(next).filter(|step| step.at_us <= deadline.0);
+            let step = match script.steps.get(next) {
+                Some(step) if step.at_us <= deadline.0 => Some(step),
+                _ => None,
+            };
             // Nodes that join before the next step must start first.
             let until = match step {
                 Some(step) => Time(step.at_us),
@@ -339,6 +341,17 @@ impl<P: Process> Sim<P> {
         }
         self.now = self.now.max(deadline);
         false
+    }
+
+    /// Calls the explorer's probe, unless the script still needs a message from the test. The probe runs all steps at
+    /// once, because the test may stop before the last one.
+    fn run_probe_if_ready(&mut self) {
+        let Some(probe) = self.script.probe else { return };
+        if self.script.parse_message.is_none() && self.playback().awaits_injection() {
+            return;
+        }
+        self.script.probe = None;
+        probe(self);
     }
 
     /// Processes the queued events that are due. Node starts and messages from a node to itself are not steps of
@@ -371,7 +384,7 @@ impl<P: Process> Sim<P> {
     }
 
     /// Returns the step to execute instead of `step`, which has this `index`, if shrinking has asked for similar
-    /// messages or for timers that are due.
+    /// messages or for timers that are due. That step is also stored in `Playback::adjusted`.
     fn adjust(&mut self, index: usize, step: &Step) -> Option<Step> {
         let playback = self.script.playback.as_ref().expect("a script is being played");
         if !playback.script.approximate && !playback.waits_for_timers {
@@ -381,14 +394,16 @@ impl<P: Process> Sim<P> {
         let mut step = step.clone();
         if playback.script.approximate
             && let Action::Message { verb, from, to, words } = &mut step.action
-            && let Some(link) = self.nodes.find(from).zip(self.nodes.find(to))
-            && let Some(similar) = playback.most_similar(*verb, link, words)
+            && let Some(sender) = self.nodes.find(from)
+            && let Some(receiver) = self.nodes.find(to)
+            && let Some(similar) = playback.most_similar(*verb, (sender, receiver), words)
         {
             *words = similar;
         }
         if playback.waits_for_timers {
             let due_us = self.due_time(&step.action).unwrap_or(self.now).0;
-            step.at_us = step.at_us.max(due_us.next_multiple_of(STEP_US)).max(self.now.0 + STEP_US);
+            let earliest_us = due_us.next_multiple_of(STEP_US).max(self.now.0 + STEP_US);
+            step.at_us = step.at_us.max(earliest_us);
         }
         self.playback().adjusted.insert(index, step.clone());
         Some(step)
@@ -412,7 +427,7 @@ impl<P: Process> Sim<P> {
             Action::Partition { sides } => self.execute_partition(sides),
             Action::Heal => self.execute_heal()?,
             Action::Crash { node, after, disk } => {
-                let id = self.up(node)?;
+                let id = self.running_node(node)?;
                 self.recording.tally.fault("crash");
                 if let Some(effects_left) = *after {
                     self.nodes[id].crash_amid =
@@ -422,7 +437,7 @@ impl<P: Process> Sim<P> {
                 }
             }
             Action::Restart { node } => {
-                let id = self.named(node)?;
+                let id = self.node_named(node)?;
                 let state = &self.nodes[id];
                 let is_omitted = self.script.omitted.contains(&Item::Node(id));
                 if state.status != NodeStatus::Down || state.disk.damaged || is_omitted {
@@ -431,7 +446,7 @@ impl<P: Process> Sim<P> {
                 self.start(id, Kind::Restart);
             }
             Action::Sync { node } => {
-                let id = self.up(node)?;
+                let id = self.running_node(node)?;
                 if self.nodes[id].syncing.is_none() {
                     return Err(format!("{node} has no sync in progress"));
                 }
@@ -445,12 +460,12 @@ impl<P: Process> Sim<P> {
         self.script.playback.as_mut().expect("a script is being played")
     }
 
-    fn named(&self, name: &Name) -> Result<NodeId, String> {
+    fn node_named(&self, name: &Name) -> Result<NodeId, String> {
         self.nodes.find(name).ok_or_else(|| format!("the cluster has no node `{name}`"))
     }
 
-    fn up(&self, name: &Name) -> Result<NodeId, String> {
-        let id = self.named(name)?;
+    fn running_node(&self, name: &Name) -> Result<NodeId, String> {
+        let id = self.node_named(name)?;
         match self.nodes[id].status {
             NodeStatus::Up => Ok(id),
             _ => Err(format!("{name} is down")),
@@ -458,7 +473,7 @@ impl<P: Process> Sim<P> {
     }
 
     fn execute_timer(&mut self, node: &Name, timer: &str) -> Result<(), String> {
-        let id = self.up(node)?;
+        let id = self.running_node(node)?;
         let mut names = Vec::new();
         for (index, alarm) in self.nodes[id].alarms.iter().enumerate() {
             let name = format!("{:?}", alarm.timer);
@@ -477,8 +492,8 @@ impl<P: Process> Sim<P> {
         if let Some(read) = self.script.parse_message {
             let message = read(json)
                 .map_err(|error| format!("`{json}` is not a valid message of this protocol: {error}"))?;
-            let from = self.named(from)?;
-            let to = self.named(to)?;
+            let from = self.node_named(from)?;
+            let to = self.node_named(to)?;
             self.transmit(from, to, message);
             return Ok(());
         }
@@ -491,21 +506,24 @@ impl<P: Process> Sim<P> {
         }
     }
 
-    /// Returns whether the script has a `send` step for a message that the test injects. If it has none, the
-    /// message is discarded.
+    /// Marks the unused `send` step for a message that the test injects as used. Returns `false` if the script has
+    /// no such step, in which case the caller discards the message.
     #[cold]
-    pub(super) fn script_sends(&mut self, from: NodeId, to: NodeId, message: &P::Message) -> bool {
+    pub(super) fn claim_send_step(&mut self, from: NodeId, to: NodeId, message: &P::Message) -> bool {
         let Ok(message) = serde_json::to_string(message) else { return false };
         let sender = self.name_of(from);
         let receiver = self.name_of(to);
-        self.playback().expects(&sender, &receiver, &message)
+        self.playback().claim_send_step(&sender, &receiver, &message)
     }
 
+    /// Executes a step about a message. Returns whether it was a delivery that left the receiver's state unchanged,
+    /// or why it could not be executed.
     fn execute_message(&mut self, verb: Verb, from: &Name, to: &Name, words: &str) -> Result<bool, String> {
-        let sender = self.named(from)?;
-        let receiver = self.named(to)?;
+        let sender = self.node_named(from)?;
+        let receiver = self.node_named(to)?;
         let playback = self.script.playback.as_ref().expect("a script is being played");
         let Some(index) = playback.find(self.nodes.names(), verb, (sender, receiver), words)? else {
+            // The step is an assertion, and it holds.
             return Ok(false);
         };
         if matches!(verb, Verb::Deliver | Verb::Repeat)
@@ -517,14 +535,15 @@ impl<P: Process> Sim<P> {
         if self.are_partitioned(sender, receiver) {
             return Err(format!("a partition separates {from} from {to}"));
         }
-        let StoredMessage { id, message, .. } = self.playback().take(verb, index);
-        let message = self.network.stored[message].clone().expect("a script keeps its messages");
+
+        let StoredMessage { id, message: stored_index, .. } = self.playback().take(verb, index);
+        let message = self.network.stored[stored_index].clone().expect("a script keeps its messages");
         if verb == Verb::Lose {
             self.recording.tally.fault("drop");
             self.lose(sender, receiver, id, &message, sender, "lost by the network");
             return Ok(false);
         }
-        if verb != Verb::Deliver {
+        if matches!(verb, Verb::Repeat | Verb::Duplicate) {
             self.recording.tally.fault("duplicate");
         }
         if verb == Verb::Duplicate {
@@ -532,12 +551,14 @@ impl<P: Process> Sim<P> {
             return Ok(false);
         }
 
-        let before = self.process(receiver).map(hash_of);
+        let old_state_hash = self.process(receiver).map(hash_of);
         self.deliver(sender, receiver, id, false, message);
-        Ok(before.is_some() && before == self.process(receiver).map(hash_of))
+        let is_idle = old_state_hash.is_some() && old_state_hash == self.process(receiver).map(hash_of);
+        Ok(is_idle)
     }
 
-    /// Stores a sent message until a step of the script delivers or drops it.
+    /// Stores a sent message until a step of the script delivers or drops it. In a stepped run, it goes to the
+    /// outbox instead. A message that crosses a partition is dropped at once.
     #[cold]
     pub(super) fn hold_for_script(&mut self, from: NodeId, to: NodeId, id: u64, message: P::Message) {
         if let Some(outbox) = &mut self.script.outbox {

@@ -98,6 +98,8 @@ impl EarlierCampaign {
 /// The request of this process, until its run starts.
 static REQUEST: LazyLock<Mutex<Option<Request>>> = LazyLock::new(|| Mutex::new(read_request()));
 
+/// Reads the request from standard input, or returns `None` if this is not a fresh process. A fresh process then
+/// forwards its warnings to its parent, and ends when the parent does.
 fn read_request() -> Option<Request> {
     std::env::var_os(VARIABLE)?;
     let mut line = String::new();

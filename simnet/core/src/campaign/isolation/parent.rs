@@ -132,6 +132,7 @@ fn read_output(output: impl BufRead) -> io::Result<Printed> {
 }
 
 impl Printed {
+    /// Remembers `line` among the last lines, and prints it if it is output of the run.
     fn add_line(&mut self, line: &str) {
         if self.has_started {
             println!("{line}");

@@ -86,9 +86,9 @@ fn shortest_prefix<'h, S: Specification>(
         let found = search.run(budget - steps);
         steps += search.steps;
         match found {
-            Found::Order(found) => {
+            Found::Order(linearization) => {
                 low = probe + 1;
-                order = found;
+                order = linearization;
             }
             Found::None(_) => high = probe,
             Found::OutOfSteps => break,
@@ -112,6 +112,8 @@ fn counterexample<S: Specification>(
         let returns = spec.apply(&mut state, &operation.op);
         order.push(Linearized { operation: operation.id, returns });
     }
+
+    // Only for the shortest prefix does `order` cover all earlier responses.
     let mut would_return = None;
     if prefix.shortest {
         would_return = match order.iter().find(|linearized| linearized.operation == prefix.offending.id) {
@@ -242,9 +244,10 @@ impl<Op: Debug, Ret: Debug> Counterexample<Op, Ret> {
     }
 }
 
-pub(super) fn write_tail(f: &mut fmt::Formatter<'_>, all: usize, rows: &[Row]) -> fmt::Result {
-    if all > rows.len() {
-        writeln!(f, "  … {} …", plural(all - rows.len(), "earlier operation"))?;
+/// Writes `rows`, after a line that counts those of the `total` operations that have no row.
+pub(super) fn write_tail(f: &mut fmt::Formatter<'_>, total: usize, rows: &[Row]) -> fmt::Result {
+    if total > rows.len() {
+        writeln!(f, "  … {} …", plural(total - rows.len(), "earlier operation"))?;
     }
     write_rows(f, "  ", rows)
 }

@@ -264,13 +264,16 @@ fn split<'h, S: Specification>(
             operations.push(operation);
         }
     }
+
     let mut keys = Vec::new();
     for operation in &operations {
         let Some(key) = spec.key(&operation.op) else {
+            // This operation may access any object, so the history cannot be split.
             return vec![operations];
         };
         keys.push(key);
     }
+
     let mut objects = Vec::new();
     for indices in groups(keys.len(), &|one, other| keys[one].cmp(&keys[other])) {
         let mut object = Vec::new();

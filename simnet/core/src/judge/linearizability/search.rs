@@ -41,6 +41,7 @@ pub(super) struct Candidates {
 }
 
 impl Candidates {
+    /// Returns the candidate at `position`, counting the completed operations first and then the pending ones.
     fn choice(&self, position: usize) -> Option<Choice> {
         if position < self.completed.len() {
             return Some(Choice::Completed(self.completed[position]));
@@ -97,8 +98,8 @@ struct Span {
 /// Computes the candidates for each response in one sweep: an invocation adds to the set of open operations,
 /// and a response removes from it. `pending` holds the invocation times of the pending operations.
 fn candidates_by_response(completed: &[Span], pending: &[Moment]) -> Vec<Candidates> {
-    let invocations: Vec<_> = completed.iter().map(|span| span.invoked.into()).collect();
-    let mut invocations = sorted_indices(&invocations).into_iter().peekable();
+    let invocation_times: Vec<_> = completed.iter().map(|span| span.invoked.into()).collect();
+    let mut invocations = sorted_indices(&invocation_times).into_iter().peekable();
     let mut open = BTreeSet::<usize>::new();
     let mut next = Vec::with_capacity(completed.len());
     for (index, Span { responded, .. }) in completed.iter().enumerate() {
@@ -140,6 +141,7 @@ pub(super) struct Completed {
 }
 
 impl Completed {
+    /// Adds `index`, which is not in the set yet, and is therefore at least `first`.
     fn insert(&mut self, index: usize) {
         if index > self.first {
             let position = self.ahead.partition_point(|other| *other < index);
@@ -189,6 +191,8 @@ impl<State: Eq> Configuration<State> {
             && self.state == other.state
             && self.pending.is_subset(&other.pending)
     }
+
+    /// Returns whether the candidate `choice` is already linearized. No candidate is below `completed.first`.
     fn contains(&self, choice: Choice) -> bool {
         match choice {
             Choice::Completed(index) => self.completed.ahead.binary_search(&index).is_ok(),
@@ -304,7 +308,7 @@ impl<'s, 'h, S: Specification> Search<'s, 'h, S> {
         Found::Order(self.path_to(self.furthest).order)
     }
 
-    /// Returns the next untried candidate of `node`, if there is one.
+    /// Returns the next untried candidate of `node`, if there is one, and marks it as tried.
     fn choose(&mut self, node: usize) -> Option<Choice> {
         let Node { configuration, position, .. } = &mut self.nodes[node];
         let next = self.subhistory.next.get(configuration.completed.first)?;
@@ -319,33 +323,35 @@ impl<'s, 'h, S: Specification> Search<'s, 'h, S> {
 
     /// Adds the configuration after `choice`, unless the client's result differs from the specification's.
     fn follow(&mut self, node: usize, choice: Choice) {
-        let before = &self.nodes[node].configuration;
+        let current = &self.nodes[node].configuration;
         let operation = self.subhistory.operation(choice);
-        let mut state = before.state.clone();
+        let mut state = current.state.clone();
         let returns = self.spec.apply(&mut state, &operation.op);
-        let mut observes = false;
+
+        let mut is_read_only = false;
         if let Choice::Completed(index) = choice {
             let completion = &self.subhistory.completed[index];
             if returns != *completion.ret {
                 return;
             }
-            observes = completion.observes;
+            is_read_only = completion.observes;
             let op = &operation.op;
             assert!(
-                !observes || state == before.state,
+                !is_read_only || state == current.state,
                 "`Specification::observes` is true for {op:?} returning {returns:?}, but the operation changed the state"
             );
         }
-        let mut after =
-            Configuration { completed: before.completed.clone(), pending: before.pending.clone(), state };
-        after.insert(choice);
-        if observes {
+
+        let mut next =
+            Configuration { completed: current.completed.clone(), pending: current.pending.clone(), state };
+        next.insert(choice);
+        if is_read_only {
             // This operation is read-only and returns the right result here. Any linearization stays valid if
             // it is moved here, because all operations that must precede it are linearized and it does not
             // affect the others. So no other candidate needs to be tried.
             self.nodes[node].position = usize::MAX;
         }
-        self.add(after, Some((node, choice)));
+        self.add(next, Some((node, choice)));
     }
 
     /// Adds a node, unless an existing node subsumes it. A node subsumes another if it has the same completed
@@ -371,7 +377,11 @@ impl<'s, 'h, S: Specification> Search<'s, 'h, S> {
         bucket.push(node);
 
         let covered = configuration.completed.first;
-        if covered > nodes.get(self.furthest).map_or(0, |furthest| furthest.configuration.completed.first) {
+        let most_covered = match nodes.get(self.furthest) {
+            Some(furthest) => furthest.configuration.completed.first,
+            None => 0, // The root is being added.
+        };
+        if covered > most_covered {
             self.furthest = node;
         }
         self.open.push((covered, Reverse(node)));
@@ -382,9 +392,9 @@ impl<'s, 'h, S: Specification> Search<'s, 'h, S> {
     fn path_to(&self, mut node: usize) -> Furthest<'h, S::Op, S::Ret> {
         let covered = self.nodes[node].configuration.completed.first;
         let mut order = Vec::new();
-        while let Some((before, choice)) = self.nodes[node].from {
+        while let Some((parent, choice)) = self.nodes[node].from {
             order.push(self.subhistory.operation(choice));
-            node = before;
+            node = parent;
         }
         order.reverse();
         Furthest { covered, order }

@@ -43,12 +43,16 @@ impl<'s, 'h, S: Specification> Turns<'s, 'h, S> {
     ) -> Option<Refuted<'s, 'h, S::Op, S::Ret>> {
         let mut remaining = budget;
         while let Some(mut search) = self.undecided.pop_front() {
-            let share = remaining.div_ceil(self.undecided.len() as u64 + 1);
-            let turn = if search.has_reached(horizon) { 0 } else { share.min(MAX_STEPS_PER_TURN) };
-            let before = search.steps;
-            let found = search.run(turn);
-            remaining -= search.steps - before;
-            self.steps += search.steps - before;
+            let searches = self.undecided.len() as u64 + 1;
+            let fair_share = remaining.div_ceil(searches).min(MAX_STEPS_PER_TURN);
+            // Even without further steps, `run` returns the result of a search that is complete.
+            let allowed = if search.has_reached(horizon) { 0 } else { fair_share };
+
+            let steps_before_turn = search.steps;
+            let found = search.run(allowed);
+            let spent = search.steps - steps_before_turn;
+            remaining -= spent;
+            self.steps += spent;
 
             match found {
                 Found::Order(order) => self.orders.push(order),

@@ -59,11 +59,15 @@ impl AnomalyKind {
 
     fn of_cycle(cycle: &[Edge]) -> Self {
         let is_rw = |index: usize| cycle[index % cycle.len()].dependency == Dependency::ReadWrite;
-        match (0..cycle.len()).filter(|&index| is_rw(index)).count() {
-            0 if cycle.iter().any(|edge| edge.dependency == Dependency::WriteRead) => Self::G1c,
+        let rw_edges = (0..cycle.len()).filter(|&index| is_rw(index)).count();
+        let has_adjacent_rw = (0..cycle.len()).any(|index| is_rw(index) && is_rw(index + 1));
+        let has_wr = cycle.iter().any(|edge| edge.dependency == Dependency::WriteRead);
+
+        match rw_edges {
+            0 if has_wr => Self::G1c,
             0 => Self::G0,
             1 => Self::GSingle,
-            _ if (0..cycle.len()).any(|index| is_rw(index) && is_rw(index + 1)) => Self::G2,
+            _ if has_adjacent_rw => Self::G2,
             _ => Self::GNonadjacent,
         }
     }

@@ -62,7 +62,10 @@ fn add_list(graph: &mut Graph, key: &Key, versions: &[WriteId]) {
         versions.iter().filter(|write| !observed.contains(write)).copied().collect();
 
     // The appends that may directly follow the first `length` elements.
-    let following = |length: usize| order.get(length..=length).unwrap_or(&unobserved);
+    let following = |length: usize| match order.get(length) {
+        Some(next) => std::slice::from_ref(next),
+        None => unobserved.as_slice(),
+    };
     for (index, write) in order.iter().enumerate() {
         for &next in following(index + 1) {
             graph.add(edge(write.transaction, Dependency::WriteWrite, next));
@@ -95,7 +98,8 @@ fn add_register(graph: &mut Graph, key: &Key, versions: &[WriteId], model: Model
     }
     for read in &key.reads {
         let following = match read.writes.last() {
-            Some(write) => successors.get(&write.transaction).map_or(&[][..], Vec::as_slice),
+            Some(write) => successors.get(&write.transaction).map(Vec::as_slice).unwrap_or_default(),
+            // Every version follows the initial state.
             None => versions,
         };
         for &next in following {
@@ -133,10 +137,12 @@ fn add_stale_register_reads(graph: &mut Graph, key: &Key, versions: &[WriteId], 
 /// Finds two transactions that read the same version of the key and both wrote to it. They form a G-single
 /// cycle in either order of their writes, even if no read reveals that order.
 fn lost_update(key: &Key) -> Option<[Edge; 2]> {
+    // For each version that was read, the write of the first of its readers that has updated the key.
     let mut first_updates = BTreeMap::new();
     for read in &key.reads {
         let Some(second) = key.final_write(read.reader) else { continue };
-        let first = *first_updates.entry(read.writes.last()).or_insert(second);
+        let version_read = read.writes.last();
+        let first = *first_updates.entry(version_read).or_insert(second);
         if first != second {
             return Some([
                 edge(first.transaction, Dependency::UnorderedWrites, second),

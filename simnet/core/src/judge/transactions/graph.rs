@@ -9,6 +9,10 @@ use std::collections::{BTreeMap, VecDeque};
 
 /// The number of states that the search for one kind of cycle visits before it stops trying new starts.
 const MAX_SEARCH_STEPS: usize = 2_000_000;
+/// No cycle is shorter than this, because the graph has no loops.
+const MIN_CYCLE_LEN: usize = 2;
+/// A search distinguishes whether or not it has reached a vertex through an `rw` edge.
+const STATES_PER_VERTEX: usize = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Dependency {
@@ -73,20 +77,24 @@ impl Graph {
         let count = self.transactions;
         let mut by_invocation: Vec<usize> = (0..count).collect();
         by_invocation.sort_by_key(|&transaction| intervals[transaction].invoked);
+
+        // The invocation with each rank has the vertex `count + rank`. One more vertex ends the chain.
         self.edges.resize(2 * count + 1, Vec::new());
         for (rank, &transaction) in by_invocation.iter().enumerate() {
-            self.add(Edge::in_real_time(count + rank, transaction));
-            self.add(Edge::in_real_time(count + rank, count + rank + 1));
+            let invocation = count + rank;
+            self.add(Edge::in_real_time(invocation, transaction));
+            self.add(Edge::in_real_time(invocation, invocation + 1));
             if let Interval { invoked, committed: Some(committed) } = intervals[transaction] {
                 let end = committed.max(invoked);
-                let next = by_invocation.partition_point(|&other| intervals[other].invoked <= end);
-                self.add(Edge::in_real_time(transaction, count + next));
+                let next_rank = by_invocation.partition_point(|&other| intervals[other].invoked <= end);
+                self.add(Edge::in_real_time(transaction, count + next_rank));
             }
         }
     }
 
     /// Returns a cycle that `model` forbids, starting at its transaction with the lowest index.
     pub(super) fn forbidden_cycle(&self, model: Model) -> Option<Vec<Edge>> {
+        // Search without real-time edges first, so that a cycle that needs none is preferred.
         let passes: &[bool] = if model.respects_real_time() { &[false, true] } else { &[false] };
         for &real_time in passes {
             for &kind in model.forbidden_cycles() {
@@ -128,8 +136,8 @@ impl Search<'_> {
             _ if edge.real_time && !self.real_time => None,
             (Dependency::WriteRead, G0) | (Dependency::ReadWrite, G0 | G1c) => None,
             (Dependency::ReadWrite, GSingle | GNonadjacent) if after_rw(state) => None,
-            (Dependency::ReadWrite, GSingle | GNonadjacent) => Some(2 * edge.to + 1),
-            _ => Some(2 * edge.to),
+            (Dependency::ReadWrite, GSingle | GNonadjacent) => Some(state_after_rw(edge.to)),
+            _ => Some(plain_state(edge.to)),
         }
     }
 
@@ -139,7 +147,8 @@ impl Search<'_> {
         for &component in &components {
             sizes[component] += 1;
         }
-        let starts = (0..2 * self.graph.transactions)
+        // A cycle lies within one component. The search for G-single starts just after its only `rw` edge.
+        let starts = (0..STATES_PER_VERTEX * self.graph.transactions)
             .filter(|&state| sizes[components[state]] > 1)
             .filter(|&state| self.kind != AnomalyKind::GSingle || after_rw(state));
 
@@ -149,7 +158,7 @@ impl Search<'_> {
             let limit = shortest.as_ref().map_or(usize::MAX, Vec::len);
             // Only the search for G-single can end empty-handed here. The search for G-nonadjacent then
             // reports a cycle from the same component, so the verdict never depends on the step limit.
-            if limit == 2 || steps > MAX_SEARCH_STEPS {
+            if limit == MIN_CYCLE_LEN || steps > MAX_SEARCH_STEPS {
                 break;
             }
             if let Some(cycle) = self.cycle_through(start, &components, limit, &mut steps) {
@@ -159,7 +168,8 @@ impl Search<'_> {
         shortest
     }
 
-    /// Searches breadth-first for a cycle through `start` that has fewer than `limit` transactions.
+    /// Searches breadth-first for a cycle through `start` that has fewer than `limit` transactions. Adds the number of
+    /// visited states to `steps`.
     fn cycle_through(
         &self,
         start: usize,
@@ -173,7 +183,7 @@ impl Search<'_> {
             && length + 1 < limit
         {
             *steps += 1;
-            for edge in &self.graph.edges[state / 2] {
+            for edge in &self.graph.edges[vertex_of(state)] {
                 let Some(next) = self.follow(state, edge) else { continue };
                 let second_rw = self.kind == AnomalyKind::GSingle && after_rw(next) && next != start;
                 if second_rw || components[next] != components[start] || reached.contains_key(&next) {
@@ -182,12 +192,13 @@ impl Search<'_> {
                 // A path through points in time counts as a single real-time edge.
                 let previous =
                     if edge.from < self.graph.transactions { state } else { reached[&state].previous };
-                reached.insert(next, Arrival { previous, edge: Edge { from: previous / 2, ..*edge } });
+                reached.insert(next, Arrival { previous, edge: Edge { from: vertex_of(previous), ..*edge } });
                 if next == start {
                     return Some(trace_back(&reached, start));
                 } else if edge.to < self.graph.transactions {
                     queue.push_back((next, length + 1));
                 } else {
+                    // A point in time adds no length, so it precedes the longer paths in the queue.
                     queue.push_front((next, length));
                 }
             }
@@ -199,7 +210,7 @@ impl Search<'_> {
     /// algorithm with an explicit stack, because a path can be as long as the history.
     fn components(&self) -> Vec<usize> {
         const NONE: usize = usize::MAX;
-        let states = 2 * self.graph.edges.len();
+        let states = STATES_PER_VERTEX * self.graph.edges.len();
         let mut order = vec![NONE; states];
         let mut low = vec![NONE; states];
         let mut components = vec![NONE; states];
@@ -220,7 +231,7 @@ impl Search<'_> {
                     unassigned.push(state);
                 }
 
-                if let Some(edge) = self.graph.edges[state / 2].get(index) {
+                if let Some(edge) = self.graph.edges[vertex_of(state)].get(index) {
                     path.push((state, index + 1));
                     match self.follow(state, edge) {
                         Some(next) if order[next] == NONE => path.push((next, 0)),
@@ -228,6 +239,7 @@ impl Search<'_> {
                         _ => {}
                     }
                 } else if low[state] == order[state] {
+                    // `state` is the root of a component, which has all unassigned states that were visited since.
                     while let Some(member) = unassigned.pop_if(|member| order[*member] >= order[state]) {
                         components[member] = state;
                     }
@@ -260,6 +272,20 @@ fn trace_back(reached: &BTreeMap<usize, Arrival>, start: usize) -> Vec<Edge> {
     cycle
 }
 
+/// Returns the state at `vertex` that does not restrict the next edge.
+fn plain_state(vertex: usize) -> usize {
+    STATES_PER_VERTEX * vertex
+}
+
+/// Returns the state at `vertex` from which the next edge must not be another `rw` edge.
+fn state_after_rw(vertex: usize) -> usize {
+    plain_state(vertex) + 1
+}
+
+fn vertex_of(state: usize) -> usize {
+    state / STATES_PER_VERTEX
+}
+
 fn after_rw(state: usize) -> bool {
-    state % 2 == 1
+    state % STATES_PER_VERTEX == 1
 }

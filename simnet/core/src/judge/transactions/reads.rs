@@ -84,9 +84,11 @@ impl<'h, K: Ord + Display, V: Ord + Display> Checker<'h, K, V> {
         self.history[write.transaction].accesses[write.access].written().expect("a WriteId locates a write")
     }
 
+    /// Fills `keys` and `writes`. Fails if a key is both a list and a register, or if a value is written to it twice.
     fn index_writes(&mut self) -> Result<(), Anomaly> {
         for (index, transaction) in self.history.iter().enumerate() {
             for (position, access) in transaction.accesses.iter().enumerate() {
+                // Reads count only if their transaction has committed.
                 if access.written().is_none() && transaction.committed_at().is_none() {
                     continue;
                 }
@@ -117,7 +119,7 @@ impl<'h, K: Ord + Display, V: Ord + Display> Checker<'h, K, V> {
         let name = access.key();
         let reader_name = &self.history[reader].name;
         let key = &self.keys[name];
-        let mut writes = self.trace(reader, name, values)?;
+        let mut writes = self.writes_of_values(reader, name, values)?;
 
         let own = key.visible_own_writes(reader, position);
         if !writes.ends_with(own) {
@@ -126,8 +128,10 @@ impl<'h, K: Ord + Display, V: Ord + Display> Checker<'h, K, V> {
             return self.fail(AnomalyKind::Internal, &[reader], summary);
         }
         if !key.is_list && !own.is_empty() {
+            // The register has returned the reader's own write, which reveals nothing about other transactions.
             return Ok(());
         }
+
         writes.truncate(writes.len() - own.len());
         if let Some(&future) = writes.iter().find(|write| write.transaction == reader) {
             let summary = format!("{reader_name} read {} from {name} before writing it", self.value(future));
@@ -156,7 +160,7 @@ impl<'h, K: Ord + Display, V: Ord + Display> Checker<'h, K, V> {
     }
 
     /// Returns the write of each of the `values` that `reader` read from the key `name`.
-    fn trace(&self, reader: usize, name: &'h K, values: &'h [V]) -> Result<Vec<WriteId>, Anomaly> {
+    fn writes_of_values(&self, reader: usize, name: &'h K, values: &'h [V]) -> Result<Vec<WriteId>, Anomaly> {
         let reader_name = &self.history[reader].name;
         let mut seen = BTreeSet::new();
         let mut writes = Vec::new();
@@ -210,9 +214,9 @@ impl<'h, K: Ord + Display, V: Ord + Display> Checker<'h, K, V> {
             }
         }
 
-        let mut counts = BTreeMap::<usize, usize>::new();
+        let mut appends_seen = BTreeMap::<usize, usize>::new();
         for &write in &longest.writes {
-            let count = counts.entry(write.transaction).or_default();
+            let count = appends_seen.entry(write.transaction).or_default();
             let expected = key.writes[&write.transaction][*count];
             *count += 1;
             if write != expected {

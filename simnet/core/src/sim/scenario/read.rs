@@ -143,7 +143,7 @@ impl Parser {
             }
             "nodes" => self.nodes(rest)?,
             "without" => {
-                let without = self.some_nodes(rest)?;
+                let without = self.node_list(rest)?;
                 self.scenario.script.without.extend(without);
             }
             "syncs" if rest == "by hand" => self.scenario.script.syncs = Syncs::ByHand,
@@ -210,7 +210,7 @@ impl Parser {
         Ok(())
     }
 
-    fn known(&self, name: &str) -> Result<Name, ReadError> {
+    fn known_node(&self, name: &str) -> Result<Name, ReadError> {
         let nodes = &self.scenario.nodes;
         if let Some(node) = nodes.iter().find(|node| node.as_ref() == name) {
             return Ok(node.clone());
@@ -222,33 +222,30 @@ impl Parser {
         Err(self.error(format!("the node `{name}`"), format!("one of {}{hint}", nodes.join(" "))))
     }
 
-    fn some_nodes(&self, text: &str) -> Result<Vec<Name>, ReadError> {
-        names(text).map(|name| self.known(name)).collect()
+    fn node_list(&self, text: &str) -> Result<Vec<Name>, ReadError> {
+        names(text).map(|name| self.known_node(name)).collect()
     }
 
     /// Parses a node name, and returns it with the remaining text.
     fn node(&self, text: &str) -> Result<(Name, String), ReadError> {
         let (name, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
-        Ok((self.known(name)?, rest.trim().to_owned()))
+        Ok((self.known_node(name)?, rest.trim().to_owned()))
     }
 
     fn message_line(&self, word: &str, rest: &str) -> Result<MessageLine, ReadError> {
         let fail = |expected: &str| Err(self.error(format!("`{word} {rest}`"), expected));
-        let Some((from, after)) = rest.split_once('→').or_else(|| rest.split_once("->")) else {
+        let Some((from, after_arrow)) = rest.split_once('→').or_else(|| rest.split_once("->")) else {
             return fail(&format!("a link, as in `{word} p1→a1 …` or `{word} p1->a1 …`"));
         };
 
-        let after = after.trim_start();
-        // The comma-separated list of receivers ends at the first space that does not follow a comma.
-        let mut blanks = after.match_indices(char::is_whitespace).map(|(offset, _)| offset);
-        let end = blanks.find(|offset| !after[..*offset].trim_end().ends_with(',')).unwrap_or(after.len());
-        let senders = self.some_nodes(from)?;
-        let receivers = self.some_nodes(&after[..end])?;
+        let (to, message) = split_receivers(after_arrow.trim_start());
+        let senders = self.node_list(from)?;
+        let receivers = self.node_list(to)?;
         if senders.is_empty() || receivers.is_empty() {
             return fail("a node on each side of the arrow");
         }
 
-        let words = after[end..].split_whitespace().collect::<Vec<_>>().join(" ");
+        let words = message.split_whitespace().collect::<Vec<_>>().join(" ");
         if words.is_empty() {
             return fail("a message name after the link, followed by enough fields to identify the message");
         }
@@ -270,30 +267,35 @@ impl Parser {
         Ok(())
     }
 
+    /// Parses the text after `crash`, such as `a1 after 2 effects keeping all writes`.
     fn crash(&mut self, rest: &str) -> Result<(), ReadError> {
-        let (node, mut how) = self.node(rest)?;
-        let mut after = None;
-        if let Some(rest) = how.strip_prefix("after ") {
-            let (count, rest) = rest.split_once(' ').unwrap_or((rest, ""));
-            let rest = rest.strip_prefix("effects").or_else(|| rest.strip_prefix("effect"));
-            let (Ok(count), Some(rest)) = (count.parse(), rest) else {
-                return Err(self.error(format!("`{how}`"), "a number of effects, as in `after 2 effects`"));
-            };
-            after = Some(count);
-            how = rest.trim().to_owned();
-        }
+        let (node, details) = self.node(rest)?;
+        let (after, outcome) = self.effects_before_crash(&details)?;
 
-        let disk = match DISK_OUTCOMES.iter().find(|(words, _)| *words == how) {
+        let disk = match DISK_OUTCOMES.iter().find(|(words, _)| *words == outcome) {
             Some((_, disk)) => *disk,
-            None if how.is_empty() => DiskOutcome::LoseUnsynced,
+            None if outcome.is_empty() => DiskOutcome::LoseUnsynced,
             None => {
                 let outcomes = DISK_OUTCOMES.map(|(words, _)| words);
-                let hint = hint(&how, outcomes);
-                return Err(self.error(format!("`{how}`"), format!("one of: {}{hint}", outcomes.join(", "))));
+                let hint = hint(outcome, outcomes);
+                return Err(
+                    self.error(format!("`{outcome}`"), format!("one of: {}{hint}", outcomes.join(", ")))
+                );
             }
         };
         self.push(Action::Crash { node, after, disk });
         Ok(())
+    }
+
+    /// Parses an optional prefix such as `after 2 effects`, and returns its number with the remaining text.
+    fn effects_before_crash<'t>(&self, text: &'t str) -> Result<(Option<u32>, &'t str), ReadError> {
+        let Some(clause) = text.strip_prefix("after ") else { return Ok((None, text)) };
+        let (count, after_count) = clause.split_once(' ').unwrap_or((clause, ""));
+        let after_unit = after_count.strip_prefix("effects").or_else(|| after_count.strip_prefix("effect"));
+        match (count.parse::<u32>(), after_unit) {
+            (Ok(count), Some(rest)) => Ok((Some(count), rest.trim())),
+            _ => Err(self.error(format!("`{text}`"), "a number of effects, as in `after 2 effects`")),
+        }
     }
 
     /// Parses sides such as `a1 a2 | a3`.
@@ -301,7 +303,7 @@ impl Parser {
         let mut sides = Vec::new();
         let mut listed = BTreeSet::new();
         for text in rest.split('|') {
-            let side = self.some_nodes(text)?;
+            let side = self.node_list(text)?;
             if side.is_empty() {
                 let expected = "the nodes of each side, as in `partition a1 a2` or `partition a1 a2 | a3`";
                 return Err(self.error("a side without nodes", expected));
@@ -328,6 +330,17 @@ impl Parser {
         self.scenario.script.wait(us);
         Ok(())
     }
+}
+
+/// Splits `text` after its list of receivers, which ends at the first space that does not follow a comma.
+fn split_receivers(text: &str) -> (&str, &str) {
+    for (offset, _) in text.match_indices(char::is_whitespace) {
+        let (receivers, rest) = text.split_at(offset);
+        if !receivers.trim_end().ends_with(',') {
+            return (receivers, rest);
+        }
+    }
+    (text, "")
 }
 
 /// Parses a duration such as `30 ms` or `30ms` into microseconds.

@@ -145,7 +145,11 @@ pub struct Step {
 pub(crate) fn matches_pattern(pattern: &str, full: &str) -> bool {
     let mut full = full.split_whitespace();
     let mut pattern = pattern.split_whitespace();
-    pattern.next() == full.next() && pattern.all(|word| full.any(|other| other == word))
+    if pattern.next() != full.next() {
+        return false;
+    }
+    // `any` consumes `full` up to its match, so the words must appear in the same order.
+    pattern.all(|word| full.any(|other| other == word))
 }
 
 #[cfg(test)]

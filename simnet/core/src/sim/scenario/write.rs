@@ -53,19 +53,21 @@ impl Scenario {
     }
 
     fn write_steps(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut before_us = 0;
+        let mut previous_step_us = 0;
         for line in self.script.steps.chunk_by(share_a_line) {
             let first = &line[0];
-            if first.at_us != before_us + STEP_US {
-                write_wait(f, first.at_us.saturating_sub(before_us))?;
+            if first.at_us != previous_step_us + STEP_US {
+                write_wait(f, first.at_us.saturating_sub(previous_step_us))?;
             }
+
+            // The steps of a line differ only in their receiver, which is the second node of a message.
             let mut action = first.action.clone();
             if let Action::Message { to, .. } = &mut action {
                 let receivers: Vec<&str> = line.iter().map(|step| step.action.nodes()[1].as_ref()).collect();
                 *to = receivers.join(",").into();
             }
             writeln!(f, "{action}")?;
-            before_us = line[line.len() - 1].at_us;
+            previous_step_us = line[line.len() - 1].at_us;
         }
         if let Some(us) = self.script.last_wait_us {
             write_wait(f, us)?;

@@ -22,6 +22,8 @@ const MAX_WINDOWS: usize = 200;
 /// windows are used only if they average at least 4 samples, because a percentile of one sample is not
 /// informative.
 const MAX_SPARSE_WINDOWS: usize = 20;
+/// The average number of samples that a window needs if there are more than [`MAX_SPARSE_WINDOWS`].
+const MIN_SAMPLES_PER_WINDOW: usize = 4;
 /// The minimum window length, in nanoseconds.
 const MIN_WINDOW_NS: i64 = 1000;
 
@@ -69,10 +71,10 @@ impl Measure {
     /// Returns the start of a chart title, such as `Latency of delivery`.
     fn title(&self) -> String {
         let name = abbreviate(&self.name);
-        let of = abbreviate(&self.measurement);
+        let measurement = abbreviate(&self.measurement);
         let mut chars = name.chars();
         let first: String = chars.next().into_iter().flat_map(char::to_uppercase).collect();
-        format!("{first}{} of {of}", chars.as_str())
+        format!("{first}{} of {measurement}", chars.as_str())
     }
 
     /// Returns the axis label, such as `latency, ms, error ≤ 0.021`.
@@ -167,7 +169,9 @@ pub fn time_series(groups: &Groups, measure: &Measure) -> Result<String, ChartEr
 /// Chooses the window length, in nanoseconds, for a time series that covers `span_ns`.
 fn window_length(groups: &Groups, span_ns: i64) -> i64 {
     let samples = groups.samples.values().take(MAX_LINES).map(Vec::len).max().unwrap_or_default();
-    let windows = (samples / 4).max(samples.min(MAX_SPARSE_WINDOWS)).clamp(1, MAX_WINDOWS);
+    let dense_windows = samples / MIN_SAMPLES_PER_WINDOW;
+    let sparse_windows = samples.min(MAX_SPARSE_WINDOWS);
+    let windows = dense_windows.max(sparse_windows).clamp(1, MAX_WINDOWS);
     round_up((span_ns / windows as i64).max(MIN_WINDOW_NS))
 }
 
@@ -197,8 +201,8 @@ fn round_up(ns: i64) -> i64 {
 /// Formats a duration in the largest unit that divides it, such as `10 ms`.
 fn format_duration(ns: i64) -> String {
     let units = [(1_000_000_000, "s"), (1_000_000, "ms"), (1000, "µs")];
-    match units.into_iter().find(|(of, _)| ns % of == 0) {
-        Some((of, unit)) => format!("{} {unit}", ns / of),
+    match units.into_iter().find(|(unit_ns, _)| ns % unit_ns == 0) {
+        Some((unit_ns, unit)) => format!("{} {unit}", ns / unit_ns),
         None => format!("{ns} ns"),
     }
 }

@@ -132,6 +132,7 @@ impl Drain {
                 let _ = thread.join();
                 summary
             }
+            // The thread has ended without sending a summary, so it has panicked.
             Err(RecvTimeoutError::Disconnected) => match thread.join() {
                 Err(panic) if !std::thread::panicking() => std::panic::resume_unwind(panic),
                 _ => lock(&self.inner.so_far).clone(),
@@ -162,13 +163,22 @@ struct Worker {
     take: Take<Event>,
     sink: Box<dyn Sink>,
     options: Options,
-    /// For each latency meter, by index: the histograms of the current interval and of all earlier intervals.
-    latencies: Vec<Option<(Latencies, Latencies)>>,
+    /// The histograms of each latency meter, by index. They are created at the meter's first sample.
+    latencies: Vec<Option<Histograms>>,
+}
+
+/// The samples of one latency meter.
+#[derive(Default)]
+struct Histograms {
+    /// The samples of the current interval.
+    interval: Latencies,
+    /// The samples of all earlier intervals.
+    total: Latencies,
 }
 
 impl Worker {
     fn run(mut self) -> Summary {
-        let mut next = Instant::now() + self.options.interval;
+        let mut meters_due = Instant::now() + self.options.interval;
         let until = loop {
             // Read the shutdown deadline before polling the queue. Nothing enters the queue once the deadline
             // is set, so an empty queue then means that all points have been handled.
@@ -181,11 +191,12 @@ impl Worker {
             {
                 break until;
             }
+
             let idle = events.is_empty();
             self.handle(events);
-            if Instant::now() >= next {
+            if Instant::now() >= meters_due {
                 self.write_meters();
-                next = Instant::now() + self.options.interval;
+                meters_due = Instant::now() + self.options.interval;
             } else if idle {
                 self.flush();
             }
@@ -208,7 +219,7 @@ impl Worker {
                     if self.latencies.len() <= meter {
                         self.latencies.resize_with(meter + 1, || None);
                     }
-                    self.latencies[meter].get_or_insert_default().0.record(ns);
+                    self.latencies[meter].get_or_insert_default().interval.record(ns);
                 }
                 Event::Wake => {}
             }
@@ -259,7 +270,11 @@ impl Worker {
                         points.push(point.field("value", value));
                     }
                 }
-                Kind::Latency => points.extend(self.latency_point(at, point)),
+                Kind::Latency => {
+                    if let Some(point) = self.end_interval(at, point) {
+                        points.push(point);
+                    }
+                }
             }
         }
         self.write(&points);
@@ -267,23 +282,27 @@ impl Worker {
     }
 
     /// Ends the current interval of the latency meter `at`, and returns its statistics as a point.
-    fn latency_point(&mut self, at: usize, point: Point) -> Option<Point> {
-        let (interval, total) = self.latencies.get_mut(at)?.as_mut()?;
-        let of = interval.percentiles()?;
+    fn end_interval(&mut self, at: usize, point: Point) -> Option<Point> {
+        let Histograms { interval, total } = self.latencies.get_mut(at)?.as_mut()?;
+        let stats = interval.percentiles()?;
         total.add(interval);
         interval.clear();
+
         let fields = [
-            ("min_ns", of.min),
-            ("mean_ns", of.mean),
-            ("p50_ns", of.p50),
-            ("p90_ns", of.p90),
-            ("p95_ns", of.p95),
-            ("p99_ns", of.p99),
-            ("max_ns", of.max),
+            ("min_ns", stats.min),
+            ("mean_ns", stats.mean),
+            ("p50_ns", stats.p50),
+            ("p90_ns", stats.p90),
+            ("p95_ns", stats.p95),
+            ("p99_ns", stats.p99),
+            ("max_ns", stats.max),
         ];
-        let point = point.field("count", Value::count(of.count));
+        let mut point = point.field("count", Value::count(stats.count));
         #[allow(clippy::cast_possible_truncation, reason = "latencies are capped at one hour")]
-        Some(fields.into_iter().fold(point, |point, (key, value)| point.field(key, value as i64)))
+        for (key, value) in fields {
+            point = point.field(key, value as i64);
+        }
+        Some(point)
     }
 
     fn close(mut self, until: Instant) -> Summary {
@@ -303,9 +322,13 @@ impl Worker {
                 summary.reason = Some(error.to_string());
             }
         }
+
         for (meter, latencies) in lock(&self.inner.meters).iter().zip(&self.latencies) {
-            let total = latencies.as_ref().and_then(|(_, total)| total.percentiles());
-            summary.latencies.extend(total.map(|total| (meter.point.clone(), total)));
+            if let Some(histograms) = latencies
+                && let Some(percentiles) = histograms.total.percentiles()
+            {
+                summary.latencies.push((meter.point.clone(), percentiles));
+            }
         }
         summary
     }

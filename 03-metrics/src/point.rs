@@ -163,6 +163,7 @@ fn find<'a, V>(sorted: &'a [(String, V)], key: &str) -> Option<&'a V> {
     Some(&sorted[at].1)
 }
 
+/// Sets the value of `key`, or removes the key if `value` is `None`. The list stays sorted by key.
 fn put<V>(sorted: &mut Vec<(String, V)>, key: String, value: Option<V>) {
     match (sorted.binary_search_by(|(other, _)| other.cmp(&key)), value) {
         (Ok(at), Some(value)) => sorted[at].1 = value,

@@ -162,6 +162,7 @@ fn digits(time_ns: Option<i64>) -> u32 {
 /// input). Only the start of an overlong line is kept, so the length can exceed `bytes.len()`.
 fn read_line(from: &mut impl BufRead, bytes: &mut Vec<u8>) -> io::Result<u64> {
     bytes.clear();
+    // The 2 extra bytes leave room for a final `\r\n`.
     let limit = MAX_LINE_BYTES as u64 + 2;
     let mut length = from.by_ref().take(limit).read_until(b'\n', bytes)? as u64;
     // Skip the rest of an overlong line in blocks, so that it cannot exhaust memory.

@@ -105,6 +105,7 @@ impl Inner {
         self.offer.wake(Event::Wake);
     }
 
+    /// Enqueues `event` unless the queue is full or shutdown has begun, and returns whether it did.
     fn offer(&self, event: Event) -> bool {
         if let Ok(_offering) = self.offering.try_read()
             && !self.ending.load(Ordering::SeqCst)
@@ -162,12 +163,15 @@ impl Recorder {
             Some(_) => point,
             None => point.at(self.0.stamps.next((self.0.clock)())),
         };
+
         let bytes = point.text_bytes();
-        let fits = self.0.queued_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes <= MAX_QUEUED_BYTES;
-        if !fits {
+        let queued_before = self.0.queued_bytes.fetch_add(bytes, Ordering::Relaxed);
+        let is_accepted = if queued_before + bytes <= MAX_QUEUED_BYTES {
+            self.0.offer(Event::Point(point))
+        } else {
             self.0.offer.count_dropped();
-        }
-        let is_accepted = fits && self.0.offer(Event::Point(point));
+            false
+        };
         if !is_accepted {
             self.0.queued_bytes.fetch_sub(bytes, Ordering::Relaxed);
         }
@@ -223,7 +227,9 @@ impl Recorder {
     /// is new.
     fn meter(&self, name: &str, tags: &[(&str, &str)], kind: Kind) -> Result<(usize, Kind), MeterError> {
         let point = tags.iter().fold(Point::new(name), |point, (key, value)| point.tag(*key, *value));
+        // Check that the name and the tags can be encoded. A line needs a field, so add a placeholder.
         crate::line::write(&point.clone().field("count", 0_u64))?;
+
         let mut meters = lock(&self.0.meters);
         if let Some(at) = meters.iter().position(|meter| meter.point == point) {
             return Ok((at, meters[at].kind.clone()));

@@ -44,7 +44,11 @@ pub(crate) fn main() -> ExitCode {
         Command::Compatible(arguments) => compatible::compatible(&arguments),
         Command::Run(arguments) => run::run(&arguments),
     };
-    done.and_then(|status| Ok(check_stdout().map(|()| status)?)).unwrap_or_else(|error| {
+    let done = done.and_then(|status| {
+        check_stdout()?;
+        Ok(status)
+    });
+    done.unwrap_or_else(|error| {
         warn(format_args!("error: {error:#}"));
         ExitCode::from(USAGE_ERROR)
     })

@@ -86,23 +86,24 @@ impl Proxy {
         }))
     }
 
+    /// Spawns the task that `relay` creates from the forwarding rules and the shutdown signal.
     fn start<F: Future<Output = ()> + Send + 'static>(
         address: String,
         max_bytes: usize,
-        keep: impl FnOnce(Rules, watch::Receiver<bool>) -> F,
+        relay: impl FnOnce(Rules, watch::Receiver<bool>) -> F,
     ) -> Self {
         let (sender, sent_away) = watch::channel(SentAway::default());
-        let count =
+        let record_disconnect =
             move |why| sender.send_modify(|away| *away = SentAway { count: away.count + 1, last: Some(why) });
         let rules = Rules {
             guard: Arc::new(move || Box::new(Gate::new(max_bytes))),
-            sent_away: Arc::new(count),
+            sent_away: Arc::new(record_disconnect),
             stalled: None,
             shares_panics: true,
             ..Rules::default()
         };
         let (closing, closing_receiver) = watch::channel(false);
-        Proxy { address, sent_away, closing, relay_task: tokio::spawn(keep(rules, closing_receiver)) }
+        Proxy { address, sent_away, closing, relay_task: tokio::spawn(relay(rules, closing_receiver)) }
     }
 
     /// Returns statistics on the peers that have been disconnected so far.

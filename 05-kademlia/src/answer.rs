@@ -59,7 +59,8 @@ impl Peer {
         ctx: &mut Ctx<'_>,
     ) {
         if !self.values.has_room(key, value.size()) {
-            return self.answer_ping(from, rpc, ctx);
+            self.answer_ping(from, rpc, ctx);
+            return;
         }
         // solution: begin — Part E: answer a Store
         self.keep(key, value, lives, ctx);

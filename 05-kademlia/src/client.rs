@@ -110,7 +110,8 @@ impl Client {
                 self.ask(Request::Get(number), ctx);
             }
         } else {
-            return self.report_if_complete(ctx);
+            self.report_if_complete(ctx);
+            return;
         }
         ctx.set_timer(Timer::Work, self.work.pause);
     }
@@ -152,6 +153,7 @@ impl Client {
         self.pending.insert(rpc, kind);
         ctx.set_timer(Timer::Answer(rpc), self.work.patience);
 
+        // If no node is available, nothing is sent, and the timer triggers a retry.
         let index = ctx.random(available.len() as u64) as usize;
         if let Some(&node) = available.get(index) {
             let request = match kind {

@@ -92,25 +92,27 @@ pub(crate) struct Disk {
 }
 
 impl Disk {
-    /// Returns how many microseconds the wall clock has jumped since the boot time `before` was saved. All
-    /// saved expiration times must be shifted by this amount. After a reboot a jump cannot be detected, so
-    /// the result is 0.
-    fn clock_jump_us(&mut self, now: Time, before: Option<Boot>) -> i64 {
+    /// Records the host's boot time, and returns how many microseconds the wall clock has jumped since the boot
+    /// time `before` was saved. All saved expiration times must be shifted by this amount. After a reboot a
+    /// jump cannot be detected, so the result is 0.
+    fn update_boot_time(&mut self, now: Time, before: Option<Boot>) -> i64 {
         /// The smallest difference that counts as a clock jump, in microseconds. Smaller differences are
         /// noise: the clock and the uptime are read at different instants, and the clock is continually
         /// adjusted.
         const TOLERANCE_US: i64 = 1_000_000;
         self.boot = self.machine.map(|Machine { start, up }| (start, now.0 as i64 - up.as_micros() as i64));
-        match (self.boot, before) {
-            (Some((start, at)), Some((saved_start, saved_at))) if start == saved_start => {
-                if (at - saved_at).abs() < TOLERANCE_US {
-                    self.boot = before;
-                    return 0;
-                }
-                at - saved_at
-            }
-            _ => 0,
+        let Some((boot_id, booted_us)) = self.boot else { return 0 };
+        let Some((saved_boot_id, saved_booted_us)) = before else { return 0 };
+        if boot_id != saved_boot_id {
+            return 0;
         }
+
+        let jump_us = booted_us - saved_booted_us;
+        if jump_us.abs() < TOLERANCE_US {
+            self.boot = before;
+            return 0;
+        }
+        jump_us
     }
 }
 
@@ -171,6 +173,8 @@ impl Peer {
         }
     }
 
+    /// Makes `entry` durable: appends it to the log, or writes a checkpoint if the log has grown too large.
+    /// The node's id is saved first, unless it is already on disk.
     fn log(&mut self, entry: &Entry, ctx: &mut Ctx<'_>) {
         if !self.disk.has_saved_id {
             self.save(ctx);
@@ -237,11 +241,12 @@ impl Peer {
         self.neighbours = neighbours.into_iter().map(|neighbour| neighbour.address).collect();
         self.neighbours.retain(|address| !self.seeds.contains(address));
 
-        let clock_jump_us = self.disk.clock_jump_us(now, before);
+        let clock_jump_us = self.disk.update_boot_time(now, before);
         self.restore_values(values, now, clock_jump_us, ctx);
         self.restore_published(published, ctx);
         self.disk.checkpoint_bytes = self.checkpoint_size();
 
+        // Rewrite the saved state if it has the legacy format, or refers to another boot time.
         let boot_changed = self.disk.has_saved_id && self.disk.boot != before;
         if !is_legacy && !boot_changed {
             return;
@@ -264,7 +269,11 @@ impl Peer {
         for (key, kept) in values {
             let expires_us = kept.expires.0.saturating_add_signed(clock_jump_us);
             let lives = Duration::from_micros(expires_us.saturating_sub(now.0)).min(self.settings.lifetime);
-            if lives > Duration::ZERO && self.values.store(key, kept.value, now + lives) {
+            if lives.is_zero() {
+                continue;
+            }
+            let is_stored = self.values.store(key, kept.value, now + lives);
+            if is_stored {
                 ctx.set_timer(Timer::Expire(key), lives);
                 self.replicate_later(key, ctx);
             }

@@ -354,11 +354,13 @@ impl Peer {
 
         // An address belongs to one node, so a new id at a known address means that the node has restarted.
         // Finding the old id scans the whole table, so simulations in which ids never change skip this step.
-        let may_be_old = self.has_new_ids || matches!(contact.address, Address::Udp(..));
-        if may_be_old && heard != Heard::Known {
+        let ids_can_change = self.has_new_ids || matches!(contact.address, Address::Udp(..));
+        if ids_can_change && heard != Heard::Known {
             let others: Vec<Id> = self.table.at(contact.address).filter(|id| *id != contact.id).collect();
             if !others.is_empty() && !id_is_confirmed {
-                return self.table.forget(contact.id, ctx.now());
+                // The message may have come from one of the other ids, so keep those instead.
+                self.table.forget(contact.id, ctx.now());
+                return;
             }
             for id in others {
                 self.table.forget(id, ctx.now());
@@ -451,9 +453,11 @@ impl Peer {
                 *me
             }
             (_, Some(id)) => id,
+            // Only a ping is sent to a node whose id is unknown, so this reply has the wrong type.
             (_, None) => return,
         };
-        self.heard(Contact { id, address }, matches!(answer, Message::Pong { .. }), ctx);
+        let id_is_confirmed = matches!(answer, Message::Pong { .. });
+        self.heard(Contact { id, address }, id_is_confirmed, ctx);
 
         match why {
             Why::Check if !self.has_joined => self.found_network(ctx),
@@ -477,7 +481,8 @@ impl Peer {
         {
             pending.is_slow = true;
             ctx.set_timer(Timer::Answer(rpc), self.settings.patience - self.settings.patience / SLOW_DIVISOR);
-            return self.passed_over(number, id, ctx);
+            self.passed_over(number, id, ctx);
+            return;
         }
 
         let Some(PendingRequest { id, address, why, .. }) = self.pending.remove(&rpc) else { return };

@@ -19,8 +19,8 @@ pub fn lookup(key: Id, steps: &[Step], name: impl Fn(Address) -> String) -> Stri
         let Some(nearest) = asked.first() else { continue };
         let bar = "█".repeat(nearest.shared.into());
         let names: Vec<String> = asked.iter().take(MAX_LISTED).map(|step| name(step.node)).collect();
-        let more = asked.len().saturating_sub(MAX_LISTED);
-        let more = if more > 0 { format!(" and {more} more") } else { String::new() };
+        let unlisted = asked.len().saturating_sub(MAX_LISTED);
+        let more = if unlisted > 0 { format!(" and {unlisted} more") } else { String::new() };
         picture.push_str(&format!(
             "\nhop {hop}  {bar:widest$} {:>2} bits  {}{more}",
             nearest.shared,

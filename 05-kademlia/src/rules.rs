@@ -303,6 +303,7 @@ impl Rules {
 
     /// Checks the state of `peer` after it has handled an event.
     fn check_state(&mut self, peer: &Peer, coverage: &mut Coverage) -> Result<(), Violation> {
+        // A lookup at `Time::ZERO` also finds a value that has expired since.
         if let Some((key, expires)) = self.expiry_before_store.take()
             && let Some(kept) = peer.values().get(key, Time::ZERO)
             && kept.expires < expires

@@ -149,7 +149,8 @@ impl Peer {
             let lives = *lives;
             let found = one_per_address(found);
             self.ended.push(search.lookup.clone());
-            return self.store(number, &found, value, lives, ctx);
+            self.store(number, &found, value, lives, ctx);
+            return;
         }
 
         let Some(Search { lookup, goal, .. }) = self.searches.remove(&number) else { return };
@@ -158,6 +159,7 @@ impl Peer {
 
         match goal {
             Goal::Join => self.joined(&found, ctx),
+            // No contact has replied, so start again from the bootstrap nodes.
             Goal::Refresh if found.is_empty() => self.join(ctx),
             Goal::Get { client } => self.reply_to_client(Some(client), None, 0, steps, ctx),
             Goal::Refresh | Goal::Store { .. } => {}
@@ -201,7 +203,9 @@ impl Peer {
     /// Counts one finished STORE of search `number`. `taken` is false if it was refused or timed out.
     pub(crate) fn took(&mut self, number: u32, taken: bool, ctx: &mut Ctx<'_>) {
         let Some(search) = self.searches.get_mut(&number) else { return };
-        search.copies += u32::from(taken);
+        if taken {
+            search.copies += 1;
+        }
         search.storing = search.storing.saturating_sub(1);
         if search.storing == 0 {
             self.stored(number, ctx);

@@ -101,6 +101,7 @@ impl Roles {
 
     /// Returns the number of nodes that leave during the run.
     fn leavers(&self) -> u128 {
+        // Both the duration in hours and the churn are in millionths, so the product is divided by 10^12.
         let hours_ppm = u128::from(self.within.0) * 1_000_000 / HOUR.as_micros();
         u128::from(self.nodes) * u128::from(self.churn.as_millionths()) * hours_ppm / 1_000_000_000_000
     }
@@ -346,7 +347,7 @@ impl Setup for Roles {
         _process: &dyn Fn(NodeId) -> Option<&'a Node>,
     ) -> Map<String, Value> {
         let mut puts = Vec::new();
-        let mut gets = Vec::new();
+        let mut requests_per_get = Vec::new();
         let mut found = 0;
         let mut copies = 0;
         for record in outputs {
@@ -356,8 +357,10 @@ impl Setup for Roles {
                     puts.push((*key, steps));
                 }
                 Output::Looked { value, steps, .. } => {
-                    found += usize::from(value.is_some());
-                    gets.push(steps.len() as u64);
+                    if value.is_some() {
+                        found += 1;
+                    }
+                    requests_per_get.push(steps.len() as u64);
                 }
                 _ => {}
             }
@@ -366,22 +369,26 @@ impl Setup for Roles {
         let hop_counts: Vec<u64> = puts.iter().filter_map(|(_, steps)| hops(steps)).collect();
         // Choose the lookup to show in the report's diagram. Prefer one that reached its closest node in its
         // last hop, so that every line of the diagram shows progress.
-        let farthest = puts.iter().max_by_key(|(_, steps)| (hops(steps) == last_hop(steps), hops(steps)));
+        let example = puts.iter().max_by_key(|(_, steps)| {
+            let ends_at_closest = hops(steps) == last_hop(steps);
+            // `true` ranks above `false`, and the number of hops breaks ties.
+            (ends_at_closest, hops(steps))
+        });
 
         let stored = puts.len();
-        let looked = gets.len();
-        let copies = mean(copies, stored);
+        let looked = requests_per_get.len();
+        let mean_copies = mean(copies, stored);
         let percent = mean(100 * found as u64, looked);
         let requests = puts.iter().map(|(_, steps)| steps.len() as u64).sum();
         let mean_hops = mean(hop_counts.iter().sum(), hop_counts.len());
         let max = hop_counts.iter().max().unwrap_or(&0);
         facts([
-            ("values_stored", json!(format!("{stored} of {}, {copies} copies each", self.values))),
+            ("values_stored", json!(format!("{stored} of {}, {mean_copies} copies each", self.values))),
             ("values_found", json!(format!("{found} of {looked} lookups, {percent} %"))),
-            ("requests_until_found", json!(mean(gets.iter().sum(), looked))),
+            ("requests_until_found", json!(mean(requests_per_get.iter().sum(), looked))),
             ("requests_of_a_whole_lookup", json!(mean(requests, stored))),
             ("hops_to_the_nearest_node", json!(format!("{mean_hops}, at most {max}"))),
-            ("one_lookup", json!(farthest.map(|(key, steps)| picture::lookup(*key, steps, address_name)))),
+            ("one_lookup", json!(example.map(|(key, steps)| picture::lookup(*key, steps, address_name)))),
         ])
     }
 
@@ -447,6 +454,7 @@ fn last_hop(steps: &[Step]) -> Option<u64> {
 
 /// Formats a mean with one decimal place, such as `2.4`, using only integer arithmetic.
 fn mean(sum: u64, count: usize) -> String {
+    // Adding half of the divisor rounds to the nearest tenth.
     let tenths = (10 * sum + count as u64 / 2) / (count as u64).max(1);
     format!("{}.{}", tenths / 10, tenths % 10)
 }

@@ -92,7 +92,8 @@ impl Peer {
         self.tries = 0;
         ctx.cancel_timer(Timer::Join);
         if self.is_client() {
-            return ctx.output(Output::Joined(self.table.contacts().count() as u32));
+            ctx.output(Output::Joined(self.table.contacts().count() as u32));
+            return;
         }
         // solution: begin — Part D: look up this node's own id
         // Every queried node adds this node to its table, so the lookup also announces it to its neighbors.
@@ -105,7 +106,10 @@ impl Peer {
     /// Refreshes, once each, all buckets that are farther away than the bucket of the closest neighbor. That
     /// bucket itself is not refreshed.
     pub(crate) fn joined(&mut self, neighbours: &[Contact], ctx: &mut Ctx<'_>) {
-        let Some(closest) = neighbours.first() else { return self.join(ctx) };
+        let Some(closest) = neighbours.first() else {
+            self.join(ctx);
+            return;
+        };
         ctx.output(Output::Joined(self.table.contacts().count() as u32));
         self.save(ctx);
         // solution: begin — Part D: refresh the buckets after joining
@@ -189,7 +193,8 @@ impl Peer {
                 let value = kept.value.clone();
                 let lives = kept.expires - now;
                 let store = |rpc| Message::Store { rpc, me, key, value, lives };
-                return self.request(Some(newcomer.id), newcomer.address, Why::Gift, store, ctx);
+                self.request(Some(newcomer.id), newcomer.address, Why::Gift, store, ctx);
+                return;
             }
         }
         self.gifts.remove(&newcomer.id);

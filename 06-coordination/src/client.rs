@@ -16,8 +16,9 @@ use crate::zk::{Script, Step, Stop, Zk};
 use simnet::NodeId;
 use std::time::Duration;
 
-/// Selects the low 56 bits of a connection id, which are a counter. The high 8 bits are the client's number.
-const COUNTER_MASK: u64 = u64::MAX >> 8;
+/// The low 56 bits of a connection id are a counter. The high 8 bits are the client's number.
+const COUNTER_BITS: u32 = 56;
+const COUNTER_MASK: u64 = (1 << COUNTER_BITS) - 1;
 
 /// A program that makes this many calls while it is blocked is assumed to retry forever.
 const MAX_BLOCKED_CALLS: usize = 1_000;
@@ -144,7 +145,7 @@ impl<P: Script> Client<P> {
     fn connect(&mut self, ctx: &mut Ctx<'_>) {
         // Deriving the id from the clock keeps it unique across restarts of this node.
         let count = ctx.now().as_micros().max((self.connection & COUNTER_MASK) + 1);
-        self.connection = u64::from(self.number) << COUNTER_MASK.count_ones() | count;
+        self.connection = (u64::from(self.number) << COUNTER_BITS) | count;
         self.is_open = false;
         self.sent = 0;
         self.received = 0;
@@ -180,8 +181,11 @@ impl<P: Script> Client<P> {
     fn reconnect(&mut self, ctx: &mut Ctx<'_>) {
         // A read can simply be resent. A write may already have been applied, so the program gets
         // `ConnectionLoss` and must find out for itself.
-        if let Some(write) = self.pending.take_if(|pending| matches!(pending.request, Request::Write(_))) {
-            self.history.push(StepRecord::Answer(write.request, Box::new(Err(Error::ConnectionLoss))));
+        match self.pending.take() {
+            Some(Pending { request: write @ Request::Write(_), .. }) => {
+                self.history.push(StepRecord::Answer(write, Box::new(Err(Error::ConnectionLoss))));
+            }
+            other => self.pending = other,
         }
         self.connect(ctx);
     }
@@ -264,9 +268,11 @@ impl<P: Script> Client<P> {
     }
 
     fn handle_reply(&mut self, xid: i32, result: Result<Response, Error>, ctx: &mut Ctx<'_>) {
+        // Ignore replies that the program is not waiting for, such as those to pings.
         let Some(Pending { request, .. }) = self.pending.take_if(|pending| pending.xid == xid) else {
             return;
         };
+
         let succeeded = result.is_ok();
         self.watches.note(&request, succeeded);
         let closed = request == Request::Write(Change::CloseSession) && succeeded;
@@ -305,6 +311,7 @@ impl<P: Script> Client<P> {
             let mut playback = Playback { client: self, ctx, next_step: 0 };
             match program.run(&name, round, &mut playback) {
                 Err(Stop::NotYet) => return,
+                // The round is complete, but it was not the last one.
                 Ok(false) => {
                     self.round += 1;
                     self.reset_round(ctx);
@@ -313,6 +320,8 @@ impl<P: Script> Client<P> {
                 Err(Stop::Error(error)) => break Output::Failed(error),
             }
         };
+
+        // A later event reruns the finished program, so report its end only the first time.
         if !self.history.contains(&StepRecord::Emitted(end.clone())) {
             self.history.push(StepRecord::Emitted(end.clone()));
             ctx.output(end);

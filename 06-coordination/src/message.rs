@@ -27,9 +27,12 @@ impl Handshake {
     /// Creates a handshake that resumes `session`, or opens a new session if that is `None`.
     pub fn new(seen: Zxid, timeout: Duration, session: Option<&Granted>) -> Self {
         let timeout_ms = i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX);
-        let (session, password) =
-            session.map(|granted| (granted.session, granted.password.to_vec())).unwrap_or_default();
-        Handshake { seen, timeout_ms, session, password }
+        match session {
+            Some(granted) => {
+                Handshake { seen, timeout_ms, session: granted.session, password: granted.password.to_vec() }
+            }
+            None => Handshake { seen, timeout_ms, session: 0, password: Vec::new() },
+        }
     }
 }
 

@@ -669,6 +669,7 @@ impl Server {
         let mut budget = self.settings.longest_list;
         let mut list = Vec::new();
         for name in names {
+            // On the wire, each name follows its 4-byte length.
             budget = budget.checked_sub(4 + name.len()).ok_or(Error::Marshalling)?;
             list.push(name.to_string());
         }
@@ -719,6 +720,8 @@ impl Server {
         self.send(link, ctx, |connection, place| Message::Notify { connection, place, event });
     }
 
+    /// Sends the message that `message` builds from the connection's id and its next sequence number. Does
+    /// nothing if the connection is closed.
     fn send(&mut self, link: Link, ctx: &mut Ctx<'_>, message: impl FnOnce(u64, u64) -> Message) {
         if let Some(client) = self.clients.get_mut(&link) {
             let place = client.sent;

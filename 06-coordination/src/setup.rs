@@ -187,7 +187,9 @@ impl Setup for Roles {
         if self.followers > 0 && self.setters == 0 {
             return Err(format!("setters must be 1–1000 for {} followers, got 0", self.followers));
         }
-        if [self.barrier, self.together, self.original].iter().filter(|clients| **clients > 0).count() > 1 {
+        let barrier_sizes = [self.barrier, self.together, self.original];
+        let barriers_in_use = barrier_sizes.iter().filter(|size| **size > 0).count();
+        if barriers_in_use > 1 {
             return Err(
                 "barrier, together and original use the same znode, so at most one of them may be above 0"
                     .to_string(),

@@ -107,6 +107,7 @@ impl dyn Zk + '_ {
     /// # Errors
     /// Any error from the server except [`Error::NodeExists`].
     pub fn ensure(&mut self, path: &str) -> Step<()> {
+        // Each slash after the first ends the path of an ancestor: `/a/b` gives `/a`, and then `/a/b` itself.
         let ends = path.match_indices('/').map(|(slash, _)| slash).skip(1).chain([path.len()]);
         for end in ends {
             loop {

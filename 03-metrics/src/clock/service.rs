@@ -75,10 +75,11 @@ impl Clock {
     /// Fails if the endpoint cannot be bound.
     pub fn bind(at: &str) -> Result<Self, ClockError> {
         let (bound_tx, bound_rx) = channel();
-        let (is_done, done) = channel();
+        let (done_tx, done) = channel();
         let (open, mut closed) = oneshot::channel();
         let at = at.to_string();
         let runtime = Builder::new_current_thread().enable_all().build().map_err(ClockError::Start)?;
+
         let thread = std::thread::spawn(move || {
             runtime.block_on(async {
                 let mut socket = RepSocket::new();
@@ -92,6 +93,7 @@ impl Clock {
                     }
                 };
                 let _ = bound_tx.send(Ok(inbound.address.clone()));
+
                 loop {
                     let message = tokio::select! {
                         message = socket.recv() => message,
@@ -100,26 +102,22 @@ impl Clock {
                     let Ok(message) = message else { continue };
                     let t2 = wall::now_ns();
                     let request = Request::read(&attach::frames(message).concat());
-                    let reply = match &request {
-                        Ok(Request::Time(t1)) => {
-                            let machine = same::machine();
-                            Reply { t1: *t1, t2, t3: wall::now_ns(), machine }.to_bytes()
-                        }
-                        Ok(Request::Done) => b"bye".to_vec(),
-                        Err(error) => error.to_string().into_bytes(),
-                    };
+                    let reply = encode_reply(&request, t2);
                     // Ignore errors: the client may have disconnected.
                     let _ = socket.send(ZmqMessage::from(reply)).await;
+
                     // Signal only after replying, because the program may exit as soon as it sees the signal.
                     if request == Ok(Request::Done) {
-                        let _ = is_done.send(());
+                        let _ = done_tx.send(());
                     }
                 }
+
                 drop(socket);
                 // Ignore a timeout: a reply that is still queued is for a client that has stopped reading.
                 let _ = inbound.finish(LINGER).await;
             });
         });
+
         let endpoint = bound_rx.recv().map_err(|_| ClockError::Impossible(0))??;
         Ok(Clock { endpoint, done, open, thread })
     }
@@ -127,11 +125,30 @@ impl Clock {
     /// Waits until `clients` clients have sent [`Request::Done`], at most `timeout` for each, and then stops
     /// the server. Returns how many did so in time.
     pub fn wait_for(self, clients: usize, timeout: Duration) -> usize {
-        let count = (0..clients).take_while(|_| self.done.recv_timeout(timeout).is_ok()).count();
+        let mut count = 0;
+        while count < clients {
+            match self.done.recv_timeout(timeout) {
+                Ok(()) => count += 1,
+                Err(_) => break,
+            }
+        }
+
         drop(self.open);
         // Wait for the last replies to be sent.
         let _ = self.thread.join();
         count
+    }
+}
+
+/// Encodes the server's reply to a request that arrived at `t2`.
+fn encode_reply(request: &Result<Request, NoMessage>, t2: i64) -> Vec<u8> {
+    match request {
+        Ok(Request::Time(t1)) => {
+            let machine = same::machine();
+            Reply { t1: *t1, t2, t3: wall::now_ns(), machine }.to_bytes()
+        }
+        Ok(Request::Done) => b"bye".to_vec(),
+        Err(error) => error.to_string().into_bytes(),
     }
 }
 
@@ -185,9 +202,12 @@ impl Asker {
             let reply = self.round_trip(&Request::Time(t1)).await?;
             let t4 = wall::now_ns();
             let reply = Reply::read(&reply)?;
-            exchanges.extend(reply.exchange(t1, t4));
+            if let Some(exchange) = reply.exchange(t1, t4) {
+                exchanges.push(exchange);
+            }
             theirs = reply.machine;
         }
+
         let offset = best(&exchanges).ok_or(ClockError::Impossible(exchanges.len()))?;
         let years = offset.offset_ns.unsigned_abs() / YEAR_NS;
         if years >= MAX_OFFSET_YEARS {

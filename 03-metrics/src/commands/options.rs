@@ -204,9 +204,15 @@ struct Recording {
     name: String,
     recorder: Recorder,
     drain: Drain,
-    /// If the sink is a database: a handle to the sink, and the shell command to suggest for sending any
-    /// lines that remain in its spool (the file of undelivered lines).
-    database: Option<(Watch, String)>,
+    /// `None` if the sink is a file.
+    database: Option<DatabaseOutput>,
+}
+
+/// What is needed to shut down a sink that writes to a database.
+struct DatabaseOutput {
+    sink: Watch,
+    /// The shell command that sends any lines that remain in the spool (the file of undelivered lines).
+    send_command: String,
 }
 
 impl Sinks {
@@ -219,6 +225,7 @@ impl Sinks {
         if let Some(path) = &self.file {
             FileSink::check(path)?;
         }
+
         if self.database.target()?.is_some() {
             let spool = self.spool(program);
             let context_message =
@@ -232,9 +239,9 @@ impl Sinks {
             }
         } else {
             let Database { bucket, token, token_file, .. } = &self.database;
-            let is_given =
+            let has_database_flags =
                 bucket.is_some() || token.is_some() || token_file.is_some() || self.spool.is_some();
-            if is_given || !self.sending.to_flags().is_empty() {
+            if has_database_flags || !self.sending.to_flags().is_empty() {
                 warn(
                     "ignoring the database flags, because there is no --url; next: pass --url http://HOST:PORT",
                 );
@@ -257,6 +264,7 @@ impl Sinks {
             let (recorder, drain) = Recorder::start(sink, options);
             recorders.push(Recording { name, recorder, drain, database: None });
         }
+
         if let Some(target) = self.database.target()? {
             let name = target.address.to_string();
             let spool = self.spool(program);
@@ -268,10 +276,10 @@ impl Sinks {
                     spool.display()
                 ));
             }
-            let database = self.database.to_flags();
-            let sending = self.sending.to_flags();
-            let next = format!("metrics send {}{database}{sending}", quoted(&spool));
-            let database = Some((sink.watch(), next));
+            let database_flags = self.database.to_flags();
+            let sending_flags = self.sending.to_flags();
+            let send_command = format!("metrics send {}{database_flags}{sending_flags}", quoted(&spool));
+            let database = Some(DatabaseOutput { sink: sink.watch(), send_command });
             let (recorder, drain) = Recorder::start(sink, options);
             recorders.push(Recording { name, recorder, drain, database });
         }
@@ -297,14 +305,14 @@ impl Recorders {
         let mut complete = true;
         let timeout = self.finish_timeout.into();
         for Recording { name, drain, database, .. } in self.recorders {
-            let sink = database.as_ref().map(|(sink, _)| sink);
+            let sink = database.as_ref().map(|database| &database.sink);
             let summary = shut_down(&name, sink, stop, move || drain.finish(timeout)).await?;
             complete &= summary.is_complete();
             print_line(format_args!("{name}: {summary}"));
-            if let Some((_, next)) = database
+            if let Some(database) = database
                 && summary.spooled > 0
             {
-                print_line(format_args!("next: {next}"));
+                print_line(format_args!("next: {}", database.send_command));
             }
         }
         Ok(complete)

@@ -71,10 +71,10 @@ pub fn publish(arguments: &Arguments) -> Result<ExitCode> {
     if arguments.topics.iter().any(|topic| topic.is_empty() || is_welcome(topic.as_bytes())) {
         bail!("invalid topics {:?}: a topic must not be empty or start with `join/`", arguments.topics);
     }
-    let topic = arguments.topics.iter().map(String::len).max().unwrap_or_default();
-    if topic.saturating_add(arguments.size) > MAX_MESSAGE_BYTES {
+    let topic_bytes = arguments.topics.iter().map(String::len).max().unwrap_or_default();
+    if topic_bytes.saturating_add(arguments.size) > MAX_MESSAGE_BYTES {
         bail!(
-            "--size {} plus a topic of {topic} bytes exceeds the limit of {MAX_MESSAGE_BYTES} bytes",
+            "--size {} plus a topic of {topic_bytes} bytes exceeds the limit of {MAX_MESSAGE_BYTES} bytes",
             arguments.size
         );
     }
@@ -91,13 +91,16 @@ async fn publish_all(arguments: &Arguments) -> Result<ExitCode> {
         Publisher::bind(&endpoint::endpoint(&arguments.host, arguments.port)?, timeout).await?;
     let clock = Clock::bind(&endpoint::endpoint(&arguments.host, arguments.clock_port)?)?;
     print_line(format_args!("publishing on {}, clock on {}", publisher.endpoint, clock.endpoint));
+
     publisher.wait_for(arguments.subscribers).await?;
     let mut stop = Stop::listen()?;
     // Open the sinks only now, so that the output file is untouched if no subscriber joins.
     let recorders = arguments.sinks.start(PROGRAM)?;
     print_line(format_args!("{} joined", publisher.joined()));
+
     let mut sent = 0;
     let published = publish_messages(arguments, &mut publisher, &recorders, &mut stop, &mut sent).await;
+
     // Write and report the recorded points even after an error or an interrupt.
     let topics: BTreeSet<&String> = arguments.topics.iter().collect();
     print_line(format_args!(
@@ -108,16 +111,19 @@ async fn publish_all(arguments: &Arguments) -> Result<ExitCode> {
     recorders.point(
         &Point::new("published").tag("publisher", arguments.name.as_str()).field("count", Value::count(sent)),
     );
+
     let subscribers = arguments.subscribers;
     let ran_to_end = published.is_ok() && !stop.is_requested();
     let wait = if ran_to_end { timeout } else { timeout.min(ABORT_TIMEOUT) };
     // Wait for the subscribers on another thread, because this thread must keep running the proxy that serves
     // their connections.
     let waited = spawn_blocking(move || clock.wait_for(subscribers, wait));
+    // After Ctrl-C during this wait, all subscribers count as finished, so that no error is reported.
     let done = tokio::select! {
         done = waited => done?,
         () = stop.requested(), if ran_to_end => subscribers,
     };
+
     let complete = recorders.finish(&mut stop).await?;
     published?;
     if done < subscribers && ran_to_end {
@@ -137,16 +143,17 @@ async fn publish_messages(
     stop: &mut Stop,
     sent: &mut u64,
 ) -> Result<()> {
-    let took = recorders.latency("publish", &[("publisher", &arguments.name)])?;
+    let meters = recorders.latency("publish", &[("publisher", &arguments.name)])?;
     let bar = progress(Some(arguments.messages), "published");
     let stamps = Stamps::default();
-    let sample = |number, end| Sample {
+    let new_sample = |number, end| Sample {
         end,
         number,
         sent_ns: stamps.next(wall::now_ns()),
         publisher: arguments.name.clone(),
         size: arguments.size,
     };
+
     let mut next = Instant::now();
     for number in 1..=arguments.messages {
         let topic = &arguments.topics[((number - 1) % arguments.topics.len() as u64) as usize];
@@ -160,19 +167,21 @@ async fn publish_messages(
         if stop.is_requested() {
             break;
         }
-        let sample = sample(number, false);
+
+        let sample = new_sample(number, false);
         let sent_ns = sample.sent_ns;
         publisher.publish(vec![topic.clone().into_bytes(), sample.to_bytes()]).await?;
         let took_ns = wall::now_ns().saturating_sub(sent_ns).max(0).unsigned_abs();
-        for latency in &took {
-            latency.record_ns(took_ns);
+        for meter in &meters {
+            meter.record_ns(took_ns);
         }
         *sent = number;
         bar.inc(1);
     }
     bar.finish_and_clear();
+
     for topic in &arguments.topics {
-        let end = sample(*sent, true);
+        let end = new_sample(*sent, true);
         publisher.publish(vec![topic.clone().into_bytes(), end.to_bytes()]).await?;
     }
     Ok(())

@@ -157,7 +157,7 @@ fn print_table(found: &Collected, query: &Query, every_ns: Option<i64>) {
         "exact nearest-rank percentiles; rate = (count - 1) / time span{}",
         if query.field.ends_with("_ns") { "; times in ms" } else { "" }
     ));
-    if let Some(note) = found.clocks() {
+    if let Some(note) = found.clock_note() {
         print_line(note);
     }
     if let Some(note) = found.inexact {
@@ -169,7 +169,7 @@ fn print_table(found: &Collected, query: &Query, every_ns: Option<i64>) {
 fn explain_no_samples(found: &Collected, query: &Query, measurement: &str) -> String {
     let field = &query.field;
     let is_none_selected = found.groups.without == 0;
-    if is_none_selected && let Some((first, last)) = found.seen {
+    if is_none_selected && let Some((first, last)) = found.time_range_ns {
         format!(
             "no point of `{measurement}` is between --from and --until; its timestamps range from {first} to {last}"
         )
@@ -217,7 +217,7 @@ struct Collected {
     untimed: u64,
     /// The time range of the points that match apart from `--from` and `--until`. It is tracked only until
     /// the first sample is found, because it is only used in an error message.
-    seen: Option<(i64, i64)>,
+    time_range_ns: Option<(i64, i64)>,
     /// A warning to print if the database does not store points exactly.
     inexact: Option<&'static str>,
 }
@@ -227,12 +227,12 @@ impl Collected {
     fn add(&mut self, point: &Point, query: &Query, unbounded: &Query) {
         query.add(point, &mut self.groups);
         match point.time_ns() {
-            None => self.untimed += u64::from(query.takes(point)),
+            None if query.takes(point) => self.untimed += 1,
             Some(time_ns) if self.groups.samples.is_empty() && unbounded.takes(point) => {
-                let (first, last) = self.seen.unwrap_or((time_ns, time_ns));
-                self.seen = Some((first.min(time_ns), last.max(time_ns)));
+                let (first, last) = self.time_range_ns.unwrap_or((time_ns, time_ns));
+                self.time_range_ns = Some((first.min(time_ns), last.max(time_ns)));
             }
-            Some(_) => {}
+            _ => {}
         }
     }
 
@@ -259,7 +259,7 @@ impl Collected {
     }
 
     /// Returns the note on clock error that is printed below the table.
-    fn clocks(&self) -> Option<&'static str> {
+    fn clock_note(&self) -> Option<&'static str> {
         Some(if self.largest_error()? > 0.0 {
             "different clocks: `error ≤` is the bound from before the run; `metrics subscribe` prints one that includes drift"
         } else {
@@ -271,11 +271,12 @@ impl Collected {
 /// The warning for results from VictoriaMetrics.
 const MILLISECOND_WARNING: &str = "the database stores timestamps in milliseconds, which limits rates and ranges; resent points count twice";
 
+/// Runs `query` on the files that the command line names, or on the database if it names none.
 fn collect(arguments: &Arguments, query: &Query) -> Result<Collected> {
     let mut collected = Collected::default();
     let unbounded = Query { from_ns: None, until_ns: None, ..query.clone() };
     // Only one-way latencies have bounds on their error.
-    let errors = if query.field == "latency_ns" {
+    let error_query = if query.field == "latency_ns" {
         Some(Query { field: "error_ns".to_string(), ..query.clone() })
     } else {
         None
@@ -288,8 +289,8 @@ fn collect(arguments: &Arguments, query: &Query) -> Result<Collected> {
         let bar = progress(file.metadata().ok().map(|file| file.len()), "bytes read");
         let each = |point: Point| {
             collected.add(&point, query, &unbounded);
-            if let Some(errors) = &errors {
-                errors.add(&point, &mut collected.errors);
+            if let Some(error_query) = &error_query {
+                error_query.add(&point, &mut collected.errors);
             }
         };
         let reading = read_from(bar.wrap_read(file), arguments.precision, each).with_context(failed)?;
@@ -311,8 +312,10 @@ fn collect(arguments: &Arguments, query: &Query) -> Result<Collected> {
         if !exact {
             collected.inexact = Some(MILLISECOND_WARNING);
         }
-        if let Some(errors) = errors {
-            query_database(&target, &errors, timeout, &mut |point| errors.add(point, &mut collected.errors))?;
+        if let Some(error_query) = error_query {
+            query_database(&target, &error_query, timeout, &mut |point| {
+                error_query.add(point, &mut collected.errors)
+            })?;
         }
         bar.finish_and_clear();
     }
@@ -505,11 +508,12 @@ fn draw(arguments: &Arguments, found: &Collected, folder: &Path) -> Result<()> {
     let groups = &found.groups;
     let error = found.largest_error();
     let measure = Measure { error, ..Measure::of(&arguments.measurement, &arguments.field) };
-    for (name, drawn) in
-        [("cdf.svg", chart::cdf(groups, &measure)?), ("time.svg", chart::time_series(groups, &measure)?)]
-    {
+    let cdf = chart::cdf(groups, &measure)?;
+    let time_series = chart::time_series(groups, &measure)?;
+
+    for (name, svg) in [("cdf.svg", cdf), ("time.svg", time_series)] {
         let path = folder.join(name);
-        text::write(&path, |to| to.write_all(drawn.as_bytes()))
+        text::write(&path, |to| to.write_all(svg.as_bytes()))
             .with_context(|| format!("could not write {}", path.display()))?;
         print_line(format_args!("wrote {}", path.display()));
     }

@@ -87,14 +87,15 @@ pub fn run(arguments: &Arguments) -> Result<ExitCode> {
     if arguments.trace.is_some() && std::env::var_os("COURSE_TOOL").is_none() {
         warn("ignoring --trace, because this lab does not run simnet processes and so records no trace");
     }
+
     let config = match &arguments.experiment {
         None => Experiment::default(),
         Some(path) => experiment::read(path)?,
     };
     let in_range = (1..=1_000_000).contains(&config.messages) && (1..=100).contains(&config.topics.len());
-    let topic = config.topics.iter().map(String::len).max().unwrap_or_default();
-    let is_long = topic.saturating_add(config.size) > MAX_MESSAGE_BYTES;
-    if !in_range || config.topics.contains(&String::new()) || is_long {
+    let topic_bytes = config.topics.iter().map(String::len).max().unwrap_or_default();
+    let is_too_long = topic_bytes.saturating_add(config.size) > MAX_MESSAGE_BYTES;
+    if !in_range || config.topics.contains(&String::new()) || is_too_long {
         bail!(
             "invalid experiment with {} messages of {} bytes on {} topics: expected 1 to 1000000 messages, at most {MAX_MESSAGE_BYTES} bytes including the topic, and 1 to 100 non-empty topics",
             config.messages,
@@ -102,10 +103,12 @@ pub fn run(arguments: &Arguments) -> Result<ExitCode> {
             config.topics.len()
         );
     }
+
     let meter = LoadMeter::start()?;
     let started = wall_clock();
     let points = block_on(measure(&config))?;
     let real_us = real_us_since(started);
+
     let mut report = as_json(arguments, &config, &points, real_us);
     report["host"] = json!(meter.finish());
     print_line(if arguments.json { report.to_string() } else { format!("{report:#}") });
@@ -120,9 +123,11 @@ async fn measure(config: &Experiment) -> Result<Vec<Point>> {
     let (joined, waited) = tokio::join!(Subscriber::join(&at, &everything, TIMEOUT), publisher.wait_for(1));
     waited?;
     let mut subscriber = joined?;
+
     let sink = MemorySink::default();
     let capacity = usize::try_from(config.messages)?;
     let (recorder, drain) = Recorder::start(sink.clone(), Options { capacity, ..Options::default() });
+
     let publish = async {
         let stamps = Stamps::default();
         for number in 1..=config.messages {
@@ -134,6 +139,7 @@ async fn measure(config: &Experiment) -> Result<Vec<Point>> {
         }
         anyhow::Ok(())
     };
+
     let receive = async {
         for _ in 0..config.messages {
             let frames = subscriber.recv().await?;
@@ -153,9 +159,11 @@ async fn measure(config: &Experiment) -> Result<Vec<Point>> {
         }
         anyhow::Ok(())
     };
+
     let (published, received) = tokio::join!(publish, receive);
     published?;
     received?;
+
     let summary = drain.finish(TIMEOUT);
     if !summary.is_complete() {
         bail!("some points were not recorded: {summary}");
@@ -169,13 +177,15 @@ fn as_json(arguments: &Arguments, config: &Experiment, points: &[Point], real_us
     for point in points {
         query.add(point, &mut groups);
     }
+
     let mut outcome = serde_json::Map::new();
     for (topic, samples) in &groups.samples {
-        let of = figures(samples).expect("a group has samples").values;
-        let figures = json!({"count": of.count, "p50_ns": of.p50, "p90_ns": of.p90, "p99_ns": of.p99, "max_ns": of.max});
+        let stats = figures(samples).expect("a group has samples").values;
+        let figures = json!({"count": stats.count, "p50_ns": stats.p50, "p90_ns": stats.p90, "p99_ns": stats.p99, "max_ns": stats.max});
         outcome.insert(topic.concat(), figures);
     }
     outcome.insert("clocks".to_string(), json!("one process, one clock"));
+
     let mut violations = Vec::new();
     if points.len() as u64 != config.messages {
         let rule = "each message that was sent is recorded once";
@@ -183,6 +193,7 @@ fn as_json(arguments: &Arguments, config: &Experiment, points: &[Point], real_us
             json!({"rule": rule, "expected": config.messages.to_string(), "got": points.len().to_string()}),
         );
     }
+
     let bytes = config.messages * config.size as u64;
     json!({
         "lab": LAB, "world": "local", "seed": arguments.seed, "nodes": ["pub1", "sub1"], "outcome": outcome,

@@ -66,11 +66,13 @@ fn upload(arguments: &Arguments) -> Result<Option<Upload>> {
         }
         return Ok(None);
     }
+
     let upload = Upload::read(file, precision.unwrap_or_default())?;
     let name = file.display();
     for line in upload.reading.says() {
         warn(format_args!("{name}, {line}"));
     }
+
     if precision.is_none()
         && let Some((first, last)) = upload.times_ns
         && let Some(meant) = Precision::Nanoseconds.meant(first, last)
@@ -96,7 +98,8 @@ async fn send_all(arguments: &Arguments, target: Target) -> Result<ExitCode> {
         None => InfluxSink::start(target, options)?,
         Some(upload) => InfluxSink::upload(target, options, upload)?,
     };
-    let earlier = sink.earlier();
+    let queued = sink.earlier();
+
     let watch = sink.watch();
     let timeout = arguments.timeout.into();
     let (sink, delivered) = shut_down(&name, Some(&watch), &mut stop, move || {
@@ -104,25 +107,31 @@ async fn send_all(arguments: &Arguments, target: Target) -> Result<ExitCode> {
         (sink, delivered)
     })
     .await?;
+
     let reason = delivered?.reason;
     let left = sink.left()?;
-    let aside = sink.put_aside();
-    let left_out = reading.left_out();
-    let sent = earlier.saturating_sub(left + aside);
-    let all = earlier + left_out;
-    let rejected = format!("{}.rejected", arguments.file.display());
+    let rejected = sink.put_aside();
+    let skipped = reading.left_out();
+    let sent = queued.saturating_sub(left + rejected);
+    let all = queued + skipped;
+    let rejected_path = format!("{}.rejected", arguments.file.display());
+
     if arguments.json {
         let file = arguments.file.display().to_string();
+        let rejected_file = if rejected > 0 { Some(&rejected_path) } else { None };
         print_line(json!({
-            "file": file, "lines": all, "sent": sent, "left": left, "put_aside": aside,
-            "rejected": (aside > 0).then_some(&rejected), "bad": reading.bad, "torn": u64::from(reading.torn.is_some()),
+            "file": file, "lines": all, "sent": sent, "left": left, "put_aside": rejected,
+            "rejected": rejected_file, "bad": reading.bad, "torn": u64::from(reading.torn.is_some()),
             "left_out": left_out_of(&file, &reading).collect::<Vec<_>>(), "reason": reason,
         }));
     } else {
-        let put = if aside > 0 { format!(", {aside} rejected (see {rejected})") } else { String::new() };
-        let out = if left_out > 0 { format!(", {left_out} skipped") } else { String::new() };
+        let rejected_note =
+            if rejected > 0 { format!(", {rejected} rejected (see {rejected_path})") } else { String::new() };
+        let skipped_note = if skipped > 0 { format!(", {skipped} skipped") } else { String::new() };
         let reason = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
-        print_line(format_args!("{sent} of {all} lines sent{put}{out}, {left} left{reason}"));
+        print_line(format_args!(
+            "{sent} of {all} lines sent{rejected_note}{skipped_note}, {left} left{reason}"
+        ));
     }
-    Ok(stop.status(status_of(left + aside + left_out == 0)))
+    Ok(stop.status(status_of(left + rejected + skipped == 0)))
 }

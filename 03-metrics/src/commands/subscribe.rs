@@ -77,7 +77,8 @@ async fn subscribe_all(arguments: &Arguments) -> Result<ExitCode> {
         anyhow!("{error} (this is the --clock address, which the publisher prints on its first line)")
     })?;
     let before = asker.ask(arguments.exchanges as usize).await?;
-    let used = offset(before, arguments.estimate);
+    let clock_offset = offset(before, arguments.estimate);
+
     let everything = [String::new()];
     let topics = if arguments.topics.is_empty() { &everything[..] } else { &arguments.topics };
     let mut subscriber =
@@ -86,17 +87,22 @@ async fn subscribe_all(arguments: &Arguments) -> Result<ExitCode> {
     // Open the sinks only now, so that the output file is untouched if joining fails.
     let recorders = arguments.sinks.start(PROGRAM)?;
     print_line("joined");
+
     let mut counts = MessageCounts::default();
+    // This holds the publisher's message count, or `None` after Ctrl-C.
     let ended = tokio::select! {
-        ended = receive(&mut subscriber, &recorders, used, &mut counts) => ended.map(Some),
+        ended = receive(&mut subscriber, &recorders, clock_offset, &mut counts) => ended.map(Some),
         () = stop.requested() => Ok(None),
     };
+
     // Write and report the recorded points in every case, even if the time service no longer replies.
-    let final_timeout = if matches!(ended, Ok(Some(_))) { Duration::MAX } else { ABORT_TIMEOUT };
+    let saw_end_marker = matches!(ended, Ok(Some(_)));
+    let final_timeout = if saw_end_marker { Duration::MAX } else { ABORT_TIMEOUT };
     let after = tokio::select! {
         after = timeout(final_timeout, estimate_after_run(asker, arguments.exchanges as usize)) => after.ok(),
-        () = stop.requested(), if final_timeout > ABORT_TIMEOUT => None,
+        () = stop.requested(), if saw_end_marker => None,
     };
+
     for (topic, count) in &counts.topics {
         print_line(format_args!("{}: {}", truncate(topic, MAX_TOPIC_CHARS), counted(*count, "message")));
     }
@@ -112,13 +118,16 @@ async fn subscribe_all(arguments: &Arguments) -> Result<ExitCode> {
     if counts.unstamped > 0 {
         print_line(format_args!("skipped {} without a send time", counted(counts.unstamped, "message")));
     }
+
     let complete = recorders.finish(&mut stop).await?;
     let Some(sent) = ended? else { return Ok(stop.status(status_of(complete))) };
-    after.transpose()?;
-    let all: u64 = counts.topics.values().sum::<u64>() + counts.unstamped;
-    if arguments.topics.is_empty() && all != sent {
+    if let Some(Err(error)) = after {
+        return Err(error.into());
+    }
+    let received: u64 = counts.topics.values().sum::<u64>() + counts.unstamped;
+    if arguments.topics.is_empty() && received != sent {
         bail!(
-            "received {all} of {sent} messages; next: check that the publisher's --subscribers includes this subscriber"
+            "received {received} of {sent} messages; next: check that the publisher's --subscribers includes this subscriber"
         );
     }
     Ok(stop.status(status_of(complete)))
@@ -128,7 +137,7 @@ async fn subscribe_all(arguments: &Arguments) -> Result<ExitCode> {
 async fn receive(
     subscriber: &mut Subscriber,
     recorders: &Recorders,
-    used: Offset,
+    clock_offset: Offset,
     counts: &mut MessageCounts,
 ) -> Result<u64> {
     let bar = progress(None, "messages received");
@@ -150,7 +159,7 @@ async fn receive(
             continue;
         }
         let topic = String::from_utf8_lossy(&frames[0]).into_owned();
-        recorders.point(&delivery(&topic, &sample, received_ns, used));
+        recorders.point(&delivery(&topic, &sample, received_ns, clock_offset));
         *counts.topics.entry(topic).or_default() += 1;
     }
 }

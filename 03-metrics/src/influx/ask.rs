@@ -33,6 +33,7 @@ pub fn points(target: &Target, query: &Query, time_limit: Duration) -> Result<Ve
         |why: &dyn Display| anyhow!("the query to {address} failed: {why}; next: run `metrics serve-check`");
     let runtime =
         Builder::new_current_thread().enable_all().build().context("could not start the runtime")?;
+
     // Ignore proxy settings in the environment, as the write path does.
     let mut http = reqwest::ClientBuilder::new().no_proxy();
     if !target.address.prefix.is_empty() {
@@ -43,6 +44,7 @@ pub fn points(target: &Target, query: &Query, time_limit: Duration) -> Result<Ve
     let builder =
         ClientBuilder::with_builder(http, address.as_str(), target.org.as_str(), target.token.reveal());
     let client = builder.build().map_err(|error| refused(&error))?;
+
     let flux_query = FluxQuery::new(flux(query, &target.bucket));
     // The crate panics on a cell that does not fit its column's type, such as an empty number.
     let response = catch_unwind(AssertUnwindSafe(|| {
@@ -79,10 +81,11 @@ fn point(row: &GenericMap) -> Option<Point> {
         Cell::String(value) => Value::Text(value.clone()),
         _ => return None,
     };
+
     let mut point = Point::new(text("_measurement")?).field(text("_field")?, value).at(time_ns);
     for (key, cell) in row {
-        let own = key.starts_with('_') || ["result", "table", ""].contains(&key.as_str());
-        if let (false, Cell::String(value)) = (own, cell) {
+        let is_builtin = key.starts_with('_') || ["result", "table", ""].contains(&key.as_str());
+        if !is_builtin && let Cell::String(value) = cell {
             point = point.tag(key, value);
         }
     }

@@ -133,7 +133,12 @@ impl Connection {
         let failed = |why| self.failed(why, timeout);
         let mut body = BufReader::new(exchange.body(head.body));
         let mut line = Vec::new();
-        while body.by_ref().take(MAX_STREAMED_LINE_BYTES).read_until(b'\n', &mut line).map_err(failed)? > 0 {
+        loop {
+            let length =
+                body.by_ref().take(MAX_STREAMED_LINE_BYTES).read_until(b'\n', &mut line).map_err(failed)?;
+            if length == 0 {
+                break;
+            }
             each(&line);
             line.clear();
         }
@@ -164,17 +169,17 @@ impl Connection {
     fn connect(&self, until: Instant, timeout: Duration) -> Result<TcpStream, NoAnswer> {
         let Address { host, port, .. } = &self.address;
         let no_host = |why| NoAnswer::NoHost(host.clone(), why);
-        let mut failed = no_host(ErrorKind::NotFound.into());
+        let mut last_error = no_host(ErrorKind::NotFound.into());
         for at in (host.as_str(), *port).to_socket_addrs().map_err(no_host)? {
-            match TcpStream::connect_timeout(&at, left(until)) {
+            match TcpStream::connect_timeout(&at, time_left(until)) {
                 Ok(stream) => {
                     let _ = stream.set_nodelay(true);
                     return Ok(stream);
                 }
-                Err(why) => failed = self.failed(why, timeout),
+                Err(why) => last_error = self.failed(why, timeout),
             }
         }
-        Err(failed)
+        Err(last_error)
     }
 
     fn failed(&self, why: io::Error, timeout: Duration) -> NoAnswer {
@@ -215,6 +220,8 @@ impl Connection {
         basic_auth::convert(request)
     }
 
+    /// Sends `request`, and reads the head of the final response. Also returns whether the whole request was
+    /// sent, and records whether the server asks for a password.
     fn request_once(
         &self,
         exchange: &mut Exchange,
@@ -232,6 +239,7 @@ impl Connection {
                         self.wants_password.store(true, Ordering::Relaxed);
                     }
                     exchange.bytes.drain(..head.length);
+                    // A 1xx response is only informational, and the final response follows it.
                     if head.status >= 200 {
                         return Ok((head, send_error.is_none()));
                     }
@@ -255,9 +263,14 @@ impl Connection {
 
 /// Returns whether the connection is open and has no unread data, as it should be between requests.
 fn is_idle(stream: &TcpStream) -> bool {
-    let peeked = stream.set_nonblocking(true).and_then(|()| stream.peek(&mut [0]));
-    let quiet = peeked.is_err_and(|why| why.kind() == ErrorKind::WouldBlock);
-    quiet && stream.set_nonblocking(false).is_ok()
+    if stream.set_nonblocking(true).is_err() {
+        return false;
+    }
+    match stream.peek(&mut [0]) {
+        // There is nothing to read. The next request needs the stream in blocking mode again.
+        Err(why) if why.kind() == ErrorKind::WouldBlock => stream.set_nonblocking(false).is_ok(),
+        _ => false,
+    }
 }
 
 /// Recognizes the plain-text error that HTTPS servers send to HTTP clients.
@@ -266,7 +279,7 @@ fn speaks_tls(status: u16, body: &str) -> bool {
 }
 
 /// Returns the time remaining before `until`, but at least 1 ms, because sockets reject a zero timeout.
-fn left(until: Instant) -> Duration {
+fn time_left(until: Instant) -> Duration {
     until.saturating_duration_since(Instant::now()).max(Duration::from_millis(1))
 }
 
@@ -296,7 +309,7 @@ impl Exchange {
 
     fn send(&mut self, mut request: &[u8]) -> io::Result<()> {
         while !request.is_empty() {
-            unless_closed(self.stream.set_write_timeout(Some(left(self.until))))?;
+            unless_closed(self.stream.set_write_timeout(Some(time_left(self.until))))?;
             match self.stream.write(request) {
                 Ok(0) => return Err(ErrorKind::WriteZero.into()),
                 Ok(sent) => request = &request[sent..],
@@ -314,7 +327,7 @@ impl Exchange {
             if Instant::now() >= self.until {
                 return Err(ErrorKind::TimedOut.into());
             }
-            unless_closed(self.stream.set_read_timeout(Some(left(self.until))))?;
+            unless_closed(self.stream.set_read_timeout(Some(time_left(self.until))))?;
             match self.stream.read(&mut buffer) {
                 Ok(length) => {
                     self.bytes.extend_from_slice(&buffer[..length]);
@@ -355,19 +368,27 @@ struct Chunks<'a> {
     left: Option<usize>,
 }
 
+impl Chunks<'_> {
+    /// Reads the line that starts a chunk: a hexadecimal length, and optional extensions after a `;`.
+    fn read_chunk_length(&mut self) -> io::Result<usize> {
+        const MAX_HEADER_BYTES: u64 = 1024;
+        let mut from = self.from.by_ref().take(MAX_HEADER_BYTES);
+        let mut line = String::new();
+        // Skip the line break that ends the previous chunk.
+        while line.trim().is_empty() {
+            if from.read_line(&mut line)? == 0 {
+                return Err(ErrorKind::UnexpectedEof.into());
+            }
+        }
+        let digits = line.split(';').next().unwrap_or_default().trim();
+        usize::from_str_radix(digits, 16).map_err(|_| io::Error::from(ErrorKind::InvalidData))
+    }
+}
+
 impl Read for Chunks<'_> {
     fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
         if self.left == Some(0) {
-            let mut from = self.from.by_ref().take(1024);
-            let mut line = String::new();
-            // Skip the line break that ends the previous chunk.
-            while line.trim().is_empty() {
-                if from.read_line(&mut line)? == 0 {
-                    return Err(ErrorKind::UnexpectedEof.into());
-                }
-            }
-            let digits = line.split(';').next().unwrap_or_default().trim();
-            let length = usize::from_str_radix(digits, 16).map_err(|_| ErrorKind::InvalidData)?;
+            let length = self.read_chunk_length()?;
             self.left = if length == 0 { None } else { Some(length) };
         }
 

@@ -245,7 +245,11 @@ pub fn http_date(text: &str) -> Option<i64> {
 
     // Count years from March, so that the leap day is the last day of its year.
     let (year, month) = if month > 2 { (year, month - 3) } else { (year - 1, month + 9) };
-    let days = 365 * year + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 + day - 1 - 719_468;
+    let leap_days = year / 4 - year / 100 + year / 400;
+    // From March on, the lengths of the months repeat every 5 months, which have 153 days.
+    let day_of_year = (153 * month + 2) / 5 + day - 1;
+    let days_before_1970 = 719_468;
+    let days = 365 * year + leap_days + day_of_year - days_before_1970;
     Some(((days * 24 + hour) * 60 + minute) * 60 + second)
 }
 

@@ -93,6 +93,12 @@ struct State {
 }
 
 impl State {
+    /// Returns whether shutdown has begun, and has either timed out or has nothing left to wait for.
+    fn should_stop(&self) -> bool {
+        let Some(until) = self.until else { return false };
+        Instant::now() >= until || self.delivery.is_settled() || self.delivery.is_refused()
+    }
+
     /// Limits `wait` to the time remaining before the shutdown deadline.
     fn limit_to_deadline(&self, wait: Duration) -> Duration {
         match self.until {
@@ -139,16 +145,17 @@ impl State {
     /// retention period. The server does not identify them, so the oldest lines are dead-lettered.
     fn partially_written(&mut self, now_us: u64, batch: Batch, lines: &[u8], too_old: usize, why: &str) {
         let mut at = batch.from;
-        let mut ranges: Vec<(i64, u64, u64)> = Vec::new();
+        let mut timed_lines: Vec<(i64, Batch)> = Vec::new();
         for line in lines.split_inclusive(|byte| *byte == b'\n') {
             let to = at + line.len() as u64;
-            ranges.push((time_of(line), at, to));
+            timed_lines.push((time_of(line), Batch { from: at, to, lines: 1 }));
             at = to;
         }
+        timed_lines.sort_unstable_by_key(|(time_ns, line)| (*time_ns, line.from));
+
         self.answered(now_us, batch, Verdict::Taken, None);
-        ranges.sort_unstable();
-        for (_, from, to) in ranges.into_iter().take(too_old) {
-            self.dead_letter(Batch { from, to, lines: 1 }, why.to_string());
+        for (_, line) in timed_lines.into_iter().take(too_old) {
+            self.dead_letter(line, why.to_string());
         }
     }
 
@@ -166,11 +173,27 @@ impl State {
 }
 
 #[derive(Clone)]
-struct Shared(Arc<(Mutex<State>, Condvar)>);
+struct Shared(Arc<SharedInner>);
+
+struct SharedInner {
+    state: Mutex<State>,
+    /// Wakes the sender thread when there are new lines or a shutdown deadline.
+    changed: Condvar,
+}
 
 impl Shared {
     fn lock(&self) -> MutexGuard<'_, State> {
-        lock(&self.0.0)
+        lock(&self.0.state)
+    }
+
+    fn wake_sender(&self) {
+        self.0.changed.notify_one();
+    }
+
+    /// Releases the lock until [`Shared::wake_sender`] is called, for at most `timeout`.
+    fn wait<'a>(&self, state: MutexGuard<'a, State>, timeout: Duration) -> MutexGuard<'a, State> {
+        let (state, _) = self.0.changed.wait_timeout(state, timeout).unwrap_or_else(PoisonError::into_inner);
+        state
     }
 }
 
@@ -225,7 +248,8 @@ impl InfluxSink {
             broken: false,
             until: None,
         };
-        let shared = Shared(Arc::new((Mutex::new(state), Condvar::new())));
+
+        let shared = Shared(Arc::new(SharedInner { state: Mutex::new(state), changed: Condvar::new() }));
         let (running, done) = channel::<()>();
         let connection = Connection::new(target.address.clone());
         let sender = Sender { shared: shared.clone(), connection, target, options, started: Instant::now() };
@@ -279,13 +303,15 @@ impl InfluxSink {
 /// Returns the outcome of this program's lines, counting those before `offset` as delivered.
 fn delivered(state: &mut State, offset: u64) -> Result<Delivered, SinkError> {
     let left = state.spool.lines_after(offset)?;
-    let passed = (state.earlier + state.taken - left).saturating_sub(state.earlier);
+    let all_sent = state.earlier + state.taken - left;
+    // The lines of earlier runs come first in the spool.
+    let own_sent = all_sent.saturating_sub(state.earlier);
     let unsettled_rejections =
         state.rejected_offsets.range(state.own..).filter(|start| **start < offset).count() as u64;
     let rejected = state.rejected + unsettled_rejections;
-    let spooled = state.taken - passed;
+    let spooled = state.taken - own_sent;
     let reason = state.reason.clone();
-    Ok(Delivered { written: passed - rejected, spooled, rejected, reason })
+    Ok(Delivered { written: own_sent - rejected, spooled, rejected, reason })
 }
 
 /// A handle for reading the progress of an `InfluxSink`, or stopping it, while a recorder owns the sink.
@@ -304,7 +330,7 @@ impl Watch {
     /// stay in the spool file.
     pub fn hurry(&self) {
         self.0.lock().until = Some(Instant::now());
-        self.0.0.1.notify_one();
+        self.0.wake_sender();
     }
 }
 
@@ -322,7 +348,7 @@ impl Sink for InfluxSink {
             taken.taken = 0;
         }
         drop(state);
-        self.shared.0.1.notify_one();
+        self.shared.wake_sender();
         Ok(taken)
     }
 
@@ -349,11 +375,14 @@ impl InfluxSink {
         let until = Instant::now() + timeout;
         // Keep the shutdown deadline if `Watch::hurry` has already set one.
         self.shared.lock().until.get_or_insert(until);
-        self.shared.0.1.notify_one();
-        // If this times out, the thread is blocked in a request. It is detached, and ends when the program
-        // exits.
-        if self.done.recv_timeout(timeout.saturating_add(GRACE_PERIOD)) != Err(RecvTimeoutError::Timeout)
-            && let Err(panic) = thread.join()
+        self.shared.wake_sender();
+
+        let ended = self.done.recv_timeout(timeout.saturating_add(GRACE_PERIOD));
+        if ended == Err(RecvTimeoutError::Timeout) {
+            // The thread is blocked in a request. It is detached, and ends when the program exits.
+            return;
+        }
+        if let Err(panic) = thread.join()
             && !std::thread::panicking()
         {
             std::panic::resume_unwind(panic);
@@ -365,6 +394,15 @@ impl Drop for InfluxSink {
     fn drop(&mut self) {
         self.end(Duration::ZERO);
     }
+}
+
+/// The result of one write request.
+struct SendOutcome {
+    verdict: Verdict,
+    /// The error message, unless the batch was accepted.
+    message: Option<String>,
+    /// The number of points that were outside the retention period, if that was the only problem.
+    too_old: Option<usize>,
 }
 
 /// The state of the background thread that sends batches.
@@ -383,7 +421,7 @@ impl Sender {
 
     fn run(mut self) {
         while let Some((batch, lines)) = self.next_batch() {
-            let (verdict, message, too_old) = self.send(&lines);
+            let SendOutcome { verdict, message, too_old } = self.send(&lines);
             let now_us = self.now_us();
             let mut state = self.shared.lock();
             match too_old {
@@ -420,10 +458,7 @@ impl Sender {
 
             let now_us = self.now_us();
             state.settle(now_us);
-            let closing = state.until.is_some();
-            let late = state.until.is_some_and(|until| Instant::now() >= until);
-            let over = state.delivery.is_settled() || state.delivery.is_refused();
-            if late || (closing && over) {
+            if state.should_stop() {
                 return None;
             }
 
@@ -455,7 +490,7 @@ impl Sender {
                     .min(CONNECTION_CHECK_INTERVAL);
             }
             let wait = state.limit_to_deadline(wait).max(Duration::from_micros(100));
-            state = shared.0.1.wait_timeout(state, wait).unwrap_or_else(PoisonError::into_inner).0;
+            state = shared.wait(state, wait);
         }
     }
 
@@ -464,9 +499,8 @@ impl Sender {
         self.shared.lock().limit_to_deadline(self.options.patience).max(Duration::from_millis(10))
     }
 
-    /// Sends one batch. Returns the verdict, an error message unless the batch was accepted, and the number
-    /// of points that were [too old](too_old) if that was the only problem.
-    fn send(&mut self, lines: &[u8]) -> (Verdict, Option<String>, Option<usize>) {
+    /// Sends one batch, and classifies the response.
+    fn send(&mut self, lines: &[u8]) -> SendOutcome {
         let timeout = self.timeout();
         let body = if self.options.gzip { gzipped(lines) } else { lines.to_vec() };
         let request = request::write(&self.target, &body, self.options.gzip);
@@ -479,18 +513,23 @@ impl Sender {
                     format!("{} responded with {}: {message}", self.target.address, answer.head.status);
                 let too_old = too_old(answer.head.status, &answer.body);
                 let error = if verdict == Verdict::Taken { None } else { Some(description) };
-                (verdict, error, too_old)
+                SendOutcome { verdict, message: error, too_old }
             }
-            Err(error @ NoAnswer::NotHttp(..)) => (Verdict::Refused, Some(error.to_string()), None),
-            Err(error) => (Verdict::Away, Some(error.to_string()), None),
+            Err(error @ NoAnswer::NotHttp(..)) => {
+                SendOutcome { verdict: Verdict::Refused, message: Some(error.to_string()), too_old: None }
+            }
+            Err(error) => {
+                SendOutcome { verdict: Verdict::Away, message: Some(error.to_string()), too_old: None }
+            }
         }
     }
 }
 
 /// Returns the timestamp at the end of a spooled line, or `i64::MAX` if it has none.
 fn time_of(line: &[u8]) -> i64 {
-    let time = line.trim_ascii_end().rsplit(|byte| *byte == b' ').next();
-    time.and_then(|time| str::from_utf8(time).ok()?.parse().ok()).unwrap_or(i64::MAX)
+    let last_word = line.trim_ascii_end().rsplit(|byte| *byte == b' ').next().unwrap_or_default();
+    let digits = str::from_utf8(last_word).unwrap_or_default();
+    digits.parse().unwrap_or(i64::MAX)
 }
 
 fn gzipped(bytes: &[u8]) -> Vec<u8> {

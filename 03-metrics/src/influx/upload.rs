@@ -103,7 +103,7 @@ fn with_timestamp(line: &[u8], point: &Point, time_ns: i64) -> Vec<u8> {
 struct Lines {
     original: BufReader<File>,
     /// The length of the prefix that is identical to the original.
-    same: u64,
+    identical_bytes: u64,
     path: PathBuf,
     copy: Option<BufWriter<NamedTempFile>>,
 }
@@ -111,7 +111,7 @@ struct Lines {
 impl Lines {
     fn of(path: &Path) -> io::Result<Self> {
         let original = BufReader::new(File::open(path)?);
-        Ok(Lines { original, same: 0, path: path.to_path_buf(), copy: None })
+        Ok(Lines { original, identical_bytes: 0, path: path.to_path_buf(), copy: None })
     }
 
     fn push(&mut self, line: &[u8]) -> io::Result<()> {
@@ -119,18 +119,18 @@ impl Lines {
             let mut original_bytes = Vec::with_capacity(line.len());
             self.original.by_ref().take(line.len() as u64).read_to_end(&mut original_bytes)?;
             if original_bytes == line {
-                self.same += line.len() as u64;
+                self.identical_bytes += line.len() as u64;
                 return Ok(());
             }
         }
-        self.copy()?.write_all(line)
+        self.ensure_copy()?.write_all(line)
     }
 
     /// Returns the temporary copy, creating it from the identical prefix on first use.
-    fn copy(&mut self) -> io::Result<&mut BufWriter<NamedTempFile>> {
+    fn ensure_copy(&mut self) -> io::Result<&mut BufWriter<NamedTempFile>> {
         if self.copy.is_none() {
             let mut copy = BufWriter::new(NamedTempFile::new()?);
-            io::copy(&mut File::open(&self.path)?.take(self.same), &mut copy)?;
+            io::copy(&mut File::open(&self.path)?.take(self.identical_bytes), &mut copy)?;
             self.copy = Some(copy);
         }
         Ok(self.copy.as_mut().expect("the copy was just created"))
@@ -139,9 +139,12 @@ impl Lines {
     /// Returns the temporary copy, or `None` if the lines are identical to the first `length` bytes of the
     /// original.
     fn end(mut self, length: u64) -> io::Result<Option<NamedTempFile>> {
-        if self.same != length {
-            self.copy()?;
+        if self.identical_bytes != length {
+            self.ensure_copy()?;
         }
-        Ok(self.copy.map(BufWriter::into_inner).transpose()?)
+        match self.copy {
+            Some(writer) => Ok(Some(writer.into_inner()?)),
+            None => Ok(None),
+        }
     }
 }

@@ -67,14 +67,17 @@ impl Walk<'_> {
     }
 
     /// Marks the object of type `what` at `at` as visited, and returns whether this is its first visit.
-    fn first_visit(&mut self, at: usize, what: &str) -> bool {
+    fn mark_visited(&mut self, at: usize, what: &str) -> bool {
         self.seen.insert((at, what.to_string()))
     }
 
-    /// Returns whether another value may be visited, with `depth` levels of nesting left.
-    fn within_limits(&mut self, depth: usize) -> bool {
+    /// Returns whether another value may be visited, with `depth` levels of nesting left. If not, it
+    /// marks the output as truncated.
+    fn check_limits(&mut self, depth: usize) -> bool {
         let within_limits = depth > 0 && self.found.spans.len() < MAX_SPANS && self.steps < MAX_VALUES;
-        self.is_truncated |= !within_limits;
+        if !within_limits {
+            self.is_truncated = true;
+        }
         within_limits
     }
 
@@ -93,7 +96,7 @@ impl Walk<'_> {
     }
 
     fn table(&mut self, name: &str, at: usize, depth: usize) -> VisitResult {
-        if !self.within_limits(depth) || !self.first_visit(at, name) {
+        if !self.check_limits(depth) || !self.mark_visited(at, name) {
             return Ok(());
         }
         let Some(object) = self.schema.objects.get(name) else { return Ok(()) };
@@ -107,12 +110,13 @@ impl Walk<'_> {
             format!("table {short}: vtable at {} ({distance} bytes {direction})", table.vtable),
         );
         self.vtable(short, object, &table)?;
+
         for (id, field) in &object.fields {
             let Some(position) = table.field(*id)? else { continue };
             let label = format!("  {}", field.name);
             // A union's type tag is in the preceding field, and so are the tags of a vector of unions.
-            let before = id.checked_sub(1).map(|id| table.field(id)).transpose()?.flatten();
-            let result = self.value(&label, &field.kind, position, before, depth);
+            let tag_at = if *id == 0 { None } else { table.field(*id - 1)? };
+            let result = self.value(&label, &field.kind, position, tag_at, depth);
             self.record_error(&format!("{short}.{}", field.name), result);
         }
         Ok(())
@@ -121,7 +125,7 @@ impl Walk<'_> {
     fn vtable(&mut self, name: &str, object: &Object, table: &Table<'_>) -> VisitResult {
         let at = table.vtable;
         let length = table.vtable_length;
-        if !self.first_visit(at, "a vtable") {
+        if !self.mark_visited(at, "a vtable") {
             return Ok(());
         }
         self.annotate(at, 2, format!("vtable of {name}: {length} bytes"));
@@ -129,6 +133,8 @@ impl Walk<'_> {
             let size = self.buffer.u16(at + 2, "the size of a table")?;
             self.annotate(at + 2, 2, format!("  table size: {size} bytes"));
         }
+
+        // After the 4-byte header, a vtable has one 2-byte entry per field.
         for slot in (4..length).step_by(2) {
             let id = ((slot - 4) / 2) as u16;
             let field = match object.fields.get(&id) {
@@ -144,17 +150,17 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// Visits the value of type `kind` at `at`. For a union, `member` is the position of its type tag; for a
+    /// Visits the value of type `kind` at `at`. For a union, `tag_at` is the position of its type tag; for a
     /// vector of unions, it is the position of the offset to the vector of tags. Other types ignore it.
     fn value(
         &mut self,
         label: &str,
         kind: &Type,
         at: usize,
-        member: Option<usize>,
+        tag_at: Option<usize>,
         depth: usize,
     ) -> VisitResult {
-        if !self.within_limits(depth) {
+        if !self.check_limits(depth) {
             return Ok(());
         }
         self.steps += 1;
@@ -183,13 +189,13 @@ impl Walk<'_> {
             }
             Type::Vector(of) => {
                 let to = self.offset(label, at)?;
-                let members = match (member, &**of) {
+                let tags_at = match (tag_at, &**of) {
                     (Some(tags), Type::Union(_)) => Some(self.buffer.follow(tags, "a vector of union tags")?),
                     _ => None,
                 };
-                self.vector(label, of, to, members, depth)
+                self.vector(label, of, to, tags_at, depth)
             }
-            Type::Union(name) => self.union(label, name, at, member, depth),
+            Type::Union(name) => self.union(label, name, at, tag_at, depth),
             Type::Array(of, length) => {
                 for index in 0..*length {
                     let at = at + index * self.size(of);
@@ -201,16 +207,16 @@ impl Walk<'_> {
     }
 
     /// Visits the union value at `at`: an offset to a table, struct or string, depending on the type tag at
-    /// `member`.
+    /// `tag_at`.
     fn union(
         &mut self,
         label: &str,
         name: &str,
         at: usize,
-        member: Option<usize>,
+        tag_at: Option<usize>,
         depth: usize,
     ) -> VisitResult {
-        let number = match member {
+        let number = match tag_at {
             Some(at) => self.buffer.slice(at, 1, "a union tag")?[0],
             None => 0,
         };
@@ -220,8 +226,8 @@ impl Walk<'_> {
         }
         let to = self.offset(label, at)?;
         let schema = self.schema;
-        let of = schema.enums.get(name).and_then(|of| of.values.get(&i64::from(number)));
-        match of.and_then(|of| of.member.as_ref()) {
+        let variant = schema.enums.get(name).and_then(|definition| definition.values.get(&i64::from(number)));
+        match variant.and_then(|variant| variant.member.as_ref()) {
             Some(Type::Object(name)) => match schema.objects.get(name) {
                 Some(object) if object.is_struct => {
                     self.structure(&format!("  {}", short(name)), object, to, depth)
@@ -253,7 +259,7 @@ impl Walk<'_> {
     }
 
     fn text(&mut self, at: usize) -> VisitResult {
-        if !self.first_visit(at, "a string") {
+        if !self.mark_visited(at, "a string") {
             return Ok(());
         }
         let text = self.buffer.text(at, "a string")?;
@@ -265,23 +271,24 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// Visits the vector at `at`. For a vector of unions, `members` is the position of the vector of type
+    /// Visits the vector at `at`. For a vector of unions, `tags_at` is the position of the vector of type
     /// tags.
     fn vector(
         &mut self,
         label: &str,
         of: &Type,
         at: usize,
-        members: Option<usize>,
+        tags_at: Option<usize>,
         depth: usize,
     ) -> VisitResult {
-        if !self.first_visit(at, &format!("a vector of {of}")) {
+        if !self.mark_visited(at, &format!("a vector of {of}")) {
             return Ok(());
         }
         let count = self.buffer.u32(at, "a vector")? as usize;
         self.annotate(at, 4, format!("vector, length {count}"));
         let size = self.size(of);
         let bytes = self.buffer.slice(at + 4, count.saturating_mul(size), "a vector")?;
+
         if let Type::Scalar(scalar, _) = of {
             let mut shown: Vec<String> =
                 bytes.chunks_exact(size).take(MAX_ELEMENTS).map(|element| scalar.show(element)).collect();
@@ -293,20 +300,21 @@ impl Walk<'_> {
             }
             return Ok(());
         }
-        let numbers = match members {
+
+        let tag_count = match tags_at {
             Some(at) => self.buffer.u32(at, "a vector of union tags")? as usize,
             None => 0,
         };
         for index in 0..count {
-            if !self.within_limits(depth) {
+            if !self.check_limits(depth) {
                 break;
             }
             let label = format!("{label}[{index}]");
-            let member = match members {
-                Some(tags) if index < numbers => Some(tags + 4 + index),
+            let tag_at = match tags_at {
+                Some(tags) if index < tag_count => Some(tags + 4 + index),
                 _ => None,
             };
-            let result = self.value(&label, of, at + 4 + index * size, member, depth);
+            let result = self.value(&label, of, at + 4 + index * size, tag_at, depth);
             self.record_error(label.trim(), result);
         }
         Ok(())

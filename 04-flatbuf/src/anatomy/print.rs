@@ -27,12 +27,14 @@ pub fn lines(bytes: &[u8], anatomy: &Anatomy) -> Vec<String> {
     lines
 }
 
+/// Appends the lines for the bytes `from..to`, which no span covers.
 fn gap(bytes: &[u8], from: usize, to: usize, lines: &mut Vec<String>) {
     let is_padding = bytes[from..to.min(bytes.len())].iter().all(|byte| *byte == 0);
     let text = if is_padding { "padding" } else { "unreferenced bytes" };
     show(bytes, &Span { at: from, length: to - from, text: text.to_string() }, "", lines);
 }
 
+/// Appends the lines for `span`. The first one ends with the annotation and `suffix`.
 fn show(bytes: &[u8], span: &Span, suffix: &str, lines: &mut Vec<String>) {
     let end = span.at.saturating_add(span.length).min(bytes.len());
     let shown = bytes.get(span.at..end).unwrap_or_default();

@@ -66,6 +66,7 @@ pub fn publish(arguments: &Arguments) -> Result<ExitCode> {
     if arguments.name == END {
         bail!("invalid --name {END}: this name is reserved for the end-of-stream marker");
     }
+
     let at = endpoint(&arguments.host, arguments.port)?;
     let plan = Plan {
         samples: arguments.num_iters,
@@ -77,9 +78,12 @@ pub fn publish(arguments: &Arguments) -> Result<ExitCode> {
     block_on(async {
         let mut publisher = Publisher::bind(&at, arguments.timeout.into()).await?;
         print_line(format_args!("listening on {} (XPUB)", publisher.endpoint));
+
         let samples = Cell::new(0);
         let on_sent = |sample: &Sample| {
-            samples.set(samples.get() + u32::from(sample.name != END));
+            if sample.name != END {
+                samples.set(samples.get() + 1);
+            }
             if !arguments.quiet {
                 print_line(format_args!("{} {}", sample.seq_no, sample.name.escape_debug()));
             }
@@ -93,6 +97,7 @@ pub fn publish(arguments: &Arguments) -> Result<ExitCode> {
             // After Ctrl-C, still send END so that subscribers do not wait for more samples.
             () = stop.requested() => publisher.end(samples.get(), now, on_sent).await,
         };
+
         if let SentAway { count, last: Some(why) } = publisher.sent_away() {
             print_line(format_args!("peers disconnected: {count}; last reason: {why}"));
         }

@@ -27,17 +27,24 @@ pub struct Arguments {
 pub fn read(arguments: &Arguments) -> Result<ExitCode> {
     let bytes = file::buffer(&arguments.file, arguments.max_bytes)?;
     let limits = Limits { longest: arguments.max_bytes, ..Limits::default() };
-    let read = || -> Result<String> {
-        Ok(match (arguments.by_hand, file::is_station(&bytes)) {
-            (true, _) => wire::reader::Topic::read(&bytes)?.to_sample().to_string(),
-            (false, true) => format!("{:#?}", station::read::read(&bytes, &limits)?),
-            (false, false) => topic::read::to_sample(&topic::read::read(&bytes, &limits)?).to_string(),
-        })
-    };
-    let (line, status) = match read() {
+    let (line, status) = match describe(&bytes, &limits, arguments.by_hand) {
         Ok(text) => (text, ExitCode::SUCCESS),
         Err(why) => (format!("rejected: {why}"), ExitCode::from(INVARIANT_VIOLATED)),
     };
     print_line(line);
     Ok(status)
+}
+
+/// Verifies the buffer, and formats its contents. `by_hand` selects the hand-written reader.
+fn describe(bytes: &[u8], limits: &Limits, by_hand: bool) -> Result<String> {
+    if by_hand {
+        let view = wire::reader::Topic::read(bytes)?;
+        Ok(view.to_sample().to_string())
+    } else if file::is_station(bytes) {
+        let message = station::read::read(bytes, limits)?;
+        Ok(format!("{message:#?}"))
+    } else {
+        let view = topic::read::read(bytes, limits)?;
+        Ok(topic::read::to_sample(&view).to_string())
+    }
 }

@@ -82,9 +82,11 @@ pub fn run(arguments: &Arguments) -> Result<ExitCode> {
     if arguments.trace.is_some() && std::env::var_os("COURSE_TOOL").is_none() {
         warn("ignoring --trace, because this lab does not run simnet processes and so records no trace");
     }
+
     let experiment = read(arguments)?;
     let roles = experiment.roles;
     let limit = Duration::from(experiment.limit);
+
     let meter = LoadMeter::start()?;
     let started = wall_clock();
     // Two worker threads let subscribers, which are tasks, run in parallel with the publisher.
@@ -101,6 +103,7 @@ pub fn run(arguments: &Arguments) -> Result<ExitCode> {
         ),
     };
     let real_us = real_us_since(started);
+
     let mut report = report(arguments, &roles, &streams, real_us);
     report["host"] = json!(meter.finish());
     print_line(&if arguments.json { report.to_string() } else { format!("{report:#}") });
@@ -146,6 +149,7 @@ async fn publish_and_subscribe(roles: &Roles, max_wait: Duration) -> Result<Vec<
             anyhow::Ok((stream, latencies))
         });
     }
+
     publisher.wait_for(roles.subscribers).await?;
     let plan = Plan {
         samples: roles.samples,
@@ -154,6 +158,7 @@ async fn publish_and_subscribe(roles: &Roles, max_wait: Duration) -> Result<Vec<
         interval: roles.interval.into(),
     };
     publisher.publish(&plan, now, |_| {}).await?;
+
     let mut results = Vec::new();
     while let Some(done) = tasks.join_next().await {
         results.push(done.context("a subscriber panicked")??);

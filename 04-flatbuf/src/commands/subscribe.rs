@@ -61,8 +61,9 @@ pub fn subscribe(arguments: &Arguments) -> Result<ExitCode> {
             connected = Subscriber::connect(&at, limits, arguments.timeout.into()) => connected?,
             () = stop.requested() => return Ok(stop.status(ExitCode::SUCCESS)),
         };
-        let points = arguments.metrics.as_deref().map(points).transpose()?;
+        let recording = arguments.metrics.as_deref().map(start_recorder).transpose()?;
         print_line(format_args!("subscribed to {at}"));
+
         let mut latencies = Latencies::default();
         let mut unstamped = 0;
         let on_event = |event: Told<'_>| match event {
@@ -80,7 +81,7 @@ pub fn subscribe(arguments: &Arguments) -> Result<ExitCode> {
                     Some(latency) => latencies.add(latency),
                     None => unstamped += 1,
                 }
-                if let Some((recorder, _)) = &points {
+                if let Some((recorder, _)) = &recording {
                     recorder.point(delivery(&topic, latency));
                 }
                 if !arguments.quiet {
@@ -96,14 +97,16 @@ pub fn subscribe(arguments: &Arguments) -> Result<ExitCode> {
             result = subscriber.follow(now, on_event) => result.map(drop),
             () = stop.requested() => Ok(()),
         };
+
         // Print the summary and flush the metrics even if the stream ended with an error or Ctrl-C.
         print_line(subscriber.stream);
         report(&latencies, is_local(&at));
         if unstamped > 0 {
             print_line(format_args!("{} without a timestamp", counted(unstamped, "sample")));
         }
+
         let mut status = ExitCode::SUCCESS;
-        if let Some((_, drain)) = points {
+        if let Some((_, drain)) = recording {
             let summary = spawn_blocking(|| drain.finish(METRICS_FLUSH_TIMEOUT)).await?;
             print_line(format_args!("metrics: {summary}"));
             // The user asked for a metrics file, so exit with an error if any measurement is missing from it.
@@ -117,7 +120,7 @@ pub fn subscribe(arguments: &Arguments) -> Result<ExitCode> {
 }
 
 /// Starts a metrics recorder that writes to `path`.
-fn points(path: &Path) -> Result<(Recorder, Drain)> {
+fn start_recorder(path: &Path) -> Result<(Recorder, Drain)> {
     let sink = FileSink::create(path).with_context(|| format!("could not write {}", path.display()))?;
     Ok(Recorder::start(sink, Options::default()))
 }
@@ -125,7 +128,10 @@ fn points(path: &Path) -> Result<(Recorder, Drain)> {
 /// Converts a received sample and its latency to a data point for the metrics file. The point has the
 /// measurement and field names that lab 03's `metrics report` command queries by default.
 fn delivery(topic: &Topic<'_>, latency: Option<i64>) -> Point {
-    let name = topic.name().filter(|name| !name.is_empty()).unwrap_or("none");
+    let name = match topic.name() {
+        None | Some("") => "none",
+        Some(name) => name,
+    };
     let point = Point::new("delivery").tag("topic", name).field("seq_no", u64::from(topic.seq_no()));
     match latency {
         Some(latency) => point.field("latency_ns", latency),

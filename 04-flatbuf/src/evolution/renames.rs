@@ -74,7 +74,8 @@ impl<'a> Walk<'a> {
     fn pair(&mut self, old_item: &'a str, new_item: &'a str) {
         let mut stack = vec![(old_item, new_item)];
         while let Some((old_item, new_item)) = stack.pop() {
-            if !self.seen.insert((old_item, new_item)) || !self.is_same(old_item, new_item) {
+            let is_first_visit = self.seen.insert((old_item, new_item));
+            if !is_first_visit || !self.is_same(old_item, new_item) {
                 continue;
             }
             if old_item != new_item {
@@ -90,19 +91,25 @@ impl<'a> Walk<'a> {
     fn children(&self, old_item: &str, new_item: &str) -> Vec<Pair<'a>> {
         let mut pairs = Vec::new();
         if let (Some(old), Some(new)) = (self.old.objects.get(old_item), self.new.objects.get(new_item)) {
-            for (old_item, new_item) in
-                old.fields.iter().filter_map(|(id, old_item)| Some((old_item, new.fields.get(id)?)))
-            {
-                pairs.extend(names(&old_item.kind, &new_item.kind));
-                pairs.extend(old_item.nested.as_deref().zip(new_item.nested.as_deref()));
+            for (id, old_field) in &old.fields {
+                let Some(new_field) = new.fields.get(id) else { continue };
+                if let Some(pair) = names(&old_field.kind, &new_field.kind) {
+                    pairs.push(pair);
+                }
+                if let (Some(old_root), Some(new_root)) = (&old_field.nested, &new_field.nested) {
+                    pairs.push((old_root.as_str(), new_root.as_str()));
+                }
             }
         }
         if let (Some(old), Some(new)) = (self.old.enums.get(old_item), self.new.enums.get(new_item)) {
-            let members =
-                old.values.iter().filter_map(|(number, old_item)| Some((old_item, new.values.get(number)?)));
-            pairs.extend(members.filter_map(|(old_item, new_item)| {
-                names(old_item.member.as_ref()?, new_item.member.as_ref()?)
-            }));
+            for (number, old_value) in &old.values {
+                let Some(new_value) = new.values.get(number) else { continue };
+                if let (Some(old_member), Some(new_member)) = (&old_value.member, &new_value.member)
+                    && let Some(pair) = names(old_member, new_member)
+                {
+                    pairs.push(pair);
+                }
+            }
         }
         pairs
     }
@@ -124,26 +131,25 @@ impl<'a> Walk<'a> {
     }
 
     fn has_same_layout(&self, old_item: &str, new_item: &str) -> bool {
-        if let (Some(old_item), Some(new_item)) =
-            (self.old.objects.get(old_item), self.new.objects.get(new_item))
-        {
-            let mut both = old_item
-                .fields
-                .iter()
-                .filter_map(|(id, old_item)| Some((old_item, new_item.fields.get(id)?)));
-            return (old_item.is_struct, old_item.size, old_item.align)
-                == (new_item.is_struct, new_item.size, new_item.align)
-                && both.all(|(old_item, new_item)| {
-                    map_names(&old_item.kind, &erase_name) == map_names(&new_item.kind, &erase_name)
-                });
+        if let (Some(old), Some(new)) = (self.old.objects.get(old_item), self.new.objects.get(new_item)) {
+            return old.is_struct == new.is_struct
+                && old.size == new.size
+                && old.align == new.align
+                && common_fields_match(old, new);
         }
         match (self.old.enums.get(old_item), self.new.enums.get(new_item)) {
-            (Some(old_item), Some(new_item)) => {
-                (old_item.is_union, old_item.underlying) == (new_item.is_union, new_item.underlying)
-            }
+            (Some(old), Some(new)) => old.is_union == new.is_union && old.underlying == new.underlying,
             _ => false,
         }
     }
+}
+
+/// Returns whether each field id that both objects have has the same type in both, apart from type names.
+fn common_fields_match(old: &Object, new: &Object) -> bool {
+    old.fields.iter().all(|(id, old_field)| match new.fields.get(id) {
+        Some(new_field) => map_names(&old_field.kind, &erase_name) == map_names(&new_field.kind, &erase_name),
+        None => true,
+    })
 }
 
 /// Returns the type names inside two field types, if both are of the same kind (enum, object, union, vector

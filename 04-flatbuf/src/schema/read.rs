@@ -6,7 +6,7 @@ use super::{Enum, EnumValue, Field, Object, Scalar, Schema, Type, WhenAbsent};
 pub use crate::deprecated::schema_read::*;
 use crate::limits::{Limits, Refusal, SMALLEST_TABLE};
 use flatbuffers::{VerifierOptions, root_with_opts};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The file identifier of binary schemas, `BFBS`.
 pub const IDENTIFIER: &str = flat::SCHEMA_IDENTIFIER;
@@ -39,27 +39,28 @@ pub fn read(bytes: &[u8]) -> Result<Schema, Refusal> {
     }
     let schema = root_with_opts::<flat::Schema<'_>>(&options(bytes.len()), bytes)
         .map_err(|why| Refusal::Invalid { length: bytes.len(), why })?;
+
     let names = schema.objects().iter().map(|definition| definition.name()).collect();
-    let objects = schema
-        .objects()
-        .iter()
-        .map(|definition| Ok((name(definition.name())?, object(&schema, &names, definition)?)));
-    let enums = schema
-        .enums()
-        .iter()
-        .map(|definition| Ok((name(definition.name())?, enumeration(&schema, definition)?)));
-    let read = Schema {
-        objects: objects.collect::<Result<_, Refusal>>()?,
-        enums: enums.collect::<Result<_, Refusal>>()?,
-        root: schema.root_table().map(|root| name(root.name())).transpose()?,
-        identifier: schema.file_ident().filter(|ident| !ident.is_empty()).map(str::to_string),
-    };
-    match &read.root {
-        Some(root) if read.objects.get(root).is_none_or(|definition| definition.is_struct) => {
-            Err(Refusal::value("root table", root, "one of the schema's tables"))
-        }
-        _ => Ok(read),
+    let mut objects = BTreeMap::new();
+    for definition in schema.objects().iter() {
+        objects.insert(name(definition.name())?, object(&schema, &names, definition)?);
     }
+    let mut enums = BTreeMap::new();
+    for definition in schema.enums().iter() {
+        enums.insert(name(definition.name())?, enumeration(&schema, definition)?);
+    }
+
+    let root = schema.root_table().map(|root| name(root.name())).transpose()?;
+    if let Some(root) = &root
+        && objects.get(root).is_none_or(|definition| definition.is_struct)
+    {
+        return Err(Refusal::value("root table", root, "one of the schema's tables"));
+    }
+    let identifier = match schema.file_ident() {
+        None | Some("") => None,
+        Some(identifier) => Some(identifier.to_string()),
+    };
+    Ok(Schema { objects, enums, root, identifier })
 }
 
 /// Validates a name. Names are printed, so they must not contain terminal control characters.
@@ -85,7 +86,9 @@ fn object(
             "a non-negative size, and an alignment from 1 to 256",
         ));
     };
-    let fields = definition.fields().iter().map(|entry| {
+
+    let mut fields = BTreeMap::new();
+    for entry in definition.fields().iter() {
         let label = name(entry.name())?;
         if entry.offset64() || entry.type_().base_type() == flat::BaseType::Vector64 {
             return Err(Refusal::value(
@@ -105,14 +108,9 @@ fn object(
             optional: entry.optional(),
             nested: nested(names, definition, entry)?,
         };
-        Ok((entry.id(), field))
-    });
-    Ok(Object {
-        is_struct: definition.is_struct(),
-        size,
-        align,
-        fields: fields.collect::<Result<_, Refusal>>()?,
-    })
+        fields.insert(entry.id(), field);
+    }
+    Ok(Object { is_struct: definition.is_struct(), size, align, fields })
 }
 
 /// Resolves the table named by a field's `nested_flatbuffer` attribute. A table in the field's own namespace
@@ -125,8 +123,13 @@ fn nested(
     let attribute = field.attributes().into_iter().flatten().find(|entry| entry.key() == "nested_flatbuffer");
     let Some(short) = attribute.and_then(|entry| entry.value()) else { return Ok(None) };
     let short = name(short)?;
-    let qualified = definition.name().rsplit_once('.').map(|(namespace, _)| format!("{namespace}.{short}"));
-    Ok(Some(qualified.filter(|full| names.contains(full.as_str())).unwrap_or(short)))
+    if let Some((namespace, _)) = definition.name().rsplit_once('.') {
+        let qualified = format!("{namespace}.{short}");
+        if names.contains(qualified.as_str()) {
+            return Ok(Some(qualified));
+        }
+    }
+    Ok(Some(short))
 }
 
 fn enumeration(schema: &flat::Schema<'_>, definition: flat::Enum<'_>) -> Result<Enum, Refusal> {
@@ -137,16 +140,16 @@ fn enumeration(schema: &flat::Schema<'_>, definition: flat::Enum<'_>) -> Result<
             "a scalar as its underlying type",
         ));
     };
-    let values = definition.values().iter().map(|entry| {
+
+    let mut values = BTreeMap::new();
+    for entry in definition.values().iter() {
         let member = match entry.union_type() {
-            Some(definition) if definition.base_type() != flat::BaseType::None => {
-                Some(kind(schema, definition)?)
-            }
+            Some(member) if member.base_type() != flat::BaseType::None => Some(kind(schema, member)?),
             _ => None,
         };
-        Ok((entry.value(), EnumValue { name: name(entry.name())?, member }))
-    });
-    Ok(Enum { is_union: definition.is_union(), underlying, values: values.collect::<Result<_, Refusal>>()? })
+        values.insert(entry.value(), EnumValue { name: name(entry.name())?, member });
+    }
+    Ok(Enum { is_union: definition.is_union(), underlying, values })
 }
 
 /// Converts a type, and checks that any table, struct or enum that it refers to exists.

@@ -137,8 +137,10 @@ impl Type {
             }
             Type::Int => {
                 let range = i128::from(i64::MIN)..=i128::from(u64::MAX);
-                let number: Option<i128> = text.parse().ok().filter(|number| range.contains(number));
-                Value::Int(number.with_context(|| invalid("an integer from -2^63 to 2^64 - 1"))?)
+                match text.parse::<i128>() {
+                    Ok(number) if range.contains(&number) => Value::Int(number),
+                    _ => bail!(invalid("an integer from -2^63 to 2^64 - 1")),
+                }
             }
             Type::Float => {
                 Value::Float(text.parse::<f64>().with_context(|| invalid("a number such as 2.5"))?.to_bits())
@@ -200,7 +202,9 @@ impl NetworkArgs {
         let invalid = || format!("cannot resolve the host {} given with -i", self.ipaddr);
         let found = tokio::net::lookup_host((self.ipaddr.as_str(), self.port)).await.with_context(invalid)?;
         // Prefer IPv4, on which the Python package listens by default.
-        found.min_by_key(SocketAddr::is_ipv6).with_context(invalid)
+        let addresses: Vec<SocketAddr> = found.collect();
+        let ipv4 = addresses.iter().find(|address| address.is_ipv4());
+        ipv4.or(addresses.first()).copied().with_context(invalid)
     }
 
     /// Chooses a local address from which `seed` is reachable. An IPv6 socket can also reach IPv4 nodes.
@@ -370,6 +374,7 @@ async fn bootstrap(
     plan.traces = traces;
     let mut dht = Dht::start(plan).await?;
     print_line(format_args!("listening on port {}", dht.address().port()))?;
+
     if !create {
         tokio::select! {
             () = signals.arrive() => return dht.stop().await.map(|()| ExitCode::SUCCESS),
@@ -383,9 +388,9 @@ async fn bootstrap(
         () = signals.arrive() => {}
         ended = dht.ended() => return ended.map(|()| ExitCode::SUCCESS),
     }
-    let count = |counter: &std::sync::atomic::AtomicU64| counter.load(Ordering::Relaxed);
-    let understood = count(&dht.traffic().understood);
-    let malformed = count(&dht.traffic().malformed);
+
+    let understood = dht.traffic().understood.load(Ordering::Relaxed);
+    let malformed = dht.traffic().malformed.load(Ordering::Relaxed);
     print_line(format_args!("node stopped; valid datagrams: {understood}, malformed: {malformed}"))?;
     dht.stop().await?;
     Ok(ExitCode::SUCCESS)

@@ -43,6 +43,21 @@ impl Network {
     }
 }
 
+/// A request that the crawler has yet to send.
+struct Query {
+    /// The receiver's id, or `None` for the bootstrap node, which is pinged to learn its id.
+    node: Option<Id>,
+    address: SocketAddr,
+    target: Id,
+}
+
+/// A request whose reply has not arrived yet.
+struct InFlight {
+    /// The receiver's id, as in [`Query`].
+    node: Option<Id>,
+    deadline: Instant,
+}
+
 /// Crawls the network that the node at `seed` belongs to, from a socket bound to `listen`.
 ///
 /// # Errors
@@ -53,43 +68,45 @@ pub async fn crawl(listen: SocketAddr, seed: SocketAddr) -> anyhow::Result<Netwo
     let me = Id::CLIENT;
     let secret = Id::of(format!("crawler at {}", socket.local_addr()?));
     let mut network = Network::default();
-    let mut asked: BTreeMap<Id, (Option<Id>, Instant)> = BTreeMap::new();
-    let mut to_ask: VecDeque<(Option<Id>, SocketAddr, Id)> = VecDeque::from([(None, seed, me)]);
+    let mut asked: BTreeMap<Id, InFlight> = BTreeMap::new();
+    let mut to_ask = VecDeque::from([Query { node: None, address: seed, target: me }]);
     let mut buffer = vec![0; 65_536];
     let mut requests: u64 = 0;
+
     loop {
         while asked.len() < MAX_IN_FLIGHT {
-            let Some((id, address, target)) = to_ask.pop_front() else { break };
+            let Some(Query { node, address, target }) = to_ask.pop_front() else { break };
             requests += 1;
             let rpc = Id::of([&secret.0[..], &requests.to_be_bytes()].concat());
-            let request = match id {
+            let request = match node {
                 None => Message::Ping { rpc, me },
                 Some(_) => Message::FindNode { rpc, me, target },
             };
-            asked.insert(rpc, (id, Instant::now() + REQUEST_TIMEOUT));
+            asked.insert(rpc, InFlight { node, deadline: Instant::now() + REQUEST_TIMEOUT });
             let sent = socket.send_to(&write(&request).unwrap_or_default(), address).await;
             // A contact that this host cannot reach, such as one with an IPv6 address, is listed without a reply.
-            if id.is_none() {
+            if node.is_none() {
                 sent?;
             }
         }
-        let Some(next) = asked.values().map(|(_, until)| *until).min() else { break };
-        let received = match timeout_at(next, socket.recv_from(&mut buffer)).await {
-            Ok(Ok((length, from))) => read(&buffer[..length]).ok().map(|datagram| (datagram, from)),
-            Ok(Err(_)) => None,
-            Err(_) => {
-                asked.retain(|_, (_, until)| *until > next);
-                None
-            }
+
+        let Some(deadline) = asked.values().map(|request| request.deadline).min() else { break };
+        let Ok(received) = timeout_at(deadline, socket.recv_from(&mut buffer)).await else {
+            asked.retain(|_, request| request.deadline > deadline);
+            continue;
         };
-        let contacts = match received {
-            Some((Datagram::Message(Message::Pong { rpc, me: id }), from))
-                if asked.remove(&rpc).is_some() =>
-            {
+        // Ignore socket errors, and anything that is not the reply to a pending request.
+        let Ok((length, from)) = received else { continue };
+        let Ok(Datagram::Message(reply)) = read(&buffer[..length]) else { continue };
+        let contacts = match reply {
+            Message::Pong { rpc, me: id } => {
+                if asked.remove(&rpc).is_none() {
+                    continue;
+                }
                 vec![Contact { id, address: from.into() }]
             }
-            Some((Datagram::Message(Message::Nodes { rpc, nodes }), _)) => {
-                let Some((Some(id), _)) = asked.remove(&rpc) else { continue };
+            Message::Nodes { rpc, nodes } => {
+                let Some(InFlight { node: Some(id), .. }) = asked.remove(&rpc) else { continue };
                 if let Some(found) = network.0.get_mut(&id) {
                     found.answers = true;
                     found
@@ -100,6 +117,7 @@ pub async fn crawl(listen: SocketAddr, seed: SocketAddr) -> anyhow::Result<Netwo
             }
             _ => Vec::new(),
         };
+
         for Contact { id, address } in contacts {
             let Address::Udp(ip, port) = address else { continue };
             if id == me || network.is_truncated() || network.0.contains_key(&id) {
@@ -107,9 +125,11 @@ pub async fn crawl(listen: SocketAddr, seed: SocketAddr) -> anyhow::Result<Netwo
             }
             let address = SocketAddr::new(ip, port);
             network.0.insert(id, Found { address, contacts: BTreeSet::new(), answers: false });
-            let far = (0..FAR_BUCKETS)
-                .map(|shared| id.sharing(shared, Id::of([&id.0[..], &[shared as u8]].concat())));
-            to_ask.extend([id].into_iter().chain(far).map(|target| (Some(id), address, target)));
+            to_ask.push_back(Query { node: Some(id), address, target: id });
+            for bucket in 0..FAR_BUCKETS {
+                let random = Id::of([&id.0[..], &[bucket as u8]].concat());
+                to_ask.push_back(Query { node: Some(id), address, target: id.sharing(bucket, random) });
+            }
         }
     }
     Ok(network)

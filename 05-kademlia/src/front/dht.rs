@@ -96,7 +96,11 @@ impl Plan {
 }
 
 /// The fields of a [`Message::Done`]: the value found, the number of copies stored, and the nodes queried.
-type Done = (Option<Value>, u32, Vec<Step>);
+struct Done {
+    value: Option<Value>,
+    copies: u32,
+    steps: Vec<Step>,
+}
 
 /// A handle to a running node. Dropping it stops the node.
 #[derive(Debug)]
@@ -179,8 +183,11 @@ impl Dht {
         let node = Some(node);
         let mut dht = Dht { address, requests, answers, joined, traffic, keeps_data, count: 0, stop, node };
         // The reply to `Save` shows that the node has loaded its data directory and is ready.
-        if keeps_data && !dht.save().await {
-            return Err(dht.exit_error().await);
+        if keeps_data {
+            let is_ready = dht.save().await;
+            if !is_ready {
+                return Err(dht.exit_error().await);
+            }
         }
         Ok(dht)
     }
@@ -201,9 +208,8 @@ impl Dht {
     /// # Errors
     /// Fails if no bootstrap node responds within `limit`, or the node has stopped.
     pub async fn joined(&mut self, limit: Duration) -> anyhow::Result<u32> {
-        let joined =
-            timeout(limit, async { self.joined.wait_for(Option::is_some).await.map(|joined| *joined) });
-        match joined.await {
+        let contacts = async { self.joined.wait_for(Option::is_some).await.map(|contacts| *contacts) };
+        match timeout(limit, contacts).await {
             Ok(Ok(contacts)) => Ok(contacts.unwrap_or(0)),
             Ok(Err(_)) => Err(self.exit_error().await),
             Err(_) => bail!("no node responded within {} s", limit.as_secs()),
@@ -218,7 +224,7 @@ impl Dht {
     /// has stopped.
     pub async fn put(&mut self, key: Id, value: Value) -> anyhow::Result<u32> {
         gateway::fits(key, &value).map_err(anyhow::Error::msg)?;
-        let (_, copies, _) = self.ask(|rpc| Message::Put { rpc, key, value }).await?;
+        let Done { copies, .. } = self.ask(|rpc| Message::Put { rpc, key, value }).await?;
         Ok(copies)
     }
 
@@ -227,7 +233,7 @@ impl Dht {
     /// # Errors
     /// Fails if the lookup times out, or the node has stopped.
     pub async fn get(&mut self, key: Id) -> anyhow::Result<(Option<Value>, Vec<Step>)> {
-        let (value, _, steps) = self.ask(|rpc| Message::Get { rpc, key }).await?;
+        let Done { value, steps, .. } = self.ask(|rpc| Message::Get { rpc, key }).await?;
         Ok((value, steps))
     }
 
@@ -245,7 +251,8 @@ impl Dht {
 
     /// Asks the node to save its state, and returns whether it confirmed in time.
     async fn save(&mut self) -> bool {
-        matches!(timeout(OPERATION_TIMEOUT, self.answer(|rpc| Message::Save { rpc })).await, Ok(Some(_)))
+        let reply = timeout(OPERATION_TIMEOUT, self.answer(|rpc| Message::Save { rpc })).await;
+        matches!(reply, Ok(Some(_)))
     }
 
     /// Waits until the node's task exits.
@@ -267,7 +274,7 @@ impl Dht {
         loop {
             match self.answers.recv().await? {
                 Message::Done { rpc, value, copies, steps } if rpc == number => {
-                    return Some((value, copies, steps));
+                    return Some(Done { value, copies, steps });
                 }
                 // Skip late replies to requests that have timed out.
                 _ => {}

@@ -79,6 +79,7 @@ impl Publisher {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut subscribed = 0;
         let mut published = 0;
+        // The tick after the last sample publishes the end marker.
         while published <= self.samples {
             let mut effects = Vec::new();
             let mut turn = Turn { now_us: unix_us(), random: &mut random, effects: &mut effects };
@@ -117,7 +118,8 @@ impl Publisher {
         let endpoint = self.endpoint.clone();
         let text = String::from_utf8(to_bytes(&Provider { publisher, endpoint, topics: vec![self.topic] }))?;
         loop {
-            if dht.put(Id::of(self.topic.name()), Value::Text(text.clone())).await? == 0 {
+            let copies = dht.put(Id::of(self.topic.name()), Value::Text(text.clone())).await?;
+            if copies == 0 {
                 warn(format_args!(
                     "no node stored this publisher's address, so subscribers cannot find it; retrying"
                 ));
@@ -253,14 +255,20 @@ async fn connect(
     known: Option<&Provider>,
     socket: &mut SubSocket,
 ) -> anyhow::Result<Option<Provider>> {
-    if let (Some(Value::Text(text)), _) = dht.get(Id::of(topic.name())).await?
-        && let Ok(provider) = from_bytes::<Provider>("a publisher's address", text.as_bytes())
-        && known.is_none_or(|known| known.endpoint != provider.endpoint)
-        && outbound::connect(socket, &format!("tcp://{}", provider.endpoint), SOCKET_TIMEOUT).await.is_ok()
-    {
-        return Ok(Some(Provider { topics: vec![topic], ..provider }));
+    let (value, _) = dht.get(Id::of(topic.name())).await?;
+    let Some(Value::Text(text)) = value else { return Ok(None) };
+    let Ok(provider) = from_bytes::<Provider>("a publisher's address", text.as_bytes()) else {
+        return Ok(None);
+    };
+    if known.is_some_and(|known| known.endpoint == provider.endpoint) {
+        return Ok(None);
     }
-    Ok(None)
+
+    let connected = outbound::connect(socket, &format!("tcp://{}", provider.endpoint), SOCKET_TIMEOUT).await;
+    if connected.is_err() {
+        return Ok(None);
+    }
+    Ok(Some(Provider { topics: vec![topic], ..provider }))
 }
 
 /// Returns whether a message received on an XPUB socket subscribes to `topic`: the byte 1, then the topic's

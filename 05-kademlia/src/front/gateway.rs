@@ -60,13 +60,15 @@ pub fn open(
             if debug {
                 warn(format_args!("to {peer}: {message:?}"));
             }
-            if let Some(datagram) = write(&message)
-                && send.try_send((peer, datagram)).is_err()
-            {
+            let Some(datagram) = write(&message) else { return };
+            if send.try_send((peer, datagram)).is_err() {
                 count_drop(&dropped);
             }
         }
-        answer => _ = answers.send(answer),
+        answer => {
+            // Ignore errors: the host program may have dropped the receiver.
+            let _ = answers.send(answer);
+        }
     });
 
     tokio::spawn(receive_datagrams(socket, requests.clone(), reply, traffic, debug));
@@ -140,10 +142,8 @@ pub fn fits(key: Id, value: &Value) -> Result<(), String> {
     const MAX_BODY_BYTES: usize = Value::MAX_BYTES;
     /// The size of a datagram's header: 1 byte for the type (request or reply), and 20 bytes for the RPC id.
     const HEADER_BYTES: usize = 21;
-    let rpc = key;
-    let me = key;
-    let lives = Duration::ZERO;
-    let store = Message::Store { rpc, me, key, value: value.clone(), lives };
+    // All ids have the same size, so `key` can stand in for the other two.
+    let store = Message::Store { rpc: key, me: key, key, value: value.clone(), lives: Duration::ZERO };
     let length = write(&store).map_or(0, |datagram| datagram.len().saturating_sub(HEADER_BYTES));
     if length > MAX_BODY_BYTES {
         return Err(format!(

@@ -94,12 +94,15 @@ impl Session {
         let mut remote = self.server.connect("client")?;
         crate::path::check(&self.name).map_err(|error| anyhow::anyhow!("{}: {error}", self.name))?;
         let zk: &mut dyn Zk = &mut remote;
+
         // The program waits for an ephemeral znode of another session to disappear, but any other would stay.
         let is_taken = zk.exists(&self.name)?.is_some_and(|stat| stat.ephemeral_owner == 0);
         anyhow::ensure!(!is_taken, "{} already exists; next: choose another path with -n", self.name);
+
         let session = zk.session();
         Script::run(&Program::Session(self.name.clone(), self.value), "client", 0, zk)?;
-        Ok(zk.exists(&self.name)?.is_none_or(|stat| stat.ephemeral_owner != session))
+        let still_exists = zk.exists(&self.name)?.is_some_and(|stat| stat.ephemeral_owner == session);
+        Ok(!still_exists)
     }
 }
 
@@ -187,7 +190,8 @@ fn current_round(zk: &mut dyn Zk, size: u32) -> Step<String> {
     zk.ensure(&parent)?;
     let latest = zk.children(&parent)?.iter().filter_map(|name| name.parse::<u64>().ok()).max().unwrap_or(1);
     let has_opened = zk.exists(&format!("{parent}/{latest}/ready"))?.is_some();
-    let root = format!("{parent}/{}", latest.saturating_add(has_opened.into()));
+    let round = if has_opened { latest.saturating_add(1) } else { latest };
+    let root = format!("{parent}/{round}");
     zk.ensure(&root)?;
     Ok(root)
 }

@@ -22,6 +22,8 @@ pub use crate::deprecated::gateway::*;
 /// limits allow one such reply in flight per client and 8 in total, which bounds memory use however many
 /// clients send requests.
 const LARGE_REPLY_BYTES: usize = 32 << 20;
+/// The buffer space, in bytes, reserved for the reply to a handshake.
+const HANDSHAKE_REPLY_BYTES: usize = 64;
 
 /// The connection statistics, shared between the tasks that read requests and the code that writes replies.
 #[derive(Clone, Default)]
@@ -127,6 +129,7 @@ impl<M: From<Message> + Send + 'static> Conversation for Decoder<M> {
             return Ok(Some(clients::Request::skip(bytes.len())));
         }
 
+        // The first 4 bytes are either a four-letter command or the length of a frame.
         let Some(prefix) = bytes.first_chunk::<4>() else { return Ok(None) };
         if let Phase::New = self.phase
             && let Ok(word) = std::str::from_utf8(prefix)
@@ -161,7 +164,10 @@ impl<M: From<Message> + Send + 'static> Conversation for Decoder<M> {
                     .map_err(|_| "its first message is not a ZooKeeper handshake".to_string())?;
                 self.traffic.lock().greeted(connection, knows_read_only);
                 self.phase = Phase::Requests(0);
-                (Message::Open { connection, address: Some(self.address.to_string()), handshake }, 64)
+                (
+                    Message::Open { connection, address: Some(self.address.to_string()), handshake },
+                    HANDSHAKE_REPLY_BYTES,
+                )
             }
         };
         Ok(Some(clients::Request::new(4 + length, message.into()).with_answer(reply_bytes)))

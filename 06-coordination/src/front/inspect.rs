@@ -27,6 +27,7 @@ pub fn answer(server: &Server, word: &str, mode: &str) -> String {
     let received = server.received;
     // Counting takes linear time, so only the commands that report the number of watches do it.
     let watches = || server.watches.by_path().map(|(_, links)| links.len()).sum::<usize>();
+
     let mut text = match word {
         "ruok" => "imok".to_string(),
         "isro" => "rw".to_string(),
@@ -55,38 +56,49 @@ pub fn answer(server: &Server, word: &str, mode: &str) -> String {
         // `cons` lists the client connections. The gateway (the TCP front end) adds that list, because only
         // it knows the clients' addresses.
         "cons" => "\n".to_string(),
-        "dump" => {
-            let mut text = format!("Sessions with Ephemerals ({}):\n", sessions.len());
-            for (id, session) in sessions {
-                text += &format!("0x{id:x}:\n");
-                text.extend(session.ephemerals.iter().map(|path| format!("\t{path}\n")));
-            }
-            text
-        }
+        "dump" => list_ephemerals(server),
         "wchs" => format!(
             "{clients} connections watching {} paths\nTotal watches:{watches}\n",
             server.watches.by_path().len(),
             watches = watches()
         ),
-        "wchc" | "wchp" => {
-            let mut text = String::new();
-            for (path, links) in server.watches.by_path() {
-                for link in &links {
-                    let session = server.clients.get(link).map_or(0, |client| client.session);
-                    text += &match word {
-                        "wchp" => format!("{path}\n\t0x{session:x}\n"),
-                        _ => format!("0x{session:x}\n\t{path}\n"),
-                    };
-                }
-            }
-            text
-        }
+        "wchc" | "wchp" => list_watches(server, word),
         _ => format!("{word} is not executed because it is not in the whitelist."),
     };
+
     if text.len() > MAX_REPLY_BYTES {
         let end = (0..=MAX_REPLY_BYTES).rev().find(|end| text.is_char_boundary(*end)).unwrap_or(0);
         text.truncate(end);
         text.push_str("\n… truncated\n");
+    }
+    text
+}
+
+/// Returns the reply to `dump`: each session, followed by its ephemeral znodes.
+fn list_ephemerals(server: &Server) -> String {
+    let sessions = server.tree.sessions();
+    let mut text = format!("Sessions with Ephemerals ({}):\n", sessions.len());
+    for (id, session) in sessions {
+        text += &format!("0x{id:x}:\n");
+        for path in &session.ephemerals {
+            text += &format!("\t{path}\n");
+        }
+    }
+    text
+}
+
+/// Lists the path and the session of each watch. `wchp` prints the path first, and `wchc` the session.
+fn list_watches(server: &Server, word: &str) -> String {
+    let mut text = String::new();
+    for (path, links) in server.watches.by_path() {
+        for link in &links {
+            let session = server.clients.get(link).map_or(0, |client| client.session);
+            if word == "wchp" {
+                text += &format!("{path}\n\t0x{session:x}\n");
+            } else {
+                text += &format!("0x{session:x}\n\t{path}\n");
+            }
+        }
     }
     text
 }

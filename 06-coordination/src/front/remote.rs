@@ -136,12 +136,12 @@ impl Remote {
         }
     }
 
+    /// Sends a request if there is a connection, and drops the connection if that fails.
     fn write(&mut self, xid: i32, request: &Request) {
         let mut bytes = Vec::new();
         wire::write_request(xid, request, &mut bytes);
-        if let Some(connection) = &mut self.connection
-            && send_frame(&connection.writer, &bytes).is_err()
-        {
+        let Some(connection) = &self.connection else { return };
+        if send_frame(&connection.writer, &bytes).is_err() {
             self.connection = None;
         }
     }
@@ -218,6 +218,7 @@ impl Connection {
         stream.set_read_timeout(Some(session_timeout))?;
         stream.set_write_timeout(Some(session_timeout))?;
         let ping_interval = session_timeout / 3;
+
         let (send, bodies) = channel();
         let mut reader = stream.try_clone()?;
         std::thread::Builder::new().name("reads".to_string()).spawn(move || {
@@ -227,6 +228,8 @@ impl Connection {
                 }
             }
         })?;
+
+        // Nothing is sent on this channel. Dropping `alive` stops the thread that sends pings.
         let (alive, ended) = channel::<()>();
         let writer = Arc::new(Mutex::new(stream.try_clone()?));
         let ping_writer = writer.clone();
@@ -260,17 +263,14 @@ fn send_frame(writer: &Mutex<TcpStream>, frame: &[u8]) -> io::Result<()> {
 }
 
 fn read_body(stream: &mut TcpStream) -> io::Result<Vec<u8>> {
-    let mut length = [0; 4];
-    stream.read_exact(&mut length)?;
-    let length = i32::from_be_bytes(length);
+    let mut prefix = [0; 4];
+    stream.read_exact(&mut prefix)?;
+    let length = u64::try_from(i32::from_be_bytes(prefix)).map_err(|_| io::ErrorKind::InvalidData)?;
+
     // Let the buffer grow as bytes arrive, because the length field is untrusted.
     let mut body = Vec::new();
-    let length = u64::try_from(length).map_err(|_| io::ErrorKind::InvalidData)?;
-    if stream.take(length).read_to_end(&mut body)? as u64 == length {
-        Ok(body)
-    } else {
-        Err(io::ErrorKind::UnexpectedEof.into())
-    }
+    stream.take(length).read_to_end(&mut body)?;
+    if body.len() as u64 == length { Ok(body) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
 }
 
 impl Zk for Remote {
@@ -290,6 +290,8 @@ impl Zk for Remote {
                 self.record_reply(&request, result.is_ok())?;
                 return result.map_err(Stop::Error);
             }
+
+            // No reply has arrived. A read is sent again, but a write may already have been applied.
             self.connection = None;
             if matches!(request, Request::Write(_)) {
                 return Err(Error::ConnectionLoss.into());
@@ -306,6 +308,7 @@ impl Zk for Remote {
             match body.as_deref().map(wire::read_server_frame) {
                 Some(Ok(ServerFrame::Event(event))) => self.record_event(event),
                 Some(Ok(ServerFrame::Answer { .. })) => {}
+                // The connection is gone, or the frame is malformed.
                 _ => {
                     self.keep_reconnecting()?;
                     if self.session.is_none() {

@@ -132,7 +132,10 @@ pub fn run(remote: &mut Remote, prompt: &str) -> anyhow::Result<bool> {
                 done => done,
             },
             Err(error) => {
-                all_ok &= !error.use_stderr();
+                // clap also returns the output of `help` as an error, but not as one for stderr.
+                if error.use_stderr() {
+                    all_ok = false;
+                }
                 print_line(error.to_string().trim_end());
                 continue;
             }

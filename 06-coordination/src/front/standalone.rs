@@ -78,6 +78,8 @@ impl Process for StandaloneServer {
         match &message {
             Message::Disk { full } => self.is_disk_full = *full,
             Message::Ask { request: Request::Write(change), .. } if self.is_disk_full => {
+                // The server rejects all writes while its disk is full. Deletions free space, so report the
+                // disk as full only before other writes.
                 let full = !change.is_deletion();
                 self.run(ctx, |node, ctx| node.receive(from, Message::Disk { full }, ctx));
             }
@@ -92,6 +94,7 @@ impl Process for StandaloneServer {
             let was_paused = ctx.steady() > self.last_expiration + self.tick;
             self.last_expiration = ctx.steady();
             if was_paused {
+                // Handle the pings that arrived during the pause before any session expires.
                 ctx.set_timer(Timer::Expire, self.tick / 2);
                 return;
             }

@@ -135,6 +135,7 @@ impl Traffic {
 
     /// Records the reply to a handshake. Returns whether that reply must include the read-only flag.
     pub fn granted(&mut self, connection: u64, session: Option<&Granted>) -> bool {
+        // A session's id is the zxid of the transaction that opened it.
         self.answered(connection, session.map_or(0, |granted| granted.session));
         let Some(connection) = self.connections.get_mut(&connection) else { return true };
         connection.session = session.cloned();
@@ -174,7 +175,10 @@ impl Traffic {
                 let mut reply = String::new();
                 for line in text.split_inclusive('\n') {
                     match line {
-                        "Clients:\n" => reply += &(line.to_string() + &self.clients(false)),
+                        "Clients:\n" => {
+                            reply += line;
+                            reply += &self.clients(false);
+                        }
                         _ if line.starts_with("Latency") => {
                             let _ = writeln!(reply, "Latency min/avg/max: {min}/{average}/{max}");
                         }

@@ -22,6 +22,12 @@ pub const MAX_REQUEST_BYTES: usize = 0xf_ffff;
 
 /// The value in a frame's xid (request id) field that marks it as a watch event rather than a reply.
 const EVENT_XID: i32 = -1;
+/// The first field of a handshake and of its reply.
+const PROTOCOL_VERSION: i32 = 0;
+/// The value of an error field that reports success.
+const NO_ERROR: i32 = 0;
+/// The size of the xid, the zxid and the error code at the start of a reply.
+const REPLY_HEADER_BYTES: usize = 16;
 /// ZooKeeper's `SyncConnected`, the only connection state that a server sends in a watch event.
 const CONNECTED: i32 = 3;
 /// The maximum time to live of a TTL znode, in milliseconds.
@@ -64,7 +70,7 @@ mod code {
 /// Appends a frame to `to`: a length prefix, followed by the bytes that `body` writes.
 pub fn frame(to: &mut Vec<u8>, body: impl FnOnce(&mut Vec<u8>)) {
     let start = to.len();
-    to.int(0);
+    to.int(0); // A placeholder for the length.
     body(to);
     let length = (to.len() - start - 4) as i32;
     to[start..start + 4].copy_from_slice(&length.to_be_bytes());
@@ -91,12 +97,12 @@ pub fn read_handshake(body: &[u8]) -> Result<(Handshake, bool), Error> {
 /// Encodes a client's handshake as a frame.
 pub fn write_handshake(handshake: &Handshake, to: &mut Vec<u8>) {
     frame(to, |to| {
-        to.int(0);
+        to.int(PROTOCOL_VERSION);
         to.long(handshake.seen as i64);
         to.int(handshake.timeout_ms);
         to.long(handshake.session as i64);
         to.buffer(Some(&handshake.password));
-        to.bool(false);
+        to.bool(false); // The read-only flag.
     });
 }
 
@@ -105,12 +111,12 @@ pub fn write_granted(granted: Option<&Granted>, knows_read_only: bool, to: &mut 
     let refusal = Granted { session: 0, password: [0; 16], timeout_ms: 0 };
     let granted = granted.unwrap_or(&refusal);
     frame(to, |to| {
-        to.int(0);
+        to.int(PROTOCOL_VERSION);
         to.int(granted.timeout_ms as i32);
         to.long(granted.session as i64);
         to.buffer(Some(&granted.password));
         if knows_read_only {
-            to.bool(false);
+            to.bool(false); // The read-only flag.
         }
     });
 }
@@ -344,10 +350,10 @@ fn write_body(request: &Request, to: &mut Vec<u8>) {
         Request::Write(Change::One(operation)) => write_operation(operation, to),
         Request::Write(Change::Multi(operations)) => {
             for operation in operations {
-                write_multi_header(code_of_operation(operation), false, 0, to);
+                write_multi_header(code_of_operation(operation), NO_ERROR, to);
                 write_operation(operation, to);
             }
-            write_multi_header(-1, true, -1, to);
+            write_multi_end(to);
         }
         Request::Exists { path, watch }
         | Request::GetData { path, watch }
@@ -361,10 +367,10 @@ fn write_body(request: &Request, to: &mut Vec<u8>) {
         Request::GetEphemerals { prefix } => to.text(prefix),
         Request::MultiRead(requests) => {
             for request in requests {
-                write_multi_header(code_of(request), false, 0, to);
+                write_multi_header(code_of(request), NO_ERROR, to);
                 write_body(request, to);
             }
-            write_multi_header(-1, true, -1, to);
+            write_multi_end(to);
         }
         Request::Authenticate { scheme, credentials } => {
             to.int(0);
@@ -379,7 +385,10 @@ fn write_body(request: &Request, to: &mut Vec<u8>) {
         }
         Request::AddWatch { path, mode } => {
             to.text(path);
-            to.int(i32::from(*mode == WatchMode::Recursive));
+            to.int(match mode {
+                WatchMode::Persistent => 0,
+                WatchMode::Recursive => 1,
+            });
         }
         Request::CheckWatches { path, kind } | Request::RemoveWatches { path, kind } => {
             to.text(path);
@@ -434,10 +443,17 @@ fn write_operation(operation: &Operation, to: &mut Vec<u8>) {
 }
 
 /// Encodes the header of one element of a multi.
-fn write_multi_header(code: i32, done: bool, error: i32, to: &mut Vec<u8>) {
+fn write_multi_header(code: i32, error: i32, to: &mut Vec<u8>) {
     to.int(code);
-    to.bool(done);
+    to.bool(false); // The `done` flag.
     to.int(error);
+}
+
+/// Encodes the header that ends a multi. It has the `done` flag, and -1 as its opcode and its error.
+fn write_multi_end(to: &mut Vec<u8>) {
+    to.int(-1);
+    to.bool(true);
+    to.int(-1);
 }
 
 // ----------------------------------------------------------------------------------------------------------------
@@ -450,7 +466,7 @@ pub fn write_answer(xid: i32, zxid: Zxid, result: &Result<Response, Error>, to: 
         to.long(zxid as i64);
         match result {
             Ok(response) => {
-                to.int(0);
+                to.int(NO_ERROR);
                 write_response(response, to);
             }
             Err(error) => to.int(error.code()),
@@ -462,8 +478,8 @@ pub fn write_answer(xid: i32, zxid: Zxid, result: &Result<Response, Error>, to: 
 pub fn write_event(event: &Event, to: &mut Vec<u8>) {
     frame(to, |to| {
         to.int(EVENT_XID);
-        to.long(-1);
-        to.int(0);
+        to.long(-1); // An event has no zxid.
+        to.int(NO_ERROR);
         to.int(event.became as i32);
         to.int(CONNECTED);
         to.text(&event.path);
@@ -475,7 +491,7 @@ fn write_response(response: &Response, to: &mut Vec<u8>) {
         Response::Done | Response::Deleted | Response::Checked | Response::Session(_) => {}
         Response::Created { path, stat } => {
             to.text(path);
-            for stat in stat.iter() {
+            if let Some(stat) = stat {
                 write_stat(stat, to);
             }
         }
@@ -486,7 +502,7 @@ fn write_response(response: &Response, to: &mut Vec<u8>) {
         }
         Response::Children { names, stat } => {
             to.list(names, |to, name| to.text(name));
-            for stat in stat.iter() {
+            if let Some(stat) = stat {
                 write_stat(stat, to);
             }
         }
@@ -500,24 +516,26 @@ fn write_response(response: &Response, to: &mut Vec<u8>) {
         Response::Identities(identities) => to.list(identities, |to, identity| {
             to.text(&identity.scheme);
             // Send only the user name, without the password hash.
-            let name = if identity.scheme == "digest" { identity.id.split(':').next() } else { None };
-            to.text(name.unwrap_or(&identity.id));
+            match identity.id.split_once(':') {
+                Some((user, _hash)) if identity.scheme == "digest" => to.text(user),
+                _ => to.text(&identity.id),
+            }
         }),
         Response::Watching => to.int(0),
         Response::Multi(results) => {
             for result in results {
                 match result {
                     Ok(response) => {
-                        write_multi_header(code_in_multi(response), false, 0, to);
+                        write_multi_header(code_in_multi(response), NO_ERROR, to);
                         write_response(response, to);
                     }
                     Err(error) => {
-                        write_multi_header(code::FAILED, false, error.code(), to);
+                        write_multi_header(code::FAILED, error.code(), to);
                         to.int(error.code());
                     }
                 }
             }
-            write_multi_header(-1, true, -1, to);
+            write_multi_end(to);
         }
     }
 }
@@ -591,8 +609,8 @@ pub fn read_server_frame(body: &[u8]) -> Result<ServerFrame<'_>, Error> {
     let zxid = from.long()?;
     let error = from.int()?;
     if xid != EVENT_XID {
-        let rest = &body[16..];
-        let result = if error == 0 { Ok(rest) } else { Err(Error::from_code(error)) };
+        let rest = &body[REPLY_HEADER_BYTES..];
+        let result = if error == NO_ERROR { Ok(rest) } else { Err(Error::from_code(error)) };
         return Ok(ServerFrame::Answer { xid, zxid: zxid as Zxid, result });
     }
     let became = match from.int()? {

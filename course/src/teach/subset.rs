@@ -23,9 +23,8 @@ const ROOT_FILES: [&str; 9] = [
 ];
 
 /// The profile settings that speed up a clean build of the whole repository. Copies omit them, because a
-/// copy is rebuilt after small edits and spends most of its time running simulations.
-const REPOSITORY_PROFILE_KEYS: [&str; 2] =
-    ["profile.dev.incremental", "profile.dev.package.simnet-shell.opt-level"];
+/// copy is rebuilt after small edits.
+const REPOSITORY_PROFILE_KEYS: [&str; 1] = ["profile.dev.incremental"];
 
 /// The Cargo settings that are tuned for the repository's own test suite. Copies of the workspace omit them.
 const REPOSITORY_CONFIG_KEYS: [&str; 1] = ["env.RUST_TEST_THREADS"];

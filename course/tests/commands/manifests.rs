@@ -36,7 +36,7 @@ fn add_workspace_hack(course: &Fixture) {
 #[test]
 fn starter_omits_repository_settings_and_their_comments() {
     let course = Fixture::new();
-    let overrides = "\n[profile.dev.package]\nsimnet-shell = { opt-level = 0, debug = false }\n";
+    let overrides = "\n[profile.dev.package]\nsimnet-shell = { debug = false }\n";
     let lint = "\n# About the linter.\n[workspace.metadata.course-check]\nuntested = []\n";
     append(&course, "Cargo.toml", &format!("{overrides}{lint}"));
     let kept_config = "[env]\n# About the seed.\nPROPTEST_RNG_SEED = \"7\"\n";
@@ -59,7 +59,7 @@ fn starter_omits_repository_settings_and_their_comments() {
     assert_eq!(read(&starter, "simnet/Cargo.toml"), kept_simnet);
     assert_eq!(read(&starter, "course/Cargo.toml"), kept_tool);
     let root = read(&starter, "Cargo.toml");
-    for removed in ["incremental", "opt-level", "course-check", "About the linter"] {
+    for removed in ["incremental", "course-check", "About the linter"] {
         assert!(!root.contains(removed), "{removed:?} was not removed:\n{root}");
     }
     for kept in ["[profile.dev]\ndebug = false\n", "simnet-shell = { debug = false }", "starter = true"] {

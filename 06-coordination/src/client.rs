@@ -181,11 +181,9 @@ impl<P: Script> Client<P> {
     fn reconnect(&mut self, ctx: &mut Ctx<'_>) {
         // A read can simply be resent. A write may already have been applied, so the program gets
         // `ConnectionLoss` and must find out for itself.
-        match self.pending.take() {
-            Some(Pending { request: write @ Request::Write(_), .. }) => {
-                self.history.push(StepRecord::Answer(write, Box::new(Err(Error::ConnectionLoss))));
-            }
-            other => self.pending = other,
+        let pending_write = self.pending.take_if(|pending| matches!(pending.request, Request::Write(_)));
+        if let Some(write) = pending_write {
+            self.history.push(StepRecord::Answer(write.request, Box::new(Err(Error::ConnectionLoss))));
         }
         self.connect(ctx);
     }

@@ -100,7 +100,8 @@ pub struct Nodes(BTreeMap<Box<str>, Box<Znode>>);
 
 const ROOT: &str = "";
 
-/// Returns the key of `path` in [`Nodes`]: the path with its last slash replaced by NUL.
+/// Returns the key of `path` in [`Nodes`]: the path with its last slash replaced by NUL. The root's key is
+/// [`ROOT`].
 fn key(path: &str) -> Box<str> {
     match path.rfind('/') {
         _ if path == "/" => ROOT.into(),

@@ -75,7 +75,8 @@ impl<S: StateMachine> Replica<S> {
     pub(crate) fn finish_first_start(&mut self, ctx: &mut Ctx<'_, S>) {
         ctx.cancel_timer(Timer::FirstStart);
         ctx.cancel_timer(Timer::Resend);
-        // A replica whose ID is still unknown gets the ID 0. No replica picks that ID, so it will have to rejoin.
+        // A replica whose ID is still unknown will have to rejoin, because it gets the ID 0, which no
+        // replica picks.
         if self.listed.iter().any(|replica| !self.incarnations.contains_key(replica)) {
             for replica in &self.listed {
                 self.incarnations.entry(*replica).or_insert(0);

@@ -261,8 +261,8 @@ impl<S: StateMachine> Replica<S> {
             Message::Commit { view, commit } => self.commit(from, view, commit, ctx),
             Message::StartViewChange { view } => self.start_view_change(from, view, ctx),
             Message::DoViewChange { view, last_normal, log, commit } => {
-                let has_gap = self.fetches_what_precedes(from, view, &log, Some(last_normal), ctx);
-                if !has_gap {
+                let is_fetching = self.fetches_what_precedes(from, view, &log, Some(last_normal), ctx);
+                if !is_fetching {
                     self.do_view_change(from, view, (last_normal, log, commit), ctx);
                 }
             }
@@ -270,8 +270,8 @@ impl<S: StateMachine> Replica<S> {
             Message::StartView { view, log, .. } | Message::NewState { view, log, .. }
                 if view == self.view && log.op_number() < self.commit => {}
             Message::StartView { view, log, commit } => {
-                let has_gap = self.fetches_what_precedes(from, view, &log, None, ctx);
-                if !has_gap {
+                let is_fetching = self.fetches_what_precedes(from, view, &log, None, ctx);
+                if !is_fetching {
                     self.source_view = Some(view);
                     self.start_view(from, view, log, commit, ctx);
                     self.source_view = None;

@@ -42,8 +42,9 @@ impl<S: StateMachine> Replica<S> {
             self.bring_into_epoch(from, op, ctx);
             return;
         }
-        let is_of_new_primary = view == self.view && from == self.configuration.primary(view);
-        if is_of_new_primary && matches!(self.status, Status::ViewChange { .. }) {
+        let is_from_primary = view == self.view && from == self.configuration.primary(view);
+        if is_from_primary && matches!(self.status, Status::ViewChange { .. }) {
+            // Send only committed operations, because the view change may replace the others.
             let log = self.log.after(op).up_to(self.commit);
             let commit = self.commit;
             self.send(from, Message::NewState { view, log, commit, changing: true }, ctx);

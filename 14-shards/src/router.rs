@@ -48,9 +48,9 @@ const REFRESH_CALL: CallId = CallId { task: ROUTER, serial: 0 };
 const TIMESTAMP_CALL: CallId = CallId { task: ROUTER, serial: 1 };
 /// A background call is dropped after this many failures, so that calls do not pile up during an outage.
 const MAX_BACKGROUND_FAILURES: u32 = 6;
-/// How often the pause before a retry doubles while a call keeps failing.
+/// The maximum number of times that the pause before a retry doubles.
 const MAX_DELAY_DOUBLINGS: u32 = 4;
-/// How often the time to wait for a response doubles while a call keeps failing.
+/// The maximum number of times that the timeout for a response doubles.
 const MAX_TIMEOUT_DOUBLINGS: u32 = 2;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -97,7 +97,7 @@ impl CausalReplica {
     /// Handles an update of another replica. It may be a duplicate, or arrive before updates that it depends
     /// on.
     pub fn receive(&mut self, update: Update) {
-        // An update depends on all earlier updates of its origin, so their count is its position there.
+        // The entry for the origin in the dependencies counts the origin's earlier updates.
         let is_applied = self.applied.get(update.origin) > update.dependencies.get(update.origin);
         if is_applied || self.held.contains(&update) {
             return;

@@ -152,7 +152,7 @@ async fn run_proxy(args: &ProxyArgs) -> Result<()> {
         print_event(seen, args.poller);
         if is_publication {
             publications += 1;
-            if args.inspect.is_some_and(|every| publications % every == 0) {
+            if args.inspect.is_some_and(|every| publications.is_multiple_of(every)) {
                 print_table(inspector);
             }
         }

@@ -2,7 +2,7 @@
 
 use super::message::{Message, NoMessage};
 use std::time::Duration;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::sleep;
 use zeromq::{PullSocket, PushSocket, SocketRecv, SocketSend, ZmqError, ZmqMessage};
 
 /// A worker's share of a batch.
@@ -25,14 +25,10 @@ pub async fn work(
     mut on_ignored: impl FnMut(String),
 ) -> Result<Worked, ZmqError> {
     let mut worked = Worked::default();
-    // The planned end of the previous task. Every sleep overshoots slightly, and counting from the planned
-    // end keeps these errors from accumulating.
-    let mut busy_until = Instant::now();
     loop {
         match read(tasks.recv().await) {
             Ok(Message::Task { batch, id, ms }) => {
-                busy_until = busy_until.max(Instant::now()) + Duration::from_millis(ms.into());
-                sleep_until(busy_until).await;
+                sleep(Duration::from_millis(ms.into())).await;
                 worked.tasks += 1;
                 worked.ms += u64::from(ms);
                 let done = Message::Done { batch, id, worker: name.to_string() };

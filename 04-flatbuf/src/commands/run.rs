@@ -11,7 +11,6 @@ use flatbuf::pubsub::stream::Stream;
 use flatbuf::pubsub::subscriber::{Subscriber, Told};
 use flatbuf::sample::Sample;
 use flatbuf::topic::write::Writer;
-use metrics::Percentiles;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use simnet::campaign::parse_seed;

@@ -79,7 +79,7 @@ impl Stream {
     /// Records a received message. It is the END marker if `name` is [`END`], and a sample otherwise.
     pub fn hear(&mut self, seq_no: u32, name: &str) -> Heard {
         let seq_no = u64::from(seq_no);
-        // The END marker's sequence number is 1 higher than that of another sample would be.
+        // The END marker skips one sequence number (see `Sample::end`).
         let number = if name == END { seq_no.saturating_sub(1) } else { seq_no };
         self.undo_outlier(number);
 

@@ -155,9 +155,8 @@ fn latency(load: &File<Roles>) -> Result<Chart> {
         let latencies_us = Measures::of(run.outputs()).latencies_us;
         let mut points = Vec::new();
         for half_percents in 1..=200_usize {
-            let rank = (latencies_us.len() * half_percents).div_ceil(200);
-            if rank > 0 {
-                points.push((ms(latencies_us[rank - 1]), half_percents as f64 / 2.0));
+            if let Some(latency_us) = simnet::report::quantile(&latencies_us, half_percents, 200) {
+                points.push((ms(latency_us), half_percents as f64 / 2.0));
             }
         }
         lines.push(line(name.to_string(), points));

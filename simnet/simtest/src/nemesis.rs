@@ -142,7 +142,7 @@ fn ring(servers: &[Name], random: &mut Random) -> Vec<Fault> {
     let majority = ring.len() / 2 + 1;
     let mut faults = Vec::new();
     for _ in 0..ring.len() {
-        // The node in the middle of the first `majority` nodes receives nothing from the others.
+        // The node in the middle of the first `majority` nodes receives only from those nodes.
         faults.push(Fault::OneWay { from: ring[majority..].to_vec(), to: vec![ring[majority / 2].clone()] });
         ring.rotate_left(1);
     }

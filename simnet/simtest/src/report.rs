@@ -87,28 +87,33 @@ pub(crate) struct Test<'a> {
 }
 
 impl Test<'_> {
+    /// Runs consecutive seeds until one is not valid or none is left, and reports the last of them.
     pub(crate) fn run(&self) -> Report {
         let mut all_stats = Vec::new();
-        loop {
-            let case = Case::generate(self.options, self.options.seed.wrapping_add(all_stats.len() as u64));
-            let (mut run, directory) = self.run_seed(&case);
+        let mut seed = self.options.seed;
+        let (case, mut run, directory) = loop {
+            let case = Case::generate(self.options, seed);
+            let (run, directory) = self.run_seed(&case);
             all_stats.push(run.stats.clone());
-            if run.verdict == Judgement::Held && (all_stats.len() as u64) < self.options.seeds {
-                continue;
+            let is_last_seed = all_stats.len() as u64 >= self.options.seeds;
+            if run.verdict != Judgement::Held || is_last_seed {
+                break (case, run, directory);
             }
-            let verdict = run.verdict.clone();
-            let stats = run.stats.clone();
-            let json = run.json.take();
-            let mut report = Report { verdict, seed: case.seed, stats, all_stats, json, text: String::new() };
-            report.json["valid"] = valid_json(&report.verdict);
-            report.json["seeds"] = report.all_stats.len().into();
-            report.json["reproducible"] = self.is_deterministic.into();
-            if run.verdict == Judgement::Held {
-                report.text = summary(&case, &run);
-            }
-            Explanation { test: self, report: &mut report, directory }.explain(&case, run);
-            return report;
+            seed = seed.wrapping_add(1);
+        };
+
+        let verdict = run.verdict.clone();
+        let stats = run.stats.clone();
+        let json = run.json.take();
+        let mut report = Report { verdict, seed: case.seed, stats, all_stats, json, text: String::new() };
+        report.json["valid"] = valid_json(&report.verdict);
+        report.json["seeds"] = report.all_stats.len().into();
+        report.json["reproducible"] = self.is_deterministic.into();
+        if run.verdict == Judgement::Held {
+            report.text = summary(&case, &run);
         }
+        Explanation { test: self, report: &mut report, directory }.explain(&case, run);
+        report
     }
 
     /// Runs a seed for the first time. Returns the run, and the directory of its files if they could be

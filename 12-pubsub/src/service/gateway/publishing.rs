@@ -75,10 +75,10 @@ impl Gateway {
     ///
     /// Even a message that has to wait opens its stream, and has incompatible subscribers reported.
     fn publish_next(&mut self, client: ClientId, ctx: &mut Ctx<'_>) -> bool {
-        let id = match self.find_stream(client) {
-            Some(id) => Some(id),
-            None => self.open_stream(client, ctx),
-        };
+        let mut id = self.find_stream(client);
+        if id.is_none() {
+            id = self.open_stream(client, ctx);
+        }
         let Some(id) = id else { return false };
         let Some(publisher) = self.publishers.get_mut(&client) else { return false };
         let Some(stream) = self.streams.get_mut(&id) else { return false };

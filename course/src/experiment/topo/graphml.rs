@@ -134,7 +134,7 @@ fn point(latitude: f64, longitude: f64) -> Point {
 fn distance_km(a: Point, b: Point) -> f64 {
     let cross = [a[1] * b[2] - a[2] * b[1], a[2] * b[0] - a[0] * b[2], a[0] * b[1] - a[1] * b[0]];
     let dot = |a: Point, b: Point| (0..3).map(|axis| a[axis] * b[axis]).sum::<f64>();
-    // The length of the cross product and the dot product are proportional to the angle's sine and cosine.
+    // The cross product's length is proportional to the angle's sine, and the dot product to its cosine.
     let angle = dot(cross, cross).sqrt().atan2(dot(a, b));
     angle * EARTH_RADIUS_KM
 }

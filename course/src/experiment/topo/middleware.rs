@@ -76,7 +76,10 @@ impl Middleware {
 
         // The discovery service is already first, so move the broker directly behind it.
         let mut start_order: Vec<&Place> = places.iter().collect();
-        start_order[1..].sort_by_key(|place| &*place.node != "b");
+        if let Some(index) = start_order.iter().position(|place| &*place.node == "b") {
+            let broker = start_order.remove(index);
+            start_order.insert(1, broker);
+        }
 
         let mut commands = String::new();
         for (number, place) in start_order.into_iter().enumerate() {

@@ -1,4 +1,4 @@
-//! Checks that a lab's `times.json` lists exactly its graded tests, because an unlisted test has no time limit.
+//! Checks that a lab's `times.json` lists exactly its graded tests, because their time limits depend on it.
 //!
 //! A lab without the file passes.
 

@@ -76,6 +76,10 @@ pub fn mutant_at(locations: &[Location], path: &str, line: usize) -> Option<usiz
 }
 
 /// Returns the module that the code from [`rewrite`] calls. It must be appended to the crate root.
+///
+/// Its `active` returns the index of the selected mutant. Its `reached` logs the first visit to a mutant's
+/// code in the file that [`REACHED`] names, or on stderr if that variable is empty. It always returns
+/// `false`, so that a condition can call it without changing its value.
 fn module(mutants: usize) -> String {
     format!(
         r#"

@@ -333,15 +333,16 @@ impl Stack {
         let used = self.connections.iter().filter(|(_, connection)| connection.turn == self.turn);
         for key in used.map(|(key, _)| *key).collect::<Vec<_>>() {
             let Connection { tcp, id, written_before_turn, .. } = self.connection(key);
-            let mut reached = tcp.sent();
+            let mut first_unsent_offset = tcp.sent();
             for packet in unsent.iter().filter(|packet| packet.connection == *id) {
                 match packet.kind {
-                    Kind::Data => reached = reached.min(packet.at),
+                    Kind::Data => first_unsent_offset = first_unsent_offset.min(packet.at),
                     Kind::Rst => tcp.reset(),
                     _ => {}
                 }
             }
-            tcp.truncate(reached.max(*written_before_turn));
+            // The writes of earlier turns stay in the stream, even if they have not been sent.
+            tcp.truncate(first_unsent_offset.max(*written_before_turn));
         }
     }
 

@@ -52,8 +52,8 @@ impl<P: Process> Sim<P> {
         }
     }
 
-    /// Counts the node's next effect toward its pending mid-handler crash (`Fault::CrashAmid`), and crashes the node
-    /// if no effect is left. Returns whether the node is still up to apply the effect.
+    /// Counts the node's next effect toward its pending mid-handler crash (`Fault::CrashAmid`), and crashes
+    /// the node if the countdown has already reached zero. Returns whether the node is still up.
     #[inline]
     fn count_down_to_crash(&mut self, id: NodeId) -> bool {
         let node = &mut self.nodes[id];
@@ -100,8 +100,8 @@ impl<P: Process> Sim<P> {
             message.hash(&mut self.recording.hash);
         }
 
-        // A message that owns no heap memory is no larger than its type, so skip the size check. Computing
-        // the encoded length would double the cost of a send.
+        // Computing the encoded length doubles the cost of a send, so `bytes` is 0 unless the statistics or
+        // the size limit below need it. A message that owns no heap memory is no larger than its type.
         let may_be_long = std::mem::needs_drop::<P::Message>();
         let bytes = if self.recording.counts_bytes || may_be_long { encoded_len(&message) } else { 0 };
         let counted_bytes = if self.recording.counts_bytes { bytes } else { 0 };

@@ -297,7 +297,7 @@ impl<P: Process> Sim<P> {
         self
     }
 
-    /// Executes the script until `deadline`, or until `done` returns true. Returns whether it did.
+    /// Executes the script until `deadline`, or until `done` returns true. Returns true in the second case.
     pub(super) fn play_to(&mut self, deadline: Time, done: &mut dyn FnMut(&Self) -> bool) -> bool {
         self.run_probe_if_ready();
 

@@ -71,13 +71,10 @@ pub fn roster(text: &str) -> Result<Roster> {
     // The right separator splits the file into the most cells.
     candidates.sort_by_key(|rows| std::cmp::Reverse(rows.iter().map(|row| row.cells.len()).sum::<usize>()));
 
+    let best_rows = &candidates[0];
     let roster = match with_header(&candidates) {
         Some(roster) => roster?,
-        None if candidates[0].iter().all(|row| row.cells.len() == 1) => {
-            let header = Row { line: 0, cells: Vec::new() };
-            let columns = Columns { platform: Platform::Other, id: None, name: Some(0), group: None };
-            Table { header: &header, rows: candidates[0].iter().collect() }.roster(&columns)?
-        }
+        None if best_rows.iter().all(|row| row.cells.len() == 1) => one_name_per_line(best_rows)?,
         None => bail!(
             "no header was recognized; expected Canvas's grade export, Moodle's grading worksheet, a table with a column `name`, `id` or `email`, or one name per line"
         ),
@@ -86,6 +83,13 @@ pub fn roster(text: &str) -> Result<Roster> {
         bail!("it lists no students");
     }
     Ok(Roster { text: text.to_owned(), ..roster })
+}
+
+/// Parses a list of names that has no header.
+fn one_name_per_line(rows: &[Row]) -> Result<Roster> {
+    let header = Row { line: 0, cells: Vec::new() };
+    let columns = Columns { platform: Platform::Other, id: None, name: Some(0), group: None };
+    Table { header: &header, rows: rows.iter().collect() }.roster(&columns)
 }
 
 /// Parses the first table among `candidates` whose header is recognized, and returns `None` if there is none. A

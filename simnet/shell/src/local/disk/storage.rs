@@ -544,14 +544,17 @@ impl<M: Medium> FileStorage<M> {
 
     /// Syncs the compacted copy, which has this `generation` and `length`, and makes it the journal.
     fn switch_to_next(&mut self, generation: u64, length: usize) -> Result<(), StorageError> {
+        // If one of these two steps fails, the old journal is intact and the storage remains usable.
         let synced = self.medium.sync_next();
         self.with_context("sync the compacted copy of", synced)?;
         let replaced = self.medium.replace();
         self.with_context("replace", replaced)?;
+
         // Until the directory is synced, a power failure could restore the old journal and lose entries
-        // appended to the new one.
+        // appended to the new one. An error here therefore marks the storage as failed.
         let synced = self.medium.sync_folder();
         self.io("sync the directory of", synced)?;
+
         self.generation = generation;
         self.length = length;
         self.is_unmarked = false;

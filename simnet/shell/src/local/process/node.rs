@@ -19,7 +19,7 @@ use simnet_core::random::{Purpose, Random};
 use simnet_core::storage::Write;
 use simnet_core::text::warn;
 use simnet_core::time::micros;
-use simnet_core::trace::{Event, Kind, Name};
+use simnet_core::trace::{Kind, Name};
 use simnet_core::{NodeId, Observe, Tally};
 use std::collections::BTreeMap;
 use std::fmt;

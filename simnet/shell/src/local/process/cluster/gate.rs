@@ -263,7 +263,7 @@ impl Gate {
             self.admitted.push_back(envelope);
         }
 
-        // Request an announcement, unless a pause within the current limit is still running.
+        // Request an announcement if the pause has ended, or if more than `max_pause_us` of it remains.
         let max_pause_us = if holds { MAX_PAUSE_WHILE_HOLDING_US } else { MAX_PAUSE_US };
         if now_us >= peer.next_request_us || peer.next_request_us - now_us > max_pause_us {
             // Each request quadruples the pause. The exponent is capped to prevent an overflow.

@@ -86,8 +86,9 @@ pub struct Work {
 impl Work {
     /// Returns message `number`, counted from 0. Its parts are the topic, and the number padded with dots.
     pub fn message(&self, number: u32) -> Parts {
-        let text = format!("{number:.<length$}", length = self.length);
-        vec![self.topic.clone().into_bytes().into(), text.into_bytes().into()]
+        let mut text = number.to_string().into_bytes();
+        text.resize(self.length.max(text.len()), b'.');
+        vec![self.topic.clone().into_bytes().into(), text.into()]
     }
 
     /// Returns the number of a message that [`Work::message`] created, or `None` for any other message.

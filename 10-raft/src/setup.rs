@@ -205,7 +205,8 @@ impl Roles {
             let key_index = random.below(self.keys.into()) as usize;
             let key = format!("k{}", key_index + 1);
             let label = format!("c{client}.{number}");
-            let value = format!("{label:.<width$}", width = self.value as usize);
+            let padding = (self.value as usize).saturating_sub(label.len());
+            let value = label + &".".repeat(padding);
             let op = match random.below(5) {
                 0 | 1 => Op::Get { key },
                 2 | 3 => {

@@ -16,6 +16,15 @@ fn program_passes_the_conformance_test() {
     conformance::check::<Roles>("08-mcast", env!("CARGO_BIN_EXE_mcast"), env!("CARGO_TARGET_TMPDIR"));
 }
 
+#[test]
+fn workload_pads_its_messages_to_any_allowed_length() {
+    for (length, expected) in [(0, 2), (5, 5), (100_000, 100_000)] {
+        let message = Work { length, ..Work::default() }.message(42);
+        assert_eq!(message[1].0.len(), expected);
+        assert_eq!(Work::number(&message), Some(42));
+    }
+}
+
 fn naks(experiment: &str, seed: &str) -> u64 {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("experiments").join(experiment);
     let mut command = Command::new(env!("CARGO_BIN_EXE_mcast"));

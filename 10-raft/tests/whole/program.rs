@@ -9,6 +9,15 @@ fn program_passes_the_conformance_test() {
     conformance::check::<Roles>("10-raft", env!("CARGO_BIN_EXE_raft"), env!("CARGO_TARGET_TMPDIR"));
 }
 
+#[test]
+fn experiment_can_have_values_above_64_kib() {
+    let experiment = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("large-values.toml");
+    std::fs::write(&experiment, "[roles]\nvalue = 70000\nrequests = 3\n").expect("the directory is writable");
+    let mut raft = std::process::Command::new(env!("CARGO_BIN_EXE_raft"));
+    let output = raft.args(["run", "--experiment"]).arg(experiment).output().expect("the program starts");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}
+
 /// Linux allows arbitrary bytes in file names.
 #[cfg(target_os = "linux")]
 #[test]

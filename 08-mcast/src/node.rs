@@ -94,7 +94,13 @@ impl Work {
     /// Returns the number of a message that [`Work::message`] created, or `None` for any other message.
     pub fn number(message: &[Data]) -> Option<u32> {
         let [_, text] = message else { return None };
-        std::str::from_utf8(&text.0).ok()?.trim_end_matches('.').parse().ok()
+        let text = std::str::from_utf8(&text.0).ok()?;
+        let (digits, padding) = text.split_once('.').unwrap_or((text, ""));
+        // The padding is long, so one comparison is much faster than a loop over its characters.
+        if padding != ".".repeat(padding.len()) {
+            return None;
+        }
+        digits.parse().ok()
     }
 }
 

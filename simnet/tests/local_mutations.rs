@@ -1,7 +1,7 @@
 //! Fuzzes the network and disk decoders: none may panic, or allocate memory based on an untrusted length
 //! field.
 //!
-//! Each decoder gets 100,000 inputs from fixed seeds. Set `SIMNET_MUTATIONS=10000000` to try more.
+//! Each decoder gets 10,000 inputs from fixed seeds. `.ci/deep mutations` sets `SIMNET_MUTATIONS` to try more.
 #![cfg(feature = "local")]
 
 use simnet::NodeId;
@@ -14,7 +14,7 @@ use simnet::local::zmtp::{Gate, handshake};
 use simnet::random::{Chance, Purpose, Random, RandomSource};
 use simnet::storage::Write;
 
-const DEFAULT_INPUTS: u64 = 100_000;
+const DEFAULT_INPUTS: u64 = 10_000;
 
 /// Returns the peak resident memory of this process, in KiB.
 #[cfg(target_os = "linux")]

@@ -25,6 +25,13 @@ fn workload_pads_its_messages_to_any_allowed_length() {
     }
 }
 
+#[test]
+fn message_with_damaged_padding_has_no_number() {
+    let mut message = Work::default().message(42);
+    message[1] = b"42..x.".to_vec().into();
+    assert_eq!(Work::number(&message), None);
+}
+
 fn naks(experiment: &str, seed: &str) -> u64 {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("experiments").join(experiment);
     let mut command = Command::new(env!("CARGO_BIN_EXE_mcast"));

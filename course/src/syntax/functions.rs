@@ -39,11 +39,13 @@ pub fn all(text: &str) -> Vec<Function> {
             ")" | "]" => brackets = brackets.saturating_sub(1),
             ";" if brackets == 0 => pending_signature = None,
             "fn" => {
-                pending_signature = match tokens.get(index + 1) {
-                    Some(name) if is_identifier(&name.text) => Some((name.text.as_str(), token.line)),
-                    _ => None,
-                };
-                signature_brackets = brackets;
+                // Without a name, this is a pointer type such as `fn(u8)`, which may be part of a signature.
+                if let Some(name) = tokens.get(index + 1)
+                    && is_identifier(&name.text)
+                {
+                    pending_signature = Some((name.text.as_str(), token.line));
+                    signature_brackets = brackets;
+                }
             }
             // A brace among the parameters belongs to a pattern, as in `fn a(Point { x, y }: Point) {`.
             "{" if brackets > signature_brackets => open.push(None),
@@ -91,6 +93,13 @@ mod tests {
     fn listing_has_the_body_after_a_pattern_and_no_trailing_comment() {
         let text = "fn a(Point { x }: Point) {\n    return; // Too late.\n}\n";
         assert_eq!(code(text, &all(text)[0]), "fn a(Point { x }: Point) {\n    return;\n}\n");
+    }
+
+    #[test]
+    fn function_pointer_does_not_hide_the_function_that_takes_or_returns_it() {
+        let text = "struct S { f: fn() }\nfn a(f: fn(u8) -> u8) {}\nfn b() -> fn() { || {} }\n";
+        let names: Vec<String> = all(text).into_iter().map(|function| function.name).collect();
+        assert_eq!(names, ["a", "b"]);
     }
 
     #[test]

@@ -117,6 +117,11 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         return generated::run(args, workspace, &lab);
     }
     let (bugs, variants) = selected(&lab, &args.only)?;
+    if args.check && bugs.is_empty() {
+        bail!(
+            "--check applies only to wrong solutions, but none is selected; next: omit --check to test variants"
+        );
+    }
 
     let mut tree = subset::read(workspace, std::slice::from_ref(&lab.folder), false)?;
     manifest::edit(&mut tree, "Cargo.toml", manifest::disable_debug_info)?;

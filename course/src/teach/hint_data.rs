@@ -117,6 +117,11 @@ fn changed(patch: &str, text: impl Fn(&str) -> Option<String>) -> Vec<String> {
             }
         }
 
+        // A hunk at line 0 creates a file, which has no regions yet.
+        if stated == 0 {
+            continue;
+        }
+
         let begin = locate_hunk(&source, &old, stated - 1);
         for region in regions::read(&source).unwrap_or_default() {
             let inside = |at: &usize| (region.begin..=region.end).contains(&(begin + at + 1));
@@ -264,5 +269,11 @@ diff --git a/f.rs b/f.rs
             ["Part A: one"]
         );
         assert!(changed(patch, |_| None).is_empty());
+    }
+
+    #[test]
+    fn new_file_changes_no_region() {
+        let patch = "diff --git a/g.rs b/g.rs\n--- /dev/null\n+++ b/g.rs\n@@ -0,0 +1 @@\n+fn three() {}\n";
+        assert!(changed(patch, |_| Some(SOURCE.to_owned())).is_empty());
     }
 }

@@ -204,6 +204,14 @@ fn sigterm_also_stops_the_build() {
     assert_gone(building);
 }
 
+#[test]
+fn check_flag_refuses_a_selection_of_only_variants() {
+    let course = Fixture::new();
+    course.write("01-counter/variants/a1.patch", &variant("A1", "self.steps = 1 + self.steps;"));
+    let result = course.course(&["bugs", "01", "--check", "--only", "A1"]);
+    result.expect_usage_error(&["--check applies only to wrong solutions"]);
+}
+
 /// Adds a fake `check` subcommand to the lab's binary. It finds a miscounted step only if `--steps` is at
 /// least 2.
 const CHECKS: &str = r#"    if arguments[0] == "check" {

@@ -3,7 +3,7 @@
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Output, Stdio};
 
-/// A `bootstrap` process that is killed on drop.
+/// A `bootstrap` process that is killed on drop. This crate does not depend on simnet, which has `ChildGuard`.
 struct Network(Child);
 
 impl Drop for Network {

@@ -2,10 +2,11 @@
 
 use mcast::stream::Packer;
 use mcast::{Data, Packet, Sqn, Tsi, wire};
+use simnet::ChildGuard;
 use socket2::{Domain, Socket, Type};
 use std::io::{BufRead, BufReader, Read};
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 const GROUP: Ipv4Addr = Ipv4Addr::new(239, 192, 8, 8);
 
@@ -25,8 +26,8 @@ fn command(name: &str, port: u16, flags: &str) -> Command {
 }
 
 /// Starts a command, and waits for the line with which it reports that its sockets are open.
-fn start(command: &mut Command) -> Child {
-    let mut child = command.spawn().expect("the command starts");
+fn start(command: &mut Command) -> ChildGuard {
+    let mut child = command.spawn().map(ChildGuard::new).expect("the command starts");
     let stderr = child.stderr.as_mut().expect("stderr is piped");
     let mut line = String::new();
     BufReader::with_capacity(1, stderr).read_line(&mut line).expect("stderr is text");

@@ -99,11 +99,10 @@ fn total(rows: &[Row], values: &[(&str, &str)], measure: &str) -> u64 {
 /// Returns the minimum, median and maximum of a time metric, in milliseconds.
 fn spread(rows: &[Row], values: &[(&str, &str)], measure: &str) -> Result<[f64; 3]> {
     let us = sorted_metric(rows, values, &format!("{measure} [us]"));
-    if us.is_empty() {
+    let Some(median) = simnet::report::percentile(&us, 50) else {
         bail!("a figure needs runs with {values:?}; next: add these values to the experiment's sweep");
-    }
-    let last = us.len() - 1;
-    Ok([ms(us[0]), ms(us[last / 2]), ms(us[last])])
+    };
+    Ok([ms(us[0]), ms(median), ms(us[us.len() - 1])])
 }
 
 /// Simulates an experiment once.

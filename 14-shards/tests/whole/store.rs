@@ -4,6 +4,7 @@
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "real processes run in real time")]
 
 use serde_json::Value;
+use simnet::ChildGuard;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Read, Write};
@@ -28,7 +29,7 @@ pub struct Store {
     /// The flags of `up` and `serve`.
     pub flags: String,
     up: Option<Child>,
-    restarted: BTreeMap<String, Child>,
+    restarted: BTreeMap<String, ChildGuard>,
     /// The length of the log when each node was last restarted.
     restarted_at: BTreeMap<String, usize>,
 }
@@ -119,7 +120,8 @@ impl Store {
     /// Kills a running node with SIGKILL.
     pub fn kill(&mut self, name: &str) {
         if let Some(mut child) = self.restarted.remove(name) {
-            return child.kill().and_then(|()| child.wait().map(drop)).expect("the node can be killed");
+            child.stop();
+            return;
         }
         let log = self.log();
         let prefix = format!("{name} is process ");
@@ -134,7 +136,7 @@ impl Store {
     pub fn restart(&mut self, name: &str) {
         self.restarted_at.insert(name.to_string(), self.log().len());
         let child = self.spawn(self.command(&format!("serve {name}")));
-        self.restarted.insert(name.to_string(), child);
+        self.restarted.insert(name.to_string(), ChildGuard::new(child));
     }
 
     /// Stops `shards up`, which kills its nodes with SIGKILL, and then kills the restarted nodes.
@@ -143,9 +145,7 @@ impl Store {
             signal(&up.id().to_string(), "TERM");
             let _ = up.wait();
         }
-        while let Some(name) = self.restarted.keys().next().cloned() {
-            self.kill(&name);
-        }
+        self.restarted.clear();
     }
 
     /// Starts an administrative command.

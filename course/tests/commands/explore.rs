@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use simnet::campaign::TestId;
 use simnet::{
-    Campaign, Cluster, Context, Judgement, LogCell, LogRow, Names, NodeId, Observe, Process, Violation,
+    Campaign, ChildGuard, Cluster, Context, Judgement, LogCell, LogRow, Names, NodeId, Observe, Process,
+    Violation,
 };
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -346,7 +347,8 @@ fn saved_scenario_replays_to_the_same_hash_and_is_not_overwritten() {
 #[test]
 fn page_requires_the_token_and_its_own_host() {
     let course = course();
-    let mut child = explorer(&course, "", &["start.txt", "--page"]).stdout(Stdio::piped()).spawn().unwrap();
+    let mut command = explorer(&course, "", &["start.txt", "--page"]);
+    let mut child = command.stdout(Stdio::piped()).spawn().map(ChildGuard::new).unwrap();
     let mut line = String::new();
     BufReader::new(child.stdout.take().unwrap()).read_line(&mut line).unwrap();
     let (host, token) =
@@ -368,8 +370,7 @@ fn page_requires_the_token_and_its_own_host() {
         stream.write_all(request.as_bytes())?;
         stream.read_to_string(&mut response).map(|_| response)
     });
-    child.kill().unwrap();
-    child.wait().unwrap();
+    child.stop();
     let responses = responses.map(Result::unwrap);
     assert!(host.starts_with("127.0.0.1:") && token.len() == 32, "{line}");
     let statuses = responses.each_ref().map(|response| &response[9..12]);

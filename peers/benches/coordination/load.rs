@@ -4,6 +4,7 @@ use coordination::acl::Acl;
 use coordination::front::wire;
 use coordination::message::Handshake;
 use coordination::request::{Change, Kind, Operation as Write, Request};
+use simnet::report::percentile;
 use std::io::{Read, Write as _};
 use std::net::TcpStream;
 use std::sync::Barrier;
@@ -34,11 +35,11 @@ impl Measurement {
     /// Summarizes the latencies of all requests, in microseconds. `taken` is the duration of the whole
     /// measurement.
     pub fn of(mut latencies_us: Vec<u32>, taken: Duration) -> Self {
-        assert!(!latencies_us.is_empty(), "no request was answered");
         latencies_us.sort_unstable();
-        let at = |share: f64| u64::from(latencies_us[((latencies_us.len() - 1) as f64 * share) as usize]);
+        let p50_us = percentile(&latencies_us, 50).expect("at least one request was answered");
+        let p99_us = percentile(&latencies_us, 99).expect("at least one request was answered");
         let per_second = latencies_us.len() as f64 / taken.as_secs_f64();
-        Measurement { per_second, p50_us: at(0.5), p99_us: at(0.99) }
+        Measurement { per_second, p50_us: p50_us.into(), p99_us: p99_us.into() }
     }
 }
 

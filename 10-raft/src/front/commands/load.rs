@@ -10,6 +10,7 @@ use super::cluster::Members;
 use raft::front::remote::Remote;
 use raft::store::{Command, Op, Response};
 use serde_json::json;
+use simnet::report::percentile;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -56,14 +57,13 @@ impl Load {
         let real_us = start.elapsed().as_micros() as u64;
 
         latencies_us.sort_unstable();
-        let percentile = |percent: usize| latencies_us[(latencies_us.len() - 1) * percent / 100];
         let writes = latencies_us.len() as u64;
         simnet::report::print_line(json!({
             "clients": self.clients,
             "writes": writes,
             "writes_per_second": writes * 1_000_000 / real_us.max(1),
-            "p50_us": percentile(50),
-            "p99_us": percentile(99),
+            "p50_us": percentile(&latencies_us, 50),
+            "p99_us": percentile(&latencies_us, 99),
         }))?;
         Ok(ExitCode::SUCCESS)
     }

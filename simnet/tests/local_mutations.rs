@@ -15,6 +15,8 @@ use simnet::random::{Chance, Purpose, Random, RandomSource};
 use simnet::storage::Write;
 
 const DEFAULT_INPUTS: u64 = 10_000;
+/// The number of random segments after which their sender appears to have restarted.
+const INPUTS_PER_RESTART: u64 = DEFAULT_INPUTS / 20;
 
 /// Returns the peak resident memory of this process, in KiB.
 #[cfg(target_os = "linux")]
@@ -127,7 +129,7 @@ fn links() {
             bytes: vec![1; random.below(1_200) as usize],
         });
         let segment = Segment {
-            life: *random.pick(&[1, 1, 1, 1, 1, 1, 1, 1, 1 + round / 5_000]),
+            life: *random.pick(&[1, 1, 1, 1, 1, 1, 1, 1, 1 + round / INPUTS_PER_RESTART]),
             to_life: *random.pick(&[5, 5, 5, 5, 0, 4, 6]),
             ack: near(&mut random, round / 3) as u32,
             sack: random.bits(),

@@ -96,7 +96,7 @@ impl Work {
         let [_, text] = message else { return None };
         let text = std::str::from_utf8(&text.0).ok()?;
         let (digits, padding) = text.split_once('.').unwrap_or((text, ""));
-        // The padding is long, so one comparison is much faster than a loop over its characters.
+        // The padding can be long, and one comparison is much faster than a loop over its characters.
         if padding != ".".repeat(padding.len()) {
             return None;
         }

@@ -190,8 +190,9 @@ impl<S: StateMachine> Replica<S> {
         log.start() <= known || log.checkpoint().is_some()
     }
 
-    /// Returns whether the suffix in a `DoViewChange` or `StartView` would leave a gap. If so, this replica
-    /// fetches the missing operations from the sender, and the caller must drop the message.
+    /// Fetches the missing operations from the sender if the suffix in a `DoViewChange` or `StartView` would
+    /// leave a gap, unless the message is old or this replica has no log. Returns whether it is fetching them,
+    /// in which case the caller must drop the message.
     pub(crate) fn fetches_what_precedes(
         &mut self,
         from: NodeId,

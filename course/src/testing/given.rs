@@ -189,7 +189,8 @@ fn is_name(word: &str) -> bool {
     identifiers(word).eq([word]) && !word.starts_with(|first: char| first.is_ascii_digit())
 }
 
-/// Removes a leading `pub` or `pub(…)`.
+/// Removes a leading `pub` or `pub(…)`. The parentheses may contain only a module path, so that they cannot hide
+/// other code.
 fn without_visibility(line: &str) -> &str {
     if let Some(rest) = line.strip_prefix("pub(")
         && let Some((scope, item)) = rest.split_once(") ")

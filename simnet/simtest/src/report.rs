@@ -87,7 +87,7 @@ pub(crate) struct Test<'a> {
 }
 
 impl Test<'_> {
-    /// Runs consecutive seeds until one is not valid or none is left, and reports the last of them.
+    /// Runs the seeds in order, stops after the first run that is not judged valid, and reports the last run.
     pub(crate) fn run(&self) -> Report {
         let mut all_stats = Vec::new();
         let mut seed = self.options.seed;

@@ -34,6 +34,19 @@ def read_csv(path: Path) -> list[dict[str, str]]:
     return list(csv.DictReader(path.read_text().splitlines()))
 
 
+def run_study(experiment: str, scratch: Path) -> tuple[list[dict[str, str]], str]:
+    """Runs the study in the file `experiment`, and returns its runs and its plot."""
+    lab = Path(experiment).parts[0]
+    table = scratch / f"{Path(experiment).stem}.csv"
+    plot = table.with_suffix(".svg")
+    cargo("course", "run", lab, "--experiment", experiment, "--csv", str(table), "--plot", str(plot))
+    return read_csv(table), plot.read_text()
+
+
+def select(runs: list[dict[str, str]], column: str, value: str) -> list[dict[str, str]]:
+    return [run for run in runs if run[column] == value]
+
+
 def tasks(source: str) -> list[tuple[str, str]]:
     """Returns the part and the code of each task. A whole-file task is the code outside its subtasks."""
     found: list[tuple[str, str]] = TASK.findall(source)
@@ -93,6 +106,38 @@ def multicast_bytes(_scratch: Path) -> Claims:
         yield "08-mcast/APPENDIX.md", f"| {receivers} | {multicast:,} | {unicast:,} |"
 
 
+def raft_timeouts(scratch: Path) -> Claims:
+    document = "10-raft/experiments/README.md"
+    runs, _ = run_study("10-raft/experiments/timeout.toml", scratch)
+    fast = select(runs, "weather.delay", "2ms..6ms")
+    slow = select(runs, "weather.delay", "20ms..60ms")
+
+    def seconds(network: list[dict[str, str]], timeout: str) -> float:
+        return median(select(network, "roles.election", timeout), "last Finished [us]") / 1e6
+
+    yield document, f"after {seconds(fast, '40ms') * 1_000:.0f} ms with a timeout of 40 ms"
+    yield document, f"after {seconds(fast, '600ms'):.2f} s with 600 ms"
+    yield document, f"is worst: {seconds(slow, '40ms'):.2f} s"
+    yield document, f"{seconds(slow, '200ms'):.2f} s for a timeout of 200 ms"
+    yield document, f"needs {median(select(slow, 'roles.election', '40ms'), 'term')} terms"
+
+
+def raft_regions(scratch: Path) -> Claims:
+    runs, _ = run_study("10-raft/experiments/regions.toml", scratch)
+    for region, words in [("virginia", "take at most"), ("sao-paulo", "is worst, with")]:
+        latency_us = median(select(runs, "placement.first", region), "Asked to Answered p90 [us]")
+        yield "10-raft/experiments/README.md", f"{words} {latency_us / 1_000:.0f} ms"
+
+
+def pubsub_figures(scratch: Path) -> Claims:
+    """The output of `pubsub matrix`, except for the networks of 10,000 nodes, which take minutes."""
+    run_lab("pubsub", "matrix", "--out", str(scratch))
+    yield "12-pubsub/figures/hops.csv", (scratch / "hops.csv").read_text()
+    for figure in sorted(scratch.glob("*.svg")):
+        if figure.name != "3-hops.svg":
+            yield f"12-pubsub/figures/{figure.name}", figure.read_text()
+
+
 def pubsub_hops(_scratch: Path) -> Claims:
     """The appendix's copy of the table that `pubsub matrix` has generated."""
     rows = read_csv(Path("12-pubsub/figures/hops.csv"))
@@ -102,15 +147,24 @@ def pubsub_hops(_scratch: Path) -> Claims:
         yield "12-pubsub/APPENDIX.md", f"| {' | '.join(cells)} |"
 
 
+def shards_scaling(scratch: Path) -> Claims:
+    study = "14-shards/experiments/scaling"
+    runs, plot = run_study(f"{study}.toml", scratch)
+    yield f"{study}.svg", plot
+
+    for keys in ["1", "4", "8"]:
+        row = sorted(select(runs, "roles.fresh_keys", keys), key=lambda run: int(run["roles.groups"]))
+        cells = [f"{int(run['commits per second']):,}" for run in row]
+        yield "14-shards/APPENDIX.md", f"| {keys} | {' | '.join(cells)} |"
+
+
 def replication_staleness(scratch: Path) -> Claims:
     study = "16-replication/experiments/staleness"
-    table = scratch / "staleness.csv"
-    plot = scratch / "staleness.svg"
-    cargo("course", "run", "16", "--experiment", f"{study}.toml", "--csv", str(table), "--plot", str(plot))
-    yield f"{study}.svg", plot.read_text()
+    all_runs, plot = run_study(f"{study}.toml", scratch)
+    yield f"{study}.svg", plot
 
     for quorums in [("1", "1"), ("1", "2"), ("2", "1"), ("2", "2"), ("1", "3"), ("3", "1")]:
-        runs = [r for r in read_csv(table) if (r["roles.read_quorum"], r["roles.write_quorum"]) == quorums]
+        runs = [r for r in all_runs if (r["roles.read_quorum"], r["roles.write_quorum"]) == quorums]
         stale = median(runs, "stale reads")
         cells = [*quorums, f"{stale / 10:.1f}%" if stale else "0"]  # Each run has 1,000 reads.
         for column in ["median read [us]", "median write [us]"]:
@@ -133,7 +187,11 @@ CHECKS: list[Callable[[Path], Claims]] = [
     solution_sizes,
     kademlia_lookups,
     multicast_bytes,
+    raft_timeouts,
+    raft_regions,
+    pubsub_figures,
     pubsub_hops,
+    shards_scaling,
     replication_staleness,
     replication_states,
 ]

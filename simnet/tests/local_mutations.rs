@@ -120,18 +120,20 @@ fn links() {
     let mut link = Link::new(5, settings);
     let mut now_us = 0;
     for round in 0..Mutations::new(0).bounded(DEFAULT_INPUTS) {
+        let life = 1 + round / INPUTS_PER_RESTART;
+        let since_restart = round % INPUTS_PER_RESTART;
         let near = |random: &mut Random, value: u64| {
             if random.happens(Chance::percent(80)) { value + random.below(70) } else { random.bits() }
         };
         let fragment = random.happens(Chance::percent(70)).then(|| Fragment {
-            seq: near(&mut random, round / 2) as u32,
+            seq: near(&mut random, since_restart / 2) as u32,
             more: random.happens(Chance::percent(50)),
             bytes: vec![1; random.below(1_200) as usize],
         });
         let segment = Segment {
-            life: *random.pick(&[1, 1, 1, 1, 1, 1, 1, 1, 1 + round / INPUTS_PER_RESTART]),
+            life: if random.happens(Chance::percent(90)) { life } else { 1 },
             to_life: *random.pick(&[5, 5, 5, 5, 0, 4, 6]),
-            ack: near(&mut random, round / 3) as u32,
+            ack: near(&mut random, since_restart / 3) as u32,
             sack: random.bits(),
             asks: random.happens(Chance::percent(10)),
             fragment,

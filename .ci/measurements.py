@@ -2,7 +2,8 @@
 """Compares the numbers in handouts and appendixes with the reference solutions.
 
 Run it in the repository's root. Arguments select checks by name: `.ci/measurements.py solution_sizes`.
-Each check yields a document and a text that the document must contain. Times and memory are not compared.
+Each check yields a document and a text that the document must contain.
+Real times and memory are not compared.
 """
 
 import csv
@@ -130,7 +131,10 @@ def raft_regions(scratch: Path) -> Claims:
 
 
 def pubsub_figures(scratch: Path) -> Claims:
-    """The output of `pubsub matrix`, except for the networks of 10,000 nodes, which take minutes."""
+    """The plots and `hops.csv` that `pubsub matrix` generates.
+
+    Networks of 10,000 nodes take minutes, so their rows, and the plot that includes them, are not compared.
+    """
     run_lab("pubsub", "matrix", "--out", str(scratch))
     yield "12-pubsub/figures/hops.csv", (scratch / "hops.csv").read_text()
     for figure in sorted(scratch.glob("*.svg")):

@@ -24,7 +24,10 @@ WHOLE_FILE_TASK = re.compile(r"// solution: file — Part (\w)")
 
 
 def cargo(*arguments: str) -> str:
-    return subprocess.run(["cargo", *arguments], check=True, stdout=subprocess.PIPE, text=True).stdout
+    done = subprocess.run(["cargo", *arguments], check=False, stdout=subprocess.PIPE, text=True)
+    if done.returncode != 0:
+        sys.exit(f"{done.stdout}\n`cargo {' '.join(arguments)}` failed with status {done.returncode}")
+    return done.stdout
 
 
 def run_lab(topic: str, *arguments: str) -> str:
@@ -110,6 +113,7 @@ def multicast_bytes(_scratch: Path) -> Claims:
 def raft_timeouts(scratch: Path) -> Claims:
     document = "10-raft/experiments/README.md"
     runs, _ = run_study("10-raft/experiments/timeout.toml", scratch)
+    # The CSV column of `network.delay` keeps its released name.
     fast = select(runs, "weather.delay", "2ms..6ms")
     slow = select(runs, "weather.delay", "20ms..60ms")
 

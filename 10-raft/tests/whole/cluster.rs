@@ -9,7 +9,7 @@ use simnet::local::peers::Host;
 use std::fs::{self, File};
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 use tokio::net::TcpSocket;
@@ -165,10 +165,15 @@ impl Cluster {
         });
     }
 
+    /// Waits until `member` exits by itself.
+    pub fn wait_for_exit(&mut self, member: usize) -> ExitStatus {
+        let child = self.members[member].as_mut().expect("the member was started");
+        wait_for("the member exits", || child.try_wait().expect("the member can be polled"))
+    }
+
     /// Waits until `member` exits with a usage error, and returns what it has printed.
     pub fn refusal(&mut self, member: usize) -> String {
-        let child = self.members[member].as_mut().expect("the member was started");
-        let status = wait_for("the member exits", || child.try_wait().expect("the member can be polled"));
+        let status = self.wait_for_exit(member);
         assert_eq!(status.code(), Some(2), "the exit status of a refused member");
         self.log(member)
     }

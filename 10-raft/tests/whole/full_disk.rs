@@ -48,19 +48,29 @@ fn with_small_disks(name: &str, command: &'static str, test: fn(&mut Cluster)) {
     run("umount", &[], &cluster);
 }
 
-/// Kills all members, lets another file take every free byte of their disks, and restarts them.
+/// Lets another file take every free byte on the disk of `member`, which must not be running.
+fn fill_disk(cluster: &Cluster, member: usize) {
+    // Also take the space that the journal has preallocated, which a clean shutdown would release.
+    let journal = cluster.folder(member).join("journal");
+    let bytes = fs::read(&journal).expect("there is a journal");
+    let used = bytes.iter().rposition(|byte| *byte != 0).unwrap_or(0) + 64;
+    let file = File::options().write(true).open(journal).expect("the journal can be opened");
+    file.set_len(used.min(bytes.len()) as u64).expect("the journal can be trimmed");
+
+    let mut filler = File::create(cluster.folder(member).join("filler")).expect("the file can be created");
+    while filler.write_all(&[1; 4_096]).is_ok() {}
+}
+
+/// Frees the space that [`fill_disk`] has taken.
+fn remove_filler(cluster: &Cluster, member: usize) {
+    fs::remove_file(cluster.folder(member).join("filler")).expect("the file exists");
+}
+
+/// Kills all members, fills their disks, and restarts them.
 fn restart_without_any_space(cluster: &mut Cluster) {
     cluster.kill_all();
     for member in 0..3 {
-        // Also take the space that the journal has preallocated, which a clean shutdown would release.
-        let journal = cluster.folder(member).join("journal");
-        let bytes = fs::read(&journal).expect("there is a journal");
-        let used = bytes.iter().rposition(|byte| *byte != 0).unwrap_or(0) + 64;
-        let file = File::options().write(true).open(journal).expect("the journal can be opened");
-        file.set_len(used.min(bytes.len()) as u64).expect("the journal can be trimmed");
-        let mut filler =
-            File::create(cluster.folder(member).join("filler")).expect("the file can be created");
-        while filler.write_all(&[1; 4_096]).is_ok() {}
+        fill_disk(cluster, member);
     }
     cluster.run_all();
     for member in 0..3 {
@@ -68,10 +78,22 @@ fn restart_without_any_space(cluster: &mut Cluster) {
     }
 }
 
-fn remove_fillers(cluster: &Cluster) {
+/// Waits until the committed writes are on every disk of a key-value store, and not only on a majority.
+fn wait_for_all_journals(cluster: &Cluster) {
+    const MARKER: &str = "end of the writes";
+    // A lagging follower could receive a snapshot instead of the marker's entry.
+    cluster.converge();
+    // The marker is a deletion, because that is accepted even while the disks are full.
+    let deletion = Op::Delete { key: MARKER.to_string(), holder: None };
+    cluster.client().command(StoreCommand::new(deletion)).expect("a deletion is accepted");
     for member in 0..3 {
-        fs::remove_file(cluster.folder(member).join("filler")).expect("the file exists");
+        cluster.wait_for_journal(member, MARKER.as_bytes());
     }
+}
+
+/// Returns an operation that writes [`VALUE_BYTES`] bytes to `key`.
+fn large_put(key: usize) -> Op {
+    Op::Put { key: key.to_string(), value: "v".repeat(VALUE_BYTES), lease: None }
 }
 
 #[test]
@@ -80,11 +102,12 @@ fn store_with_full_disks_serves_reads_and_recovers() {
     with_small_disks("store_with_full_disks_serves_reads_and_recovers", "serve", |cluster| {
         let mut client = cluster.client();
         let mut run = |op| client.command(StoreCommand::new(op));
-        let put = |key: usize| Op::Put { key: key.to_string(), value: "v".repeat(VALUE_BYTES), lease: None };
         let (written, error) =
-            (0..).find_map(|key| Some((key, run(put(key)).err()?))).expect("a write fails");
+            (0..).find_map(|key| Some((key, run(large_put(key)).err()?))).expect("a write fails");
         expect_that("a write is refused", "a full disk", error.contains("the disk is full on"), &error);
 
+        // A follower that lacks some of the writes would use up its reserve to catch up.
+        wait_for_all_journals(cluster);
         restart_without_any_space(cluster);
         for key in 0..written {
             let response = run(Op::Get { key: key.to_string() });
@@ -99,7 +122,38 @@ fn store_with_full_disks_serves_reads_and_recovers() {
         for member in 0..3 {
             cluster.wait_for_log(member, "free space again");
         }
-        wait_for("writes are accepted again", || run(put(0)).ok());
+        wait_for("writes are accepted again", || run(large_put(0)).ok());
+    });
+}
+
+#[test]
+#[ignore = "needs a mount namespace; run: cargo test -p lab-raft --test whole full_disk -- --ignored"]
+fn follower_without_space_to_catch_up_exits_and_recovers() {
+    with_small_disks("follower_without_space_to_catch_up_exits_and_recovers", "serve", |cluster| {
+        const FOLLOWER: usize = 2;
+        /// These writes are about twice as large as the reserve.
+        const MISSED_WRITES: usize = 20;
+        wait_for_all_journals(cluster);
+        cluster.kill(FOLLOWER);
+        let mut client = cluster.client();
+        for key in 0..MISSED_WRITES {
+            client.command(StoreCommand::new(large_put(key))).expect("a majority is running");
+        }
+
+        fill_disk(cluster, FOLLOWER);
+        cluster.run(FOLLOWER, &[]);
+        let status = cluster.wait_for_exit(FOLLOWER);
+        expect("the follower exits with an error", false, status.success());
+        let log = cluster.log(FOLLOWER);
+        expect_that("the follower prints the cause", "a full disk", log.contains("No space left"), &log);
+        client.command(StoreCommand::new(large_put(MISSED_WRITES))).expect("a majority has free space");
+
+        remove_filler(cluster, FOLLOWER);
+        cluster.run(FOLLOWER, &[]);
+        cluster.converge();
+        // Without another member, a write commits only if the follower stores it and all earlier ones.
+        cluster.kill(0);
+        client.command(StoreCommand::new(large_put(MISSED_WRITES + 1))).expect("the follower has recovered");
     });
 }
 
@@ -124,7 +178,9 @@ fn ensemble_with_full_disks_serves_reads_and_recovers() {
         expect("a write is refused", SYSTEM_ERROR, write(cluster, "/new"));
         expect("a znode can be read", 0, ask(cluster, get("/kept", false)));
         expect("a znode can be deleted", 0, ask(cluster, delete("/deleted")));
-        remove_fillers(cluster);
+        for member in 0..3 {
+            remove_filler(cluster, member);
+        }
         wait_for("writes are accepted again", || (write(cluster, "/new") != SYSTEM_ERROR).then_some(()));
     });
 }

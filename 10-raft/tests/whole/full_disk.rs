@@ -66,6 +66,11 @@ fn remove_filler(cluster: &Cluster, member: usize) {
     fs::remove_file(cluster.folder(member).join("filler")).expect("the file exists");
 }
 
+/// Returns the size of the file `reserve` of `member`, or 0 if it does not exist yet.
+fn reserve_bytes(cluster: &Cluster, member: usize) -> u64 {
+    fs::metadata(cluster.folder(member).join("reserve")).map_or(0, |file| file.len())
+}
+
 /// Kills all members, fills their disks, and restarts them.
 fn restart_without_any_space(cluster: &mut Cluster) {
     cluster.kill_all();
@@ -80,14 +85,14 @@ fn restart_without_any_space(cluster: &mut Cluster) {
 
 /// Waits until the committed writes are on every disk of a key-value store, and not only on a majority.
 fn wait_for_all_journals(cluster: &Cluster) {
-    const MARKER: &str = "end of the writes";
-    // A lagging follower could receive a snapshot instead of the marker's entry.
+    const LAST_KEY: &str = "end of the writes";
+    // Converge first, so that every follower receives the next entry itself, and not a snapshot.
     cluster.converge();
-    // The marker is a deletion, because that is accepted even while the disks are full.
-    let deletion = Op::Delete { key: MARKER.to_string(), holder: None };
+    // A journal that has this entry has all earlier ones. A deletion is accepted even while disks are full.
+    let deletion = Op::Delete { key: LAST_KEY.to_string(), holder: None };
     cluster.client().command(StoreCommand::new(deletion)).expect("a deletion is accepted");
     for member in 0..3 {
-        cluster.wait_for_journal(member, MARKER.as_bytes());
+        cluster.wait_for_journal(member, LAST_KEY.as_bytes());
     }
 }
 
@@ -102,8 +107,15 @@ fn store_with_full_disks_serves_reads_and_recovers() {
     with_small_disks("store_with_full_disks_serves_reads_and_recovers", "serve", |cluster| {
         let mut client = cluster.client();
         let mut run = |op| client.command(StoreCommand::new(op));
-        let (written, error) =
-            (0..).find_map(|key| Some((key, run(large_put(key)).err()?))).expect("a write fails");
+        let mut written = 0;
+        let error = loop {
+            if let Err(error) = run(large_put(written)) {
+                break error;
+            }
+            written += 1;
+            // A follower that falls behind may need a snapshot, which does not fit beside its journal.
+            cluster.converge();
+        };
         expect_that("a write is refused", "a full disk", error.contains("the disk is full on"), &error);
 
         // A follower that lacks some of the writes would use up its reserve to catch up.
@@ -133,7 +145,9 @@ fn follower_without_space_to_catch_up_exits_and_recovers() {
         const FOLLOWER: usize = 2;
         /// These writes are about twice as large as the reserve.
         const MISSED_WRITES: usize = 20;
+        // The other two members can continue alone only after all three have joined the cluster.
         wait_for_all_journals(cluster);
+        wait_for("the reserve is complete", || (reserve_bytes(cluster, FOLLOWER) == 1 << 20).then_some(()));
         cluster.kill(FOLLOWER);
         let mut client = cluster.client();
         for key in 0..MISSED_WRITES {
@@ -143,7 +157,8 @@ fn follower_without_space_to_catch_up_exits_and_recovers() {
         fill_disk(cluster, FOLLOWER);
         cluster.run(FOLLOWER, &[]);
         let status = cluster.wait_for_exit(FOLLOWER);
-        expect("the follower exits with an error", false, status.success());
+        expect("the follower's exit status", Some(2), status.code());
+        expect("the bytes left in its reserve", 0, reserve_bytes(cluster, FOLLOWER));
         let log = cluster.log(FOLLOWER);
         expect_that("the follower prints the cause", "a full disk", log.contains("No space left"), &log);
         client.command(StoreCommand::new(large_put(MISSED_WRITES))).expect("a majority has free space");
@@ -151,7 +166,7 @@ fn follower_without_space_to_catch_up_exits_and_recovers() {
         remove_filler(cluster, FOLLOWER);
         cluster.run(FOLLOWER, &[]);
         cluster.converge();
-        // Without another member, a write commits only if the follower stores it and all earlier ones.
+        // With m1 stopped, a write commits only if the follower stores it and all earlier ones.
         cluster.kill(0);
         client.command(StoreCommand::new(large_put(MISSED_WRITES + 1))).expect("the follower has recovered");
     });
@@ -162,7 +177,10 @@ fn follower_without_space_to_catch_up_exits_and_recovers() {
 fn ensemble_with_full_disks_serves_reads_and_recovers() {
     with_small_disks("ensemble_with_full_disks_serves_reads_and_recovers", "coordination", |cluster| {
         const SYSTEM_ERROR: i32 = -1;
-        // The connection closes without a response if the leader changes.
+        const NO_NODE: i32 = -101;
+        const NODE_EXISTS: i32 = -110;
+        // The connection closes without a response if the leader changes. The request is then sent again, and
+        // its result may show that the first attempt has taken effect.
         let ask = |cluster: &Cluster, request| {
             let requests = [request];
             wait_for("the request is answered", || Client::open(cluster, 0).ask(&requests).pop())
@@ -177,11 +195,15 @@ fn ensemble_with_full_disks_serves_reads_and_recovers() {
         restart_without_any_space(cluster);
         expect("a write is refused", SYSTEM_ERROR, write(cluster, "/new"));
         expect("a znode can be read", 0, ask(cluster, get("/kept", false)));
-        expect("a znode can be deleted", 0, ask(cluster, delete("/deleted")));
+        expect("the znode to delete exists", 0, ask(cluster, get("/deleted", false)));
+        ask(cluster, delete("/deleted"));
+        expect("the deleted znode is gone", NO_NODE, ask(cluster, get("/deleted", false)));
         for member in 0..3 {
             remove_filler(cluster, member);
         }
-        wait_for("writes are accepted again", || (write(cluster, "/new") != SYSTEM_ERROR).then_some(()));
+        wait_for("writes are accepted again", || {
+            matches!(write(cluster, "/new"), 0 | NODE_EXISTS).then_some(())
+        });
     });
 }
 

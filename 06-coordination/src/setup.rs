@@ -16,7 +16,7 @@ use simnet::lab::{Bounds, Latencies, Outputs, Progress, Setup, in_range, reliabl
 use simnet::swarm::{NetworkConditions, Storm};
 use simnet::text::plural;
 use simnet::trace::Name;
-use simnet::{Cluster, MonitorEvent, NodeId, Random, RandomSource, Swarm};
+use simnet::{Chance, Cluster, Fault, MonitorEvent, NodeId, Random, RandomSource, Swarm};
 use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
@@ -279,8 +279,12 @@ impl Setup for Roles {
         reliable_fifo()
     }
 
+    /// Makes links FIFO, and removes the faults that deliver a message twice, which TCP never does. A server
+    /// that has closed a connection, or has restarted, would take a copy of its handshake for a new one.
     fn tame(&self, storm: &mut Storm) {
         storm.weather.fifo = true;
+        storm.weather.duplication = Chance::NEVER;
+        storm.plan.faults.retain(|scheduled| !matches!(scheduled.fault, Fault::Replay { .. }));
     }
 
     /// Returns how long the clients may take to finish once faults stop. It allows 40 session timeouts, so

@@ -6,8 +6,7 @@ use coordination::rules::situation;
 use coordination::setup::Roles;
 use simnet::lab::{Setup, TestCase};
 use simnet::random::Purpose;
-use simnet::swarm::NetworkConditions;
-use simnet::{Campaign, Fault, Random, this_test};
+use simnet::{Campaign, Random, this_test};
 use std::time::Duration;
 
 #[derive(Parser)]
@@ -43,11 +42,6 @@ fn recipes_end_after_storms_with_the_programs_timeouts() {
                 }
             }
             test_case.length = 3 * timeout;
-
-            // The programs use TCP, which never delivers a message twice. A restarted server would take the second
-            // copy of a handshake for a new one.
-            test_case.storm.weather.duplication = NetworkConditions::default().duplication;
-            test_case.storm.plan.faults.retain(|scheduled| !matches!(scheduled.fault, Fault::Replay { .. }));
             test_case.check_safety_and_liveness(trial)
         });
 }

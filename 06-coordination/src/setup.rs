@@ -279,8 +279,8 @@ impl Setup for Roles {
         reliable_fifo()
     }
 
-    /// Makes links FIFO, and removes the faults that deliver a message twice, which TCP never does. A server
-    /// that has closed a connection, or has restarted, would take a copy of its handshake for a new one.
+    /// Makes links FIFO, and removes the faults that deliver a message twice, which TCP never does. A copy of a
+    /// client's handshake would reopen a connection that the server has closed, or has lost in a restart.
     fn tame(&self, storm: &mut Storm) {
         storm.weather.fifo = true;
         storm.weather.duplication = Chance::NEVER;

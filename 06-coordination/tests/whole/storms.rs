@@ -1,4 +1,5 @@
-//! Storms with the default timeouts of `coordination serve` and its clients. The graded storms use much shorter ones.
+//! Checks which faults storms have, and runs storms with the default timeouts of `coordination serve` and its
+//! clients. The graded storms use much shorter timeouts.
 
 use clap::Parser;
 use coordination::front::{commands, serve};
@@ -6,7 +7,7 @@ use coordination::rules::situation;
 use coordination::setup::Roles;
 use simnet::lab::{Setup, TestCase};
 use simnet::random::Purpose;
-use simnet::{Campaign, Random, this_test};
+use simnet::{Campaign, Chance, Fault, Random, this_test};
 use std::time::Duration;
 
 #[derive(Parser)]
@@ -44,4 +45,15 @@ fn recipes_end_after_storms_with_the_programs_timeouts() {
             test_case.length = 3 * timeout;
             test_case.check_safety_and_liveness(trial)
         });
+}
+
+#[test]
+fn storms_neither_duplicate_nor_replay_messages() {
+    for seed in 0..200 {
+        let storm = TestCase::<Roles>::from_seed(seed).storm;
+        assert_eq!(storm.weather.duplication, Chance::NEVER, "seed {seed}");
+        for scheduled in &storm.plan.faults {
+            assert!(!matches!(scheduled.fault, Fault::Replay { .. }), "seed {seed}: {storm}");
+        }
+    }
 }

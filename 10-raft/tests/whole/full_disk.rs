@@ -18,6 +18,8 @@ use std::time::Duration;
 /// The environment variable that is set when a test runs inside its mount namespace.
 const IN_NAMESPACE: &str = "RAFT_TEST_IN_NAMESPACE";
 const VALUE_BYTES: usize = 100_000;
+/// The size of a member's unused reserve.
+const RESERVE_BYTES: u64 = 1 << 20;
 
 /// Runs the test `name` again in a new mount namespace, where it calls `test` with a running cluster of the
 /// subcommand `command`.
@@ -147,7 +149,9 @@ fn follower_without_space_to_catch_up_exits_and_recovers() {
         const MISSED_WRITES: usize = 20;
         // The other two members can continue alone only after all three have joined the cluster.
         wait_for_all_journals(cluster);
-        wait_for("the reserve is complete", || (reserve_bytes(cluster, FOLLOWER) == 1 << 20).then_some(()));
+        wait_for("the reserve is complete", || {
+            (reserve_bytes(cluster, FOLLOWER) == RESERVE_BYTES).then_some(())
+        });
         cluster.kill(FOLLOWER);
         let mut client = cluster.client();
         for key in 0..MISSED_WRITES {
@@ -196,7 +200,8 @@ fn ensemble_with_full_disks_serves_reads_and_recovers() {
         expect("a write is refused", SYSTEM_ERROR, write(cluster, "/new"));
         expect("a znode can be read", 0, ask(cluster, get("/kept", false)));
         expect("the znode to delete exists", 0, ask(cluster, get("/deleted", false)));
-        ask(cluster, delete("/deleted"));
+        let code = ask(cluster, delete("/deleted"));
+        assert!(matches!(code, 0 | NO_NODE), "the deletion failed with error code {code}");
         expect("the deleted znode is gone", NO_NODE, ask(cluster, get("/deleted", false)));
         for member in 0..3 {
             remove_filler(cluster, member);

@@ -2,37 +2,24 @@
 //!
 //! In a starter, `stub.rs` replaces this whole module.
 
-mod bug;
 mod bugs;
 mod check;
-mod dead_links;
 mod exam;
 mod generated;
 mod grade;
-mod hint_data;
-mod inner_package;
-mod manifest;
-mod model_check;
-mod patch;
+mod interview;
 mod pictures;
-mod prebuilt;
-mod prerequisites;
-mod regions;
+mod similar;
 mod slides;
 mod starter;
-mod subset;
 mod tree;
-mod unfinished;
-mod update;
-mod variant;
-mod whole_file;
 
 use crate::lab::{self, Lab};
 use crate::learn::selection::Selection;
 use crate::workspace::Workspace;
 use anyhow::Result;
 pub use grade::called;
-pub use hint_data::{mistakes, tasks};
+pub use starter::hint_data::{mistakes, tasks};
 pub use starter::{is_for_instructors, without_solutions};
 
 /// The subcommands that are available only in the course repository, not in a starter.
@@ -43,9 +30,9 @@ pub enum Command {
     /// Grade a directory of submissions, with output for Gradescope, Classroom 50, GitHub and spreadsheets
     Grade(grade::Args),
     /// Write a sheet of questions about each student's own code, and a copy with the answers for the examiner
-    Interview(grade::interview::Args),
+    Interview(interview::Args),
     /// Report pairs of submissions with similar code, ignoring provided code
-    Similar(grade::similar::Args),
+    Similar(similar::Args),
     /// Generate a synthetic class of correct, wrong and malicious submissions, for trying out `grade`
     Class(grade::class::Args),
     /// Check that a lab's tests catch its wrong solutions or generated mutants, and accept its correct variants
@@ -66,8 +53,8 @@ impl Command {
         match self {
             Command::Starter(args) => starter::run(args, workspace),
             Command::Grade(args) => grade::run(args, workspace),
-            Command::Interview(args) => grade::interview::run(args, workspace),
-            Command::Similar(args) => grade::similar::run(args, workspace),
+            Command::Interview(args) => interview::run(args, workspace),
+            Command::Similar(args) => similar::run(args, workspace),
             Command::Class(args) => grade::class::run(args, workspace),
             Command::Bugs(args) => bugs::run(args, workspace),
             Command::Slides(args) => slides::run(args, workspace),

@@ -7,8 +7,8 @@ use super::Linter;
 use crate::lab::Lab;
 use crate::learn::paths::route::Route;
 use crate::learn::paths::{CoursePath, FILE, Paths};
-use crate::teach::prerequisites::{Edge, Graph, Relation};
 use crate::teach::starter::Solved;
+use crate::teach::starter::prerequisites::{Edge, Graph, Relation};
 use crate::workspace::Workspace;
 use anyhow::Result;
 

@@ -3,8 +3,9 @@
 
 use super::{Checked, Linter};
 use crate::lab::{Lab, Part, Test};
-use crate::teach::regions::{self, Region, SyntaxError};
-use crate::teach::{tree, whole_file};
+use crate::teach::starter::regions::{self, Region, SyntaxError};
+use crate::teach::starter::whole_file;
+use crate::teach::tree;
 use anyhow::Result;
 use simnet::nearest;
 use std::collections::BTreeSet;

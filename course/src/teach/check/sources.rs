@@ -1,7 +1,8 @@
 //! Checks that source files have descriptive names and start with a module doc comment.
 
 use super::Linter;
-use crate::teach::{regions, tree};
+use crate::teach::starter::regions;
+use crate::teach::tree;
 use anyhow::Result;
 
 /// File and directory names that reveal nothing about the contents.

@@ -63,7 +63,7 @@ fn builds(file: &mut Checked, package: &str, root: &Path, target: &Path) -> Resu
     } else if !built.warnings.is_empty() {
         let warnings = show::count(built.warnings.len(), "warning");
         let found = format!("the starter builds with {warnings}:\n{}", built.warnings.join("\n"));
-        let next = "check the regions in the files that the warnings name, or course/src/teach/unfinished.rs; move instructor-only code into course/src/teach";
+        let next = "check the regions in the files that the warnings name, or course/src/teach/starter/unfinished.rs; move instructor-only code into course/src/teach";
         file.at_line(1, &found, "no warnings", next);
     }
     Ok(built.ok)

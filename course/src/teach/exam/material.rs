@@ -4,7 +4,7 @@
 use super::Question;
 use crate::lab::Lab;
 use crate::syntax::functions::{self, Function};
-use crate::teach::bug::{self, Bug};
+use crate::teach::bugs::bug::{self, Bug};
 use crate::testing::given;
 use crate::workspace::{Workspace, files};
 use anyhow::{Context, Result, bail};

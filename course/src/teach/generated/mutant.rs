@@ -1,7 +1,7 @@
 //! Finds the mutants of a lab: small changes to its tasks, each of which a test should detect.
 
 use super::effects::{self, Methods};
-use crate::teach::regions::{self, Region};
+use crate::teach::starter::regions::{self, Region};
 use anyhow::{Context, Result, anyhow};
 use std::collections::BTreeMap;
 use std::ops::Range;

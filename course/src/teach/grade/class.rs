@@ -7,10 +7,10 @@
 
 use crate::lab::{self, Lab, StarterResult};
 use crate::show;
-use crate::teach::bug::{self, Bug};
+use crate::teach::bugs::bug::{self, Bug};
+use crate::teach::starter::whole_file;
+use crate::teach::starter::{self, regions};
 use crate::teach::tree::{self, Tree};
-use crate::teach::whole_file;
-use crate::teach::{regions, starter};
 use crate::workspace::Workspace;
 use anyhow::{Context, Result, bail};
 use std::collections::BTreeMap;

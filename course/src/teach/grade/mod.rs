@@ -5,15 +5,14 @@ mod archive;
 mod args;
 mod batch;
 pub mod class;
-mod compile;
-mod confine;
+pub mod compile;
+pub mod confine;
 mod design;
-mod fault;
+pub mod fault;
 mod gradebook;
-mod grader;
+pub mod grader;
 mod harness;
-mod identify;
-pub mod interview;
+pub mod identify;
 mod manual;
 mod not_graded;
 #[cfg(target_os = "linux")]
@@ -30,14 +29,13 @@ mod roster;
 mod sandbox;
 mod score;
 mod seeds;
-mod setup;
-pub mod similar;
-mod slot;
+pub mod setup;
+pub mod slot;
 mod sources;
-mod submissions;
+pub mod submissions;
 mod time_limits;
 mod timestamp;
-mod uploads;
+pub mod uploads;
 mod write;
 
 use crate::lab::{self, Lab};
@@ -52,7 +50,7 @@ use batch::Batch;
 use confine::Isolation;
 use gradebook::Gradebook;
 use identify::KnownClass;
-use reference::solved_files;
+pub use reference::solved_files;
 use roster::Roster;
 use setup::Setup;
 use simnet::text::warn;
@@ -63,7 +61,7 @@ use std::process::ExitCode;
 use uploads::{Upload, UploadedFile};
 
 /// The exit status if a submission has no score.
-const NOT_GRADED_STATUS: u8 = 3;
+pub const NOT_GRADED_STATUS: u8 = 3;
 
 /// If the tool was re-executed as a sandbox process or a rustc wrapper, runs that role and returns its exit
 /// code.
@@ -225,12 +223,12 @@ fn finish(out: &Path, book: &Gradebook, summary: &str) -> Result<u8> {
 }
 
 /// Returns what the course alone reveals about a class's uploads.
-fn known_class(workspace: &Workspace) -> Result<KnownClass> {
+pub fn known_class(workspace: &Workspace) -> Result<KnownClass> {
     Ok(KnownClass::new(lab::all(workspace)?.into_iter().map(|lab| lab.folder.name).collect()))
 }
 
 /// Returns the lab named by `--lab` or, without that flag, the only lab that the submissions contain.
-fn choose_lab(workspace: &Workspace, name: Option<&str>, class_uploads: &[Upload]) -> Result<Selection> {
+pub fn choose_lab(workspace: &Workspace, name: Option<&str>, class_uploads: &[Upload]) -> Result<Selection> {
     if let Some(name) = name {
         return Selection::parse(workspace, name);
     }
@@ -250,7 +248,7 @@ fn choose_lab(workspace: &Workspace, name: Option<&str>, class_uploads: &[Upload
 }
 
 /// Returns a hash for use as a cache key. The hash is not cryptographic.
-fn digest(parts: &impl Hash) -> String {
+pub fn digest(parts: &impl Hash) -> String {
     let mut hasher = DefaultHasher::new();
     parts.hash(&mut hasher);
     format!("{:016x}", hasher.finish())

@@ -1,7 +1,7 @@
 //! Reads and applies patch files, which consist of `Key: value` lines, a blank line and the output of
 //! `git diff`. Wrong solutions and correct variants are stored in this format.
 
-use crate::teach::regions::SyntaxError;
+use crate::teach::starter::regions::SyntaxError;
 use crate::teach::tree;
 use crate::workspace::files;
 use anyhow::{Context, Result, bail, ensure};

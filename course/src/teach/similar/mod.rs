@@ -6,10 +6,10 @@ mod fingerprints;
 mod languages;
 mod pairs;
 
-use super::submissions::{self, Submission};
-use super::{choose_lab, solved_files, uploads};
 use crate::lab::Lab;
-use crate::teach::{starter, unfinished, whole_file};
+use crate::teach::grade::submissions::{self, Submission};
+use crate::teach::grade::{choose_lab, known_class, solved_files, uploads};
+use crate::teach::starter::{self, unfinished, whole_file};
 use crate::workspace::Workspace;
 use crate::{show, table};
 use anyhow::Result;
@@ -37,7 +37,7 @@ pub struct Args {
 
 /// Compares all submissions with each other and with the reference solution, and prints the similar pairs.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
-    let download = uploads::all(&args.submissions, &super::known_class(workspace)?)?;
+    let download = uploads::all(&args.submissions, &known_class(workspace)?)?;
     let selection = choose_lab(workspace, args.lab.as_deref(), &download.uploads)?;
     let lab = &selection.lab;
     let (_, starter) =

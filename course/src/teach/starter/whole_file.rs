@@ -8,7 +8,7 @@
 
 use crate::lab::Lab;
 use crate::learn::selection::Selection;
-use crate::teach::regions::{self, Region};
+use crate::teach::starter::regions::{self, Region};
 use crate::teach::tree::{self, Tree};
 use anyhow::{Context, Result, anyhow};
 use std::collections::BTreeMap;

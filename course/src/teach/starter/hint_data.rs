@@ -4,7 +4,8 @@
 use crate::lab::Lab;
 use crate::learn::mistakes::Mistake;
 use crate::learn::tasks::{self, Task};
-use crate::teach::{bug, regions, whole_file};
+use crate::teach::bugs::bug;
+use crate::teach::starter::{regions, whole_file};
 
 /// Returns the tasks of `lab`, in the order of its student files.
 pub fn tasks(lab: &Lab) -> Vec<Task> {

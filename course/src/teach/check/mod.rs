@@ -18,7 +18,7 @@ mod starter;
 use crate::book::finding::Finding;
 use crate::lab::{self, Folder, Lab};
 use crate::show;
-use crate::teach::manifest::line_of;
+use crate::teach::starter::manifest::line_of;
 use crate::workspace::Workspace;
 use anyhow::{Result, bail};
 use std::fs;

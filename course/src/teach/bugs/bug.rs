@@ -1,8 +1,8 @@
 //! Parses and applies wrong solutions: patches that plant a typical bug in the reference solution, which the
 //! graded tests must catch. Each is a file `bugs/<name>.patch` with a header and a diff.
 
-use crate::teach::patch::{self, Header};
-use crate::teach::regions::SyntaxError;
+use crate::teach::bugs::patch::{self, Header};
+use crate::teach::starter::regions::SyntaxError;
 use crate::teach::tree;
 use anyhow::{Context, Result};
 use std::collections::BTreeMap;

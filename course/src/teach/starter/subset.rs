@@ -1,7 +1,7 @@
 //! Copies the subset of the workspace that is needed to build some labs.
 
 use crate::lab::{self, Folder};
-use crate::teach::manifest;
+use crate::teach::starter::manifest;
 use crate::teach::tree::{self, Tree};
 use crate::workspace::Workspace;
 use anyhow::Result;

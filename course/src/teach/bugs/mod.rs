@@ -3,17 +3,23 @@
 //! Each wrong solution must be caught by the tests that its header names. The report of which tests catch
 //! which bug is called the kill matrix. Each correct variant must pass every test.
 
+pub mod bug;
+mod inner_package;
+mod model_check;
+pub mod patch;
+pub mod variant;
+
 use crate::cargo::Build;
 use crate::lab::{self, Lab, StarterResult, Test};
 use crate::limits::{self, Clock};
-use crate::teach::bug::{self, Bug};
+use crate::teach::generated;
+use crate::teach::starter::{manifest, prebuilt, subset};
 use crate::teach::tree::{self, Tree};
-use crate::teach::variant::{self, Variant};
-use crate::teach::{generated, inner_package, manifest, model_check, patch, prebuilt, subset};
 use crate::testing::graded::{Graded, Report, TestRun, Verdict};
 use crate::workspace::{Workspace, files};
 use crate::{running, show, table};
 use anyhow::{Context, Result, bail};
+use bug::Bug;
 use serde::Serialize;
 use simnet::nearest;
 use simnet::text::{self, warn};
@@ -21,6 +27,7 @@ use std::collections::BTreeSet;
 use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use variant::Variant;
 
 /// The default timeout for all tests of one solution, in seconds. The reference solution never gets less.
 const DEFAULT_LIMIT_SECONDS: u64 = 300;

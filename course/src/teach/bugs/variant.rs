@@ -1,8 +1,8 @@
 //! Parses correct variants: patches that give the reference solution another valid design, which the graded
 //! tests must accept. Each is a file `variants/<name>.patch`.
 
-use crate::teach::patch::{self, Header};
-use crate::teach::regions::SyntaxError;
+use crate::teach::bugs::patch::{self, Header};
+use crate::teach::starter::regions::SyntaxError;
 use anyhow::Result;
 use std::path::{Path, PathBuf};
 

@@ -1,5 +1,16 @@
 //! `cargo course starter`: generates a student's workspace from the reference solution.
 
+mod dead_links;
+pub mod hint_data;
+pub mod manifest;
+pub mod prebuilt;
+pub mod prerequisites;
+pub mod regions;
+pub mod subset;
+pub mod unfinished;
+mod update;
+pub mod whole_file;
+
 use crate::cargo;
 use crate::lab::{self, Folder, Lab};
 use crate::learn::paths::route::Route;
@@ -8,14 +19,13 @@ use crate::learn::selection::Selection;
 pub use crate::learn::solved::Solved;
 use crate::learn::{mistakes, solved, tasks};
 use crate::show;
-use crate::teach::prerequisites::{self, Graph};
+use crate::teach::bugs::variant;
+use crate::teach::exam;
 use crate::teach::tree::{self, Tree};
-use crate::teach::{
-    dead_links, exam, hint_data, manifest, regions, subset, unfinished, update, variant, whole_file,
-};
 use crate::testing::{external, given};
 use crate::workspace::Workspace;
 use anyhow::{Result, bail};
+use prerequisites::Graph;
 use simnet::text::{quoted, warn};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

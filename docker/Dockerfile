@@ -1,5 +1,5 @@
 # An image that contains only the labs' statically linked programs. There are two ways to build it:
-#   docker/build                                            compiles on the host; needs no registry
+#   docker/build                                            reuses earlier builds; needs no registry on Linux
 #   docker build --tag course --file docker/Dockerfile .    compiles in a container; pulls the Rust image
 
 FROM scratch AS compiled-here
@@ -9,7 +9,7 @@ COPY LICENSE-MIT target/stati[c] /
 FROM rust:1-bookworm AS compiled-there
 WORKDIR /course
 COPY . .
-RUN docker/compile /static
+RUN PROFILE=release docker/compile /static
 
 FROM scratch
 COPY LICENSE-MIT /

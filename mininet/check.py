@@ -18,6 +18,7 @@ import select
 import signal
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Iterator
 
@@ -37,8 +38,15 @@ class Prompt:
         )
         unshare = ["unshare", *(["-Ur"] if os.getuid() else []), "-nmpf", "--kill-child", "--mount-proc"]
         self.terminal, child = pty.openpty()
+        # Mininet is killed at the end, so it cannot remove its own temporary files.
+        self.temporary = tempfile.TemporaryDirectory()
         self.process = subprocess.Popen(
-            [*unshare, "bash", "-c", script], stdin=child, stdout=child, stderr=child, start_new_session=True
+            [*unshare, "bash", "-c", script],
+            stdin=child,
+            stdout=child,
+            stderr=child,
+            env={**os.environ, "TMPDIR": self.temporary.name},
+            start_new_session=True,
         )
         os.close(child)
         self.read()
@@ -76,6 +84,7 @@ class Prompt:
         """Kills Mininet, which destroys its namespaces."""
         os.killpg(self.process.pid, signal.SIGKILL)
         self.process.wait()
+        self.temporary.cleanup()
 
 
 def is_busy(root: int) -> bool:

@@ -7,11 +7,13 @@
 
 from __future__ import annotations
 
+import inspect
 import ipaddress
 import json
-import os
+import runpy
 import subprocess
 from collections.abc import Iterable
+from pathlib import Path
 from typing import Any
 
 from mininet.node import Node
@@ -158,7 +160,8 @@ def routing_table(router: str, routers: list[str], subnets: list[Subnet]) -> lis
 
 
 topos = {"experiment": Experiment}
-# Lets the labs' programs be called by name at Mininet's prompt.
-os.environ["PATH"] = os.pathsep.join(
-    [os.path.abspath("target/release"), os.path.abspath("target/debug"), os.environ["PATH"]]
-)
+
+# Let Mininet's prompt find the labs' programs. `mn --custom` does not set `__file__`, but an import does.
+if "__file__" not in globals():
+    HERE = Path(inspect.getfile(routing_table)).resolve().parent
+    runpy.run_path(str(HERE / "workspace.py"))["add_programs_to_path"]()

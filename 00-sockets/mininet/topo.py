@@ -1,13 +1,15 @@
 """A Mininet topology for lab 00: a server with a nearby client and a distant one.
 
-Run `cargo build --release`, and then run this command in the repository's root:
+Build the lab's program with `cargo build`, and then start Mininet:
 
     sudo mn --custom 00-sockets/mininet/topo.py --topo sockets --switch lxbr --controller none
 
 The lab's README.md lists the commands to type at Mininet's prompt.
 """
 
-import os
+import inspect
+import runpy
+from pathlib import Path
 
 from mininet.topo import Topo
 
@@ -24,7 +26,7 @@ class Sockets(Topo):
 
 
 topos = {"sockets": Sockets}
-# Put the lab's binary on the PATH, so that Mininet's prompt finds `sockets`.
-os.environ["PATH"] = os.pathsep.join(
-    [os.path.abspath("target/release"), os.path.abspath("target/debug"), os.environ["PATH"]]
-)
+
+# Let Mininet's prompt find the labs' programs and files. `mn --custom` does not set `__file__`.
+ROOT = Path(inspect.getfile(Sockets.build)).resolve().parents[2]
+runpy.run_path(str(ROOT / "mininet/workspace.py"))["enter"]()

@@ -1,13 +1,15 @@
 """A Mininet topology for lab 01: publishers and subscribers, with a proxy between them.
 
-Run `cargo build --release`, and then run this command in the repository's root:
+Build the lab's program with `cargo build`, and then start Mininet:
 
     sudo mn --custom 01-zmq/mininet/topo.py --topo zmq --switch lxbr --controller none
 
 The lab's README.md lists the commands to type at Mininet's prompt.
 """
 
-import os
+import inspect
+import runpy
+from pathlib import Path
 
 from mininet.topo import Topo
 
@@ -29,7 +31,7 @@ class Zmq(Topo):
 
 
 topos = {"zmq": Zmq}
-# Put the lab's binary on the PATH, so that Mininet's prompt finds `zmq`.
-os.environ["PATH"] = os.pathsep.join(
-    [os.path.abspath("target/release"), os.path.abspath("target/debug"), os.environ["PATH"]]
-)
+
+# Let Mininet's prompt find the labs' programs and files. `mn --custom` does not set `__file__`.
+ROOT = Path(inspect.getfile(Zmq.build)).resolve().parents[2]
+runpy.run_path(str(ROOT / "mininet/workspace.py"))["enter"]()

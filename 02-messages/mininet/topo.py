@@ -2,11 +2,13 @@
 
     sudo mn --custom 02-messages/mininet/topo.py --topo messages --switch lxbr --controller none
 
-Run this in the repository's root, after `cargo build --release`. The lab's APPENDIX.md lists the commands to
+Build the lab's program with `cargo build` first. The lab's APPENDIX.md lists the commands to
 enter at Mininet's prompt.
 """
 
-import os
+import inspect
+import runpy
+from pathlib import Path
 
 from mininet.topo import Topo
 
@@ -26,7 +28,7 @@ class Messages(Topo):
 
 
 topos = {"messages": Messages}
-# Make the `messages` program available by name at Mininet's prompt.
-os.environ["PATH"] = os.pathsep.join(
-    [os.path.abspath("target/release"), os.path.abspath("target/debug"), os.environ["PATH"]]
-)
+
+# Let Mininet's prompt find the labs' programs and files. `mn --custom` does not set `__file__`.
+ROOT = Path(inspect.getfile(Messages.build)).resolve().parents[2]
+runpy.run_path(str(ROOT / "mininet/workspace.py"))["enter"]()

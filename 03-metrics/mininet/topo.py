@@ -2,11 +2,13 @@
 
     sudo mn --custom 03-metrics/mininet/topo.py --topo metrics --switch lxbr --controller none
 
-Run this in the course's root directory, after `cargo build --release`. The lab's README lists the
+Build the lab's program with `cargo build` first. The lab's README lists the
 commands to enter at Mininet's prompt.
 """
 
-import os
+import inspect
+import runpy
+from pathlib import Path
 
 from mininet.topo import Topo
 
@@ -24,7 +26,7 @@ class Metrics(Topo):
 
 
 topos = {"metrics": Metrics}
-# Put the lab's binary on the PATH of the Mininet hosts.
-os.environ["PATH"] = os.pathsep.join(
-    [os.path.abspath("target/release"), os.path.abspath("target/debug"), os.environ["PATH"]]
-)
+
+# Let Mininet's prompt find the labs' programs and files. `mn --custom` does not set `__file__`.
+ROOT = Path(inspect.getfile(Metrics.build)).resolve().parents[2]
+runpy.run_path(str(ROOT / "mininet/workspace.py"))["enter"]()

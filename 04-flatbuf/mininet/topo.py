@@ -2,11 +2,13 @@
 
     sudo mn --custom 04-flatbuf/mininet/topo.py --topo flatbuf --switch lxbr --controller none
 
-Run this in the course's root directory, after `cargo build --release`. The lab's README.md lists the
+Build the lab's program with `cargo build` first. The lab's README.md lists the
 commands to type at Mininet's prompt.
 """
 
-import os
+import inspect
+import runpy
+from pathlib import Path
 
 from mininet.topo import Topo
 
@@ -25,7 +27,7 @@ class Flatbuf(Topo):
 
 
 topos = {"flatbuf": Flatbuf}
-# Put the build directories on the PATH, so that `flatbuf` works at Mininet's prompt.
-os.environ["PATH"] = os.pathsep.join(
-    [os.path.abspath("target/release"), os.path.abspath("target/debug"), os.environ["PATH"]]
-)
+
+# Let Mininet's prompt find the labs' programs and files. `mn --custom` does not set `__file__`.
+ROOT = Path(inspect.getfile(Flatbuf.build)).resolve().parents[2]
+runpy.run_path(str(ROOT / "mininet/workspace.py"))["enter"]()

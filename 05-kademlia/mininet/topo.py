@@ -1,7 +1,7 @@
 """A Mininet topology for Kademlia: 12 hosts at three sites.
 
-The hosts can run this lab's nodes or those of the Python package. Run
-`cargo build --release -p lab-kademlia`, and then run this command in the repository's root:
+The hosts can run this lab's nodes or those of the Python package. Build the lab's program with
+`cargo build`, and then start Mininet:
 
     sudo mn --custom 05-kademlia/mininet/topo.py --topo kademlia --switch lxbr --controller none
 
@@ -14,7 +14,9 @@ Then try these commands at Mininet's prompt:
     link s1 s2 down
 """
 
-import os
+import inspect
+import runpy
+from pathlib import Path
 
 from mininet.topo import Topo
 
@@ -35,7 +37,7 @@ class Kademlia(Topo):
 
 
 topos = {"kademlia": Kademlia}
-# Put the lab's binary on the PATH, so that Mininet's prompt finds `kademlia`.
-os.environ["PATH"] = os.pathsep.join(
-    [os.path.abspath("target/release"), os.path.abspath("target/debug"), os.environ["PATH"]]
-)
+
+# Let Mininet's prompt find the labs' programs and files. `mn --custom` does not set `__file__`.
+ROOT = Path(inspect.getfile(Kademlia.build)).resolve().parents[2]
+runpy.run_path(str(ROOT / "mininet/workspace.py"))["enter"]()

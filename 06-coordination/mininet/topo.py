@@ -1,6 +1,6 @@
 """A Mininet topology for the coordination service: a server and five clients at two sites.
 
-Run `cargo build --release`, and then run this command in the repository's root:
+Build the lab's program with `cargo build`, and then start Mininet:
 
     sudo mn --custom 06-coordination/mininet/topo.py --topo coordination \
         --switch lxbr --controller none
@@ -12,7 +12,9 @@ At Mininet's prompt, start the server and two clients of a barrier:
     h4 coordination barrier -a h1 -c 2 -n bob
 """
 
-import os
+import inspect
+import runpy
+from pathlib import Path
 
 from mininet.topo import Topo
 
@@ -32,7 +34,7 @@ class Coordination(Topo):
 
 
 topos = {"coordination": Coordination}
-# Put the lab's binary on the PATH, so that Mininet's prompt finds `coordination`.
-os.environ["PATH"] = os.pathsep.join(
-    [os.path.abspath("target/release"), os.path.abspath("target/debug"), os.environ["PATH"]]
-)
+
+# Let Mininet's prompt find the labs' programs and files. `mn --custom` does not set `__file__`.
+ROOT = Path(inspect.getfile(Coordination.build)).resolve().parents[2]
+runpy.run_path(str(ROOT / "mininet/workspace.py"))["enter"]()

@@ -3,15 +3,17 @@
 
     sudo unshare -nmpf --kill-child --mount-proc /usr/bin/python3 08-mcast/mininet/links.py 1 10 50
 
-Run this from the repository's root, after `cargo build --release --bins`. Each argument is a number of
+Build the programs of labs 01 and 08 with `cargo build --release` first. Each argument is a number of
 subscribers. `mcast links` computes the same comparison in the simulation.
 """
 
 import glob
-import os
+import runpy
+import shutil
 import subprocess
 import sys
 import time
+from pathlib import Path
 
 from mininet.log import setLogLevel
 from mininet.net import Mininet
@@ -21,7 +23,7 @@ from mininet.topolib import TreeTopo
 
 MESSAGES = 2000
 GROUP = "239.192.1.1:5555"
-PROGRAMS = os.path.abspath("target/release")
+ROOT = Path(__file__).resolve().parents[2]
 
 
 def bytes_sent(host: Host) -> int:
@@ -50,11 +52,16 @@ def measure(publisher: Host, publish: str, subscribers: list[tuple[Host, str]]) 
 
 def mcast(command: str, host: Host) -> str:
     """Returns the shell command that runs `mcast publish` or `mcast subscribe` on a host."""
-    return f'exec {PROGRAMS}/mcast {command} "epgm://{host.IP()};{GROUP}" --messages {MESSAGES} --rate 10000'
+    return f'exec mcast {command} "epgm://{host.IP()};{GROUP}" --messages {MESSAGES} --rate 10000'
 
 
 def main() -> None:
     """Prints one row per number of subscribers."""
+    runpy.run_path(str(ROOT / "mininet/workspace.py"))["add_programs_to_path"]()
+    for program, lab in (("mcast", "08"), ("zmq", "01")):
+        if not shutil.which(program):
+            sys.exit(f"`{program}` of lab {lab} is not built; next: cargo build --release -p lab-{program}")
+
     setLogLevel("error")
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     for path in glob.glob("/proc/sys/net/bridge/bridge-nf-call-*"):
@@ -74,7 +81,7 @@ def main() -> None:
             f"sleep 2; {mcast('publish', publisher)} --length 100 --linger 60000",
             [(host, f"{mcast('subscribe', host)} --count --timeout 60") for host in subscribers],
         )
-        weather = f"exec {PROGRAMS}/zmq weather"
+        weather = "exec zmq weather"
         tcp = measure(
             publisher,
             f"{weather} publisher --bind tcp://0.0.0.0:5556 --every 500us --subscribers {count}",

@@ -2,10 +2,12 @@
 
     sudo mn --custom 08-mcast/mininet/topo.py --topo mcast --switch lxbr --controller none
 
-Run this from the repository's root, after `cargo build --release`. The handout has the commands to type.
+Build the lab's program with `cargo build` first. The handout has the commands to type.
 """
 
-import os
+import inspect
+import runpy
+from pathlib import Path
 from typing import Any
 
 from mininet.node import Host
@@ -34,7 +36,7 @@ class Mcast(Topo):
 
 
 topos = {"mcast": Mcast}
-# Lets the lab's program be called by name at Mininet's prompt.
-os.environ["PATH"] = os.pathsep.join(
-    [os.path.abspath("target/release"), os.path.abspath("target/debug"), os.environ["PATH"]]
-)
+
+# Let Mininet's prompt find the labs' programs and files. `mn --custom` does not set `__file__`.
+ROOT = Path(inspect.getfile(Mcast.build)).resolve().parents[2]
+runpy.run_path(str(ROOT / "mininet/workspace.py"))["enter"]()

@@ -2,10 +2,12 @@
 
     sudo mn --custom 12-pubsub/mininet/topo.py --topo pubsub --switch lxbr --controller none
 
-Run this in the repository's root, after `cargo build --release`. The lab's APPENDIX.md has a transcript.
+Build the lab's program with `cargo build` first. The lab's APPENDIX.md has a transcript.
 """
 
-import os
+import inspect
+import runpy
+from pathlib import Path
 
 from mininet.topo import Topo
 
@@ -25,7 +27,7 @@ class PubSub(Topo):
 
 
 topos = {"pubsub": PubSub}
-# Lets the lab's program be called by name at Mininet's prompt.
-os.environ["PATH"] = os.pathsep.join(
-    [os.path.abspath("target/release"), os.path.abspath("target/debug"), os.environ["PATH"]]
-)
+
+# Let Mininet's prompt find the labs' programs and files. `mn --custom` does not set `__file__`.
+ROOT = Path(inspect.getfile(PubSub.build)).resolve().parents[2]
+runpy.run_path(str(ROOT / "mininet/workspace.py"))["enter"]()

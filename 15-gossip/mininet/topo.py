@@ -2,10 +2,12 @@
 
     sudo mn --custom 15-gossip/mininet/topo.py --topo gossip --switch lxbr --controller none
 
-Run this in the repository's root after `cargo build --release`. The lab's README lists commands to try.
+Build the lab's program with `cargo build` first. The lab's README lists commands to try.
 """
 
-import os
+import inspect
+import runpy
+from pathlib import Path
 
 from mininet.topo import Topo
 
@@ -25,7 +27,7 @@ class Gossip(Topo):
 
 
 topos = {"gossip": Gossip}
-# Put the lab's program on the PATH, so that it can be run by name at the Mininet prompt.
-os.environ["PATH"] = os.pathsep.join(
-    [os.path.abspath("target/release"), os.path.abspath("target/debug"), os.environ["PATH"]]
-)
+
+# Let Mininet's prompt find the labs' programs and files. `mn --custom` does not set `__file__`.
+ROOT = Path(inspect.getfile(Gossip.build)).resolve().parents[2]
+runpy.run_path(str(ROOT / "mininet/workspace.py"))["enter"]()

@@ -1,13 +1,15 @@
 """A Mininet topology for the three stores: two sites, joined by a link that you can take down.
 
-Run `cargo build --release`, and then run this command in the repository's root:
+Build the lab's program with `cargo build`, and then start Mininet:
 
     sudo mn --custom 16-replication/mininet/topo.py --topo replication --switch lxbr --controller none
 
 The lab's APPENDIX.md lists the commands to type at Mininet's prompt.
 """
 
-import os
+import inspect
+import runpy
+from pathlib import Path
 
 from mininet.topo import Topo
 
@@ -28,7 +30,7 @@ class Replication(Topo):
 
 
 topos = {"replication": Replication}
-# Put the lab's binary on the PATH, so that Mininet's prompt finds `replication`.
-os.environ["PATH"] = os.pathsep.join(
-    [os.path.abspath("target/release"), os.path.abspath("target/debug"), os.environ["PATH"]]
-)
+
+# Let Mininet's prompt find the labs' programs and files. `mn --custom` does not set `__file__`.
+ROOT = Path(inspect.getfile(Replication.build)).resolve().parents[2]
+runpy.run_path(str(ROOT / "mininet/workspace.py"))["enter"]()

@@ -63,6 +63,22 @@ fn docker_image_must_include_every_lab() {
 }
 
 #[test]
+fn students_pages_must_mark_what_only_the_repository_has() {
+    expect_findings(
+        |course| {
+            course.write(".ci/deep", "");
+            let page = "Instructors run `.ci/deep`.\n\nRun `.ci/deep`.\n\n```\ncargo course bugs 01\n```\n";
+            course.write("01-counter/APPENDIX.md", page);
+        },
+        &[
+            "01-counter/APPENDIX.md:3\n  found     `.ci/deep`, which a starter does not have",
+            "01-counter/APPENDIX.md:6\n  found     `cargo course bugs`",
+            ": 2 problems\n",
+        ],
+    );
+}
+
+#[test]
 fn lab_toml_must_match_the_directory_and_the_tests() {
     let sheet = "01-counter/lab.toml";
     expect_findings(

@@ -14,6 +14,7 @@ mod recorded_times;
 mod solution;
 mod sources;
 mod starter;
+mod student_pages;
 
 use crate::book::finding::Finding;
 use crate::lab::{self, Folder, Lab};
@@ -119,6 +120,11 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     // An invalid `lab.toml` has been reported, and would cause further findings in every path that has its lab.
     if labs.len() == folders.len() {
         paths::check(&mut linter, &labs);
+    }
+
+    // This generates a starter, which the problems above can make impossible.
+    if linter.findings.is_empty() && !labs.is_empty() {
+        student_pages::check(&mut linter, &labs)?;
     }
 
     if args.starter {

@@ -56,7 +56,7 @@ pub fn check(linter: &mut Linter, folders: &[Folder]) -> Result<()> {
 }
 
 /// Returns the name of the package in `dir`, or `None` if its manifest is missing or invalid.
-fn read_package_name(dir: &Path) -> Option<String> {
+pub(super) fn read_package_name(dir: &Path) -> Option<String> {
     let text = files::read(&dir.join("Cargo.toml")).ok()?;
     let manifest: Table = text.parse().ok()?;
     name(manifest.get("package")).map(str::to_owned)

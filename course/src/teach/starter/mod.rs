@@ -1,6 +1,7 @@
 //! `cargo course starter`: generates a student's workspace from the reference solution.
 
 mod dead_links;
+mod docker;
 pub mod hint_data;
 pub mod manifest;
 pub mod prebuilt;
@@ -76,12 +77,14 @@ const INSTRUCTOR_DIRS: [&str; 8] = [
 ];
 
 /// The reference pages that a starter includes, if they exist, each with its description for the README.
-const STUDENT_DOCS: [(&str, &str); 10] = [
+const STUDENT_DOCS: [(&str, &str); 12] = [
     ("docs/commands.md", "all `cargo course` commands"),
     ("docs/debugging.md", "reading a diagram, replaying a seed, using a debugger"),
     ("docs/explorer.md", "stepping through a run of your own code"),
     ("docs/experiments.md", "experiments and parameter studies"),
     ("docs/experiment-files.md", "the keys of an experiment file"),
+    ("docker/README.md", "running your programs in containers"),
+    ("mininet/README.md", "running your programs on emulated networks"),
     ("docs/roles.md", "each lab's keys for its nodes and workload"),
     ("docs/scenarios.md", "the steps of a scenario"),
     ("docs/simtest.md", "testing nodes that are written in any language"),
@@ -354,6 +357,7 @@ pub fn derive_on_route(
     }
     tree.extend(tree::read_existing(&workspace.root, STUDENT_DOCS.map(|(path, _)| path))?);
     tree.extend(tree::read_existing(&workspace.root, ["docs/explorer.png"])?);
+    tree.extend(docker::read(workspace, &labs)?);
     for lab in &labs {
         remove_solution(lab, solved.get(&lab.folder.name), &mut tree)?;
     }

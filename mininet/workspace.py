@@ -1,0 +1,45 @@
+"""Lets Mininet's hosts find the labs' programs and files, wherever `mn` was started.
+
+Each `topo.py` loads this file with `runpy`, because `import mininet` finds Mininet's own package.
+"""
+
+import atexit
+import os
+import shutil
+import sys
+import tempfile
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parent.parent
+
+
+def add_programs_to_path() -> None:
+    """Puts the newest build of each lab's program on the PATH, so that an old one cannot shadow it."""
+    target = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target").resolve()
+    profiles = [target / "debug", target / "release"]
+    links = Path(tempfile.mkdtemp(prefix="course-programs-"))
+    atexit.register(shutil.rmtree, links, ignore_errors=True)
+
+    for lab in ROOT.glob("[0-9][0-9]-*/lab.toml"):
+        # A lab's program is named after its topic.
+        program = lab.parent.name.partition("-")[2]
+        builds = [profile / program for profile in profiles if (profile / program).is_file()]
+        if builds:
+            (links / program).symlink_to(max(builds, key=os.path.getmtime))
+    if not any(links.iterdir()):
+        print(
+            f"*** Warning: {target} has no lab's program; next: cargo build, or, if you have set "
+            "CARGO_TARGET_DIR, pass it on with sudo --preserve-env=CARGO_TARGET_DIR",
+            file=sys.stderr,
+        )
+
+    # The profiles' directories provide the programs that are built while Mininet runs.
+    os.environ["PATH"] = os.pathsep.join([str(links), *map(str, profiles), os.environ["PATH"]])
+
+
+def enter() -> None:
+    """Adds the programs to the PATH, and changes to the root directory, where the handouts' paths start."""
+    add_programs_to_path()
+    if Path.cwd() != ROOT:
+        os.chdir(ROOT)
+        print(f"*** Paths at the prompt are relative to {ROOT}", file=sys.stderr)

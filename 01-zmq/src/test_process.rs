@@ -11,16 +11,9 @@
 //! let first_line = server.wait_for("listening on");
 //! ```
 
-#![allow(
-    clippy::disallowed_methods,
-    reason = "threads read the child's output, so that a test can wait for a line with a timeout"
-)]
-
-use simnet::ChildGuard;
-use std::io::{BufRead, BufReader, Read};
-use std::path::Path;
+use simnet::test_kit::Program;
 use std::process::{Command, Stdio};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::sync::mpsc::RecvTimeoutError;
 use std::time::Duration;
 
 /// How long a test waits for the next line of output, unless it calls [`TestProcess::with_timeout`].
@@ -36,10 +29,7 @@ const TODO_PREFIX: &str = "not yet implemented: ";
 /// `todo!`, the test fails with the same message.
 #[derive(Debug)]
 pub struct TestProcess {
-    /// The program's name and arguments, for failure messages.
-    command_line: String,
-    child: ChildGuard,
-    unread: Receiver<String>,
+    program: Program,
     /// Every line that the test has read so far.
     output: Vec<String>,
     timeout: Duration,
@@ -60,21 +50,8 @@ impl TestProcess {
     /// # Panics
     /// If the program cannot be started.
     pub fn spawn_with_stdout(command: &mut Command, stdout: impl Into<Stdio>) -> Self {
-        let program = Path::new(command.get_program()).file_name().unwrap_or_default();
-        let parts: Vec<_> =
-            [program].into_iter().chain(command.get_args()).map(|part| part.to_string_lossy()).collect();
-        let command_line = parts.join(" ");
-        let spawned =
-            command.stdin(Stdio::null()).stdout(stdout).stderr(Stdio::piped()).spawn().map(ChildGuard::new);
-        let mut child = spawned.unwrap_or_else(|error| panic!("could not start `{command_line}`: {error}"));
-        let (sender, unread) = channel();
-        if let Some(stdout) = child.stdout.take() {
-            forward_lines(stdout, sender.clone());
-        }
-        if let Some(stderr) = child.stderr.take() {
-            forward_lines(stderr, sender);
-        }
-        TestProcess { command_line, child, unread, output: Vec::new(), timeout: DEFAULT_TIMEOUT }
+        let program = Program::start_with(command, Stdio::null(), stdout.into());
+        TestProcess { program, output: Vec::new(), timeout: DEFAULT_TIMEOUT }
     }
 
     /// Sets how long [`TestProcess::wait_for`] and [`TestProcess::finish`] wait for each line. The default is
@@ -126,7 +103,7 @@ impl TestProcess {
             }
         }
         self.propagate_todo();
-        Some(self.child.wait().expect("could not wait for the child process").code().unwrap_or(-1))
+        Some(self.program.child.wait().expect("could not wait for the child process").code().unwrap_or(-1))
     }
 
     /// Returns whether the process has not exited yet.
@@ -134,20 +111,19 @@ impl TestProcess {
     /// # Panics
     /// If the operating system cannot report the status of the process.
     pub fn is_running(&mut self) -> bool {
-        self.child.try_wait().expect("could not get the status of the child process").is_none()
+        self.program.child.try_wait().expect("could not get the status of the child process").is_none()
     }
 
     /// Sends SIGINT to the process, as Ctrl-C does.
     ///
     /// # Panics
-    /// If the `kill` command fails.
+    /// If the signal cannot be sent.
     pub fn interrupt(&self) {
-        let status = Command::new("kill").args(["-s", "INT", &self.child.id().to_string()]).status();
-        assert!(status.is_ok_and(|status| status.success()), "could not interrupt `{}`", self.command_line);
+        self.program.signal("INT");
     }
 
     fn read_line(&mut self, timeout: Duration) -> Result<&str, RecvTimeoutError> {
-        self.output.push(self.unread.recv_timeout(timeout)?);
+        self.output.push(self.program.output.next_within(timeout)?);
         Ok(&self.output[self.output.len() - 1])
     }
 
@@ -167,19 +143,8 @@ impl TestProcess {
         };
         panic!(
             "rule broken: a program makes progress\n  expected: `{}` {expected}\n  got: it {state}; output so far: {:?}",
-            self.command_line, self.output
+            self.program.command_line(),
+            self.output
         )
     }
-}
-
-/// Starts a thread that sends each line of `stream` to `lines`.
-fn forward_lines(stream: impl Read + Send + 'static, lines: Sender<String>) {
-    std::thread::spawn(move || {
-        for line in BufReader::new(stream).lines() {
-            let Ok(line) = line else { break };
-            if lines.send(line).is_err() {
-                break;
-            }
-        }
-    });
 }

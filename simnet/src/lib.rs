@@ -106,6 +106,7 @@
 //! |---|---|
 //! | `shell/src/lab/` | a command line for a protocol: flags, experiments, reports |
 //! | `shell/src/local/` | real processes, on one machine, in containers or on Mininet hosts |
+//! | `shell/src/test_kit/` | child processes, ports and timeouts for the course's own tests |
 //! | `core/src/checked/` | the model checker |
 //! | `core/src/program/` | async programs that run as simulated processes |
 //! | `core/src/adversary/` | the adversarial search |
@@ -151,6 +152,9 @@ pub use simnet_shell::lab;
 #[cfg(feature = "local")]
 #[doc(inline)]
 pub use simnet_shell::local;
+#[cfg(feature = "lab")]
+#[doc(hidden)]
+pub use simnet_shell::test_kit;
 
 #[doc(hidden)]
 #[allow(deprecated)]

@@ -9,5 +9,8 @@ pub mod handout;
 pub mod lab;
 #[cfg(feature = "local")]
 pub mod local;
+#[cfg(feature = "lab")]
+#[doc(hidden)]
+pub mod test_kit;
 
 pub use child_guard::ChildGuard;

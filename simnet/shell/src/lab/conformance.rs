@@ -22,11 +22,11 @@
 //! | SIGINT, SIGTERM, SIGKILL | no process is left; the first two exit with 130 and also leave no files |
 //! | `node` | a manually started cluster finishes its workload, whatever the start order |
 
-#![allow(clippy::disallowed_methods, reason = "real timeouts keep a hung program from hanging the test")]
-
 use super::nodes::NodeList;
 use super::setup::{Progress, Setup};
-use crate::ChildGuard;
+use crate::test_kit::run_locally;
+#[cfg(unix)]
+use crate::test_kit::{Program, TIMEOUT, reserve_ports, signal, wait_for};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -36,15 +36,8 @@ use simnet_core::trace::{Kind, Name, Trace};
 use simnet_core::{NodeId, Time};
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU16, Ordering};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
-use std::time::Duration;
-
-/// How long to wait for the next output of a manually started cluster.
-const OUTPUT_TIMEOUT: Duration = Duration::from_secs(60);
+use std::process::{Command, Stdio};
 
 /// The binary under test, and what the checks need to know about its lab.
 struct Subject<'a> {
@@ -66,6 +59,12 @@ struct Output {
 }
 
 impl Output {
+    fn new(output: &std::process::Output) -> Self {
+        let text = String::from_utf8_lossy(&output.stdout).into_owned();
+        let errors = String::from_utf8_lossy(&output.stderr).into_owned();
+        Output { status: output.status.code(), text, errors }
+    }
+
     /// Parses the last line of stdout as JSON.
     #[track_caller]
     fn last_line<T: DeserializeOwned>(&self) -> T {
@@ -143,14 +142,20 @@ impl Subject<'_> {
 
     fn output(&self, line: &str) -> Output {
         let output = self.command(line).output().unwrap_or_else(|error| panic!("{}: {error}", self.program));
-        let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
-        Output { status: output.status.code(), text: text(&output.stdout), errors: text(&output.stderr) }
+        Output::new(&output)
     }
 
     /// Runs `run --json` with the arguments in `line`, asserts the exit status, and returns the report.
     fn report(&self, line: &str, status: i32) -> Value {
         let output = self.output(&format!("run --json {line}"));
         assert_eq!(output.status, Some(status), "{line}: {}", output.errors);
+        output.last_line()
+    }
+
+    /// Runs the TOML `experiment` on real processes, asserts that it succeeds, and returns the report.
+    fn local_report(&self, line: &str, experiment: &str) -> Value {
+        let output = Output::new(&run_locally(&mut self.command(&format!("run --json {line}")), experiment));
+        assert_eq!(output.status, Some(0), "--on local {line} with `{experiment}`: {output:?}");
         output.last_line()
     }
 
@@ -313,7 +318,7 @@ impl Subject<'_> {
 
     fn check_local_run(&self) {
         let trace = self.file("local.jsonl", "");
-        let report = self.report(&format!("--on local --trace {trace}"), 0);
+        let report = self.local_report(&format!("--trace {trace}"), "");
         self.assert_report_keys(&report, "local");
         let recorded = Trace::read(&fs::read(&trace).expect("the trace file should exist")[..])
             .expect("the trace should parse");
@@ -331,153 +336,97 @@ impl Subject<'_> {
         };
         let crash =
             format!("[[faults]]\nat = \"1ms\"\nlasts = \"50ms\"\nfault = \"crash\"\nnode = \"{node}\"\n");
-        let report = self.report(&format!("--on local --experiment {}", self.file("crash.toml", &crash)), 0);
+        let report = self.local_report("", &crash);
         assert_eq!(report["faults"]["crash"], 1, "{report}");
     }
 
     /// Starts a run whose message delay exceeds the duration of any test, so that its nodes run until they
-    /// are stopped. Returns the process, its stderr and its temporary directory.
+    /// are stopped. Returns the process and its temporary directory.
     #[cfg(unix)]
-    fn start_endless_run(&self, name: &str) -> (Child, BufReader<std::process::ChildStderr>, PathBuf) {
+    fn start_endless_run(&self, name: &str) -> (Program, PathBuf) {
         let dir = self.dir.join(name);
         fs::create_dir_all(&dir).expect("the scratch directory should be writable");
         let experiment = self.file("endless.toml", "limit = \"600s\"\n");
         let mut command =
             self.command(&format!("run --on local --delay 100000000 --experiment {experiment}"));
-        command.env("TMPDIR", &dir).stdout(Stdio::null()).stderr(Stdio::piped());
-        let mut child = command.spawn().expect("the binary should start");
-        let mut error_output = BufReader::new(child.stderr.take().expect("stderr is piped"));
-        let mut line = String::new();
-        while !line.contains(" running over ") {
-            line.clear();
-            assert_ne!(
-                error_output.read_line(&mut line).expect("stderr should be UTF-8"),
-                0,
-                "the run exited before it started its nodes"
-            );
-        }
-        (child, error_output, dir)
+        let run = Program::start_with(command.env("TMPDIR", &dir), Stdio::null(), Stdio::null());
+        run.stderr.wait_for(" running over ");
+        (run, dir)
     }
 
+    /// The nodes inherit the run's stderr, so its end means that all of them have exited.
     #[cfg(unix)]
     fn check_cleanup_after_signals(&self) {
-        for name in ["-INT", "-TERM"] {
-            let (mut child, mut error_output, dir) = self.start_endless_run(&format!("signal{name}"));
-            signal(&child, name);
-            // The nodes inherit this pipe, so end-of-file means that all of them have exited.
-            error_output.read_to_end(&mut Vec::new()).expect("stderr should reach end-of-file");
-            assert_eq!(child.wait().expect("waiting for the child should succeed").code(), Some(130));
-            assert_eq!(
-                fs::read_dir(dir).expect("TMPDIR should exist").count(),
-                0,
-                "the run left temporary files behind"
-            );
+        for name in ["INT", "TERM"] {
+            let (mut run, dir) = self.start_endless_run(&format!("signal-{name}"));
+            run.signal(name);
+            run.expect_exit(130);
+            let files = fs::read_dir(dir).expect("TMPDIR should exist");
+            assert_eq!(files.count(), 0, "the run left temporary files behind");
         }
-        let (mut child, mut error_output, _folder) = self.start_endless_run("orphans");
-        child.kill().expect("the run should still be alive");
-        error_output.read_to_end(&mut Vec::new()).expect("the nodes should exit with their parent");
-        child.wait().expect("waiting for the child should succeed");
+        let (run, _) = self.start_endless_run("orphans");
+        run.signal("KILL");
+        run.stderr.rest();
     }
 
     #[cfg(unix)]
     fn check_manual_cluster(&self, is_done: IsDone<'_>) {
-        // Several protocols of one lab may be checked concurrently, so each call gets its own port range.
-        static CALLS: AtomicU16 = AtomicU16::new(0);
-        let ports = 5555 + 100 * CALLS.fetch_add(1, Ordering::Relaxed)..;
-        let host = loopback_host();
+        let ports = reserve_ports(self.nodes.len() as u16)..;
         let list: Vec<String> =
-            self.nodes.iter().zip(ports).map(|(name, port)| format!("{name}={host}:{port}")).collect();
+            self.nodes.iter().zip(ports).map(|(name, port)| format!("{name}=127.0.0.1:{port}")).collect();
         let peers = self.file("peers", &format!("# any order\n{}\n", list.join("\n")));
 
-        let (sender, receiver) = channel();
-        let (listening_sender, listening) = channel();
         // Start the nodes in reverse order, to check that each one waits for its peers.
         let mut members = Vec::new();
         for (node, name) in self.nodes.iter().enumerate().rev() {
             let data = self.dir.join(format!("data-{node}"));
             let mut command =
-                self.command(&format!("node {name} --peers {peers} --timeout 60 --data {}", data.display()));
-            let mut child = command
-                .stdout(Stdio::piped())
-                .stderr(Stdio::piped())
-                .spawn()
-                .expect("the binary should start");
-
-            let log = BufReader::new(child.stderr.take().expect("stderr is piped")).split(b'\n');
-            let listening_sender = listening_sender.clone();
-            let announcement = format!("{name} listens on ");
-            std::thread::spawn(move || {
-                for line in log.map_while(Result::ok) {
-                    if line.starts_with(announcement.as_bytes()) {
-                        let _ = listening_sender.send(());
-                    }
-                }
-            });
-
-            let lines = BufReader::new(child.stdout.take().expect("stdout is piped")).lines();
-            let sender = sender.clone();
-            let node = NodeId(node as u32);
-            std::thread::spawn(move || {
-                for line in lines.map_while(Result::ok) {
-                    drop(sender.send((node, line)));
-                }
-            });
-            members.push(ChildGuard::new(child));
+                self.command(&format!("node {name} --peers {peers} --timeout {}", TIMEOUT.as_secs()));
+            members.push(Program::start_with(command.arg("--data").arg(data), Stdio::null(), Stdio::piped()));
         }
-        drop((sender, listening_sender));
+        members.reverse();
 
-        wait_for_workload(&receiver, is_done);
+        wait_for_workload(&mut members, is_done);
 
         // The workload may not need every node. A node has installed its signal handlers once it listens.
-        for _ in &members {
-            listening.recv_timeout(OUTPUT_TIMEOUT).expect("every node should report that it listens");
+        for (member, name) in members.iter().zip(&self.nodes) {
+            member.stderr.wait_for(&format!("{name} listens on "));
         }
-        for member in &members {
-            signal(member, "-TERM");
+        for member in &mut members {
+            // A client may have exited, and its process ID may belong to another process by now.
+            if matches!(member.child.try_wait(), Ok(None)) {
+                signal(member.child.id(), "TERM");
+            }
         }
-        for mut member in members {
-            assert_eq!(member.wait().expect("waiting for the child should succeed").code(), Some(0));
+        for member in &mut members {
+            member.expect_exit(0);
         }
     }
 }
 
-/// Sends the signal `name` to a child process. Does nothing if the child has already exited.
+/// Reads the lines that the nodes print until their outputs complete the workload. `members` is in the order
+/// of the nodes' IDs.
 #[cfg(unix)]
-fn signal(child: &Child, name: &str) {
-    let sent = Command::new("kill").args([name, &child.id().to_string()]).stderr(Stdio::null()).status();
-    sent.expect("`kill` should be installed");
-}
-
-/// Reads the lines that the nodes print until their outputs complete the workload.
-#[cfg(unix)]
-fn wait_for_workload(receiver: &Receiver<(NodeId, String)>, is_done: IsDone<'_>) {
+fn wait_for_workload(members: &mut [Program], is_done: IsDone<'_>) {
     let mut received = Vec::new();
-    while !is_done(&received) {
-        match receiver.recv_timeout(OUTPUT_TIMEOUT) {
-            Ok((node, line)) => {
+    wait_for("the manually started nodes complete their workload", || {
+        for (node, member) in members.iter_mut().enumerate() {
+            if matches!(member.child.try_wait(), Ok(Some(status)) if !status.success()) {
+                // This fails, and shows the node's output.
+                member.expect_exit(0);
+            }
+            for line in member.stdout.available() {
                 let line: Value = serde_json::from_str(&line).expect("a node should print JSON lines");
                 if let Some(output) = line.get("output") {
-                    received.push((node, output.clone()));
+                    // The test harness shows this if the workload does not complete.
+                    println!("node {node}: {output}");
+                    received.push((NodeId(node as u32), output.clone()));
+                    if is_done(&received) {
+                        return Some(());
+                    }
                 }
             }
-            Err(RecvTimeoutError::Timeout) => {
-                panic!("the cluster made no progress for {OUTPUT_TIMEOUT:?}; outputs: {received:?}")
-            }
-            Err(RecvTimeoutError::Disconnected) => {
-                panic!("all nodes exited before the workload completed; outputs: {received:?}")
-            }
         }
-    }
-}
-
-/// Returns a loopback address for this test process. Linux routes all of 127.0.0.0/8 to loopback, so an
-/// address derived from the process ID avoids port conflicts with other tests.
-#[cfg(unix)]
-fn loopback_host() -> String {
-    let id = std::process::id();
-    if cfg!(target_os = "linux") {
-        format!("127.78.{}.{}", id >> 8 & 0xFF, 1 + id % 250)
-    } else {
-        "127.0.0.1".to_string()
-    }
+        is_done(&received).then_some(())
+    });
 }

@@ -1,0 +1,364 @@
+//! A child process whose output a test reads line by line.
+
+use super::{TIMEOUT, wait_for};
+use crate::ChildGuard;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+/// How many of a program's last lines a failure message shows.
+const SHOWN_LINES: usize = 60;
+/// How many characters of each line a failure message shows.
+const SHOWN_WIDTH: usize = 400;
+
+/// A child process, which is killed on drop. Threads read its output, so that it never blocks on a full pipe.
+///
+/// `stdout`, `stderr` and `output` are independent: reading a line from one does not remove it from another.
+#[derive(Debug)]
+pub struct Program {
+    /// The process.
+    pub child: ChildGuard,
+    /// The lines of standard output.
+    pub stdout: Lines,
+    /// The lines of standard error.
+    pub stderr: Lines,
+    /// The lines of both streams. The order between the two streams is not defined.
+    pub output: Lines,
+    transcript: Arc<Transcript>,
+}
+
+impl Program {
+    /// Starts `command` with pipes for its input and both of its outputs.
+    ///
+    /// # Panics
+    /// Panics if the program cannot be started.
+    #[track_caller]
+    pub fn start(command: &mut Command) -> Self {
+        Self::start_with(command, Stdio::piped(), Stdio::piped())
+    }
+
+    /// Starts `command` with this standard input and output, and a pipe for standard error.
+    ///
+    /// # Panics
+    /// Panics if the program cannot be started.
+    #[track_caller]
+    pub fn start_with(command: &mut Command, stdin: Stdio, stdout: Stdio) -> Self {
+        let command_line = command_line(command);
+        let mut child = match command.stdin(stdin).stdout(stdout).stderr(Stdio::piped()).spawn() {
+            Ok(child) => ChildGuard::new(child),
+            Err(error) => panic!("could not start `{command_line}`: {error}"),
+        };
+
+        let transcript = Arc::new(Transcript { command_line, printed: Mutex::default() });
+        let (to_stdout, stdout) = Lines::new(&transcript);
+        let (to_stderr, stderr) = Lines::new(&transcript);
+        let (to_output, output) = Lines::new(&transcript);
+        if let Some(pipe) = child.stdout.take() {
+            forward_lines(pipe, Stream::Stdout, [to_stdout, to_output.clone()], transcript.clone());
+        }
+        if let Some(pipe) = child.stderr.take() {
+            forward_lines(pipe, Stream::Stderr, [to_stderr, to_output], transcript.clone());
+        }
+        Program { child, stdout, stderr, output, transcript }
+    }
+
+    /// Returns the program's name and arguments.
+    pub fn command_line(&self) -> &str {
+        &self.transcript.command_line
+    }
+
+    /// Returns all of standard error that has arrived so far, whether or not the test has read it.
+    pub fn log(&self) -> String {
+        self.transcript.printed().stderr.clone()
+    }
+
+    /// Writes `line` and a newline to standard input.
+    ///
+    /// # Panics
+    /// Panics if standard input is closed.
+    #[track_caller]
+    pub fn write_line(&mut self, line: &str) {
+        let stdin = self.child.stdin.as_mut().expect("standard input should be an open pipe");
+        if let Err(error) = stdin.write_all(format!("{line}\n").as_bytes()) {
+            self.transcript.fail(&format!("did not read `{line}`: {error}"));
+        }
+    }
+
+    /// Writes `input` on another thread, and then closes standard input. The program need not read it all.
+    ///
+    /// # Panics
+    /// Panics if standard input is closed.
+    #[must_use]
+    pub fn with_input(mut self, input: impl Into<Vec<u8>>) -> Self {
+        let mut stdin = self.child.stdin.take().expect("standard input should be an open pipe");
+        let input = input.into();
+        std::thread::spawn(move || stdin.write_all(&input));
+        self
+    }
+
+    /// Sends the signal `name`, such as `INT`, to the process.
+    ///
+    /// # Panics
+    /// Panics if the signal cannot be sent.
+    #[track_caller]
+    pub fn signal(&self, name: &str) {
+        if !signal(self.child.id(), name) {
+            self.transcript.fail(&format!("could not be sent SIG{name}"));
+        }
+    }
+
+    /// Waits for the process to exit, and returns its exit status, which is `None` if a signal ended it.
+    ///
+    /// # Panics
+    /// Panics if the process still runs after [`TIMEOUT`].
+    #[track_caller]
+    pub fn wait_for_exit(&mut self) -> Option<i32> {
+        let what = format!("`{}` exits", self.command_line());
+        wait_for(&what, || self.child.try_wait().expect("the child should have a status")).code()
+    }
+
+    /// Waits until the process has exited and its output has ended. Asserts the exit status, and returns the
+    /// unread lines of `output`.
+    ///
+    /// # Panics
+    /// Panics if the status differs, or after [`TIMEOUT`].
+    #[track_caller]
+    pub fn expect_exit(&mut self, status: i32) -> Vec<String> {
+        let lines = self.output.rest();
+        let actual = self.wait_for_exit();
+        if actual != Some(status) {
+            self.transcript.fail(&format!("exited with the status {actual:?}, expected {status}"));
+        }
+        lines
+    }
+
+    /// Like [`Program::expect_exit`], but also asserts that standard error contains `text`.
+    ///
+    /// # Panics
+    /// Panics if the status differs or the text is missing, or after [`TIMEOUT`].
+    #[track_caller]
+    pub fn expect_exit_with(&mut self, status: i32, text: &str) {
+        self.expect_exit(status);
+        if !self.log().contains(text) {
+            self.transcript.fail(&format!("did not print `{text}` on standard error"));
+        }
+    }
+}
+
+/// The lines that a [`Program`] prints, without their newlines. They end when the program and all children
+/// that inherited its pipes have exited.
+///
+/// A method that times out, or misses the line that it waits for, panics with the program's latest output.
+#[derive(Debug)]
+pub struct Lines {
+    unread: Receiver<Vec<u8>>,
+    transcript: Arc<Transcript>,
+}
+
+impl Lines {
+    fn new(transcript: &Arc<Transcript>) -> (Sender<Vec<u8>>, Self) {
+        let (sender, unread) = channel();
+        (sender, Lines { unread, transcript: transcript.clone() })
+    }
+
+    /// Returns the next line. Invalid UTF-8 is replaced.
+    ///
+    /// # Errors
+    /// Fails if the lines have ended, or if none arrives within `timeout`.
+    pub fn next_within(&self, timeout: Duration) -> Result<String, RecvTimeoutError> {
+        let line = self.unread.recv_timeout(timeout)?;
+        Ok(String::from_utf8_lossy(&line).into_owned())
+    }
+
+    /// Waits for the next line, and returns its bytes. Returns `None` if the lines have ended.
+    #[track_caller]
+    pub fn next_bytes(&self) -> Option<Vec<u8>> {
+        match self.unread.recv_timeout(TIMEOUT) {
+            Ok(line) => Some(line),
+            Err(RecvTimeoutError::Disconnected) => None,
+            Err(RecvTimeoutError::Timeout) => {
+                self.transcript.fail(&format!("printed no line for {TIMEOUT:?}"))
+            }
+        }
+    }
+
+    /// Waits for the next line, which must exist.
+    #[track_caller]
+    pub fn next_line(&self) -> String {
+        match self.next_bytes() {
+            Some(line) => String::from_utf8_lossy(&line).into_owned(),
+            None => self.transcript.fail("exited, although the test expected another line"),
+        }
+    }
+
+    /// Skips to the next line that contains `text`, and returns it.
+    #[track_caller]
+    pub fn wait_for(&self, text: &str) -> String {
+        self.read_through(text).pop().expect("the last line contains the text")
+    }
+
+    /// Returns the lines up to and including the next one that contains `text`.
+    #[track_caller]
+    pub fn read_through(&self, text: &str) -> Vec<String> {
+        let deadline = Instant::now() + TIMEOUT;
+        let mut lines: Vec<String> = Vec::new();
+        while !lines.last().is_some_and(|line| line.contains(text)) {
+            match self.next_before(deadline) {
+                Ok(line) => lines.push(line),
+                Err(RecvTimeoutError::Disconnected) => {
+                    self.transcript.fail(&format!("exited without printing `{text}`"))
+                }
+                Err(RecvTimeoutError::Timeout) => {
+                    self.transcript.fail(&format!("did not print `{text}` within {TIMEOUT:?}"))
+                }
+            }
+        }
+        lines
+    }
+
+    /// Waits until the lines end, and returns the unread ones.
+    #[track_caller]
+    pub fn rest(&self) -> Vec<String> {
+        let deadline = Instant::now() + TIMEOUT;
+        let mut lines = Vec::new();
+        loop {
+            match self.next_before(deadline) {
+                Ok(line) => lines.push(line),
+                Err(RecvTimeoutError::Disconnected) => return lines,
+                Err(RecvTimeoutError::Timeout) => {
+                    self.transcript.fail(&format!("or one of its children did not exit within {TIMEOUT:?}"))
+                }
+            }
+        }
+    }
+
+    /// Returns the unread lines that have already arrived.
+    pub fn available(&self) -> Vec<String> {
+        std::iter::from_fn(|| self.next_within(Duration::ZERO).ok()).collect()
+    }
+
+    /// Like [`Lines::next_within`], but also times out if the program never stops printing.
+    fn next_before(&self, deadline: Instant) -> Result<String, RecvTimeoutError> {
+        let remaining = deadline.checked_duration_since(Instant::now());
+        self.next_within(remaining.ok_or(RecvTimeoutError::Timeout)?)
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stream {
+    Stdout,
+    Stderr,
+}
+
+/// What a program has printed, for assertions and failure messages.
+#[derive(Debug)]
+struct Transcript {
+    command_line: String,
+    printed: Mutex<Printed>,
+}
+
+#[derive(Debug, Default)]
+struct Printed {
+    /// The last [`SHOWN_LINES`] lines of both streams.
+    latest: Vec<String>,
+    stderr: String,
+}
+
+impl Transcript {
+    fn printed(&self) -> MutexGuard<'_, Printed> {
+        self.printed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn record(&self, stream: Stream, line: &[u8]) {
+        let line = String::from_utf8_lossy(line);
+        let mut printed = self.printed();
+        if printed.latest.len() == SHOWN_LINES {
+            printed.latest.remove(0);
+        }
+        printed.latest.push(line.chars().take(SHOWN_WIDTH).collect());
+        if stream == Stream::Stderr {
+            printed.stderr.push_str(&line);
+            printed.stderr.push('\n');
+        }
+    }
+
+    #[track_caller]
+    fn fail(&self, problem: &str) -> ! {
+        let output = self.printed().latest.join("\n");
+        panic!("`{}` {problem}; its latest output:\n{output}", self.command_line)
+    }
+}
+
+/// Sends the signal `name`, such as `KILL`, to a process that the test has started. Returns whether it was
+/// sent. This uses the shell's `kill`, because minimal containers have no program of that name.
+pub fn signal(process: u32, name: &str) -> bool {
+    let mut shell = Command::new("sh");
+    shell.args(["-c", &format!("kill -s {name} {process}")]).stderr(Stdio::null());
+    shell.status().is_ok_and(|status| status.success())
+}
+
+fn command_line(command: &Command) -> String {
+    let name = Path::new(command.get_program()).file_name().unwrap_or_default();
+    let words: Vec<_> =
+        [name].into_iter().chain(command.get_args()).map(|word| word.to_string_lossy()).collect();
+    words.join(" ")
+}
+
+/// Starts a thread that sends each line of `pipe` to both `readers`.
+fn forward_lines(
+    pipe: impl Read + Send + 'static,
+    stream: Stream,
+    readers: [Sender<Vec<u8>>; 2],
+    transcript: Arc<Transcript>,
+) {
+    std::thread::spawn(move || {
+        for line in BufReader::new(pipe).split(b'\n').map_while(Result::ok) {
+            transcript.record(stream, &line);
+            for reader in &readers {
+                // The test may have dropped the program, and the pipe then ends soon.
+                let _ = reader.send(line.clone());
+            }
+        }
+    });
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::*;
+
+    fn shell(script: &str) -> Program {
+        Program::start(Command::new("sh").args(["-c", script]))
+    }
+
+    #[test]
+    fn streams_are_read_separately_and_together() {
+        let mut program = shell(r#"read line; echo "got $line"; printf '\377\n' >&2; exit 3"#);
+        program.write_line("input");
+        assert_eq!(program.stdout.wait_for("got"), "got input");
+        assert_eq!(program.stderr.next_bytes(), Some(vec![0xFF]));
+        assert_eq!(program.stderr.next_bytes(), None);
+        assert_eq!(program.log(), "\u{FFFD}\n");
+
+        let mut both = program.expect_exit(3);
+        both.sort();
+        assert_eq!(both, ["got input", "\u{FFFD}"]);
+    }
+
+    #[test]
+    #[should_panic(expected = "exited without printing `ready`; its latest output:\nthe port is taken")]
+    fn a_missing_line_is_reported_with_the_other_stream() {
+        let program = shell("echo the port is taken >&2; read line");
+        program.stderr.next_line();
+        program.with_input("").stdout.wait_for("ready");
+    }
+
+    #[test]
+    fn a_process_that_a_signal_ends_has_no_status() {
+        let mut program = shell("read line");
+        program.signal("TERM");
+        assert_eq!(program.wait_for_exit(), None);
+    }
+}

@@ -1,16 +1,14 @@
 //! End-to-end tests of the `sockets` binary, including its usage errors.
 
-use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
-use simnet::ChildGuard;
 use simnet::lab::conformance;
+use simnet::test_kit::{Program, TIMEOUT, run_locally};
 use socket2::{Domain, Socket, Type};
 use sockets::rpc::setup::Roles;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::PathBuf;
-use std::process::{ChildStdout, Command, Output, Stdio};
-use std::time::Duration;
+use std::process::{Command, Output, Stdio};
 
 fn sockets(arguments: &[&str]) -> Output {
     command(arguments).output().expect("the binary was built with this test")
@@ -26,44 +24,35 @@ fn command(arguments: &[&str]) -> Command {
     command
 }
 
-/// A server in a child process, which is killed on drop.
+/// A running `sockets serve`, and the port that it has chosen.
 struct Server {
-    child: ChildGuard,
-    lines: BufReader<ChildStdout>,
+    program: Program,
     port: u16,
 }
 
 impl Server {
     fn start(arguments: &[&str]) -> Self {
-        let mut child = command(&[&["serve", "--port", "0"], arguments].concat())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .map(ChildGuard::new)
-            .expect("the binary was built with this test");
-        let mut lines = BufReader::new(child.stdout.take().unwrap());
-        let mut first = String::new();
-        lines.read_line(&mut first).unwrap();
-        let address =
-            first.strip_prefix("listening on 127.0.0.1:").unwrap_or_else(|| panic!("first line: {first}"));
-        let port = address.split_whitespace().next().and_then(|port| port.parse().ok()).expect("a port");
-        Server { child, lines, port }
+        let program = Program::start(command(&["serve", "--port", "0"]).args(arguments));
+        let port = listening_port(&program.stdout.next_line());
+        Server { program, port }
     }
 
-    fn line(&mut self) -> String {
-        let mut line = String::new();
-        self.lines.read_line(&mut line).unwrap();
-        line
+    fn line(&self) -> String {
+        self.program.stdout.next_line()
     }
+}
 
-    fn signal(&self, signal: Signal) {
-        kill_process(Pid::from_child(&self.child), signal).unwrap();
-    }
+/// Returns the port in a server's first line.
+fn listening_port(line: &str) -> u16 {
+    let address =
+        line.strip_prefix("listening on 127.0.0.1:").unwrap_or_else(|| panic!("first line: {line}"));
+    address.split_whitespace().next().and_then(|port| port.parse().ok()).expect("a port")
 }
 
 fn client(port: u16, arguments: &[&str]) -> Output {
     let port = port.to_string();
-    sockets(&[&["client", "127.0.0.1", &port], arguments].concat())
+    let timeout = format!("{}s", TIMEOUT.as_secs());
+    sockets(&[&["client", "127.0.0.1", &port, "--timeout", &timeout], arguments].concat())
 }
 
 fn text(bytes: &[u8]) -> String {
@@ -73,13 +62,13 @@ fn text(bytes: &[u8]) -> String {
 #[test]
 fn server_computes_factorials_in_every_concurrency_model() {
     for model in ["iterative", "threads", "poll", "async"] {
-        let mut server = Server::start(&["--model", model]);
+        let server = Server::start(&["--model", model]);
         let output = client(server.port, &["20", "100"]);
         let printed = text(&output.stdout);
         assert_eq!(output.status.code(), Some(0), "{model}: {printed}{}", text(&output.stderr));
         assert!(printed.starts_with("20! = 2432902008176640000\n100 round trips: min "), "{printed}");
-        assert!(server.line().ends_with(" connected\n"), "{model}");
-        assert!(server.line().ends_with(" done\n"), "{model}");
+        assert!(server.line().ends_with(" connected"), "{model}");
+        assert!(server.line().ends_with(" done"), "{model}");
         let output = client(server.port, &["35", "1"]);
         assert_eq!(output.status.code(), Some(1));
         assert!(text(&output.stdout).starts_with("35! does not fit in 128 bits; the maximum is 34!\n"));
@@ -88,7 +77,7 @@ fn server_computes_factorials_in_every_concurrency_model() {
 
 #[test]
 fn bytes_are_counted_over_udp() {
-    let mut server = Server::start(&["--service", "count"]);
+    let server = Server::start(&["--service", "count"]);
     let output = client(server.port, &["1000", "3", "--service", "count"]);
     let printed = text(&output.stdout);
     assert_eq!(output.status.code(), Some(0), "{printed}{}", text(&output.stderr));
@@ -98,7 +87,7 @@ fn bytes_are_counted_over_udp() {
         ),
         "{printed}"
     );
-    assert!(server.line().ends_with(" 1000 bytes, 1000 in total\n"));
+    assert!(server.line().ends_with(" 1000 bytes, 1000 in total"));
 }
 
 /// On Linux, stopping and continuing a process makes a `recv` with a timeout fail with `EINTR`, even without
@@ -106,14 +95,14 @@ fn bytes_are_counted_over_udp() {
 #[test]
 fn server_survives_sigstop_and_sigcont() {
     for model in ["iterative", "threads", "poll", "async"] {
-        let mut server = Server::start(&["--model", model]);
+        let server = Server::start(&["--model", model]);
         let mut stream = TcpStream::connect(("127.0.0.1", server.port)).unwrap();
-        stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         stream.write_all(&[0, 0, 0, 8, 0, 0]).unwrap();
-        assert!(server.line().ends_with(" connected\n"));
+        assert!(server.line().ends_with(" connected"));
         for _ in 0..3 {
-            server.signal(Signal::STOP);
-            server.signal(Signal::CONT);
+            server.program.signal("STOP");
+            server.program.signal("CONT");
         }
         stream.write_all(&[0, 0, 0, 0, 0, 5]).unwrap();
         let mut reply = [0; 21];
@@ -125,11 +114,14 @@ fn server_survives_sigstop_and_sigcont() {
 /// The server keeps serving after its stdout is closed, as in `sockets serve | head -1`.
 #[test]
 fn server_keeps_running_after_stdout_is_closed() {
-    let mut server = Server::start(&["--model", "threads"]);
-    let nobody = Command::new("true").stdout(Stdio::piped()).spawn().unwrap().stdout.take().unwrap();
-    server.lines = BufReader::new(nobody);
+    let (reader, writer) = std::io::pipe().unwrap();
+    let serve = ["serve", "--port", "0", "--model", "threads"];
+    let mut server = Program::start_with(&mut command(&serve), Stdio::null(), writer.into());
+    let mut first_line = String::new();
+    // This statement drops the reader, which closes the pipe.
+    BufReader::new(reader).read_line(&mut first_line).unwrap();
     for _ in 0..3 {
-        let output = client(server.port, &["5", "1"]);
+        let output = client(listening_port(&first_line), &["5", "1"]);
         assert_eq!(output.status.code(), Some(0), "{}", text(&output.stderr));
     }
     assert!(server.child.try_wait().unwrap().is_none(), "the server has exited");
@@ -298,8 +290,8 @@ fn binary_passes_the_shared_conformance_checks() {
 #[test]
 fn only_at_least_once_rpc_executes_duplicates_on_real_sockets() {
     let run = |name: &str| -> Value {
-        let experiment = format!("{}/experiments/{name}.toml", env!("CARGO_MANIFEST_DIR"));
-        let output = sockets(&["run", "--on", "local", "--experiment", &experiment, "--json"]);
+        let path = format!("{}/experiments/{name}.toml", env!("CARGO_MANIFEST_DIR"));
+        let output = run_locally(&mut command(&["run", "--json"]), &std::fs::read_to_string(path).unwrap());
         assert_eq!(output.status.code(), Some(0), "{name}: {output:?}");
         serde_json::from_slice(&output.stdout).expect("stdout should contain only the report")
     };

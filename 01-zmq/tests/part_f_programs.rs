@@ -187,8 +187,9 @@ fn part_f_the_local_world_keeps_the_rules() {
     let dir = env!("CARGO_TARGET_TMPDIR");
     for dissemination in ["Direct", "Broker"] {
         let experiment = format!("{dir}/local-{dissemination}.json");
+        // The limit allows for a busy machine, and is below the lab's `longest_wait`.
         let roles = format!(
-            r#"{{"roles":{{"dissemination":"{dissemination}","frequency":"100","publisher_topics":9}}}}"#
+            r#"{{"limit":"20s","roles":{{"dissemination":"{dissemination}","frequency":"100","publisher_topics":9}}}}"#
         );
         std::fs::write(&experiment, roles).expect("the temporary directory should be writable");
         let output = Command::new(env!("CARGO_BIN_EXE_zmq"))

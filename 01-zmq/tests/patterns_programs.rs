@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "a fake server runs in a thread")]
 
 use simnet::local::zmtp::handshake;
+use simnet::test_kit::TIMEOUT;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::os::unix::net::UnixListener;
@@ -11,8 +12,6 @@ use std::thread;
 use std::time::Duration;
 use zmq::test_process::TestProcess;
 
-const TIMEOUT: Duration = Duration::from_secs(20);
-
 fn command(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_zmq"));
     command.args(arguments);
@@ -20,7 +19,7 @@ fn command(arguments: &[&str]) -> Command {
 }
 
 fn start(arguments: &[&str]) -> TestProcess {
-    TestProcess::spawn(&mut command(arguments))
+    TestProcess::spawn(&mut command(arguments)).with_timeout(TIMEOUT)
 }
 
 #[test]

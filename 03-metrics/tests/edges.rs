@@ -1,9 +1,6 @@
 //! Edge cases of the provided code: servers that crash, reject writes or misbehave, corrupted files, and
 //! untrusted clocks. Ungraded.
 
-#![allow(clippy::disallowed_methods, reason = "the tests wait for real threads, with a timeout")]
-#![allow(clippy::disallowed_types, reason = "the tests wait for real threads, with a timeout")]
-
 mod labeled;
 mod scripted;
 
@@ -23,10 +20,11 @@ use metrics::{Delivered, MemorySink, Options, Point, Recorder, Sink};
 use scripted::{ACCEPT, ClosedPort, Reply, Server, TIMEOUT};
 use simnet::local::zmtp::handshake;
 use simnet::rule::{expect, expect_ok, expect_that};
+use simnet::test_kit::wait_for;
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tempfile::TempDir;
 use zeromq::{RepSocket, Socket, SocketRecv, SocketSend, ZmqMessage};
 
@@ -204,15 +202,9 @@ fn recently_acknowledged_lines_stay_in_the_spool_for_the_next_run() {
 
 /// Returns how many lines the next run finds in the spool, after waiting for the file lock to be released.
 fn earlier(options: &InfluxOptions) -> u64 {
-    let begun = Instant::now();
     let closed_port = ClosedPort::reserve();
-    loop {
-        match InfluxSink::start(target(&closed_port.url()), options.clone()) {
-            Ok(sink) => return sink.earlier(),
-            Err(error) => assert!(begun.elapsed() < TIMEOUT, "the spool is still in use: {error}"),
-        }
-        std::thread::sleep(Duration::from_millis(1));
-    }
+    let start = || InfluxSink::start(target(&closed_port.url()), options.clone()).ok();
+    wait_for("the spool can be opened", start).earlier()
 }
 
 #[test]

@@ -1,18 +1,15 @@
 //! End-to-end tests that run the `metrics` program as child processes. Ungraded.
 
-#![allow(
-    clippy::disallowed_methods,
-    clippy::disallowed_types,
-    reason = "the tests run mock servers on threads, and wait with real timeouts"
-)]
+#![allow(clippy::disallowed_methods, reason = "the tests run mock servers on threads")]
 
 mod scripted;
 
 use metrics::clock::service::Clock;
 use metrics::sample::Sample;
-use scripted::{ClosedPort, Reply, Server, TIMEOUT};
+use scripted::{ClosedPort, Reply, Server};
 use serde_json::Value;
 use simnet::local::zmtp::handshake;
+use simnet::test_kit::{TIMEOUT, wait_for};
 use std::collections::BTreeSet;
 use std::io::Write;
 use std::net::TcpListener;
@@ -393,11 +390,7 @@ fn aborted_run_reports_what_it_recorded() {
     let args = ["publish", "--port", "0", "--clock-port", "0", "--messages", "100000", "--every", "1ms"];
     // The run has started once the file is not empty.
     let wait_until_started = || {
-        let waited = std::time::Instant::now();
-        while std::fs::metadata(&file).map_or(0, |file| file.len()) == 0 {
-            assert!(waited.elapsed() < TIMEOUT, "no point was recorded within {TIMEOUT:?}");
-            thread::yield_now();
-        }
+        wait_for("a point is recorded", || std::fs::metadata(&file).ok().filter(|file| file.len() > 0));
     };
     let written = |output: &[String]| {
         let summary = |lines: usize| {

@@ -86,7 +86,11 @@ fn part_d_what_is_wrong_gets_one_line_and_status_2() {
 
 #[test]
 fn part_d_the_local_world_hears_every_sample() {
-    let (output, status) = program::start(&["run", "--on", "local", "--seed", "3", "--json"]).finish();
+    // The limit allows for a busy machine, and is below the lab's `longest_wait`.
+    let experiment = concat!(env!("CARGO_TARGET_TMPDIR"), "/flatbuf-local.toml");
+    std::fs::write(experiment, "limit = \"30s\"\n").expect("the temporary directory should be writable");
+    let args = ["run", "--on", "local", "--experiment", experiment, "--seed", "3", "--json"];
+    let (output, status) = program::start(&args).finish();
     expect_status("a run in which nothing is missed succeeds", 0, status, &output);
     let report: serde_json::Value = output
         .last()

@@ -1,10 +1,13 @@
 //! Tests of manually started nodes, with real sockets and files. Every wait has a timeout, and no test
 //! sleeps.
 
-use simnet::ChildGuard;
-use std::io::{BufRead, BufReader};
+// Only Linux has loopback addresses other than 127.0.0.1.
+#![cfg(target_os = "linux")]
+
+use simnet::test_kit::{Program, TIMEOUT, reserve_ip, reserve_ports, wait_for};
 use std::path::PathBuf;
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Command, Output, Stdio};
+use std::sync::LazyLock;
 
 const TRANSPORTS: [&str; 4] = ["tcp", "udp", "zmq", "datagram"];
 
@@ -26,39 +29,32 @@ fn directory(name: &str) -> PathBuf {
     path
 }
 
-/// Sends a signal, such as `-TERM`, to a child process.
-#[cfg(unix)]
-fn signal(child: &Child, name: &str) {
-    let sent = Command::new("kill").args([name, &child.id().to_string()]).status().unwrap();
-    assert!(sent.success());
+/// Returns a loopback address that only this file's tests use. Each of them has its own fixed ports.
+fn host() -> String {
+    static HOST: LazyLock<String> = LazyLock::new(|| reserve_ip().to_string());
+    HOST.clone()
 }
 
-/// Returns a loopback address that is specific to this process, so that fixed ports do not conflict.
-#[cfg(target_os = "linux")]
-fn host() -> String {
-    let id = std::process::id();
-    format!("127.77.{}.{}", id >> 8 & 0xFF, 1 + id % 250)
+/// Returns the value of `--timeout` for a node that must not time out.
+fn timeout() -> String {
+    TIMEOUT.as_secs().to_string()
 }
 
 /// Starts one node of the default cluster, with its own data directory, and waits until it listens. By then it
 /// has installed its signal handlers.
-#[cfg(target_os = "linux")]
-fn start_node(transport: &str, port: &str, role: &str, number: &str) -> ChildGuard {
+fn start_node(transport: &str, port: &str, role: &str, number: &str) -> Program {
     let data = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("by-hand-{port}-{role}-{number}"));
     let host = host();
     let data = data.to_str().unwrap().to_string();
     let arguments = [role, "-n", number, "-p", port, "--host", &host, "--transport", transport];
-    let mut command = paxos(&[&arguments[..], &["--timeout", "60", "--data", &data]].concat());
-    let mut node = ChildGuard::new(command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap());
-    let mut line = String::new();
-    BufReader::new(node.stderr.as_mut().unwrap()).read_line(&mut line).unwrap();
+    let node = Program::start(paxos(&arguments).args(["--timeout", &timeout(), "--data", &data]));
+    let line = node.stderr.next_line();
     assert!(line.contains(" listens on "), "{role} {number} did not start: {line}");
     node
 }
 
 /// Starts the default cluster of 2 proposers, 3 acceptors and 1 learner, with empty data directories.
-#[cfg(target_os = "linux")]
-fn start_cluster(transport: &str, port: &str) -> Vec<ChildGuard> {
+fn start_cluster(transport: &str, port: &str) -> Vec<Program> {
     let nodes = [
         ("proposer", "1"),
         ("proposer", "2"),
@@ -73,7 +69,6 @@ fn start_cluster(transport: &str, port: &str) -> Vec<ChildGuard> {
     nodes.map(|(role, number)| start_node(transport, port, role, number)).into()
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn nodes_connect_by_base_port_and_the_decision_survives_kills() {
     for (transport, port) in TRANSPORTS.into_iter().zip(["5555", "5655", "5755", "6555"]) {
@@ -93,7 +88,7 @@ fn nodes_connect_by_base_port_and_the_decision_survives_kills() {
                 "--transport",
                 transport,
                 "-t",
-                "30",
+                &timeout(),
             ];
             let output = output(&arguments);
             assert_eq!(output.status.code(), Some(0), "{output:?}");
@@ -105,38 +100,30 @@ fn nodes_connect_by_base_port_and_the_decision_survives_kills() {
         assert_eq!(first, r#"{"output":{"Answered":"green"}}"#);
         // Kill and restart two acceptors. The second client uses the other proposer, which has to query them.
         for (index, number) in [(2, "1"), (3, "2")] {
-            nodes[index].kill().unwrap();
-            nodes[index].wait().unwrap();
+            nodes[index].child.stop();
             nodes[index] = start_node(transport, port, "acceptor", number);
         }
         assert_eq!(client("2", "yellow"), first, "the second client must receive the same decision");
         for node in &nodes {
-            signal(node, "-TERM");
+            node.signal("TERM");
         }
         for mut node in nodes {
-            assert_eq!(node.wait().unwrap().code(), Some(0));
+            node.expect_exit(0);
         }
     }
 }
 
 /// A node refuses a peer whose `--peers` list differs from its own. Its warning names both nodes by their
 /// configured addresses, and suggests a fix.
-#[cfg(target_os = "linux")]
 #[test]
 fn peer_with_a_different_node_list_is_refused() {
     let list = |more: &str| format!("p1={0}:7001,a1={0}:7002,l1={0}:7003,c1={0}:7004{more}", host());
     let start = |name: &str, peers: &str| {
-        let arguments = ["node", name, "--peers", peers, "--timeout", "60"];
-        let child = paxos(&arguments).stdout(Stdio::null()).stderr(Stdio::piped()).spawn();
-        ChildGuard::new(child.expect("failed to run the paxos binary"))
+        Program::start(&mut paxos(&["node", name, "--peers", peers, "--timeout", &timeout()]))
     };
-    let mut acceptor = start("a1", &list(""));
+    let acceptor = start("a1", &list(""));
     let _others = ["p1", "c1"].map(|name| start(name, &list(&format!(",c2={}:7005", host()))));
-    let stderr = BufReader::new(acceptor.stderr.take().expect("stderr is piped")).lines();
-    let refusal = stderr
-        .map_while(Result::ok)
-        .find(|line| line.contains("refused"))
-        .expect("a1 exited without refusing a peer");
+    let refusal = acceptor.stderr.wait_for("refused");
     let prefix = format!("a1 ({}:7002): refused a program at 127.", host());
     assert!(refusal.starts_with(&prefix), "{refusal}");
     for fragment in [&format!(" (listed as {}:7001): ", host()), "start all nodes with the same list"] {
@@ -145,41 +132,29 @@ fn peer_with_a_different_node_list_is_refused() {
 }
 
 /// The nodes are addressed by host name, IPv4 address and IPv6 address. The only acceptor starts last.
-#[cfg(target_os = "linux")]
 #[test]
+#[ignore = "needs the IPv6 address ::1; run: cargo test -p lab-paxos --test local ipv6 -- --ignored"]
 fn nodes_connect_by_host_name_ipv4_and_ipv6() {
-    if std::net::TcpListener::bind("[::1]:0").is_err() {
-        eprintln!("skipped: this machine has no IPv6 loopback address");
-        return;
-    }
-    // Stay below 32768, where Linux starts to allocate ephemeral ports that other tests may hold.
-    let port = 10_000 + std::process::id() % 20_000;
+    let port = reserve_ports(3);
     let peers = format!("c1=127.0.0.1:{port},a1=localhost:{},p1=[::1]:{}", port + 1, port + 2);
     let node = |name: &str, more: &[&str]| {
-        let arguments = [&["node", name, "--peers", &peers, "--timeout", "60"], more].concat();
-        paxos(&arguments).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap()
+        Program::start(paxos(&["node", name, "--peers", &peers, "--timeout", &timeout()]).args(more))
     };
     // Listen on all interfaces, so that each node is reachable over both IPv4 and IPv6.
-    let listen = |port: u32| format!("[::]:{port}");
-    let client = node("c1", &["--listen", &listen(port), "--roles", r#"{"values":["green"]}"#]);
-    let _proposer = ChildGuard::new(node("p1", &["--listen", &listen(port + 2)]));
-    let _acceptor = ChildGuard::new(node("a1", &["--listen", &listen(port + 1)]));
-    let output = client.wait_with_output().unwrap();
-    assert_eq!(output.status.code(), Some(0), "{output:?}");
-    assert!(
-        String::from_utf8_lossy(&output.stdout).contains(r#"{"output":{"Answered":"green"}}"#),
-        "{output:?}"
-    );
+    let listen = |port: u16| format!("[::]:{port}");
+    let mut client = node("c1", &["--listen", &listen(port), "--roles", r#"{"values":["green"]}"#]);
+    let _proposer = node("p1", &["--listen", &listen(port + 2)]);
+    let _acceptor = node("a1", &["--listen", &listen(port + 1)]);
+    client.stdout.wait_for(r#"{"output":{"Answered":"green"}}"#);
+    client.expect_exit(0);
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn client_that_times_out_exits_with_status_3() {
     let output = output(&["client", "-p", "5855", "--host", &host(), "-t", "1"]);
     assert_eq!(output.status.code(), Some(3), "{output:?}");
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn locked_or_damaged_data_directory_is_refused() {
     let directory = directory("data");
@@ -188,16 +163,14 @@ fn locked_or_damaged_data_directory_is_refused() {
     let start = |port: &str, timeout: &str| {
         paxos(&["acceptor", "-p", port, "--host", &host, "--data", &data, "-t", timeout])
     };
-    let mut first =
-        ChildGuard::new(start("5955", "60").stderr(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap());
-    let mut line = String::new();
-    BufReader::new(first.stderr.take().unwrap()).read_line(&mut line).unwrap();
+    let mut first = Program::start(&mut start("5955", &timeout()));
+    let line = first.stderr.next_line();
     assert!(line.starts_with("a1 listens on"), "{line}");
     // The node locks the directory before it creates the journal.
-    while !directory.join("journal").exists() {
-        assert!(first.try_wait().unwrap().is_none(), "the acceptor exited without creating a journal");
-        std::thread::yield_now();
-    }
+    wait_for("the acceptor creates its journal", || {
+        assert!(first.child.try_wait().unwrap().is_none(), "the acceptor has exited: {}", first.log());
+        directory.join("journal").exists().then_some(())
+    });
     let refused = start("6055", "1").output().unwrap();
     let stderr = String::from_utf8_lossy(&refused.stderr).into_owned();
     assert_eq!(refused.status.code(), Some(2), "{stderr}");
@@ -215,14 +188,12 @@ fn locked_or_damaged_data_directory_is_refused() {
 }
 
 /// Returns the CPU time that a process has used, in clock ticks of 10 ms.
-#[cfg(target_os = "linux")]
-fn ticks(node: &ChildGuard) -> u64 {
-    let stat = std::fs::read_to_string(format!("/proc/{}/stat", node.id())).unwrap();
+fn ticks(node: &Program) -> u64 {
+    let stat = std::fs::read_to_string(format!("/proc/{}/stat", node.child.id())).unwrap();
     let fields: Vec<&str> = stat.rsplit(')').next().unwrap().split_whitespace().collect();
     fields[11].parse::<u64>().unwrap() + fields[12].parse::<u64>().unwrap()
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 #[ignore = "takes 10 s per transport and needs an idle machine; run: cargo test --release -p lab-paxos --test local -- --ignored --nocapture"]
 fn idle_nodes_use_less_than_one_percent_cpu() {
@@ -242,7 +213,7 @@ fn idle_nodes_use_less_than_one_percent_cpu() {
             "--transport",
             transport,
             "-t",
-            "30",
+            &timeout(),
         ];
         assert_eq!(output(&client).status.code(), Some(0));
         let before: Vec<u64> = nodes.iter().map(ticks).collect();

@@ -3,8 +3,8 @@
 #![cfg(target_os = "linux")]
 
 use serde_json::Value;
+use simnet::test_kit::Program;
 use std::fs;
-use std::io::{BufRead, BufReader, Read};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
@@ -149,21 +149,11 @@ fn killing_the_driver_stops_all_its_processes() {
     let cut = "[[topology.cuts]]\nlink = \"h1-s1\"\nat = \"0ms\"";
     let placement = "[placement.hosts]\nh1 = [\"c1\"]\nh2 = [\"p1\", \"a*\", \"l1\"]";
     let experiment = format!("{ROLES}\n[topology]\nhosts = 2\n{FAR_CLIENT}\n{cut}\n{placement}");
-    let mut child = paxos("mininet", "killed", &experiment, &[])
-        .stdout(Stdio::null())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
-    let mut stderr = BufReader::new(child.stderr.take().expect("stderr is piped"));
-    let mut line = String::new();
-    while !line.contains("nodes run") {
-        line.clear();
-        assert!(stderr.read_line(&mut line).unwrap() > 0, "the run ended before its nodes started");
-    }
-    child.kill().unwrap();
-    child.wait().unwrap();
+    let mut driver = Program::start(&mut paxos("mininet", "killed", &experiment, &[]));
+    driver.stderr.wait_for("nodes run");
+    driver.child.stop();
     // The `paxos` process, the emulated hosts and the nodes all inherit this pipe, so it closes when the last
     // of them exits.
-    stderr.read_to_string(&mut line).unwrap();
-    assert!(!line.contains("limit"), "the run continued until its time limit: {line}");
+    let rest = driver.stderr.rest().join("\n");
+    assert!(!rest.contains("limit"), "the run continued until its time limit: {rest}");
 }

@@ -3,6 +3,7 @@
 use paxos::Roles;
 use serde_json::Value;
 use simnet::lab::conformance;
+use simnet::test_kit::run_locally;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
@@ -22,7 +23,16 @@ fn paxos(arguments: &[&str]) -> Output {
 
 /// Runs `paxos run --json`, checks its exit status, and returns the report on each line of its output.
 fn reports(arguments: &[&str], status: i32) -> Vec<Value> {
-    let output = paxos(&[&["run", "--json"], arguments].concat());
+    parse_reports(&paxos(&[&["run", "--json"], arguments].concat()), arguments, status)
+}
+
+/// Like [`reports`], but runs real processes.
+fn local_reports(arguments: &[&str], status: i32) -> Vec<Value> {
+    let mut run = Command::new(env!("CARGO_BIN_EXE_paxos"));
+    parse_reports(&run_locally(run.args(["run", "--json"]).args(arguments), ""), arguments, status)
+}
+
+fn parse_reports(output: &Output, arguments: &[&str], status: i32) -> Vec<Value> {
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(status), "{arguments:?} printed\n{stderr}");
     let lines = String::from_utf8_lossy(&output.stdout);
@@ -87,7 +97,7 @@ fn run_without_a_majority_is_undecided_and_lists_waiting_nodes() {
 #[test]
 fn paxos_decides_over_every_transport() {
     for transport in TRANSPORTS {
-        let report = &reports(&["--on", "local", "--transport", transport], 0)[0];
+        let report = &local_reports(&["--transport", transport], 0)[0];
         assert_decided(report);
         assert_eq!((&report["transport"], &report["wire"]["refusals"]), (&transport.into(), &0.into()));
     }
@@ -96,8 +106,8 @@ fn paxos_decides_over_every_transport() {
 #[test]
 fn promises_survive_a_kill_between_the_phases() {
     for transport in TRANSPORTS {
-        let arguments = ["--on", "local", "--transport", transport, "--kill-after", "Promise", "-i", "3"];
-        for report in reports(&arguments, 0) {
+        let arguments = ["--transport", transport, "--kill-after", "Promise", "-i", "3"];
+        for report in local_reports(&arguments, 0) {
             assert_decided(&report);
             // Every acceptor is killed before it accepts, so a decision implies that a majority was killed.
             assert!(report["faults"]["crash"].as_u64() >= Some(2), "{report}");
@@ -107,7 +117,7 @@ fn promises_survive_a_kill_between_the_phases() {
 
 #[test]
 fn accepted_proposals_survive_a_kill() {
-    for report in reports(&["--on", "local", "--kill-after", "Accepted", "-i", "3"], 0) {
+    for report in local_reports(&["--kill-after", "Accepted", "-i", "3"], 0) {
         assert_decided(&report);
         // The run may end before the second acceptor is killed.
         assert!(report["faults"]["crash"].as_u64() >= Some(1), "{report}");
@@ -117,7 +127,7 @@ fn accepted_proposals_survive_a_kill() {
 /// Shows that the invariants are also checked in runs with real processes.
 #[test]
 fn wiping_an_acceptors_disk_is_reported_as_a_broken_promise() {
-    let report = &reports(&["--on", "local", "--kill-after", "Promise", "--wipe"], 1)[0];
+    let report = &local_reports(&["--kill-after", "Promise", "--wipe"], 1)[0];
     let rule = report["violations"][0]["rule"].as_str().unwrap();
     assert!(rule.starts_with("(4) an acceptor rejects every ballot below its promise"), "{report}");
 }

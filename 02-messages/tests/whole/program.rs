@@ -4,6 +4,7 @@
 use messages::{ben_or, clocks, commit, link, mutex, snapshot};
 use serde_json::Value;
 use simnet::lab::conformance;
+use simnet::test_kit::run_locally;
 use std::path::PathBuf;
 use std::process::{Command, Output};
 
@@ -42,7 +43,8 @@ fn messages(arguments: &[&str]) -> Output {
 #[test]
 fn injected_delay_preserves_fifo_order() {
     for protocol in ["clocks", "mutex", "bank", "termination"] {
-        let output = messages(&["run", "--on", "local", "--protocol", protocol, "--delay", "30", "--json"]);
+        let mut run = Command::new(env!("CARGO_BIN_EXE_messages"));
+        let output = run_locally(run.args(["run", "--protocol", protocol, "--delay", "30", "--json"]), "");
         assert_eq!(output.status.code(), Some(0), "{protocol}: {output:?}");
     }
 }

@@ -1,13 +1,11 @@
 //! Runs the `kademlia` commands as child processes.
 
-use simnet::ChildGuard;
-use std::io::{BufRead, BufReader};
-use std::net::UdpSocket;
-use std::process::{Command, Stdio};
+use simnet::test_kit::Program;
+use std::process::Command;
 
 /// A `kademlia bootstrap -c` process that listens on `address`. It is killed on drop.
 struct BootstrapNode {
-    _node: ChildGuard,
+    _node: Program,
     address: &'static str,
     port: String,
 }
@@ -15,12 +13,8 @@ struct BootstrapNode {
 impl BootstrapNode {
     fn start(address: &'static str) -> Self {
         let mut command = Command::new(env!("CARGO_BIN_EXE_kademlia"));
-        command.args(["bootstrap", "-c", "-p", "0", "--listen", address]).stdout(Stdio::piped());
-        let mut node = command.spawn().map(ChildGuard::new).expect("the node should start");
-        let mut line = String::new();
-        BufReader::new(node.stdout.take().expect("stdout should be piped"))
-            .read_line(&mut line)
-            .expect("the node should print its port");
+        let node = Program::start(command.args(["bootstrap", "-c", "-p", "0", "--listen", address]));
+        let line = node.stdout.next_line();
         let port =
             line.split_whitespace().next_back().expect("the line should end with the port").to_string();
         BootstrapNode { _node: node, address, port }
@@ -53,10 +47,8 @@ fn set_accepts_the_bytes_that_get_prints() {
 }
 
 #[test]
+#[ignore = "needs the IPv6 address ::1; run: cargo test -p lab-kademlia --test whole ipv6 -- --ignored"]
 fn set_and_get_work_over_ipv6() {
-    if UdpSocket::bind("[::1]:0").is_err() {
-        return println!("skipped: this machine has no IPv6");
-    }
     let first = BootstrapNode::start("::1");
     assert!(first.ask(&["set", "colour", "red"]).contains("is stored by 1"));
     assert_eq!(first.ask(&["get", "colour"]), "red\n");

@@ -7,14 +7,12 @@ use kademlia::wire::{self, Datagram};
 use kademlia::{Address, Contact, Id, Message, Settings, Value};
 use simnet::local::recording::collect;
 use simnet::local::replay::Replay;
+use simnet::test_kit::TIMEOUT;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 use tokio::net::UdpSocket;
-
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn plan(seeds: &[SocketAddr]) -> Plan {
     let plan = Dht::listening(SocketAddr::from((Ipv4Addr::LOCALHOST, 0))).joining(seeds.iter().copied());

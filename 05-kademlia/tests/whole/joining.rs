@@ -1,26 +1,26 @@
 //! Checks that a run with real processes and sockets (the `local` world) starts each joining node at its
 //! scheduled time, as the simulation does.
 
-use serde_json::{Value, json};
+use serde_json::Value;
+use simnet::test_kit::run_locally;
 use std::fs;
 use std::process::Command;
 
 #[test]
 fn nodes_join_one_by_one_with_real_sockets() {
     let directory = tempfile::tempdir().expect("a temporary directory should be created");
-    let experiment = directory.path().join("experiment.json");
     let trace = directory.path().join("trace.jsonl");
-    let roles =
-        json!({"nodes": 5, "churn": "0%", "values": 1, "lookups": 1, "within": "500ms", "joins": "100ms"});
-    fs::write(&experiment, json!({"limit": "20s", "roles": roles}).to_string())
-        .expect("the experiment should be written");
+    let experiment = r#"
+        [roles]
+        nodes = 5
+        churn = "0%"
+        values = 1
+        lookups = 1
+        within = "500ms"
+        joins = "100ms"
+    "#;
     let mut command = Command::new(env!("CARGO_BIN_EXE_kademlia"));
-    command
-        .args(["run", "--on", "local", "--json", "--experiment"])
-        .arg(&experiment)
-        .arg("--trace")
-        .arg(&trace);
-    let done = command.output().expect("the program should start");
+    let done = run_locally(command.args(["run", "--json", "--trace"]).arg(&trace), experiment);
     assert_eq!(done.status.code(), Some(0), "{}", String::from_utf8_lossy(&done.stderr));
     let text = fs::read_to_string(&trace).expect("the trace should be readable");
     let events = text

@@ -1,8 +1,6 @@
 //! Tests of `coordination serve` with real clients: refusals are reported on both sides, and clients can
 //! recover.
 
-#![allow(clippy::disallowed_methods, reason = "the server runs as a separate process, in real time")]
-
 use crate::served::Server;
 use coordination::acl::{ALL, Acl, Identity};
 use coordination::error::Error;
@@ -10,15 +8,15 @@ use coordination::front::wire;
 use coordination::message::Handshake;
 use coordination::request::{Change, Kind, Operation, Request};
 use coordination::zk::{Stop, Zk, creation};
+use simnet::test_kit::{Program, TIMEOUT};
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::process::{Command, Stdio};
-use std::time::Duration;
+use std::process::Command;
 
 /// Opens a raw TCP connection with a new session.
 fn connect(server: &Server) -> TcpStream {
     let mut stream = TcpStream::connect(&server.address).expect("the server is listening");
-    stream.set_read_timeout(Some(Duration::from_secs(60))).expect("the read timeout is valid");
+    stream.set_read_timeout(Some(TIMEOUT)).expect("the read timeout is valid");
     let mut bytes = Vec::new();
     wire::write_handshake(&Handshake { timeout_ms: 40_000, ..Handshake::default() }, &mut bytes);
     stream.write_all(&bytes).expect("the server is reading");
@@ -36,7 +34,7 @@ fn body(stream: &mut TcpStream) -> Vec<u8> {
 
 #[test]
 fn client_gets_a_new_session_after_the_server_loses_its_data() {
-    let first = Server::start("0", &[]);
+    let first = Server::start_on_reserved_port(&[]);
     let mut remote = first.connect();
     let zk: &mut dyn Zk = &mut remote;
     for _ in 0..3 {
@@ -52,27 +50,18 @@ fn client_gets_a_new_session_after_the_server_loses_its_data() {
 
 #[test]
 fn shell_reports_an_expired_session_and_continues() {
-    let first = Server::start("0", &[]);
+    let first = Server::start_on_reserved_port(&[]);
     let port = first.port().to_string();
-    let mut shell = Command::new(env!("CARGO_BIN_EXE_coordination"))
-        .args(["shell", "--port", &port])
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()
-        .expect("the shell starts");
-    let mut stdin = shell.stdin.take().expect("stdin is piped");
-    let mut stdout = shell.stdout.take().expect("stdout is piped");
-    writeln!(stdin, "create /one").expect("the shell is reading");
-    let mut created = [0; 13];
-    stdout.read_exact(&mut created).expect("the shell prints a result");
-    assert_eq!(&created, b"created /one\n");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_coordination"));
+    let mut shell = Program::start(command.args(["shell", "--port", &port]));
+    shell.write_line("create /one");
+    assert_eq!(shell.stdout.next_line(), "created /one");
     drop(first);
     let _second = Server::start(&port, &[]);
-    writeln!(stdin, "ls /\nquit").expect("the shell is reading");
-    let mut rest = String::new();
-    stdout.read_to_string(&mut rest).expect("the shell prints a result");
-    assert!(rest.contains("Starting a new session\n[zookeeper]\n"), "{rest}");
-    assert!(shell.wait().expect("the shell exits").success());
+    shell.write_line("ls /\nquit");
+    shell.expect_exit(0);
+    let rest = shell.stdout.rest().join("\n");
+    assert!(rest.contains("Starting a new session\n[zookeeper]"), "{rest}");
 }
 
 #[test]
@@ -108,7 +97,7 @@ fn client_that_never_reads_uses_bounded_server_memory() {
     for _ in 0..20 {
         assert!((&mut remote as &mut dyn Zk).get("/a").is_ok());
     }
-    let status = std::fs::read_to_string(format!("/proc/{}/status", server.child.id()));
+    let status = std::fs::read_to_string(format!("/proc/{}/status", server.program.child.id()));
     let status = status.expect("the server is running");
     let peak =
         status.lines().find_map(|line| line.strip_prefix("VmHWM:")).expect("the status includes peak memory");
@@ -119,7 +108,7 @@ fn client_that_never_reads_uses_bounded_server_memory() {
 /// Sends a four-letter command, and returns the reply.
 fn four_letter_command(server: &Server, word: &str) -> String {
     let mut stream = TcpStream::connect(&server.address).expect("the server is listening");
-    stream.set_read_timeout(Some(Duration::from_secs(60))).expect("the read timeout is valid");
+    stream.set_read_timeout(Some(TIMEOUT)).expect("the read timeout is valid");
     stream.write_all(word.as_bytes()).expect("the server is reading");
     let mut reply = String::new();
     stream.read_to_string(&mut reply).expect("the server replies");

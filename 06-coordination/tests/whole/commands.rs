@@ -3,8 +3,8 @@
 use crate::served::Server;
 use coordination::request::Kind;
 use coordination::zk::Zk;
-use std::io::Write;
-use std::process::{Command, Stdio};
+use simnet::test_kit::Program;
+use std::process::Command;
 
 fn command(server: &Server, line: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_coordination"));
@@ -28,16 +28,16 @@ fn second_barrier_run_waits_for_all_of_its_clients() {
     let zk: &mut dyn Zk = &mut remote;
     assert!(zk.exists("/barrier/size-2/1/ready").expect("the read succeeds").is_some());
 
-    let ada =
-        command(&server, "barrier -c 2 -n ada").stdout(Stdio::piped()).spawn().expect("the command starts");
+    let ada = Program::start(&mut command(&server, "barrier -c 2 -n ada"));
     while zk.exists_and_watch("/barrier/size-2/2/ada").expect("the read succeeds").is_none() {
         zk.wait_for("/barrier/size-2/2/ada").expect("the server is running");
     }
     assert_eq!(zk.children("/barrier/size-2/2"), Ok(vec!["ada".to_string()]), "the second barrier is closed");
-    let bob = command(&server, "barrier -c 2 -n bob").output().expect("the command starts");
-    for output in [bob, ada.wait_with_output().expect("the command exits")] {
-        let printed = String::from_utf8_lossy(&output.stdout);
-        assert!(output.status.success() && printed.ends_with("has left the barrier\n"), "{output:?}");
+    let bob = Program::start(&mut command(&server, "barrier -c 2 -n bob"));
+    for mut client in [bob, ada] {
+        client.expect_exit(0);
+        let printed = client.stdout.rest().join("\n");
+        assert!(printed.ends_with("has left the barrier"), "{printed}");
     }
 }
 
@@ -66,14 +66,11 @@ fn session_command_refuses_the_path_of_a_persistent_znode() {
 #[test]
 fn shell_lists_and_deletes_a_subtree() {
     let server = Server::start("0", &[]);
-    let mut shell = command(&server, "shell");
-    let mut shell = shell.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("the shell starts");
-    let script = "create /a\ncreate /a/b\nls -R -s /a\ndeleteall /a\nls /";
-    writeln!(shell.stdin.take().expect("stdin is piped"), "{script}").expect("the shell is reading");
-    let output = shell.wait_with_output().expect("the shell exits");
-    let printed = String::from_utf8_lossy(&output.stdout);
+    let script = "create /a\ncreate /a/b\nls -R -s /a\ndeleteall /a\nls /\n";
+    let shell = Program::start(&mut command(&server, "shell")).with_input(script);
+    let printed = shell.stdout.rest().join("\n");
     assert!(
-        printed.contains("/a\n/a/b\ncZxid") && printed.ends_with("numChildren = 1\n[zookeeper]\n"),
+        printed.contains("/a\n/a/b\ncZxid") && printed.ends_with("numChildren = 1\n[zookeeper]"),
         "{printed}"
     );
 }

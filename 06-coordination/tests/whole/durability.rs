@@ -1,16 +1,16 @@
 //! Tests of `coordination serve` with SIGKILL, a damaged journal and a full disk.
 
 #![allow(clippy::disallowed_methods, reason = "the server runs as a separate process, in real time")]
-#![allow(clippy::disallowed_types, reason = "the server runs as a separate process, in real time")]
 
 use crate::served::Server;
 use coordination::error::Error;
 use coordination::request::Kind;
 use coordination::zk::{Stop, Zk};
+use simnet::test_kit::{signal, wait_for};
 use std::path::Path;
 use std::process::Command;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Starts a server with the data directory `data` and additional flags.
 fn start(data: &Path, flags: &[&str]) -> Server {
@@ -36,11 +36,10 @@ fn killed_server_keeps_every_acknowledged_write() {
         zk.create("/kept/n-", b"data", Kind::Persistent, true).expect("the create succeeds");
         // Kill the server while the loop below is writing.
         let killer = {
-            let id = server.child.id().to_string();
+            let id = server.program.child.id();
             thread::spawn(move || {
                 thread::sleep(Duration::from_millis(30 + 17 * incarnation));
-                let killed = Command::new("kill").args(["-KILL", &id]).status();
-                assert!(killed.expect("`kill` is installed").success());
+                assert!(signal(id, "KILL"), "the server should be running");
             })
         };
         acknowledged = found + 1;
@@ -122,11 +121,9 @@ fn deletions_shrink_the_journal_while_the_disk_is_full() {
             assert_eq!(zk.set("/kept", b"new", -1), Err(Stop::Error(Error::SystemError)));
         }
         let journal = directory.path().join("journal");
-        let deadline = Instant::now() + Duration::from_secs(120);
-        while journal.metadata().expect("the journal exists").len() > 2_000_000 {
-            assert!(Instant::now() < deadline, "the journal still has the deleted znodes");
-            thread::sleep(Duration::from_millis(20));
-        }
+        wait_for("the journal no longer has the deleted znodes", || {
+            (journal.metadata().expect("the journal exists").len() <= 2_000_000).then_some(())
+        });
     }
     let server = start(directory.path(), &[]);
     let zk: &mut dyn Zk = &mut server.connect();

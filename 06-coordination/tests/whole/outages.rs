@@ -8,10 +8,10 @@ use coordination::front::wire;
 use coordination::message::Granted;
 use coordination::request::{Event, EventType, Kind, Request, Response};
 use coordination::zk::Zk;
+use simnet::test_kit::TIMEOUT;
 use std::io::Write;
 use std::net::TcpListener;
 use std::thread;
-use std::time::Duration;
 
 #[test]
 fn waiting_client_replaces_a_connection_that_has_gone_silent() {
@@ -35,8 +35,7 @@ fn waiting_client_replaces_a_connection_that_has_gone_silent() {
             stream
         })
     });
-    let mut remote =
-        Remote::connect(&address, Duration::from_secs(60), |_| {}).expect("the server is listening");
+    let mut remote = Remote::connect(&address, TIMEOUT, |_| {}).expect("the server is listening");
     assert_eq!(remote.wait_for("/a"), Ok(event));
     drop(server.join().expect("the server does not panic"));
 }
@@ -45,7 +44,7 @@ fn waiting_client_replaces_a_connection_that_has_gone_silent() {
 fn waiting_client_keeps_its_watch_and_its_identity_across_a_restart() {
     let directory = tempfile::tempdir().expect("a temporary directory is available");
     let flags = ["--data", directory.path().to_str().expect("the path is valid UTF-8")];
-    let first = Server::start("0", &flags);
+    let first = Server::start_on_reserved_port(&flags);
     let mut remote = first.connect();
     let port = first.port().to_string();
     let zk: &mut dyn Zk = &mut remote;

@@ -2,55 +2,44 @@
 
 use mcast::stream::Packer;
 use mcast::{Data, Packet, Sqn, Tsi, wire};
-use simnet::ChildGuard;
+use simnet::test_kit::{Program, reserve_ports};
 use socket2::{Domain, Socket, Type};
-use std::io::{BufRead, BufReader, Read};
-use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
-use std::process::{Command, Stdio};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::process::Command;
 
 const GROUP: Ipv4Addr = Ipv4Addr::new(239, 192, 8, 8);
-
-/// Returns a port for one test's group. The socket keeps other tests from choosing the same port, and its
-/// address is one that neither command binds.
-fn reserve_port() -> (UdpSocket, u16) {
-    let socket = UdpSocket::bind("127.0.0.2:0").expect("a loopback port is free");
-    let port = socket.local_addr().expect("the socket is bound").port();
-    (socket, port)
-}
 
 fn command(name: &str, port: u16, flags: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_mcast"));
     command.args([name, &format!("epgm://127.0.0.1;{GROUP}:{port}")]).args(flags.split_whitespace());
-    command.stdout(Stdio::piped()).stderr(Stdio::piped());
     command
 }
 
 /// Starts a command, and waits for the line with which it reports that its sockets are open.
-fn start(command: &mut Command) -> ChildGuard {
-    let mut child = command.spawn().map(ChildGuard::new).expect("the command starts");
-    let stderr = child.stderr.as_mut().expect("stderr is piped");
-    let mut line = String::new();
-    BufReader::with_capacity(1, stderr).read_line(&mut line).expect("stderr is text");
+fn start(command: &mut Command) -> Program {
+    let program = Program::start(command);
+    let line = program.stderr.next_line();
     assert!(line.contains(" to epgm://"), "{line}");
-    child
+    program
 }
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: multicast on the loopback interface")]
 fn publisher_sends_all_of_its_last_message_before_it_exits() {
-    let (_reserved, port) = reserve_port();
-    let subscriber = start(&mut command("subscribe", port, "--messages 1 --timeout 120"));
+    let port = reserve_ports(1);
+    let mut subscriber = start(&mut command("subscribe", port, "--messages 1 --timeout 120"));
     // At this rate, the 14 packets take 200 ms. They all fit in the subscriber's socket buffer.
     let published = command("publish", port, "--messages 1 --length 19000 --rate 800 --linger 0").output();
     assert!(published.expect("the command starts").status.success());
-    let received = subscriber.wait_with_output().expect("the subscriber exits");
-    assert_eq!((received.status.code(), received.stdout.len()), (Some(0), 19_001));
+    subscriber.expect_exit(0);
+    let lengths: Vec<usize> = subscriber.stdout.rest().iter().map(String::len).collect();
+    assert_eq!(lengths, [19_000]);
 }
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: multicast on the loopback interface")]
 fn publisher_fails_if_it_has_not_sent_its_whole_input() {
-    let (_reserved, port) = reserve_port();
+    let port = reserve_ports(1);
     let failure = |flags: &str, input: &str| {
         let input = std::fs::File::open(input).expect("the input exists");
         let output = command("publish", port, flags).stdin(input).output().expect("the command starts");
@@ -61,20 +50,16 @@ fn publisher_fails_if_it_has_not_sent_its_whole_input() {
     assert!(failure("--linger 0", "/dev/zero").contains("it is longer than 67108864 bytes"));
     assert!(failure("--messages 1 --length 67108865", "/dev/null").contains("--length must be at most"));
 
-    let mut publisher =
-        start(command("publish", port, "--messages 1000000 --length 1000000 --rate 8").stdin(Stdio::null()));
-    let killed = Command::new("kill").args(["-INT", &publisher.id().to_string()]).status();
-    assert!(killed.expect("`kill` is installed").success());
-    let mut stderr = String::new();
-    publisher.stderr.take().expect("stderr is piped").read_to_string(&mut stderr).expect("stderr is text");
-    assert_eq!(publisher.wait().expect("the publisher exits").code(), Some(130), "{stderr}");
+    let mut publisher = start(&mut command("publish", port, "--messages 1000000 --length 1000000 --rate 8"));
+    publisher.signal("INT");
+    publisher.expect_exit(130);
 }
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: multicast on the loopback interface")]
 fn subscriber_prints_only_the_wanted_messages_and_fails_after_a_loss() {
-    let (_reserved, port) = reserve_port();
-    let subscriber = start(&mut command("subscribe", port, "--messages 3 --timeout 120"));
+    let port = reserve_ports(1);
+    let mut subscriber = start(&mut command("subscribe", port, "--messages 3 --timeout 120"));
     let socket = Socket::new(Domain::IPV4, Type::DGRAM, None).expect("a socket is available");
     socket.set_multicast_if_v4(&Ipv4Addr::LOCALHOST).expect("the loopback interface exists");
     // Each packet has 2 messages. The second packet's trailing edge shows that 4 others are gone.
@@ -89,15 +74,14 @@ fn subscriber_prints_only_the_wanted_messages_and_fails_after_a_loss() {
         let datagram = wire::encode(&packet, GROUP, port).expect("ODATA has a wire format");
         socket.send_to(&datagram, &SocketAddr::from((GROUP, port)).into()).expect("the datagram is sent");
     }
-    let output = subscriber.wait_with_output().expect("the subscriber exits");
-    assert_eq!((output.status.code(), &output.stdout[..]), (Some(3), &b"0a\n0b\n5a\n"[..]), "{output:?}");
-    assert!(String::from_utf8_lossy(&output.stderr).contains("lost: 4 packets"), "{output:?}");
+    subscriber.expect_exit_with(3, "lost: 4 packets");
+    assert_eq!(subscriber.stdout.rest(), ["0a", "0b", "5a"]);
 }
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: multicast on the loopback interface")]
 fn subscribers_choose_their_back_offs_from_different_seeds() {
-    let (_reserved, port) = reserve_port();
+    let port = reserve_ports(1);
     let seeds = ["first", "second"].map(|name| {
         let directory = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("subscriber-{name}"));
         let _ = std::fs::remove_dir_all(&directory);

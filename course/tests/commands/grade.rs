@@ -8,17 +8,18 @@ mod manual;
 
 use crate::fixture;
 use crate::fixture::{CommandOutput, Fixture};
+use simnet::test_kit::Program;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{BufRead, BufReader, ErrorKind, Write};
+use std::io::{ErrorKind, Write};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
-/// Returns whether this machine allows the Linux namespaces that the sandbox needs, and prints a notice if
-/// not.
-pub fn sandbox_is_available() -> bool {
+/// Fails the test unless this machine allows the Linux namespaces that the sandbox needs.
+#[track_caller]
+pub fn require_sandbox() {
     let can_unshare = |flags: &[&str]| {
         let unshare = Command::new("unshare")
             .args(flags)
@@ -26,11 +27,10 @@ pub fn sandbox_is_available() -> bool {
             .output();
         unshare.is_ok_and(|done| done.status.success())
     };
-    let can_unshare = can_unshare(&[]) || can_unshare(&["--user"]);
-    if !can_unshare {
-        eprintln!("NOT TESTED: this machine does not allow the namespaces that `cargo course grade` needs");
-    }
-    can_unshare
+    assert!(
+        can_unshare(&[]) || can_unshare(&["--user"]),
+        "this test needs Linux namespaces, but `unshare --mount --pid --net --fork true` fails, also with --user"
+    );
 }
 
 /// A miniature course, and a separate directory for submissions and results.
@@ -112,11 +112,9 @@ impl Class {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn whole_file_task_is_graded_with_the_modules_that_a_student_adds() {
-    if !sandbox_is_available() {
-        return;
-    }
+    require_sandbox();
     let class = Class::new();
     class.course.open_design();
     let own_design = class.course.read(FILE).replace("secret_module", "own");
@@ -128,11 +126,9 @@ fn whole_file_task_is_graded_with_the_modules_that_a_student_adds() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn grading_works_when_a_compiler_cache_is_configured() {
-    if !sandbox_is_available() {
-        return;
-    }
+    require_sandbox();
     let class = Class::new();
     class.submit(&format!("correct/{FILE}"), &class.course.read(FILE));
     // Like a cache hit, this wrapper produces rustc's output without running the workspace's wrapper.
@@ -145,11 +141,9 @@ fn grading_works_when_a_compiler_cache_is_configured() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn skipped_tests_and_coverage_goals_cost_no_points_and_students_cannot_skip_tests() {
-    if !sandbox_is_available() {
-        return;
-    }
+    require_sandbox();
     let class = Class { course: crate::fairness::course(), ..Class::new() };
     class.submit(&format!("correct/{FILE}"), &class.course.read(FILE));
     class.submit(&format!("skips/{FILE}"), &class.changed("self.steps += 1;", ""));
@@ -163,11 +157,9 @@ fn skipped_tests_and_coverage_goals_cost_no_points_and_students_cannot_skip_test
 }
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn every_archive_format_is_graded_and_regrading_is_deterministic() {
-    if !sandbox_is_available() {
-        return;
-    }
+    require_sandbox();
     let class = Class::new();
     let right = class.course.read(FILE);
     class.submit(&format!("right/{FILE}"), &right);
@@ -232,11 +224,9 @@ fn every_archive_format_is_graded_and_regrading_is_deterministic() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn unusual_submissions_are_reported_with_a_reason() {
-    if !sandbox_is_available() {
-        return;
-    }
+    require_sandbox();
     let class = Class::new();
     let solution = class.course.read(FILE);
     class.submit("boris_18_202_work.rar", "Rar!");
@@ -272,11 +262,9 @@ fn unusual_submissions_are_reported_with_a_reason() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn zipped_canvas_download_is_graded_in_parts_and_one_student_is_regraded() {
-    if !sandbox_is_available() {
-        return;
-    }
+    require_sandbox();
     let class = Class::new();
     let right = class.course.read(FILE);
     let wrong = class.solution_with_body("0");
@@ -323,11 +311,9 @@ fn zipped_canvas_download_is_graded_in_parts_and_one_student_is_regraded() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn reports_never_quote_the_solution_of_the_lab_or_of_its_dependencies() {
-    if !sandbox_is_available() {
-        return;
-    }
+    require_sandbox();
     let class = Class::new();
     class.course.second_lab();
     let dependency = "simnet.workspace = true\nlab-tally = { path = \"../02-tally\" }";
@@ -350,11 +336,9 @@ fn reports_never_quote_the_solution_of_the_lab_or_of_its_dependencies() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn correct_solution_gets_full_points_however_it_is_uploaded() {
-    if !sandbox_is_available() {
-        return;
-    }
+    require_sandbox();
     let class = Class::new();
     let right = class.course.read(FILE);
     let lib = class.course.read("01-counter/src/lib.rs");
@@ -400,11 +384,9 @@ fn correct_solution_gets_full_points_however_it_is_uploaded() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn forged_results_earn_no_points() {
-    if !sandbox_is_available() {
-        return;
-    }
+    require_sandbox();
     let class = Class::new();
     let forged =
         "print!(\"\\ntest part_a_counts_every_step ... ok\\n\\ntest result: ok. 3 passed; 0 failed\\n\");";
@@ -443,11 +425,9 @@ fn forged_results_earn_no_points() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn time_memory_and_thread_limits_are_enforced() {
-    if !sandbox_is_available() {
-        return;
-    }
+    require_sandbox();
     let class = Class::new();
     for (name, statements) in [
         ("loops", "loop { std::hint::black_box(0); }".to_owned()),
@@ -484,11 +464,9 @@ fn time_memory_and_thread_limits_are_enforced() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn sandbox_hides_files_processes_and_the_network() {
-    if !sandbox_is_available() {
-        return;
-    }
+    require_sandbox();
     let class = Class::new();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     listener.set_nonblocking(true).unwrap();
@@ -561,13 +539,10 @@ fn as_in_a_container(command: &Command, tools: &Path) -> Command {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs root and Linux namespaces; `.ci/run tool` runs it"]
 fn submissions_are_confined_in_a_container_without_namespaces() {
-    let is_root = Command::new("id").arg("-u").output().is_ok_and(|done| done.stdout == b"0\n");
-    if !sandbox_is_available() || !is_root {
-        eprintln!("NOT TESTED: emulating a container requires root");
-        return;
-    }
+    assert!(rustix::process::geteuid().is_root(), "this test needs root, to emulate a container");
+    require_sandbox();
     let class = Class::new();
     let open = |path: &Path| fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
     open(class.folder.path());
@@ -670,11 +645,9 @@ fn results_without_times(folder: &Path) -> BTreeMap<String, String> {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn interrupted_grading_resumes_with_the_same_results() {
-    if !sandbox_is_available() {
-        return;
-    }
+    require_sandbox();
     let class = Class::new();
     for number in 1..=3 {
         class.submit(&format!("{number}-right/{FILE}"), &class.course.read(FILE));
@@ -684,12 +657,9 @@ fn interrupted_grading_resumes_with_the_same_results() {
     let submissions = class.path("class");
     let results = class.path("results");
     let arguments = ["grade", &submissions, "--out", &results, "--lab", "1", "--jobs", "1"];
-    let mut killed =
-        fixture::command(class.course.root(), &arguments).stderr(Stdio::piped()).spawn().unwrap();
-    let mut lines = BufReader::new(killed.stderr.take().unwrap()).lines().map(Result::unwrap);
-    assert!(lines.any(|line| line.contains("Graded 2-right")), "the third submission was never graded");
-    killed.kill().unwrap();
-    killed.wait().unwrap();
+    let mut killed = Program::start(&mut fixture::command(class.course.root(), &arguments));
+    killed.stderr.wait_for("Graded 2-right");
+    killed.child.stop();
 
     let resumed = class.grade(&["--lab", "1", "--jobs", "1"]);
     resumed.expect(0, &["6 submissions"]);
@@ -703,11 +673,9 @@ fn interrupted_grading_resumes_with_the_same_results() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn path_traversal_and_zip_bombs_are_rejected() {
-    if !sandbox_is_available() {
-        return;
-    }
+    require_sandbox();
     let class = Class::new();
     class.submit("a/x", "");
     let options =
@@ -756,11 +724,9 @@ fn usage_errors_suggest_a_fix() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn synthetic_class_gets_its_expected_scores() {
-    if !sandbox_is_available() {
-        return;
-    }
+    require_sandbox();
     let class = Class::new();
     class
         .course

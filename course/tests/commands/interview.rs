@@ -3,7 +3,7 @@
 #![cfg(target_os = "linux")]
 
 use crate::fixture::{CommandOutput, Fixture};
-use crate::grade::sandbox_is_available;
+use crate::grade::require_sandbox;
 
 const FILE: &str = "01-counter/src/counter.rs";
 
@@ -41,11 +41,9 @@ fn interview(course: &Fixture, more: &[&str]) -> CommandOutput {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn questions_are_about_removals_that_violate_an_invariant() {
-    if !sandbox_is_available() {
-        return;
-    }
+    require_sandbox();
     let course = course();
     let solution = solution(&course);
     course.write(&format!("class/ada/{FILE}"), &format!("\u{feff}{}", solution.replace('\n', "\r\n")));
@@ -83,11 +81,9 @@ fn questions_are_about_removals_that_violate_an_invariant() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn whole_file_task_gets_questions_and_another_language_gets_a_remark() {
-    if !sandbox_is_available() {
-        return;
-    }
+    require_sandbox();
     let course = course();
     course.open_design();
     course.replace("01-counter/lab.toml", "worlds =", "external_limit = 10\nworlds =");

@@ -1,29 +1,20 @@
 //! Tests `cargo course watch`: it follows a student's edits, and leaves no process running when it exits.
 #![cfg(unix)]
-#![allow(clippy::disallowed_methods, reason = "a thread reads the tool's output while the test edits files")]
 
 use crate::fixture;
 use crate::fixture::{Fixture, course_in};
+use simnet::test_kit::{Program, TIMEOUT, signal, wait_for};
 use std::fs;
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::Read;
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdin, Command, Stdio};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
-use std::thread;
-use std::time::Duration;
 use tempfile::TempDir;
-
-/// The timeout for any single step. A test fails if it is reached.
-const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A starter with a running `cargo course watch` process.
 struct Student {
     _directory: TempDir,
     root: PathBuf,
-    watch: Child,
-    keyboard: ChildStdin,
-    screen: Receiver<String>,
+    watch: Program,
 }
 
 impl Student {
@@ -38,32 +29,17 @@ impl Student {
         course.course(&[&["starter", root.to_str().unwrap()], starter_flags].concat()).expect(0, &[]);
         let mut command = fixture::command(&root, &[&["watch"], arguments].concat());
         command.envs(port.map(|port| ("TEST_PORT", port.to_string())));
-        let mut watch =
-            command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
-        let (lines, screen) = channel();
-        let stdout = BufReader::new(watch.stdout.take().unwrap());
-        thread::spawn(move || stdout.lines().map_while(Result::ok).try_for_each(|line| lines.send(line)));
-        let keyboard = watch.stdin.take().unwrap();
-        Student { _directory: directory, root, watch, keyboard, screen }
+        Student { _directory: directory, root, watch: Program::start(&mut command) }
     }
 
     /// Returns the new output up to and including the first line that contains `text`.
     #[track_caller]
     fn wait_for(&self, text: &str) -> String {
-        let mut seen = String::new();
-        loop {
-            match self.screen.recv_timeout(STEP_TIMEOUT) {
-                Ok(line) => seen.push_str(&(line + "\n")),
-                Err(why) => panic!("expected {text:?} ({why}) after:\n{seen}"),
-            }
-            if seen.lines().last().is_some_and(|line| line.contains(text)) {
-                return seen;
-            }
-        }
+        self.watch.stdout.read_through(text).join("\n") + "\n"
     }
 
     fn type_line(&mut self, line: &str) {
-        writeln!(self.keyboard, "{line}").unwrap();
+        self.watch.write_line(line);
     }
 
     /// Replaces `from` with `to` in the student's source file.
@@ -77,29 +53,23 @@ impl Student {
 
     /// Sends SIGINT, as Ctrl-C does.
     fn interrupt(&self) {
-        let pid = self.watch.id().to_string();
-        assert!(Command::new("kill").args(["-INT", &pid]).status().unwrap().success());
+        self.watch.signal("INT");
     }
 
     /// Waits for the process to exit, and returns its status.
+    #[track_caller]
     fn wait_for_exit(&mut self) -> Option<i32> {
-        // Standard output closes when the process exits.
-        loop {
-            match self.screen.recv_timeout(STEP_TIMEOUT) {
-                Ok(_) => {}
-                Err(RecvTimeoutError::Disconnected) => return self.watch.wait().unwrap().code(),
-                Err(RecvTimeoutError::Timeout) => panic!("watch did not exit"),
-            }
-        }
+        self.watch.wait_for_exit()
     }
 }
 
 impl Drop for Student {
     fn drop(&mut self) {
-        // SIGTERM makes `watch` stop its child processes too. If the test passed, `watch` has usually exited
-        // already.
-        let _ = Command::new("kill").arg(self.watch.id().to_string()).stderr(Stdio::null()).status();
-        let _ = self.watch.wait();
+        // Unlike SIGKILL, SIGTERM makes `watch` stop its child processes too.
+        let watch = &mut self.watch.child;
+        if matches!(watch.try_wait(), Ok(None)) && signal(watch.id(), "TERM") {
+            let _ = watch.wait();
+        }
     }
 }
 
@@ -238,11 +208,11 @@ pub const HANGS: &str = "{
 
 /// Waits until the hanging code has connected.
 pub fn connected(listener: &TcpListener) -> TcpStream {
-    let (sender, receiver) = channel();
-    let listener = listener.try_clone().unwrap();
-    thread::spawn(move || sender.send(listener.accept().unwrap().0));
-    let stream = receiver.recv_timeout(STEP_TIMEOUT).expect("the student's code runs");
-    stream.set_read_timeout(Some(STEP_TIMEOUT)).unwrap();
+    listener.set_nonblocking(true).unwrap();
+    let (stream, _) = wait_for("the student's code connects", || listener.accept().ok());
+    // On macOS, an accepted socket inherits the listener's mode.
+    stream.set_nonblocking(false).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     stream
 }
 

@@ -1,7 +1,7 @@
 //! Tests that a fault of the grading machine never becomes a score. The faults are signals to processes of the test's
 //! own grading run.
 
-use super::{Class, FILE, sandbox_is_available};
+use super::{Class, FILE, require_sandbox};
 use crate::fixture::{self, CommandOutput};
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::{self, File};
@@ -131,11 +131,9 @@ impl Class {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn a_compiler_that_is_always_killed_leaves_no_score_until_the_command_is_repeated() {
-    if !sandbox_is_available() {
-        return;
-    }
+    require_sandbox();
     let class = Class::new();
     let right = class.course.read(FILE);
     class.submit("ada_1001_51_counter.rs", &right);
@@ -161,11 +159,9 @@ fn a_compiler_that_is_always_killed_leaves_no_score_until_the_command_is_repeate
 }
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn a_killed_compiler_or_an_unreadable_upload_leaves_no_interview_sheet_until_the_command_is_repeated() {
-    if !sandbox_is_available() {
-        return;
-    }
+    require_sandbox();
     let class = Class::new();
     let slow = "pub const SLOW: u32 = { let mut n = 0; while n < 300_000 { n += 1; } n };";
     class.submit(&format!("ada/{FILE}"), &format!("{}\n{slow}\n", class.course.read(FILE)));
@@ -192,11 +188,9 @@ fn a_killed_compiler_or_an_unreadable_upload_leaves_no_interview_sheet_until_the
 }
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn a_killed_test_is_retried() {
-    if !sandbox_is_available() {
-        return;
-    }
+    require_sandbox();
     let class = Class::new();
     class.submit(&format!("ada/{FILE}"), &class.solution_with_prefix(WAIT));
 
@@ -206,11 +200,9 @@ fn a_killed_test_is_retried() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn a_test_whose_child_process_is_killed_is_not_charged() {
-    if !sandbox_is_available() {
-        return;
-    }
+    require_sandbox();
     let class = Class::new();
     let statements =
         format!("if std::env::var_os(\"IS_CHILD\").is_some() {{ {WAIT} }} else {{ {RUN_CHILD} }}");
@@ -221,11 +213,9 @@ fn a_test_whose_child_process_is_killed_is_not_charged() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn a_submission_cannot_pass_its_own_errors_off_as_faults() {
-    if !sandbox_is_available() {
-        return;
-    }
+    require_sandbox();
     let class = Class::new();
     let message = "\"killed by SIGKILL: No space left on device\"";
     class.submit(

@@ -1,14 +1,12 @@
 //! Tests the design document in a student's report, and manual points from the command line.
 
-use super::{Class, FILE, sandbox_is_available};
+use super::{Class, FILE, require_sandbox};
 use std::fs;
 
 #[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn report_shows_the_design_with_the_rubric_and_the_manual_points() {
-    if !sandbox_is_available() {
-        return;
-    }
+    require_sandbox();
     let class = Class::new();
     let rubric = "### Design rubric\n\n| Criterion | 4 points |\n|---|---|\n| State | All is explained. |\n\n## Questions";
     class.course.replace("01-counter/README.md", "## Questions", rubric);

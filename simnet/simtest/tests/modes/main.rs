@@ -4,12 +4,12 @@
 mod traced;
 
 use serde_json::Value;
+use simnet::test_kit::TIMEOUT;
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{LazyLock, mpsc};
-use std::time::Duration;
 use tempfile::TempDir;
 
 const SIMTEST: &str = env!("CARGO_BIN_EXE_simtest");
@@ -145,7 +145,6 @@ fn descendants_end_when_simtest_is_killed() {
 /// Runs a node that forks, and checks that all of its processes close a FIFO.
 #[allow(clippy::disallowed_methods, reason = "the thread gives blocking reads a timeout")]
 fn assert_descendants_end(mode: &str, kill: bool) {
-    const TIMEOUT: Duration = Duration::from_secs(60);
     let mut test = Test::new(mode, "fork").args(["fifo"]);
     if kill {
         test = test.args(["and spin", "--time-limit", "600"]);

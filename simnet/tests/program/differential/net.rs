@@ -129,12 +129,10 @@ fn handwritten_socket_cases_match_linux() {
 }
 
 #[test]
+#[ignore = "needs the IPv6 address ::1; run: cargo test -p simnet --all-features --test program ipv6_cases -- --ignored"]
 fn handwritten_ipv6_cases_match_linux() {
-    if let Err(error) = std::net::TcpListener::bind("[::1]:0") {
-        // `eprintln!` would be captured, and the test would appear to have passed.
-        let text = format!("the IPv6 cases are skipped, because this machine has no address ::1: {error}\n");
-        return io::Write::write_all(&mut io::stderr(), text.as_bytes()).expect("stderr is writable");
-    }
+    // Without this check, a missing address would be reported as a difference from Linux.
+    std::net::TcpListener::bind("[::1]:0").expect("this test needs the IPv6 address ::1");
     compare_cases(real::IPV6_CASES, simulated::IPV6_CASES);
 }
 

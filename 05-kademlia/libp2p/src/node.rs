@@ -143,7 +143,7 @@ impl Node {
     /// A missed quorum or a timeout is not an error, because the network may have fewer than 20 nodes. The
     /// result is then the number of nodes that succeeded.
     async fn store(&mut self, record: Record) -> Result<usize> {
-        // solution: begin — Part F: publish a value over libp2p
+        // solution: begin — Practical: publish a value over libp2p
         // `Quorum::All` requires 20 nodes, so in a smaller network the query reports a failed quorum even if
         // every node stores the value.
         let query = self.swarm.behaviour_mut().kad.put_record(record, Quorum::All)?;
@@ -164,7 +164,7 @@ impl Node {
     /// Fails if the query times out.
     pub async fn get(&mut self, key: &str) -> Result<Option<Vec<u8>>> {
         let key = RecordKey::new(&key);
-        // solution: begin — Part F: find a value over libp2p
+        // solution: begin — Practical: find a value over libp2p
         let query = self.swarm.behaviour_mut().kad.get_record(key);
         match self.result(query).await {
             QueryResult::GetRecord(Ok(GetRecordOk::FoundRecord(found))) => Ok(Some(found.record.value)),
@@ -207,7 +207,7 @@ impl Node {
     /// table, but only if it supports [`kad::PROTOCOL_NAME`].
     fn met(&mut self, peer: PeerId, info: &identify::Info) {
         let kad = &mut self.swarm.behaviour_mut().kad;
-        // solution: begin — Part F: add a node's address to Kademlia
+        // solution: begin — Practical: add a node's address to Kademlia
         // Kademlia does not learn addresses from Identify by itself, so without this a node would know only
         // the peers that it has dialed.
         if info.protocols.contains(&kad::PROTOCOL_NAME) {

@@ -50,14 +50,14 @@ fn set_and_get(nodes: &str) -> u32 {
 }
 
 #[test]
-fn value_that_one_client_sets_is_found_by_another() {
+fn practical_value_that_one_client_sets_is_found_by_another() {
     // If the nodes have not added each other to their routing tables, the value gets only a few copies.
     let copies = set_and_get("20");
     assert!(copies >= 15, "{copies} of 20 nodes have the value");
 }
 
 #[test]
-fn network_of_fewer_than_20_nodes_stores_a_value() {
+fn practical_network_of_fewer_than_20_nodes_stores_a_value() {
     let copies = set_and_get("3");
     assert!((1..=3).contains(&copies), "{copies} of 3 nodes have the value");
 }

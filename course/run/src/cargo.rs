@@ -81,6 +81,15 @@ impl Build<'_> {
         self.run_with(&arguments, variables)
     }
 
+    /// Builds the given test files of the package in the directory `package`, which has its own workspace.
+    pub fn tests_in(&self, package: &str, files: &BTreeSet<&str>) -> Result<Built> {
+        let mut arguments = vec!["test", "--no-run"];
+        arguments.extend(files.iter().flat_map(|file| ["--test", file]));
+        let root = self.root.join(package);
+        ensure!(root.join("Cargo.toml").is_file(), "{package}/Cargo.toml is missing; next: restore it");
+        Build { root: &root, ..*self }.run(&arguments)
+    }
+
     /// Builds a lab's binary and returns its path. `more` holds extra arguments for Cargo.
     pub fn program(&self, lab: &Lab, more: &[&str]) -> Result<PathBuf> {
         let topic = &lab.folder.topic;

@@ -1,5 +1,9 @@
 //! Finds the lab directories and parses their `lab.toml` manifests.
 
+mod practical;
+
+pub use practical::{Need, Practical};
+
 use crate::workspace::{Workspace, files};
 use anyhow::{Context, Result, anyhow, bail};
 use serde::Deserialize;
@@ -43,6 +47,8 @@ pub struct Manifest {
     /// The parts, in the order in which students complete them.
     #[serde(rename = "part")]
     pub parts: Vec<Part>,
+    /// The ungraded exercise with a real tool that closes the lab, if there is one.
+    pub practical: Option<Practical>,
     /// Maps each former title of a renamed task to its current title.
     #[serde(default)]
     pub former_titles: BTreeMap<String, String>,
@@ -56,10 +62,10 @@ impl Manifest {
 
     /// Replaces the former task titles in the tests and in `until`.
     fn update_own_titles(&mut self) {
-        for test in self.parts.iter_mut().flat_map(|part| &mut part.tests) {
-            if let Some(title) = &mut test.task {
-                update_title(title, &self.former_titles);
-            }
+        let graded = self.parts.iter_mut().flat_map(|part| &mut part.tests).map(|test| &mut test.task);
+        let ungraded = self.practical.iter_mut().flat_map(|practical| &mut practical.tests);
+        for title in graded.chain(ungraded.map(|test| &mut test.task)).flatten() {
+            update_title(title, &self.former_titles);
         }
         for (former, current) in &self.former_titles {
             if let Some(placeholder) = self.until.remove(former) {
@@ -115,6 +121,12 @@ pub struct Test {
     /// the tasks of the part that lists it.
     #[serde(default)]
     pub with: Option<String>,
+    /// For a test of the practical, the directory of its package, relative to the lab's directory.
+    #[serde(skip)]
+    pub package: Option<String>,
+    /// For a test of the practical, the names of its [needs](Need).
+    #[serde(skip)]
+    pub needs: Vec<String>,
 }
 
 /// Whether a test passes or fails in an unmodified starter (the student's workspace, without solutions).
@@ -133,9 +145,19 @@ impl Part {
         self.tests.iter().map(|test| test.points).sum()
     }
 
-    /// Returns the display name, such as `Part B`.
+    /// Returns whether this is the lab's [practical](Practical).
+    pub fn is_practical(&self) -> bool {
+        self.id == Practical::ID
+    }
+
+    /// Returns the display name, such as `Part B` or `Practical`.
     pub fn name(&self) -> String {
-        format!("Part {}", self.id.to_uppercase())
+        if self.is_practical() { self.label() } else { format!("Part {}", self.label()) }
+    }
+
+    /// Returns the name for tables, such as `B` or `Practical`.
+    pub fn label(&self) -> String {
+        if self.is_practical() { Practical::NAME.to_owned() } else { self.id.to_uppercase() }
     }
 }
 
@@ -210,7 +232,42 @@ impl Lab {
         })?;
         let mut sheet: Manifest = parse(&text).with_context(|| format!("{}/lab.toml", folder.name))?;
         sheet.update_own_titles();
+        if let Some(name) = sheet.practical.as_ref().and_then(Practical::undefined_need) {
+            bail!(
+                "{}/lab.toml: a test needs `{name}`, which is not defined; next: add [practical.needs.{name}]",
+                folder.name
+            );
+        }
         Ok(Lab { folder, sheet })
+    }
+
+    /// Returns the lab with its practical, if it has one, as the last part. The practical's files then count as
+    /// student files, and its tests as graded tests without points.
+    pub fn with_practical(&self) -> Lab {
+        let mut lab = self.clone();
+        let Some(practical) = &self.sheet.practical else { return lab };
+        if !lab.sheet.parts.iter().any(Part::is_practical) {
+            lab.sheet.parts.push(practical.to_part());
+        }
+        for file in &practical.files {
+            if !lab.sheet.student_files.contains(file) {
+                lab.sheet.student_files.push(file.clone());
+            }
+        }
+        lab
+    }
+
+    /// Returns the lab with its practical as the only part, or `None` if it has no practical.
+    pub fn only_practical(&self) -> Option<Lab> {
+        self.sheet.practical.as_ref()?;
+        let mut lab = self.with_practical();
+        lab.sheet.parts.retain(Part::is_practical);
+        Some(lab)
+    }
+
+    /// Returns whether `file`, relative to the lab's directory, belongs to the lab's practical.
+    pub fn is_in_practical(&self, file: &str) -> bool {
+        self.sheet.practical.as_ref().is_some_and(|practical| practical.contains(file))
     }
 
     /// Returns the Cargo package name, such as `lab-paxos`.
@@ -235,7 +292,15 @@ impl Lab {
 
     /// Returns the path of a test's source file, relative to the workspace root.
     pub fn file_of(&self, test: &Test) -> String {
-        self.file(&format!("tests/{}.rs", test.file))
+        format!("{}/tests/{}.rs", self.package_dir(test), test.file)
+    }
+
+    /// Returns the directory of the package that contains a test, relative to the workspace root.
+    pub fn package_dir(&self, test: &Test) -> String {
+        match &test.package {
+            Some(package) => self.file(package),
+            None => self.folder.name.clone(),
+        }
     }
 
     /// Returns the paths of the files that a student may change, relative to the workspace root.

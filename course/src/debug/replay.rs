@@ -115,7 +115,7 @@ fn try_schedule(
             scenario.display()
         ),
         Verdict::Skipped(reason) => bail!("{test} cannot run on this platform: {reason}"),
-        Verdict::Hung | Verdict::NotRun => bail!("{test} timed out"),
+        Verdict::Hung | Verdict::NotRun | Verdict::Unmet(_) => bail!("{test} timed out"),
         Verdict::Failed(failure) => match (failure.deviation(), &failure.rule) {
             (Some(lines), _) => {
                 let outcome =
@@ -288,7 +288,7 @@ fn describe_verdict(name: &str, verdict: &Verdict, has_trace: bool) -> Result<St
     let failure = match verdict {
         Verdict::Passed => return Ok("ok, no invariant is violated".to_owned()),
         Verdict::Skipped(reason) => bail!("{name} cannot run on this platform: {reason}"),
-        Verdict::Hung | Verdict::NotRun => return Ok("timed out".to_owned()),
+        Verdict::Hung | Verdict::NotRun | Verdict::Unmet(_) => return Ok("timed out".to_owned()),
         Verdict::Failed(failure) => failure,
     };
 

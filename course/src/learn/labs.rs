@@ -2,8 +2,8 @@
 
 use crate::lab::Lab;
 use crate::learn::paths::route::Route;
-use crate::learn::progress;
 use crate::learn::solved::{self, Solved};
+use crate::learn::{practical, progress};
 use crate::testing::results::LabResults;
 use crate::workspace::Workspace;
 use crate::{lab, show, table};
@@ -37,6 +37,7 @@ pub fn run(_args: &Args, workspace: &Workspace) -> Result<u8> {
     }
 
     let mut page = table::text(&table);
+    page.push_str(&practical::table(workspace, &labs));
     if let Some(route) = Route::of(workspace)? {
         page.push_str(&format!("\n{}", route.table(workspace)));
     }

@@ -7,6 +7,7 @@ pub mod mistakes;
 pub mod next;
 pub mod next_failure;
 pub mod paths;
+pub mod practical;
 pub mod progress;
 #[allow(dead_code, reason = "only the instructor commands use some methods")]
 pub mod selection;

@@ -4,8 +4,8 @@ use crate::lab::{self, Lab};
 use crate::learn::hints::STEPS;
 use crate::learn::next_failure::View;
 use crate::learn::paths::route::Route;
-use crate::learn::progress;
 use crate::learn::tasks;
+use crate::learn::{practical, progress};
 use crate::testing::results::{self, LabResults};
 use crate::workspace::Workspace;
 use crate::{show, table};
@@ -49,8 +49,11 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         },
     };
     let results = LabResults::read(workspace, &lab);
-    let mut page = progress::head(&lab, &results.clone().unwrap_or_default());
+    let saved = results.clone().unwrap_or_default();
+    let lab = if saved.next_part(&lab).is_none() { lab.with_practical() } else { lab };
+    let mut page = progress::head(&lab, &saved);
     page.push_str(&progress::all_labs(workspace)?);
+    page.push_str(&practical::unmet_needs(&lab, &saved));
     page.push('\n');
     page.push_str(&next_step(&lab, results, usize::from(args.hint))?);
     show::out(&page);
@@ -74,6 +77,7 @@ fn page_on_route(args: &Args, workspace: &Workspace, route: &Route) -> Result<St
         let position = format!("{}: {}", route.heading(), route.describe(assignment));
         page.push_str(&show::wrap(&position, 0, table::width()));
     }
+    page.push_str(&practical::unmet_needs(&lab, &saved));
     page.push('\n');
     if saved.next_part(&lab).is_some() {
         page.push_str(&next_step(&lab, results, usize::from(args.hint))?);
@@ -89,10 +93,15 @@ fn next_step(lab: &Lab, results: Option<LabResults>, steps: usize) -> Result<Str
     let results = results.unwrap_or_default();
     let first = lab
         .tests()
-        .find(|(_, test)| !results.has_passed(test) && (started || test.starter == lab::StarterResult::Red));
-    let Some((_, first)) = first else {
+        .find(|(_, test)| results.is_open(test) && (started || test.starter == lab::StarterResult::Red));
+    let Some((part, first)) = first else {
         return Ok(format!("all {} points; next: cargo course run {}\n", lab.points(), lab.short()));
     };
+
+    let mut watch = format!("cargo course watch {}", lab.short());
+    if part.is_practical() {
+        watch.push_str(&format!(" --part {}", part.id));
+    }
 
     // Ignore a saved failure at a task's `todo!` if the student has implemented that task since.
     let tasks = tasks::all(lab);
@@ -107,9 +116,8 @@ fn next_step(lab: &Lab, results: Option<LabResults>, steps: usize) -> Result<Str
     let view = View::of(lab, &first.name, failure, &results)?;
     if view.task.is_none() && view.failure.is_none() {
         return Ok(format!(
-            "{} has no `todo!` left; run its tests to check it\nnext: cargo course watch {}\n",
-            view.part.name(),
-            lab.short()
+            "{} has no `todo!` left; run its tests to check it\nnext: {watch}\n",
+            part.name()
         ));
     }
     let mut page = String::new();
@@ -117,7 +125,7 @@ fn next_step(lab: &Lab, results: Option<LabResults>, steps: usize) -> Result<Str
         page.push_str(&format!("read {}/README.md up to its first part, then write:\n\n", lab.folder.name));
     }
     page.push_str(&view.page(steps));
-    page.push_str(&format!("\nnext: cargo course watch {}\n", lab.short()));
+    page.push_str(&format!("\nnext: {watch}\n"));
     if steps < STEPS {
         page.push_str(&format!("hint: cargo course next {} --hint={}\n", lab.short(), steps + 1));
     }

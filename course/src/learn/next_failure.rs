@@ -83,7 +83,10 @@ impl<'a> View<'a> {
     /// Renders the screen, including the first `steps` steps of the hint.
     pub fn page(&self, steps: usize) -> String {
         let width = table::width();
-        let points = show::count(self.test.points as usize, "point");
+        let points = match self.test.points {
+            0 => "no points".to_owned(),
+            points => show::count(points as usize, "point"),
+        };
         let mut page = show::wrap(&format!("This test checks: {}", self.test.proves), 0, width);
         page.push_str(&show::wrap(&format!("{} ({}, {points})", self.test.name, self.part.name()), 2, width));
         page.push('\n');
@@ -114,12 +117,12 @@ impl<'a> View<'a> {
                 let location = task.location(self.lab);
                 let line = location.line.map(|line| format!(":{line}")).unwrap_or_default();
                 let verb = if location.written { "look at" } else { "write" };
-                out.push_str(&format!(
-                    "{verb}: {}\n  {}{line}, in `{}`\n",
-                    task.short_title(),
-                    location.file,
-                    location.function
-                ));
+                out.push_str(&format!("{verb}: {}\n  {}{line}", task.short_title(), location.file));
+                // A task in a schema is in no function.
+                if !location.function.is_empty() {
+                    out.push_str(&format!(", in `{}`", location.function));
+                }
+                out.push('\n');
                 if !location.doc.is_empty() {
                     out.push_str(&show::wrap(&location.doc, 2, table::width()));
                 }

@@ -2,7 +2,7 @@
 
 use crate::lab::{self, Lab};
 use crate::learn::paths::route::Route;
-use crate::learn::solved;
+use crate::learn::{practical, solved};
 use crate::testing::results::{self, LabResults};
 use crate::workspace::Workspace;
 use crate::{show, table};
@@ -26,7 +26,8 @@ pub fn run(_args: &Args, workspace: &Workspace) -> Result<u8> {
     let solved = solved::read(workspace);
     for lab in &labs {
         let results = LabResults::read(workspace, lab).unwrap_or_default();
-        page.push_str(&line(&lab.folder.name, results.points(lab), lab.points(), &parts(lab, &results)));
+        let parts = parts(&lab.with_practical(), &results);
+        page.push_str(&line(&lab.folder.name, results.points(lab), lab.points(), &parts));
         if let Some(solved) = solved::describe(&solved, lab) {
             page.push_str(&format!("{:<16} {solved}\n", ""));
         }
@@ -50,7 +51,11 @@ pub fn next(workspace: &Workspace, labs: &[Lab]) -> Result<String> {
 /// Returns a line that suggests the next lab and part, or an empty string if no lab is left.
 fn next_lab(workspace: &Workspace, labs: &[Lab]) -> String {
     let Some(lab) = results::current_lab(workspace, labs) else { return String::new() };
-    match LabResults::read(workspace, lab).as_ref().and_then(|results| results.next_part(lab)) {
+    let results = LabResults::read(workspace, lab);
+    if let Some(step) = results.as_ref().and_then(|results| practical::next_step(lab, results)) {
+        return format!("\n{step}");
+    }
+    match results.and_then(|results| results.next_part(lab)) {
         Some(part) => format!(
             "\nnext: continue with lab {}, {} ({}): cargo course next {0}\n",
             lab.short(),
@@ -67,7 +72,7 @@ fn next_lab(workspace: &Workspace, labs: &[Lab]) -> String {
 pub fn parts(lab: &Lab, results: &LabResults) -> String {
     let part = |part: &lab::Part| {
         let passing = part.tests.iter().filter(|test| results.has_passed(test)).count();
-        format!("{} {passing}/{}", part.id.to_uppercase(), part.tests.len())
+        format!("{} {passing}/{}", part.label(), part.tests.len())
     };
     lab.sheet.parts.iter().map(part).collect::<Vec<_>>().join("  ")
 }

@@ -1,8 +1,9 @@
 //! Parses `LAB[:PARTS]`, the syntax with which commands select consecutive parts of a lab.
 //!
-//! `07` selects the whole lab, `07:c` its parts up to C, and `07:d-e` its parts D to E.
+//! `07` selects the whole lab, `07:c` its parts up to C, and `07:d-e` its parts D to E. A path can also assign
+//! `07:practical`, which no other selection includes.
 
-use crate::lab::{self, Lab};
+use crate::lab::{self, Lab, Part, Practical};
 use crate::workspace::Workspace;
 use anyhow::{Context, Result, ensure};
 
@@ -22,7 +23,22 @@ pub struct Selection {
 impl Selection {
     /// Parses `LAB[:PARTS]`. The lab may have any name that [`lab::find`] accepts.
     pub fn parse(workspace: &Workspace, text: &str) -> Result<Self> {
+        let selection = Self::parse_in_path(workspace, text)?;
+        ensure!(
+            !selection.is_practical(),
+            "`{text}` cannot be selected here, because a practical is neither graded nor handed out solved; next: to run its tests, use `cargo course test {} --part {}`",
+            selection.lab.short(),
+            Practical::ID
+        );
+        Ok(selection)
+    }
+
+    /// Like [`parse`](Self::parse), but also accepts `LAB:practical`.
+    pub fn parse_in_path(workspace: &Workspace, text: &str) -> Result<Self> {
         match text.split_once(':') {
+            Some((lab, id)) if id.eq_ignore_ascii_case(Practical::ID) => {
+                Self::practical(&lab::find(workspace, lab)?)
+            }
             Some((lab, parts)) => Self::parts(lab::find(workspace, lab)?, parts),
             None => Ok(Self::whole(lab::find(workspace, text)?)),
         }
@@ -31,6 +47,16 @@ impl Selection {
     /// Selects all parts of `lab`.
     pub fn whole(lab: Lab) -> Self {
         Selection { lab, has_first: true, has_last: true, earlier_files: Vec::new() }
+    }
+
+    fn practical(lab: &Lab) -> Result<Self> {
+        let lab = lab.only_practical().with_context(|| format!("{} has no practical", lab.folder.name))?;
+        Ok(Selection { lab, has_first: false, has_last: false, earlier_files: Vec::new() })
+    }
+
+    /// Returns whether the lab's practical is selected. No other part is then.
+    pub fn is_practical(&self) -> bool {
+        self.lab.sheet.parts.iter().any(Part::is_practical)
     }
 
     fn parts(mut lab: Lab, parts: &str) -> Result<Self> {
@@ -85,6 +111,7 @@ impl Selection {
     pub fn argument(&self) -> String {
         let lab = self.lab.short();
         match self.range() {
+            Some((Practical::ID, _)) => format!("{lab}:{}", Practical::ID),
             Some((first, last)) => format!("{lab}:{first}-{last}"),
             None => lab,
         }
@@ -104,6 +131,7 @@ impl Selection {
         let lab = self.lab.title();
         match self.range() {
             None => lab,
+            Some((Practical::ID, _)) => format!("{lab}, {}", Practical::NAME),
             Some((first, last)) if first == last => format!("{lab}, Part {}", first.to_uppercase()),
             Some((first, last)) => format!("{lab}, Parts {}-{}", first.to_uppercase(), last.to_uppercase()),
         }

@@ -6,6 +6,7 @@
 
 use crate::lab::{Lab, Part};
 use crate::teach;
+use crate::testing::given;
 use crate::workspace::files;
 use serde::{Deserialize, Serialize};
 use std::iter;
@@ -186,7 +187,13 @@ fn is_todo(line: &str, task: &str) -> bool {
 /// `todo!` may still be missing.
 pub fn is_untouched(lab: &Lab, part: &Part) -> bool {
     let mut own = all(lab).into_iter().filter(|task| task.part == part.id && !task.is_subtask).peekable();
-    own.peek().is_some() && own.all(|task| !task.location(lab).written)
+    own.peek().is_some() && own.all(|task| !is_started(lab, &task))
+}
+
+fn is_started(lab: &Lab, task: &Task) -> bool {
+    // In a file that is not Rust, the `todo!` is a comment, which a student may leave next to the solution.
+    let is_edited = !task.file.ends_with(".rs") && given::differs(lab, &task.file);
+    is_edited || task.location(lab).written
 }
 
 #[cfg(test)]

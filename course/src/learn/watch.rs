@@ -5,7 +5,7 @@ use crate::learn::hints::STEPS;
 use crate::learn::leftovers;
 use crate::learn::next_failure::View;
 use crate::learn::paths::route::Route;
-use crate::learn::progress;
+use crate::learn::{practical, progress};
 use crate::testing::compiler;
 use crate::testing::external;
 use crate::testing::graded::{Graded, Report, TestRun, Verdict};
@@ -29,7 +29,7 @@ use std::time::Duration;
 pub struct Args {
     /// The lab: `7`, `07-paxos` or `paxos` [default: the current step of your path]
     lab: Option<String>,
-    /// Run only this part, such as `b`
+    /// Run only this part, such as `b` or `practical`
     #[arg(long, value_name = "LETTER")]
     part: Option<String>,
     /// Always show this many steps of each hint
@@ -92,9 +92,11 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
             bail!("this workspace follows no path, so `watch` needs a lab, as in: cargo course watch 07")
         }
     };
-    let only = args.part.as_deref().map(|id| lab.part(id)).transpose()?;
-    let watched = match &route {
-        Some(route) if only.is_none() => route.reached_parts(workspace, &lab),
+    let with_practical = lab.with_practical();
+    let only = args.part.as_deref().map(|id| with_practical.part(id)).transpose()?;
+    let watched = match (only, &route) {
+        (Some(part), _) if part.is_practical() => with_practical.clone(),
+        (None, Some(route)) => route.reached_parts(workspace, &lab),
         _ => lab.clone(),
     };
 
@@ -117,14 +119,25 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 /// Sends an event for every change under `folders`. Directories are watched instead of files, because many
 /// editors save by replacing the file.
 fn watcher(folders: &[lab::Folder], events: &Sender<Event>) -> Result<RecommendedWatcher> {
+    // A practical is built inside its lab's directory.
+    let mut targets = Vec::new();
+    for folder in folders {
+        if let Some(practical) = Lab::load(folder.clone())?.sheet.practical {
+            targets.push(folder.path.join(practical.package).join("target"));
+        }
+    }
+
     let events = events.clone();
     let on_event = move |event: notify::Result<notify::Event>| {
         // Ignore reads, which builds cause constantly. Do not ignore the close after a write, because an
         // earlier event may have seen a partially written file.
-        let is_read = event.is_ok_and(|event| {
+        let is_read = event.as_ref().is_ok_and(|event| {
             matches!(event.kind, EventKind::Access(kind) if kind != AccessKind::Close(AccessMode::Write))
         });
-        if !is_read {
+        let is_build_output = event.is_ok_and(|event| {
+            event.paths.iter().any(|path| targets.iter().any(|target| path.starts_with(target)))
+        });
+        if !is_read && !is_build_output {
             // Sending fails only when the loop has ended.
             let _ = events.send(Event::Touched);
         }
@@ -253,13 +266,17 @@ impl Watch<'_> {
         }
     }
 
-    /// Reads the current contents of all `.rs` and `.toml` files, and of external programs. Other files are
-    /// ignored, because tests create some.
+    /// Reads the current contents of all `.rs` and `.toml` files, student files and external programs. Other
+    /// files are ignored, because tests create some.
     fn files(&self) -> Result<BTreeMap<PathBuf, Vec<u8>>> {
         let mut sources = BTreeMap::new();
         for lab::Folder { path, .. } in self.folders {
             for file in &files::list_recursive(path)? {
-                if file.ends_with(".rs") || file.ends_with(".toml") || external::contains(self.lab, file) {
+                let is_source = file.ends_with(".rs") || file.ends_with(".toml");
+                if is_source
+                    || self.lab.sheet.student_files.contains(file)
+                    || external::contains(self.lab, file)
+                {
                     sources.insert(path.join(file), fs::read(path.join(file))?);
                 }
             }
@@ -280,7 +297,8 @@ impl Watch<'_> {
         if tests.iter().any(|test| test.verdict == Verdict::Hung) {
             return Ok(Round { report, before });
         }
-        let part_passes = tests.iter().all(|test| test.verdict.earns_points());
+        let part_passes =
+            tests.iter().all(|test| test.verdict.earns_points() || matches!(test.verdict, Verdict::Unmet(_)));
         let is_next =
             |listed: &Part, test: &Test| listed.id != part.id && (part_passes || before.has_passed(test));
         if self.only.is_some() || !self.lab.tests().any(|(part, test)| is_next(part, test)) {
@@ -324,7 +342,7 @@ impl Watch<'_> {
     fn record(&self, tests: &[Graded], warnings: Vec<String>, before: &LabResults) -> Result<Screen> {
         let mut now_passing = Vec::new();
         let mut now_failing = Vec::new();
-        for test in tests.iter().filter(|test| test.verdict != Verdict::NotRun) {
+        for test in tests.iter().filter(|test| !matches!(test.verdict, Verdict::NotRun | Verdict::Unmet(_))) {
             let Some(&passed_before) = before.tests.get(&test.name) else { continue };
             match (passed_before, test.verdict.earns_points()) {
                 (false, true) => now_passing.push(test.name.clone()),
@@ -359,6 +377,9 @@ impl Watch<'_> {
                 }
                 page.push_str(&list_tests(self.lab, "now passing", now_passing));
                 page.push_str(&list_tests(self.lab, "now failing", now_failing));
+                if self.lab.sheet.parts.iter().any(Part::is_practical) {
+                    page.push_str(&practical::unmet_needs(self.lab, results));
+                }
                 page.push('\n');
                 match &results.red {
                     Some(red) => {
@@ -369,7 +390,7 @@ impl Watch<'_> {
                         *hint = steps[..shown].to_vec();
                         page.push_str(&view.page(shown));
                     }
-                    None => page.push_str(&self.done()),
+                    None => page.push_str(&self.done(results)),
                 }
                 page.push_str(&compiler::first_warning(warnings));
             }
@@ -379,8 +400,11 @@ impl Watch<'_> {
         Ok(())
     }
 
-    fn done(&self) -> String {
+    fn done(&self, results: &LabResults) -> String {
         match (self.only, self.route) {
+            (Some(part), _) if part.is_practical() => {
+                format!("practical: {}; next: cargo course next\n", practical::status(self.lab, results))
+            }
             (Some(part), _) => {
                 format!("{} passes; next: cargo course watch {}\n", part.name(), self.lab.short())
             }
@@ -389,11 +413,12 @@ impl Watch<'_> {
                 self.lab.points(),
                 route.next_step(self.workspace)
             ),
-            (None, None) => format!(
-                "all {} points; next: cargo course run {}, then: cargo course next\n",
-                self.lab.points(),
-                self.lab.short()
-            ),
+            (None, None) => {
+                let next = practical::next_step(self.lab, results).unwrap_or_else(|| {
+                    format!("next: cargo course run {}, then: cargo course next\n", self.lab.short())
+                });
+                format!("all {} points; {next}", self.lab.points())
+            }
         }
     }
 }

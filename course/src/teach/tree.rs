@@ -1,5 +1,6 @@
 //! An in-memory directory tree, which can be read from disk, edited, and written elsewhere.
 
+use crate::lab::Lab;
 use crate::workspace::files;
 use anyhow::{Context, Result};
 use std::collections::BTreeMap;
@@ -41,6 +42,15 @@ pub fn sources(tree: &Tree) -> impl Iterator<Item = (&String, &str)> {
     tree.iter()
         .filter(|(path, _)| path.ends_with(".rs"))
         .map(|(path, file)| (path, file.text().unwrap_or_default()))
+}
+
+/// Iterates over the paths and text of the files of `lab` in which solution markers count: its Rust files, and all
+/// text files of its practical.
+pub fn task_sources<'a>(tree: &'a Tree, lab: &'a Lab) -> impl Iterator<Item = (&'a String, &'a str)> {
+    tree.iter().filter_map(|(path, file)| {
+        let in_lab = path.strip_prefix(&lab.file(""))?;
+        if in_lab.ends_with(".rs") || lab.is_in_practical(in_lab) { Some((path, file.text()?)) } else { None }
+    })
 }
 
 /// Returns the sorted paths of the files in `dir` that have `extension`. A missing directory counts as empty.

@@ -268,8 +268,12 @@ pub fn restore(workspace: &Workspace, lab: &Lab) -> Result<()> {
 /// is empty if the workspace has no copy of the original files.
 pub fn lost(workspace: &Workspace, lab: &Lab) -> Vec<String> {
     let originals = workspace.root.join(FOLDER).join(&lab.folder.name);
+    let mut files = given_files(&originals, lab).unwrap_or_default();
+    // No graded test depends on the practical.
+    files.retain(|file| !lab.is_in_practical(file));
+
     let mut places = Vec::new();
-    for file in given_files(&originals, lab).unwrap_or_default() {
+    for file in files {
         let Ok(given) = files::read(&originals.join(&file)) else { continue };
         let Some(own) = lab.read(&file) else {
             places.push(lab.file(&file));
@@ -288,12 +292,19 @@ pub fn lost(workspace: &Workspace, lab: &Lab) -> Vec<String> {
     places
 }
 
+/// Returns whether `file`, relative to the lab's directory, differs from the version that was handed out.
+pub fn differs(lab: &Lab, file: &str) -> bool {
+    let original = lab.folder.path.with_file_name(FOLDER).join(lab.file(file));
+    files::read(&original).ok() != lab.read(file)
+}
+
 /// Returns the provided files that the lab's tests depend on, relative to the lab's directory.
 fn given_files(originals: &Path, lab: &Lab) -> Result<BTreeSet<String>> {
     let affects_tests =
         |file: &String| file.ends_with(".rs") || ["Cargo.toml", "lab.toml"].contains(&&**file);
     let all = files::list_recursive(originals)?.into_iter();
-    Ok(all.filter(|file| affects_tests(file) && !lab.sheet.student_files.contains(file)).collect())
+    let edited_by_students = lab.with_practical().sheet.student_files;
+    Ok(all.filter(|file| affects_tests(file) && !edited_by_students.contains(file)).collect())
 }
 
 #[cfg(test)]

@@ -1,17 +1,17 @@
 //! Runs the graded tests of a lab, and reports the result of each.
 
-use crate::cargo::Build;
+use crate::cargo::{Build, Built};
 use crate::lab::{Lab, Test};
 use crate::limits::{self, Clock, Done};
 use crate::testing::failure::{Failure, TIMEOUT_MESSAGE};
-use crate::testing::given;
 use crate::testing::libtest::{self, Ended};
 use crate::testing::times::{self, Times};
+use crate::testing::{given, needs};
 use crate::workspace::Workspace;
 use crate::{running, show};
 use anyhow::{Context, Result};
 use simnet::text::{self, warn};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -59,6 +59,8 @@ pub enum Verdict {
     Hung,
     /// The test was not started, because the total time limit was reached or an earlier test timed out.
     NotRun,
+    /// The test of a practical was not started, because these [needs](crate::lab::Need) are not met.
+    Unmet(Vec<String>),
 }
 
 impl Verdict {
@@ -72,7 +74,15 @@ impl Verdict {
         match self {
             Verdict::Failed(failure) => Some(failure.clone()),
             Verdict::Hung => Some(Failure::read(TIMEOUT_MESSAGE)),
-            Verdict::Passed | Verdict::Skipped(_) | Verdict::NotRun => None,
+            Verdict::Passed | Verdict::Skipped(_) | Verdict::NotRun | Verdict::Unmet(_) => None,
+        }
+    }
+
+    /// Returns the names of the unmet needs that prevented the test from running.
+    pub fn unmet_needs(&self) -> &[String] {
+        match self {
+            Verdict::Unmet(names) => names,
+            _ => &[],
         }
     }
 }
@@ -103,6 +113,9 @@ pub enum Report {
         warnings: Vec<String>,
     },
 }
+
+/// Tests of one package, by the name of their file.
+type TestFiles<'a> = BTreeMap<&'a str, Vec<&'a Test>>;
 
 /// The environment variables that control which seeds and schedules the tests run.
 const VARIABLES: [&str; 6] =
@@ -144,22 +157,49 @@ impl<'a> TestRun<'a> {
 
     /// Builds the selected tests and runs them.
     pub fn run(&self) -> Result<Report> {
-        let files: BTreeSet<&str> = self.selected().map(|test| test.file.as_str()).collect();
-        let built = Build { root: self.root, target: self.target, verbose: self.verbose }.tests(
-            self.lab,
-            &files,
-            &[],
-        )?;
-        if !built.ok {
-            return Ok(Report::NotBuilt(built.errors));
-        }
-        let state = RunState::begin(self.lab, false);
+        let unmet = needs::unmet(self.root, self.lab, self.selected());
         let mut tests = Vec::new();
-        for file in files {
-            tests.extend(self.run_file(file, &built.program("test", file)?, &state)?);
+        let mut packages: BTreeMap<Option<&str>, TestFiles> = BTreeMap::new();
+        for test in self.selected() {
+            let missing: Vec<String> =
+                test.needs.iter().filter(|name| unmet.contains(name)).cloned().collect();
+            if missing.is_empty() {
+                let files = packages.entry(test.package.as_deref()).or_default();
+                files.entry(&test.file).or_default().push(test);
+            } else {
+                let verdict = Verdict::Unmet(missing);
+                tests.push(Graded { name: test.name.clone(), verdict, took: Duration::ZERO });
+            }
+        }
+
+        let mut builds = Vec::new();
+        for (package, files) in packages {
+            let built = self.build(package, &files.keys().copied().collect())?;
+            if !built.ok {
+                return Ok(Report::NotBuilt(built.errors));
+            }
+            builds.push((built, files));
+        }
+
+        let state = RunState::begin(self.lab, false);
+        let mut warnings = Vec::new();
+        for (built, files) in builds {
+            for (file, selected) in files {
+                tests.extend(self.run_file(file, &built.program("test", file)?, selected, &state)?);
+            }
+            warnings.extend(built.warnings);
         }
         tests.sort_by_key(|graded| self.selected().position(|test| test.name == graded.name));
-        Ok(Report::Ran { tests, took: state.clock.elapsed(), warnings: built.warnings })
+        Ok(Report::Ran { tests, took: state.clock.elapsed(), warnings })
+    }
+
+    /// Builds test files of the practical's `package`, or of the lab's own package if that is `None`.
+    fn build(&self, package: Option<&str>, files: &BTreeSet<&str>) -> Result<Built> {
+        let build = Build { root: self.root, target: self.target, verbose: self.verbose };
+        match package {
+            Some(package) => build.tests_in(&self.lab.file(package), files),
+            None => build.tests(self.lab, files, &[]),
+        }
     }
 
     /// Returns the selected tests in the order of `lab.toml`.
@@ -167,8 +207,14 @@ impl<'a> TestRun<'a> {
         self.lab.graded().filter(|test| self.tests.contains(test.name.as_str()))
     }
 
-    /// Runs the selected tests of one test binary, and prints progress.
-    fn run_file(&self, file: &str, program: &Path, state: &RunState) -> Result<Vec<Graded>> {
+    /// Runs tests of one test binary, and prints progress.
+    fn run_file(
+        &self,
+        file: &str,
+        program: &Path,
+        tests: Vec<&Test>,
+        state: &RunState,
+    ) -> Result<Vec<Graded>> {
         if self.verbose {
             let left = self.limit.map(|limit| limit.saturating_sub(state.clock.elapsed()));
             let limit_note = left
@@ -177,8 +223,7 @@ impl<'a> TestRun<'a> {
             warn(format_args!("{:>12} {file}{limit_note}", "Testing"));
         }
         let clock = Clock::start();
-        let graded =
-            self.run_tests(program, self.selected().filter(|test| test.file == file).collect(), state)?;
+        let graded = self.run_tests(program, tests, state)?;
         if self.verbose {
             let passed = graded.iter().filter(|test| test.verdict.earns_points()).count();
             let took = limits::format_duration(clock.elapsed());
@@ -211,7 +256,7 @@ impl<'a> TestRun<'a> {
         Ok(Graded { name: test.name.clone(), verdict, took: clock.elapsed() })
     }
 
-    /// Runs one test in the lab's directory, as cargo would. Each test has its own process, so that a crash
+    /// Runs one test in its package's directory, as cargo would. Each test has its own process, so that a crash
     /// or an infinite loop cannot affect other tests.
     fn run_test(&self, program: &Path, test: &Test, state: &RunState) -> Result<Verdict> {
         let left = self.limit.map(|limit| limit.saturating_sub(state.clock.elapsed()));
@@ -222,17 +267,26 @@ impl<'a> TestRun<'a> {
         let shortest_limit = [left, self.own_limit(test, state)].into_iter().flatten().min();
         let full_name =
             if state.in_modules { format!("{}::{}", test.file, test.name) } else { test.name.clone() };
-        let done = limits::run(&mut self.command(program, &full_name), shortest_limit)
+        let done = limits::run(&mut self.command(program, test, &full_name), shortest_limit)
             .with_context(|| format!("could not start the test binary {}", program.display()))?;
         if done.status.is_none() {
             state.hung.store(true, Ordering::Relaxed);
         }
-        Ok(verdict(test, &full_name, &done, || self.may_be_skipped(test)))
+
+        let mut verdict = verdict(test, &full_name, &done, || self.may_be_skipped(test));
+        // The compiler names the files of a practical relative to its package.
+        if test.package.is_some()
+            && let Verdict::Failed(Failure { place: Some(place), .. }) = &mut verdict
+            && Path::new(place).is_relative()
+        {
+            *place = format!("{}/{place}", self.lab.package_dir(test));
+        }
+        Ok(verdict)
     }
 
-    /// Returns the command that runs only the test `full_name` of the test binary `program`.
-    fn command(&self, program: &Path, full_name: &str) -> Command {
-        let folder = self.root.join(&self.lab.folder.name);
+    /// Returns the command that runs only `test`, which is called `full_name` in the test binary `program`.
+    fn command(&self, program: &Path, test: &Test, full_name: &str) -> Command {
+        let folder = self.root.join(self.lab.package_dir(test));
         let mut command = limits::with_memory_limit(program, self.memory_mb);
         command
             .current_dir(&folder)
@@ -242,6 +296,10 @@ impl<'a> TestRun<'a> {
             .env("RUST_BACKTRACE", "0")
             .envs([PROPTEST_NO_PERSISTENCE, OPTIONAL_COVERAGE, FAIL_ON_UNREAD_VIOLATION])
             .args(["--color", "never", "--exact", full_name]);
+        if !test.needs.is_empty() {
+            // Such a test is marked `#[ignore]`, so that `cargo test` passes without the software.
+            command.arg("--include-ignored");
+        }
         if self.isolated {
             for variable in VARIABLES {
                 command.env_remove(variable);

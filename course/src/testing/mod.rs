@@ -6,6 +6,7 @@ pub mod failure;
 pub mod given;
 pub mod graded;
 pub mod libtest;
+pub mod needs;
 pub mod results;
 pub mod score;
 pub mod test;

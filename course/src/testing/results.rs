@@ -37,12 +37,20 @@ pub struct LabResults {
     /// it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     failures: BTreeMap<String, Failure>,
+    /// The tests of the practical that could not run last time, each with the names of its unmet needs.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    unmet: BTreeMap<String, Vec<String>>,
 }
 
 /// Returns the lab to work on: the most recently tested unfinished lab, or else the first unfinished one.
 /// Assigned labs are preferred over labs that the workspace includes only as dependencies. A lab that was handed out
-/// solved counts only once it has been tested.
+/// solved counts only once it has been tested. An unfinished practical counts until another lab is tested.
 pub fn current_lab<'a>(workspace: &Workspace, labs: &'a [Lab]) -> Option<&'a Lab> {
+    let latest = labs.iter().max_by_key(|lab| last_tested(workspace, lab))?;
+    if LabResults::read(workspace, latest).is_some_and(|results| results.open_practical(latest).is_some()) {
+        return Some(latest);
+    }
+
     let solved = solved::read(workspace);
     let mut unfinished = Vec::new();
     for lab in labs {
@@ -107,6 +115,13 @@ impl LabResults {
             results.current = BTreeSet::new();
         }
         for graded in ran.iter().filter(|graded| graded.verdict != Verdict::NotRun) {
+            if let Verdict::Unmet(needs) = &graded.verdict {
+                results.unmet.insert(graded.name.clone(), needs.clone());
+                results.tests.remove(&graded.name);
+                results.failures.remove(&graded.name);
+                continue;
+            }
+            results.unmet.remove(&graded.name);
             results.current.insert(graded.name.clone());
             results.tests.insert(graded.name.clone(), graded.verdict.earns_points());
             match graded.verdict.failure() {
@@ -120,7 +135,7 @@ impl LabResults {
             }
         }
         results.red = FailedTest::first(ran);
-        results.prune(lab);
+        results.prune(&lab.with_practical());
 
         files::write(&path(workspace, lab), serde_json::to_string_pretty(&results)? + "\n")
             .context("could not save the test results")?;
@@ -132,7 +147,7 @@ impl LabResults {
         // Output can be large, so keep only the failures that `cargo course next` could show.
         let mut shown: BTreeSet<&String> = BTreeSet::new();
         for part in &lab.sheet.parts {
-            if let Some(first_failing) = part.tests.iter().find(|test| !self.has_passed(test)) {
+            if let Some(first_failing) = part.tests.iter().find(|test| self.is_open(test)) {
                 shown.insert(&first_failing.name);
             }
         }
@@ -141,6 +156,7 @@ impl LabResults {
         // Drop the results of tests that were removed from the lab.
         self.tests.retain(|name, _| lab.graded().any(|test| test.name == *name));
         self.stopped.retain(|name, _| lab.graded().any(|test| test.name == *name));
+        self.unmet.retain(|name, _| lab.graded().any(|test| test.name == *name));
     }
 
     /// Returns the saved output of a test that failed in its most recent run.
@@ -160,14 +176,30 @@ impl LabResults {
         self.tests.get(&test.name) == Some(&true)
     }
 
-    /// Returns whether every test has run since the sources last changed.
-    pub fn is_current(&self, lab: &Lab) -> bool {
-        lab.graded().all(|test| self.current.contains(&test.name))
+    /// Returns whether a test still has to pass. A test with an unmet need does not, because it would otherwise
+    /// block the path of a student who cannot install the software.
+    pub fn is_open(&self, test: &Test) -> bool {
+        !self.has_passed(test) && !self.unmet.contains_key(&test.name)
     }
 
-    /// Returns the first part with a test that has not passed, or `None` if the lab is finished.
+    /// Returns the names of the needs that kept a test from running last time.
+    pub fn unmet_needs(&self, test: &Test) -> &[String] {
+        self.unmet.get(&test.name).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns whether every test of the lab's own package has run since its sources last changed.
+    pub fn is_current(&self, lab: &Lab) -> bool {
+        lab.graded().all(|test| test.package.is_some() || self.current.contains(&test.name))
+    }
+
+    /// Returns the lab's practical if it is the only part with [open](Self::is_open) tests.
+    pub fn open_practical(&self, lab: &Lab) -> Option<Part> {
+        self.next_part(&lab.with_practical()).filter(|part| part.is_practical()).cloned()
+    }
+
+    /// Returns the first part with an [open](Self::is_open) test, or `None` if the lab is finished.
     pub fn next_part<'a>(&self, lab: &'a Lab) -> Option<&'a Part> {
-        lab.sheet.parts.iter().find(|part| part.tests.iter().any(|test| !self.has_passed(test)))
+        lab.sheet.parts.iter().find(|part| part.tests.iter().any(|test| self.is_open(test)))
     }
 
     /// Returns the total points of the passing tests.

@@ -2,12 +2,12 @@
 
 use crate::lab::{Lab, Part, Test};
 use crate::learn::paths::route::Route;
-use crate::learn::{leftovers, tasks};
+use crate::learn::{leftovers, practical, tasks};
 use crate::limits;
 use crate::testing::failure::{Failure, TIMEOUT_MESSAGE};
 use crate::testing::graded::{Graded, Report, TestRun, Verdict};
 use crate::testing::results::LabResults;
-use crate::testing::{compiler, given};
+use crate::testing::{compiler, given, needs};
 use crate::workspace::Workspace;
 use crate::{lab, show, table};
 use anyhow::Result;
@@ -19,7 +19,7 @@ use std::time::Duration;
 pub struct Args {
     /// The lab: `7`, `07-paxos` or `paxos`
     lab: String,
-    /// Run only this part, such as `b`
+    /// Run only this part, such as `b` or `practical`
     #[arg(long, value_name = "LETTER")]
     part: Option<String>,
     /// Try this many seeds in each simulated test instead of the test's default
@@ -43,15 +43,18 @@ const FIRST_FAILURE_LINES: usize = 100;
 /// The maximum number of lines shown for every other failure, so that only one diagram is printed.
 const OTHER_FAILURE_LINES: usize = 8;
 
-/// Runs the tests and prints the score. Returns exit status 1 unless all of them pass.
+/// Runs the tests and prints the score. Returns exit status 1 if a test fails, and otherwise 3 if one lacks
+/// software that it needs.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let lab = lab::find(workspace, &args.lab)?;
-    let part = args.part.as_deref().map(|id| lab.part(id)).transpose()?;
+    let with_practical = lab.with_practical();
+    let part = args.part.as_deref().map(|id| with_practical.part(id)).transpose()?;
+    let tested = if part.is_some_and(Part::is_practical) { &with_practical } else { &lab };
     let route = Route::of(workspace)?;
     if args.given {
         given::restore(workspace, &lab)?;
     }
-    let mut test_run = TestRun::with_commit(workspace, &lab);
+    let mut test_run = TestRun::with_commit(workspace, tested);
     if let Some(part) = part {
         test_run.tests = part.tests.iter().map(|test| test.name.as_str()).collect();
     }
@@ -82,15 +85,33 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     };
 
     let results = LabResults::update(workspace, &lab, &tests)?;
-    show::out(&page(&lab, part, &tests, took));
+    show::out(&page(tested, part, &tests, took));
     let next = match route {
+        _ if part.is_some_and(|part| {
+            part.is_practical() && part.tests.iter().any(|test| results.is_open(test))
+        }) =>
+        {
+            format!("next: cargo course watch {} --part {} --hint", lab.short(), lab::Practical::ID)
+        }
         Some(route) => next_on_route(workspace, &route, &lab, &results),
         None => next(&lab, &results),
     };
     show::out(&format!("\n{}\n", next.trim_end()));
-    show::out(&compiler::first_warning(&leftovers::warnings(&lab)));
+    show::out(&compiler::first_warning(&leftovers::warnings(tested)));
     show::out(&discarded_changes_warning(&given::lost(workspace, &lab)));
-    Ok(u8::from(tests.iter().any(|test| !test.verdict.earns_points())))
+    Ok(exit_status(&tests))
+}
+
+fn exit_status(tests: &[Graded]) -> u8 {
+    let mut status = 0;
+    for test in tests {
+        match test.verdict {
+            Verdict::Passed | Verdict::Skipped(_) => {}
+            Verdict::Unmet(_) => status = 3,
+            Verdict::Failed(_) | Verdict::Hung | Verdict::NotRun => return 1,
+        }
+    }
+    status
 }
 
 /// Formats the report: the score table, the unimplemented tasks and the failures.
@@ -101,7 +122,12 @@ fn page(lab: &Lab, part: Option<&Part>, tests: &[Graded], took: Duration) -> Str
         parts.iter().filter(|part| tasks::is_untouched(lab, part)).map(|part| &*part.id).collect();
 
     let mut page = format!("\n{}\n\n", lab.title());
-    page.push_str(&score_table(&parts, tests, &untouched, took));
+    match part {
+        Some(part) if part.is_practical() => {
+            page.push_str(&practical_table(part, tests, untouched.contains(&*part.id), took));
+        }
+        _ => page.push_str(&score_table(&parts, tests, &untouched, took)),
+    }
     for test in tests {
         if let Verdict::Skipped(reason) = &test.verdict {
             let note = format!("{} was skipped on this platform, which costs no points: {reason}", test.name);
@@ -117,7 +143,26 @@ fn page(lab: &Lab, part: Option<&Part>, tests: &[Graded], took: Duration) -> Str
         let not_run = show::count(not_run, "test");
         page.push_str(&format!("\n{not_run} {was} not run, because an earlier test timed out\n"));
     }
+    let advice = needs::advice(lab, "test", tests.iter().flat_map(|test| test.verdict.unmet_needs()));
+    if !advice.is_empty() {
+        page.push_str(&format!("\n{advice}"));
+    }
     page
+}
+
+/// Formats the result of each test of a practical. `tests` has the order of the practical's tests.
+fn practical_table(practical: &Part, tests: &[Graded], is_untouched: bool, took: Duration) -> String {
+    let mut table = table::with_header(&[&format!("{}: {}", practical.name(), practical.title), ""]);
+    for (test, graded) in practical.tests.iter().zip(tests) {
+        table.add_row([table_cell(test), status_label(&graded.verdict, is_untouched).to_owned()]);
+    }
+    let passed = tests.iter().filter(|test| test.verdict == Verdict::Passed).count();
+    format!(
+        "{}\n{passed} of {} passed in {}; a practical carries no points\n",
+        table::text(&table),
+        show::count(tests.len(), "test"),
+        limits::format_duration(took)
+    )
 }
 
 /// Formats the points of each test and their sum. `untouched` holds the IDs of the parts that are not started.
@@ -179,7 +224,7 @@ fn status_label(verdict: &Verdict, untouched: bool) -> &'static str {
     match verdict {
         Verdict::Passed => "ok",
         Verdict::Skipped(_) => "skipped",
-        Verdict::NotRun => "not run",
+        Verdict::NotRun | Verdict::Unmet(_) => "not run",
         Verdict::Failed(Failure { unwritten: Some(_), .. }) => "to do",
         // If the student has not started a part, its tests may fail without reaching a `todo!`. Show them as
         // "to do", not as failures.
@@ -282,7 +327,10 @@ fn next(lab: &Lab, results: &LabResults) -> String {
                 lab.short()
             )
         }
-        None => format!("all {} points; next: cargo course run {}", lab.points(), lab.short()),
+        None => match practical::next_step(lab, results) {
+            Some(step) => format!("all {} points; {step}", lab.points()),
+            None => format!("all {} points; next: cargo course run {}", lab.points(), lab.short()),
+        },
         Some(part) => format!(
             "next: {} ({}), open {}; then: cargo course test {} --part {}",
             part.name(),

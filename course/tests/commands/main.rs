@@ -15,6 +15,7 @@ mod linter;
 mod manifests;
 mod paths;
 mod pictures;
+mod practical;
 mod reference;
 mod schedule;
 mod score;

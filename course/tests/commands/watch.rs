@@ -263,3 +263,20 @@ fn invalid_part_or_hint_count_is_rejected() {
     course.course(&["watch", "01", "--hint=4"]).expect_usage_error(&["4 is not in 0..=3"]);
     assert!(!Path::new(&course.path("target")).exists(), "nothing was built");
 }
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
+fn practical_is_tested_again_after_an_edit_of_its_code_or_its_schema() {
+    let course = crate::practical::course_with_practical();
+    let student = Student::of(&course, &[], &["01", "--part", "practical"], None);
+    let package = student.root.join("01-counter/tool");
+    student.wait_for("Install the tool from its makers.");
+    student.wait_for("write: double a count");
+
+    fs::copy(course.path("01-counter/tool/src/lib.rs"), package.join("src/lib.rs")).unwrap();
+    student.wait_for("practical: 1 of 2 tests; 1 not run");
+
+    fs::write(student.root.join("installed"), "").unwrap();
+    fs::copy(course.path("01-counter/tool/count.fbs"), package.join("count.fbs")).unwrap();
+    student.wait_for("practical: all; next: cargo course next");
+}

@@ -2,6 +2,7 @@
 
 use super::{CoursePath, FILE, Paths};
 use crate::lab::{Lab, StarterResult};
+use crate::learn::practical;
 use crate::learn::selection::Selection;
 use crate::testing::results::{self, LabResults};
 use crate::workspace::Workspace;
@@ -68,7 +69,7 @@ impl Route {
             for step in &definition.steps {
                 number += 1;
                 for parts in &step.parts {
-                    let selection = Selection::parse(workspace, parts).with_context(|| {
+                    let selection = Selection::parse_in_path(workspace, parts).with_context(|| {
                         format!("{FILE}: `{parts}` in step {number} of the path `{}`", path.name)
                     })?;
                     assignments.push(Assignment {
@@ -126,6 +127,9 @@ impl Route {
             break;
         }
 
+        if reached.iter().any(|selection| selection.is_practical()) {
+            lab = lab.with_practical();
+        }
         if !reached.is_empty() {
             lab.sheet.parts.retain(|part| reached.iter().any(|selection| selection.contains(&part.id)));
         }
@@ -177,6 +181,9 @@ impl Route {
         for assignment in &self.assignments {
             let lab = assignment.lab();
             let done = match assignment.results(workspace).points(lab) {
+                _ if assignment.selection.is_practical() => {
+                    practical::status(lab, &assignment.results(workspace))
+                }
                 0 => "not started".to_owned(),
                 points if points == lab.points() => "all".to_owned(),
                 points => format!("{points} of {}", lab.points()),

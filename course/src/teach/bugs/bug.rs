@@ -1,6 +1,7 @@
 //! Parses and applies wrong solutions: patches that plant a typical bug in the reference solution, which the
 //! graded tests must catch. Each is a file `bugs/<name>.patch` with a header and a diff.
 
+use crate::lab::Lab;
 use crate::teach::bugs::patch::{self, Header};
 use crate::teach::starter::regions::SyntaxError;
 use crate::teach::tree;
@@ -96,11 +97,10 @@ impl Bug {
         Ok(patched)
     }
 
-    /// Returns the nested package that the patch changes, such as `05-kademlia/libp2p`, or `None` if it
-    /// changes the lab's own package. The tests of a nested package are not graded.
-    pub fn inner_package(&self) -> Option<&str> {
-        let (package, _) = self.files.first()?.split_once("/src/")?;
-        package.contains('/').then_some(package)
+    /// Returns whether the patch changes the practical of `lab`, whose tests must then catch it.
+    pub fn is_in_practical(&self, lab: &Lab) -> bool {
+        let mut files = self.files.iter().filter_map(|path| path.strip_prefix(&lab.file("")));
+        files.any(|file| lab.is_in_practical(file))
     }
 
     /// Returns a key that sorts identifiers in natural order, so that `S10` follows `S9`.

@@ -4,7 +4,6 @@
 //! which bug is called the kill matrix. Each correct variant must pass every test.
 
 pub mod bug;
-mod inner_package;
 mod model_check;
 pub mod patch;
 pub mod variant;
@@ -16,6 +15,7 @@ use crate::teach::generated;
 use crate::teach::starter::{manifest, prebuilt, subset};
 use crate::teach::tree::{self, Tree};
 use crate::testing::graded::{Graded, Report, TestRun, Verdict};
+use crate::testing::needs;
 use crate::workspace::{Workspace, files};
 use crate::{running, show, table};
 use anyhow::{Context, Result, bail};
@@ -82,6 +82,10 @@ struct Trial {
     millis: u64,
     /// Whether the patch is a correct variant rather than a wrong solution.
     variant: bool,
+    /// The unmet needs, if they kept every test that the header names from running. The trial is then not `ok`,
+    /// and has no `problem`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    not_run: Vec<String>,
 }
 
 /// A test that caught a bug.
@@ -104,6 +108,8 @@ pub struct ScratchCopy<'a> {
     pub root: PathBuf,
     target: PathBuf,
     lab: &'a Lab,
+    /// The lab with its practical as the only part, if it has one.
+    practical: Option<Lab>,
     /// The unpatched files.
     pub tree: &'a Tree,
     /// The unpatched files without the lab's binary, which would otherwise be rebuilt for every bug.
@@ -117,7 +123,8 @@ pub struct ScratchCopy<'a> {
 }
 
 /// Tests every selected wrong solution, and prints which tests caught it (the kill matrix). Returns exit
-/// status 1 if any result differs from what the patch's header declares.
+/// status 1 if any result differs from what the patch's header declares, and otherwise 3 if a wrong solution was
+/// not run.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let lab = lab::find(workspace, &args.lab)?;
     if args.generated {
@@ -145,6 +152,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
             root: base.join(&lab.folder.name).join(format!("ws{suffix}")),
             target: base.join(format!("target{suffix}")),
             lab: &lab,
+            practical: lab.only_practical(),
             tree: &tree,
             tree_without_binary: &tree_without_binary,
             uses_program: &uses_program,
@@ -166,14 +174,15 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         return model_check::run(&lab, &copies, &bugs, args.json);
     }
 
-    let mut packages: BTreeSet<_> = bugs.iter().map(Bug::inner_package).collect();
-    let mut needed = copies[0].tests_for(&bugs.iter().collect::<Vec<_>>());
+    let (in_practical, in_parts): (Vec<&Bug>, Vec<&Bug>) =
+        bugs.iter().partition(|bug| bug.is_in_practical(&lab));
     if !variants.is_empty() {
-        packages.insert(None);
-        needed = copies[0].all_tests();
+        copies[0].check_solution(&copies[0].all_tests())?;
+    } else if !in_parts.is_empty() {
+        copies[0].check_solution(&copies[0].tests_for(&in_parts))?;
     }
-    for package in packages {
-        copies[0].check_solution(&needed, package)?;
+    if !in_practical.is_empty() {
+        copies[0].check_solution(&copies[0].tests_for(&in_practical))?;
     }
 
     let clock = Clock::start();
@@ -192,12 +201,21 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
             output.push_str(&tests_without_kills(&lab, wrong));
         }
         output.push('\n');
+        output.push_str(&not_run(&lab, wrong));
         output.push_str(&total(wrong, "wrong solution", "caught as expected"));
         output.push_str(&total(correct, "correct variant", "accepted"));
         output.push_str(&format!("in {}\n", limits::format_duration(clock.elapsed())));
         show::out(&output);
     }
-    Ok(u8::from(trials.iter().any(|trial| !trial.ok)))
+    if trials.iter().any(|trial| trial.problem.is_some()) {
+        return Ok(1);
+    }
+    Ok(if trials.iter().all(|trial| trial.ok) { 0 } else { 3 })
+}
+
+/// Says how to meet the needs that kept wrong solutions from being tested.
+fn not_run(lab: &Lab, trials: &[Trial]) -> String {
+    needs::advice(lab, "wrong solution", trials.iter().flat_map(|trial| &trial.not_run))
 }
 
 /// Formats a part of the summary line, such as `2 of 3 correct variants accepted, `. It is empty without trials.
@@ -286,13 +304,17 @@ impl ScratchCopy<'_> {
         }
     }
 
-    /// Selects the tests to run against `bugs`.
+    /// Selects the tests to run against `bugs`, of which either all or none are in the practical.
     fn tests_for(&self, bugs: &[&Bug]) -> TestRun<'_> {
+        let lab = match &self.practical {
+            Some(practical) if bugs.iter().any(|bug| bug.is_in_practical(practical)) => practical,
+            _ => self.lab,
+        };
         let names: BTreeSet<&str> = bugs.iter().flat_map(|bug| &bug.caught_by).map(String::as_str).collect();
         let is_selected = |test: &&Test| !self.named || names.contains(test.name.as_str());
-        let files: BTreeSet<&str> = self.lab.graded().filter(is_selected).map(|test| &*test.file).collect();
-        let tests = self.lab.graded().filter(|test| files.contains(&*test.file));
-        TestRun { tests: tests.map(|test| &*test.name).collect(), ..self.all_tests() }
+        let files: BTreeSet<&str> = lab.graded().filter(is_selected).map(|test| &*test.file).collect();
+        let tests = lab.graded().filter(|test| files.contains(&*test.file));
+        TestRun { lab, tests: tests.map(|test| &*test.name).collect(), ..self.all_tests() }
     }
 
     /// Restores the unpatched files, including the lab's binary only if the selected tests need it.
@@ -307,29 +329,21 @@ impl ScratchCopy<'_> {
         Build { root: &self.root, target: Some(&self.target), verbose: false }.program(self.lab, &[])
     }
 
-    /// Runs the tests of a [nested package](Bug::inner_package) or, if `package` is `None`, the graded tests.
-    fn test(&self, test_run: &TestRun, package: Option<&str>) -> Result<Report> {
-        match package {
-            Some(package) => inner_package::test(&self.root.join(package), &self.target, self.limit),
-            None => test_run.run(),
-        }
-    }
-
     /// Checks that the reference solution passes. Otherwise, a failing test would not be evidence of a bug.
-    fn check_solution(&self, test_run: &TestRun, package: Option<&str>) -> Result<()> {
+    fn check_solution(&self, test_run: &TestRun) -> Result<()> {
         let limit = self.limit.max(Duration::from_secs(DEFAULT_LIMIT_SECONDS));
         let test_run = TestRun { limit: Some(limit), ..test_run.clone() };
         self.write(&test_run)?;
-        let tests = match self.test(&test_run, package)? {
+        let tests = match test_run.run()? {
             Report::NotBuilt(errors) => bail!("the reference solution does not compile:\n{errors}"),
             Report::Ran { tests, .. } => tests,
         };
         let failing = failures(&tests, limit);
         if !failing.is_empty() {
-            let next = match package {
-                Some(package) => format!("cargo test --manifest-path {package}/Cargo.toml"),
-                None => format!("cargo course test {}", self.lab.short()),
-            };
+            let mut next = format!("cargo course test {}", self.lab.short());
+            if let Some(practical) = test_run.lab.sheet.parts.iter().find(|part| part.is_practical()) {
+                next.push_str(&format!(" --part {}", practical.id));
+            }
             bail!(
                 "the reference solution fails its tests, so wrong solutions cannot be tested; next: {next}{failing}"
             );
@@ -339,14 +353,14 @@ impl ScratchCopy<'_> {
 
     fn try_bug(&self, bug: &Bug) -> Result<Trial> {
         let trial = Trial { bug: bug.id.clone(), title: bug.title.clone(), ..Trial::default() };
-        self.try_patch(trial, &bug.path, &self.tests_for(&[bug]), bug.inner_package(), |tests, trial| {
+        self.try_patch(trial, &bug.path, &self.tests_for(&[bug]), |tests, trial| {
             judge(bug, tests, trial, self.limit)
         })
     }
 
     fn try_variant(&self, Variant { id, title, path, .. }: &Variant) -> Result<Trial> {
         let trial = Trial { bug: id.clone(), title: title.clone(), variant: true, ..Trial::default() };
-        self.try_patch(trial, path, &self.all_tests(), None, |tests, _| {
+        self.try_patch(trial, path, &self.all_tests(), |tests, _| {
             let failing = failures(tests, self.limit);
             if failing.is_empty() {
                 return None;
@@ -361,30 +375,29 @@ impl ScratchCopy<'_> {
         mut trial: Trial,
         path: &Path,
         test_run: &TestRun,
-        package: Option<&str>,
         judge: impl FnOnce(&[Graded], &mut Trial) -> Option<String>,
     ) -> Result<Trial> {
         let clock = Clock::start();
         self.write(test_run)?;
         trial.problem = match patch::apply(path, &self.root, false) {
             Err(error) => Some(format!("the patch does not apply: {error:#}")),
-            Ok(()) => match self.test(test_run, package).with_context(|| format!("patch {}", trial.bug))? {
+            Ok(()) => match test_run.run().with_context(|| format!("patch {}", trial.bug))? {
                 Report::NotBuilt(errors) => Some(format!("does not compile:\n{errors}")),
                 Report::Ran { tests, .. } => judge(&tests, &mut trial),
             },
         };
-        trial.ok = trial.problem.is_none();
+        trial.ok = trial.problem.is_none() && trial.not_run.is_empty();
         trial.millis = clock.elapsed().as_millis() as u64;
         Ok(trial)
     }
 }
 
-/// Describes each test that earned no points. Every description starts a new line.
+/// Describes each test that failed or timed out. Every description starts a new line.
 fn failures(tests: &[Graded], limit: Duration) -> String {
     let mut lines = String::new();
     for Graded { name, verdict, .. } in tests {
         let reason = match verdict {
-            Verdict::Passed | Verdict::Skipped(_) => continue,
+            Verdict::Passed | Verdict::Skipped(_) | Verdict::Unmet(_) => continue,
             Verdict::Failed(failure) => failure.headline().to_owned(),
             Verdict::Hung | Verdict::NotRun => format!("timed out after {}", limits::format_duration(limit)),
         };
@@ -398,6 +411,18 @@ fn failures(tests: &[Graded], limit: Duration) -> String {
 fn judge(bug: &Bug, tests: &[Graded], trial: &mut Trial, limit: Duration) -> Option<String> {
     let mut passed_unexpectedly = bug.caught_by.clone();
     let mut missing_rule = bug.rule.as_ref();
+    let mut unmet = BTreeSet::new();
+    for test in tests.iter().filter(|test| bug.caught_by.contains(&test.name)) {
+        if let Verdict::Unmet(needs) = &test.verdict {
+            unmet.extend(needs.clone());
+            passed_unexpectedly.retain(|name| *name != test.name);
+        }
+    }
+    if !unmet.is_empty() && passed_unexpectedly.is_empty() {
+        trial.not_run = unmet.into_iter().collect();
+        return None;
+    }
+
     for Graded { name, verdict, .. } in tests {
         let Verdict::Failed(failure) = verdict else { continue };
         let named = bug.caught_by.contains(name);
@@ -452,6 +477,7 @@ fn crash_note(trial: &Trial) -> String {
 fn print_progress(trial: &Trial) {
     let took = limits::format_duration(Duration::from_millis(trial.millis));
     let outcome = match &trial.problem {
+        None if !trial.not_run.is_empty() => format!("not run: needs {}", trial.not_run.join(", ")),
         None if trial.variant => "passed every test".to_owned(),
         None => format!("caught by {}", show::count(trial.caught_by.len(), "test")),
         Some(problem) => format!("UNEXPECTED: {}", problem.lines().next().unwrap_or_default()),
@@ -471,6 +497,9 @@ fn matrix(lab: &Lab, trials: &[Trial]) -> String {
         output.push_str(&format!("\n{:<4} {}{}\n", trial.bug, trial.title, crash_note(trial)));
         if trial.variant && trial.ok {
             output.push_str("     a correct variant, which passed every test\n");
+        }
+        if !trial.not_run.is_empty() {
+            output.push_str(&format!("     not run: needs {}\n", trial.not_run.join(", ")));
         }
         let named = trial.caught_by.iter().filter(|catch| catch.named).count();
         let shown = trial.caught_by.iter().take(named + MAX_OTHER_TESTS);

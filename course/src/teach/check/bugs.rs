@@ -2,7 +2,7 @@
 //! and still apply, and every task must have one. Also checks the correct variants and the equivalent mutants.
 
 use super::{Checked, Linter};
-use crate::lab::Lab;
+use crate::lab::{Lab, Practical};
 use crate::learn::tasks::Task;
 use crate::teach::bugs::bug::{self, Bug};
 use crate::teach::bugs::patch;
@@ -102,7 +102,7 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
         let mut file = linter.file(lab.file(&format!("bugs/{name}")));
         let Some(bug) = parsed(Bug::parse(&file.text, &path), &mut file) else { continue };
         check_id(&mut file, "Bug", &bug.id, &mut seen);
-        check_bug(&mut file, lab, &bug, &workspace.root)?;
+        check_bug(&mut file, lab, &bug);
         check_applies(&mut file, &path, &workspace.root);
     }
 
@@ -120,28 +120,30 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
 }
 
 /// Checks that a wrong solution names existing tests, and changes only the sources of its package.
-fn check_bug(file: &mut Checked, lab: &Lab, bug: &Bug, root: &Path) -> Result<()> {
-    let package = bug.inner_package().filter(|package| package.starts_with(&lab.file("")));
-    let (tests, expected) = match package {
-        Some(package) => {
-            (super::graded::names_in(&root.join(package))?, format!("a test in {package}/tests"))
-        }
-        None => (lab.graded().map(|test| test.name.clone()).collect(), "a graded test of the lab".to_owned()),
+fn check_bug(file: &mut Checked, lab: &Lab, bug: &Bug) {
+    let practical = lab.only_practical().filter(|_| bug.is_in_practical(lab));
+    let (tested, expected) = match &practical {
+        Some(practical) => (practical, "a test of the practical"),
+        None => (lab, "a graded test of the lab"),
     };
+    let tests: Vec<String> = tested.graded().map(|test| test.name.clone()).collect();
     let caught_by = file.line(|line| line.starts_with("Caught-by:"));
     for test in bug.caught_by.iter().filter(|test| !tests.contains(test)) {
         let suggestion = nearest::hint(test, tests.iter().map(String::as_str));
-        file.at_line(caught_by, &format!("`{test}`{suggestion}"), &expected, "correct the name");
+        file.at_line(caught_by, &format!("`{test}`{suggestion}"), expected, "correct the name");
     }
 
     let diff = file.line(|line| line.starts_with("diff --git"));
-    let source_dir = format!("{}/src/", package.unwrap_or(&lab.folder.name));
+    let source_dir = match &lab.sheet.practical {
+        Some(Practical { package, .. }) if practical.is_some() => lab.file(&format!("{package}/")),
+        _ => lab.file("src/"),
+    };
     for changed in bug.files.iter().filter(|changed| !changed.starts_with(&source_dir)) {
-        let expected = "changes only under the lab's src/ directory";
+        let expected =
+            "changes only under the lab's src/ directory, or only in the package of its [practical]";
         let next = "regenerate the diff with `git diff`, and keep the header";
         file.at_line(diff, &format!("a change to {changed}"), expected, next);
     }
-    Ok(())
 }
 
 /// Checks that a variant changes only the files of the reference solution.

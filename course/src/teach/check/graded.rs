@@ -11,11 +11,11 @@ use std::path::Path;
 
 /// A `#[test]` function found in a source file.
 #[derive(Debug, PartialEq, Eq)]
-struct Function {
-    name: String,
+pub struct Function {
+    pub name: String,
     /// The 1-based line of its `fn` keyword.
-    line: usize,
-    ignored: bool,
+    pub line: usize,
+    pub ignored: bool,
 }
 
 /// Reports graded tests that are missing or ignored, and tests in `tests/part_*.rs` that are not graded.
@@ -69,13 +69,8 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-/// Returns the names of all tests in a package's `tests/` directory.
-pub fn names_in(package: &Path) -> Result<Vec<String>> {
-    Ok(functions_in(package)?.into_values().flatten().map(|function| function.name).collect())
-}
-
 /// Returns the test functions in a package's `tests/` directory, keyed by file stem.
-fn functions_in(package: &Path) -> Result<BTreeMap<String, Vec<Function>>> {
+pub fn functions_in(package: &Path) -> Result<BTreeMap<String, Vec<Function>>> {
     let mut by_file = BTreeMap::new();
     for path in tree::listed(&package.join("tests"), "rs")? {
         let stem = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();

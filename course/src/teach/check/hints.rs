@@ -1,9 +1,10 @@
 //! Checks that every task has a hint, and that every hint refers to an existing task, test or invariant.
 
-use super::{Checked, Linter};
+use super::{Checked, Linter, practical};
 use crate::lab::Lab;
 use crate::learn::hints::{self, Hint, Hints};
 use crate::learn::tasks;
+use crate::teach::starter::regions;
 use crate::teach::tree;
 use anyhow::Result;
 use simnet::nearest;
@@ -36,11 +37,12 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
     let mut seen = BTreeSet::new();
     for hint in &hints.all {
         for key in &hint.keys {
-            let is_task = key.strip_prefix("Part ").is_some_and(|rest| rest.get(1..3) == Some(": "));
-            let (known, expected) = if is_task {
+            let (known, expected) = if regions::part_of_task(key).is_some() {
                 (tasks.contains(key), "the title of one of this lab's tasks")
             } else if key.starts_with("part_") {
                 (lab.test(key).is_ok(), "a graded test of this lab")
+            } else if key.starts_with(practical::TEST_PREFIX) {
+                (lab.test(key).is_ok(), "a test of this lab's practical")
             } else {
                 (appears_in_sources(key), "the first words of an invariant in the lab's sources")
             };

@@ -80,7 +80,7 @@ fn check_files(file: &mut Checked, lab: &Lab) {
         }
     }
     for student_file in &sheet.student_files {
-        if !sheet.parts.iter().any(|part| part.files.contains(student_file)) {
+        if !lab.with_practical().sheet.parts.iter().any(|part| part.files.contains(student_file)) {
             let found =
                 format!("\"{student_file}\", which is in student_files but not in the `files` of any part");
             let expected = "every student file listed in the part that edits it";

@@ -15,7 +15,7 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
     let sheet = lab.file("lab.toml");
     let mut tasks = BTreeSet::new();
     let whole_files = whole_file::files(lab);
-    for (path, text) in tree::sources(&tree::read_dir(&linter.workspace.root, &lab.folder.name)?) {
+    for (path, text) in tree::task_sources(&tree::read_dir(&linter.workspace.root, &lab.folder.name)?, lab) {
         let mut file = linter.file(path);
         let relative_path = &path[lab.folder.name.len() + 1..];
         let is_listed_in = |files: &[String]| files.iter().any(|file| file == relative_path);
@@ -34,7 +34,9 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
             }
         };
 
-        if is_listed_in(&lab.sheet.student_files) && regions.is_empty() {
+        // A practical may have files that students generate.
+        let is_in_practical = lab.is_in_practical(relative_path);
+        if is_listed_in(&lab.sheet.student_files) && regions.is_empty() && !is_in_practical {
             let expected = "at least one `// solution: begin — Part …` … `// solution: end`";
             let next = format!(
                 "mark the code that students write, or remove the file from student_files in {sheet}"
@@ -52,9 +54,9 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
         for Region { begin, part, task, .. } in regions {
             if !is_listed_in(&lab.sheet.student_files) {
                 let found = "a region in a file that a student may not change";
-                let next =
-                    format!("add \"{relative_path}\" to student_files in {sheet}, or remove the markers");
-                file.at_line(begin, found, "regions in student_files only", &next);
+                let key = if is_in_practical { "`files` of [practical]" } else { "student_files" };
+                let next = format!("add \"{relative_path}\" to {key} in {sheet}, or remove the markers");
+                file.at_line(begin, found, &format!("regions in {key} only"), &next);
             } else if !lab.sheet.parts.iter().any(|listed| listed.id == part && is_listed_in(&listed.files)) {
                 let expected = "a part in lab.toml that lists this file in its `files`";
                 file.at_line(
@@ -126,6 +128,5 @@ fn check_task_references(sheet: &mut Checked, lab: &Lab, tasks: &BTreeSet<String
 
 /// Whether `task` exists and belongs to `part` or an earlier part.
 fn is_task_up_to(part: &Part, task: &str, tasks: &BTreeSet<String>) -> bool {
-    let letter = task.strip_prefix("Part ").and_then(|rest| rest.get(..1)).map(str::to_lowercase);
-    tasks.contains(task) && letter.is_some_and(|letter| letter <= part.id)
+    tasks.contains(task) && regions::part_of_task(task).is_some_and(|id| id <= part.id)
 }

@@ -191,7 +191,7 @@ impl<'a> Runner<'a> {
                 Verdict::Failed(failure) if failure.text.contains("memory allocation of") => Outcome::Hung,
                 Verdict::Failed(_) => Outcome::Caught,
                 Verdict::Hung => Outcome::Hung,
-                Verdict::Passed | Verdict::Skipped(_) | Verdict::NotRun => continue,
+                Verdict::Passed | Verdict::Skipped(_) | Verdict::NotRun | Verdict::Unmet(_) => continue,
             };
             return Ok((outcome, Some(test.name.clone())));
         }

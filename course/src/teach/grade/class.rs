@@ -216,7 +216,8 @@ fn points(lab: &Lab, counts: &dyn Fn(&lab::Part, &lab::Test) -> bool) -> u32 {
 
 /// Generates submissions that do not compile or that lack a file.
 fn broken(lab: &Lab, complete: &Tree) -> Vec<Synthetic> {
-    let last = lab.sheet.student_files.last().expect("every lab has at least one student file");
+    let last = lab.sheet.student_files.iter().rfind(|file| !lab.is_in_practical(file));
+    let last = last.expect("every lab has at least one graded student file");
     let path = format!("{}/{last}", lab.folder.name);
     let text = tree::text(complete, &path).unwrap_or_default();
     // If the last student file is missing or broken, only the parts that come before its first use are sure
@@ -262,7 +263,7 @@ fn student_files_in(lab: &Lab, tree: &Tree) -> Tree {
 
 fn changes_only_student_files(lab: &Lab, bug: &Bug) -> bool {
     let solution: Vec<String> = whole_file::solution_files(lab).iter().map(|file| lab.file(file)).collect();
-    bug.inner_package().is_none() && bug.files.iter().all(|path| solution.contains(path))
+    !bug.is_in_practical(lab) && bug.files.iter().all(|path| solution.contains(path))
 }
 
 /// Returns the complete solution with `bug` applied.

@@ -7,8 +7,9 @@ use crate::learn::tasks::{self, Task};
 use crate::teach::bugs::bug;
 use crate::teach::starter::{regions, whole_file};
 
-/// Returns the tasks of `lab`, in the order of its student files.
+/// Returns the tasks of `lab` and its practical, in the order of the student files.
 pub fn tasks(lab: &Lab) -> Vec<Task> {
+    let lab = &lab.with_practical();
     let mut found = Vec::new();
     for file in &lab.sheet.student_files {
         let Some(text) = lab.read(file) else { continue };
@@ -76,7 +77,7 @@ pub fn mistakes(lab: &Lab) -> Vec<Mistake> {
 pub fn tasks_of(lab: &Lab, bug: &bug::Bug) -> Vec<String> {
     let text = |file: &str| simnet::text::read(lab.folder.path.parent()?.join(file)).ok();
     let mut tasks = changed(&simnet::text::read(&bug.path).unwrap_or_default(), text);
-    for (file, region) in whole_file::files(lab) {
+    for (file, region) in whole_file::files(&lab.with_practical()) {
         if bug.files.contains(&lab.file(&file)) && !tasks.contains(&region.task) {
             tasks.push(region.task);
         }

@@ -410,6 +410,7 @@ fn remove_instructor_files(tree: &mut Tree) -> Result<()> {
 /// Removes a lab's wrong solutions, variants and exam questions, and replaces its regions with `todo!()`s, except in
 /// the parts up to `solved`.
 fn remove_solution(lab: &Lab, solved: Option<&String>, tree: &mut Tree) -> Result<()> {
+    let lab = &lab.with_practical();
     let name = &lab.folder.name;
     tree.retain(|path, _| !is_for_instructors(path));
     let is_solved = |region: &regions::Region| solved.is_some_and(|last| region.part <= *last);
@@ -417,6 +418,7 @@ fn remove_solution(lab: &Lab, solved: Option<&String>, tree: &mut Tree) -> Resul
     // placeholder as the handout tells them to.
     let placeholders = if solved.is_some() { lab.sheet.until.clone() } else { BTreeMap::new() };
     let mut crate_roots = vec!["src/lib.rs".to_owned()];
+    crate_roots.extend(lab.sheet.practical.iter().flat_map(crate_roots_of));
     for file in whole_file::solution_files(lab) {
         tree.remove(&lab.file(&file));
     }
@@ -444,14 +446,26 @@ fn remove_solution(lab: &Lab, solved: Option<&String>, tree: &mut Tree) -> Resul
 
     // Solution markers are only processed in student files, so a marked solution in any other file would be
     // handed out.
-    let leaked =
-        tree::sources(tree).find(|(path, text)| path.starts_with(&lab.file("")) && regions::any(text));
+    let leaked = tree::task_sources(tree, lab).find(|(_, text)| regions::any(text));
     if let Some((path, _)) = leaked {
         bail!(
             "{path} has a solution region but is not in student_files of {name}/lab.toml; next: cargo course check"
         );
     }
     Ok(())
+}
+
+/// Returns the files, relative to the lab, that may be the root of a crate with tasks of `practical`.
+fn crate_roots_of(practical: &lab::Practical) -> Vec<String> {
+    let package = Path::new(&practical.package);
+    let mut roots =
+        vec![format!("{}/src/lib.rs", practical.package), format!("{}/src/main.rs", practical.package)];
+    for file in practical.files.iter().filter(|file| file.ends_with(".rs")) {
+        if ["tests", "src/bin"].iter().any(|dir| Path::new(file).parent() == Some(&package.join(dir))) {
+            roots.push(file.clone());
+        }
+    }
+    roots
 }
 
 /// Replaces the starter's files with those submitted in `dir`, and returns the student files that are

@@ -1,6 +1,6 @@
 //! Checks a path against the prerequisites in `paths.toml`.
 
-use crate::lab::{Lab, Part};
+use crate::lab::{Lab, Part, Practical};
 use crate::learn::paths::route::Route;
 use crate::learn::paths::{CoursePath, FILE, Paths};
 use crate::learn::selection::Selection;
@@ -58,6 +58,9 @@ impl PartId {
 
     /// Returns the previous part of the same lab. Parts are lettered `a`, `b`, `c`, and so on.
     fn previous(&self) -> Option<Self> {
+        if self.part == Practical::ID {
+            return None;
+        }
         let letter = ('a'..self.part.chars().next()?).next_back()?;
         Some(PartId { lab: self.lab.clone(), part: letter.to_string() })
     }
@@ -69,6 +72,9 @@ impl PartId {
 
 impl fmt::Display for PartId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.part == Practical::ID {
+            return write!(f, "the practical of {}", self.lab);
+        }
         write!(f, "Part {} of {}", self.part.to_uppercase(), self.lab)
     }
 }
@@ -178,7 +184,8 @@ impl Graph {
 }
 
 fn select(workspace: &Workspace, parts: &str) -> Result<Selection> {
-    Selection::parse(workspace, parts).with_context(|| format!("{FILE}: `{parts}` in [prerequisites]"))
+    Selection::parse_in_path(workspace, parts)
+        .with_context(|| format!("{FILE}: `{parts}` in [prerequisites]"))
 }
 
 /// Returns the parts that the stages of `path` up to `stage` hand out solved.

@@ -10,6 +10,8 @@
 //! `todo!("Part B: answer a Prepare")`, so a run that reaches it names the missing task. A region can also be a
 //! [whole file](super::whole_file).
 
+use crate::lab::Practical;
+use crate::learn::leftovers::NOTE;
 pub use crate::syntax::code;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -21,7 +23,7 @@ pub struct Region {
     pub begin: usize,
     /// The 1-based line of the end marker.
     pub end: usize,
-    /// The part's letter in lowercase, such as `b`.
+    /// The part's letter in lowercase, such as `b`, or else `practical`.
     pub part: String,
     /// The task's title, such as `Part B: answer a Prepare`.
     pub task: String,
@@ -85,7 +87,9 @@ fn marker(line: &str) -> Option<Result<Marker, String>> {
     }
 
     // Other comments may also start with "solution:", so only these keywords count as markers.
-    let is_file = rest.strip_prefix("file").is_some_and(|rest| rest.is_empty() || rest.contains("Part"));
+    let is_file = rest
+        .strip_prefix("file")
+        .is_some_and(|rest| rest.is_empty() || rest.contains("Part") || rest.contains(Practical::NAME));
     let (keyword, format) = if is_file { ("file", FILE_FORMAT) } else { ("begin", BEGIN_FORMAT) };
     let rest = rest.strip_prefix(keyword)?;
     if let Some(task) = line.trim().strip_prefix(&format!("// solution: {keyword} — "))
@@ -102,14 +106,19 @@ fn marker(line: &str) -> Option<Result<Marker, String>> {
     Some(Err(expected))
 }
 
-/// Returns `b` for a title such as `Part B: answer a Prepare`, or `None` if the title has another form.
-fn part_of_task(title: &str) -> Option<String> {
-    let (part, description) = title.strip_prefix("Part ")?.split_once(": ")?;
-    let is_letter = part.len() == 1 && part.bytes().all(|byte| byte.is_ascii_uppercase());
-    if !is_letter || description.trim().is_empty() {
+/// Returns `b` for a title such as `Part B: answer a Prepare`, `practical` for `Practical: find a value`, and
+/// `None` if the title has another form.
+pub fn part_of_task(title: &str) -> Option<String> {
+    let (name, description) = title.split_once(": ")?;
+    if description.trim().is_empty() {
         return None;
     }
-    Some(part.to_lowercase())
+    if name == Practical::NAME {
+        return Some(Practical::ID.to_owned());
+    }
+    let letter = name.strip_prefix("Part ")?;
+    let is_letter = letter.len() == 1 && letter.bytes().all(|byte| byte.is_ascii_uppercase());
+    if is_letter { Some(letter.to_lowercase()) } else { None }
 }
 
 /// Whether `text` is a file that exists only in the reference solution.
@@ -273,6 +282,20 @@ pub fn starter_with_placeholders(
     }
     push_lines(&mut out, &lines[next..]);
     Ok(out)
+}
+
+/// Turns each `todo!` in the [`starter`] version of a file that is not Rust, such as a schema, into a comment.
+pub fn comment_out_todos(text: &str) -> String {
+    let mut out = String::new();
+    for line in text.lines() {
+        match line.split_once("todo!(\"") {
+            Some((indent, rest)) if indent.trim().is_empty() => {
+                out.push_str(&format!("{indent}// todo!(\"{} {NOTE}\n", rest.trim_end_matches(';')));
+            }
+            _ => push_lines(&mut out, &[line]),
+        }
+    }
+    out
 }
 
 /// Appends `lines` to `text`, each followed by a newline.

@@ -195,6 +195,7 @@ impl Merge {
     /// files in `tree`.
     fn of(existing: &Workspace, labs: &[Lab], tree: &Tree) -> Result<Self> {
         let base = read_merge_base(existing)?;
+        let labs: &[Lab] = &labs.iter().map(Lab::with_practical).collect::<Vec<_>>();
         let student_files: BTreeSet<String> = labs.iter().flat_map(Lab::student_paths).collect();
         let redesigned: Vec<String> = labs.iter().flat_map(|lab| new_whole_file_tasks(lab, &base)).collect();
 

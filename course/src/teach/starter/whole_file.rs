@@ -93,6 +93,7 @@ pub fn student_code(
             regions::starter_with_placeholders(&text, &solved, placeholders)
                 .map_err(|errors| anyhow!("{}: {}; next: cargo course check", lab.file(&file), errors[0]))?
         };
+        let text = if file.ends_with(".rs") { text } else { regions::comment_out_todos(&text) };
         code.insert(file, text);
     }
     Ok(code)

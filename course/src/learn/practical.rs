@@ -1,0 +1,65 @@
+//! What `labs`, `next`, `watch` and `test` print about a lab's [practical](crate::lab::Practical).
+
+use crate::lab::{Lab, Practical};
+use crate::testing::needs;
+use crate::testing::results::LabResults;
+use crate::workspace::Workspace;
+use crate::{show, table};
+
+/// Formats the table of the practicals of `labs`. It is empty if none has one.
+pub fn table(workspace: &Workspace, labs: &[Lab]) -> String {
+    let practicals: Vec<Lab> = labs.iter().filter_map(Lab::only_practical).collect();
+    if practicals.is_empty() {
+        return String::new();
+    }
+
+    let mut table = table::with_header(&["practical (no points)", "title", ">hours", "done"]);
+    for lab in &practicals {
+        table.add_row([
+            format!("{}:{}", lab.short(), Practical::ID),
+            lab.sheet.parts[0].title.clone(),
+            lab.hours().to_string(),
+            status(lab, &LabResults::read(workspace, lab).unwrap_or_default()),
+        ]);
+    }
+    format!("\n{}", table::text(&table))
+}
+
+/// Describes how much of the practical is done, as in `2 of 5 tests; 1 not run`.
+pub fn status(lab: &Lab, results: &LabResults) -> String {
+    let Some(practical) = &lab.sheet.practical else { return String::new() };
+    let tests = practical.to_part().tests;
+    let passed = tests.iter().filter(|test| results.has_passed(test)).count();
+    let not_run = tests.iter().filter(|test| !results.unmet_needs(test).is_empty()).count();
+    let all = show::count(tests.len(), "test");
+    match (passed, not_run) {
+        (0, 0) => "not started".to_owned(),
+        _ if passed == tests.len() => "all".to_owned(),
+        _ if not_run == tests.len() => "not run".to_owned(),
+        (_, 0) => format!("{passed} of {all}"),
+        _ => format!("{passed} of {all}; {not_run} not run"),
+    }
+}
+
+/// Says how to meet the needs that kept tests from running last time. The text is empty if there are none.
+pub fn unmet_needs(lab: &Lab, results: &LabResults) -> String {
+    let lab = lab.with_practical();
+    let advice = needs::advice(&lab, "test", lab.graded().flat_map(|test| results.unmet_needs(test)));
+    if advice.is_empty() {
+        return advice;
+    }
+    format!("{advice}  Then: cargo course test {} --part {}\n", lab.short(), Practical::ID)
+}
+
+/// Returns the lines that lead to the practical, if it is all that remains of `lab`.
+pub fn next_step(lab: &Lab, results: &LabResults) -> Option<String> {
+    let part = results.open_practical(lab)?;
+    Some(format!(
+        "next: the practical ({}), which carries no points\n  read \"{}\" in {}, then: cargo course watch {} --part {}\n",
+        part.title,
+        Practical::NAME,
+        lab.file("README.md"),
+        lab.short(),
+        part.id
+    ))
+}

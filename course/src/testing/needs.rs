@@ -1,0 +1,49 @@
+//! Checks whether the software that a practical's tests need is available, and says how to install it.
+
+use crate::lab::{Lab, Need, Test};
+use crate::{limits, show, table};
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+/// The time limit of a check. `docker info` does not return while the daemon hangs.
+const CHECK_LIMIT: Duration = Duration::from_secs(60);
+
+/// Runs the check of each need of `tests` once, in the workspace `root`. Returns the names of those that fail.
+pub fn unmet<'a>(root: &Path, lab: &Lab, tests: impl Iterator<Item = &'a Test>) -> BTreeSet<&'a String> {
+    let mut names: BTreeSet<&String> = tests.flat_map(|test| &test.needs).collect();
+    names.retain(|name| !find(lab, name).is_some_and(|need| is_met(root, need)));
+    names
+}
+
+fn find<'a>(lab: &'a Lab, name: &str) -> Option<&'a Need> {
+    lab.sheet.practical.as_ref()?.needs.get(name)
+}
+
+fn is_met(root: &Path, need: &Need) -> bool {
+    let Some((program, arguments)) = need.check.split_first() else { return false };
+    match limits::run(Command::new(program).args(arguments).current_dir(root), Some(CHECK_LIMIT)) {
+        Ok(done) => done.status.is_some_and(|status| status.success()),
+        // The program is not installed.
+        Err(_) => false,
+    }
+}
+
+/// Formats a paragraph for each need, with the way to meet it. `names` has the unmet needs of everything that was
+/// not run, and `noun` says what that is, such as `test`.
+pub fn advice<'a>(lab: &Lab, noun: &str, names: impl IntoIterator<Item = &'a String>) -> String {
+    let mut text = String::new();
+    for (name, tests) in show::grouped(names.into_iter().map(|name| (name, ()))) {
+        let Some(need) = find(lab, name) else { continue };
+        let reason = format!(
+            "not run: {} that {} {name}, because `{}` fails",
+            show::count(tests.len(), noun),
+            if tests.len() == 1 { "needs" } else { "need" },
+            need.check.join(" ")
+        );
+        text.push_str(&show::wrap(&reason, 0, table::width()));
+        text.push_str(&show::wrap(&need.install, 2, table::width()));
+    }
+    text
+}

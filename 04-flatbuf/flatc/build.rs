@@ -1,0 +1,65 @@
+//! Runs flatc on both schemas whenever one of them changes. `src/generated.rs` includes the output.
+//!
+//! Without flatc the package still builds, and `src/without_flatc.rs` replaces the code that needs it.
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, exit};
+use std::{env, fs};
+
+fn main() {
+    println!("cargo::rustc-check-cfg=cfg(has_flatc, has_flatc_2)");
+    println!("cargo::rerun-if-changed=schema");
+    println!("cargo::rerun-if-env-changed=PATH");
+    let out_dir = PathBuf::from(env::var_os("OUT_DIR").expect("Cargo sets OUT_DIR"));
+
+    // flatc 1 generates no verifier for Rust.
+    let Some(version @ 2..) = major_version() else {
+        // A missing file always counts as changed, so the next build looks for flatc again.
+        println!("cargo::rerun-if-changed={}", out_dir.join("missing").display());
+        return;
+    };
+    println!("cargo::rustc-cfg=has_flatc");
+    if version == 2 {
+        println!("cargo::rustc-cfg=has_flatc_2");
+    }
+
+    for schema in ["old", "new"] {
+        generate(schema, &out_dir);
+        if version == 2 {
+            select_runtime_2(&out_dir.join(format!("{schema}_generated.rs")));
+        }
+    }
+}
+
+/// Returns 25 if flatc prints `flatc version 25.12.19`, and `None` if it is not installed.
+fn major_version() -> Option<u32> {
+    let output = Command::new("flatc").arg("--version").output().ok()?;
+    let text = String::from_utf8(output.stdout).ok()?;
+    let (major, _) = text.strip_prefix("flatc version ")?.split_once('.')?;
+    major.parse().ok()
+}
+
+/// Runs `flatc --rust -o OUT_DIR schema/NAME.fbs`. An error in the schema fails the build.
+fn generate(name: &str, out_dir: &Path) {
+    let schema = format!("schema/{name}.fbs");
+    let mut flatc = Command::new("flatc");
+    flatc.arg("--rust").arg("-o").arg(out_dir).arg(&schema);
+    let output = flatc.output().expect("flatc should start, because it has printed its version");
+    if output.status.success() {
+        return;
+    }
+
+    // Some versions of flatc print their errors to standard output.
+    let message = [output.stdout, output.stderr].concat();
+    let message = String::from_utf8_lossy(&message);
+    let words: Vec<&str> = message.split_whitespace().collect();
+    println!("cargo::error=flatc rejects {schema}: {}", words.join(" "));
+    exit(0);
+}
+
+/// Makes the code from flatc 2, which Debian 12 and Ubuntu 24.04 have, use version 2 of the crate.
+fn select_runtime_2(file: &Path) {
+    let code = fs::read_to_string(file).expect("flatc should have written the file");
+    let code = code.replace("extern crate flatbuffers;", "extern crate flatbuffers_2 as flatbuffers;");
+    fs::write(file, code).expect("OUT_DIR should be writable");
+}

@@ -1,11 +1,13 @@
 #!/usr/bin/python3
 """Runs the Mininet transcripts in the labs' handouts, and compares the output with the printed one.
 
-    check.py README…
+    check.py [--practical] README…
 
 A transcript is a code block marked `mininet`. Its first line starts Mininet, lines that begin with
 `mininet> ` are commands, and the other lines are the expected output. `…` matches any text, or any number of
 lines if it is alone on its line. Each network runs in private namespaces. SHOW=1 prints the actual output.
+
+A practical has its own build, so the transcripts in its section run only with `--practical`, and then no others.
 """
 
 from __future__ import annotations
@@ -117,10 +119,11 @@ def clean(text: str) -> str:
     return re.sub("\x1b\\[[0-9;]*m", "", text)
 
 
-def transcripts(path: str) -> Iterator[tuple[str, list[tuple[str, list[str]]]]]:
+def transcripts(path: str, practical: bool) -> Iterator[tuple[str, list[tuple[str, list[str]]]]]:
     """Yields each transcript as the command that starts Mininet and a list of (command, expected lines)."""
     with open(path, encoding="utf-8") as file:
-        text = file.read()
+        sections = re.split(r"(?m)^(?=## )", file.read())
+    text = "".join(section for section in sections if section.startswith("## Practical") == practical)
     for block in re.findall(r"^```mininet\n(.*?)^```", text, re.M | re.S):
         first, *lines = block.splitlines()
         steps: list[tuple[str, list[str]]] = []
@@ -142,8 +145,9 @@ def pattern(expected: list[str]) -> str:
 def main() -> None:
     """Checks the files named on the command line. Fails if they contain no transcript."""
     total = failed = 0
-    for path in sys.argv[1:]:
-        for start, steps in transcripts(path):
+    practical = sys.argv[1:2] == ["--practical"]
+    for path in sys.argv[2 if practical else 1 :]:
+        for start, steps in transcripts(path, practical):
             prompt = Prompt(start)
             try:
                 for command, expected in steps:

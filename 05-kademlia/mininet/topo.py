@@ -15,6 +15,7 @@ Then try these commands at Mininet's prompt:
 """
 
 import inspect
+import os
 import runpy
 from pathlib import Path
 
@@ -41,3 +42,5 @@ topos = {"kademlia": Kademlia}
 # Let Mininet's prompt find the labs' programs and files. `mn --custom` does not set `__file__`.
 ROOT = Path(inspect.getfile(Kademlia.build)).resolve().parents[2]
 runpy.run_path(str(ROOT / "mininet/workspace.py"))["enter"]()
+# The practical is a separate package, with its own target directory.
+os.environ["PATH"] += os.pathsep + str(ROOT / "05-kademlia/libp2p/target/debug")

@@ -1,11 +1,11 @@
 //! `kademlia-libp2p`: lab 05's `set` and `get` commands, built on libp2p's implementation of Kademlia.
 
-mod node;
-
 use anyhow::{Result, bail};
 use clap::{Args, Parser, Subcommand};
+#[allow(unused_imports, reason = "only an older node.rs needs it")]
+use kademlia_libp2p::deprecated::OlderNode;
+use kademlia_libp2p::node::{Node, address};
 use libp2p::Multiaddr;
-use node::{Node, address};
 use std::net::IpAddr;
 use std::process::ExitCode;
 
@@ -19,14 +19,20 @@ struct Program {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Run a network of nodes on loopback until interrupted
+    /// Run nodes until interrupted; they create a network, or join an existing one (-i)
     Bootstrap {
         /// The number of nodes
         #[arg(short, long, default_value_t = 20, value_parser = clap::value_parser!(u16).range(1..=200))]
         nodes: u16,
-        /// The port of the first node, or 0 for any free port
+        /// The port of the first node, or 0 for any free port; with -i, the port of the bootstrap node
         #[arg(short, long, default_value_t = 8468)]
         port: u16,
+        /// The IP address of a bootstrap node, whose network the nodes join
+        #[arg(short, long, value_name = "ADDRESS")]
+        ipaddr: Option<IpAddr>,
+        /// The address to listen on [default: 127.0.0.1]
+        #[arg(long, value_name = "ADDRESS")]
+        listen: Option<IpAddr>,
     },
     /// Publish a value
     Set {
@@ -41,6 +47,9 @@ enum Command {
     Get {
         /// The key to look up
         key: String,
+        /// Also print the number of requests and the duration of the lookup
+        #[arg(short, long)]
+        debug: bool,
         #[command(flatten)]
         place: Place,
     },
@@ -87,8 +96,11 @@ async fn main() -> ExitCode {
 
 async fn run(command: Command) -> Result<()> {
     match command {
-        Command::Bootstrap { nodes, port } => {
-            let members = network(nodes, port).await?;
+        Command::Bootstrap { nodes, port, ipaddr, listen } => {
+            let members = match ipaddr {
+                Some(ip) => join_network(nodes, listen, &address(ip, port)).await?,
+                None => create_network(nodes, listen, port).await?,
+            };
             println!("{nodes} nodes are running, the first at {}", members[0]);
             std::future::pending().await
         }
@@ -97,13 +109,22 @@ async fn run(command: Command) -> Result<()> {
             println!("{key} is stored by {copies} nodes");
             Ok(())
         }
-        Command::Get { key, place } => {
-            let value = place.client().await?.get(&key).await?;
+        Command::Get { key, debug, place } => {
+            let mut client = place.client().await?;
+            let value = client.get(&key).await?;
+            if debug && let Some(stats) = client.last_query() {
+                let millis = stats.duration().unwrap_or_default().as_millis();
+                eprintln!(
+                    "lookup: {} requests, {} failed, {millis} ms",
+                    stats.num_requests(),
+                    stats.num_failures()
+                );
+            }
             println!("{}", value.map_or("None".into(), |value| String::from_utf8_lossy(&value).into_owned()));
             Ok(())
         }
         Command::Try { key, value, nodes } => {
-            let members = network(nodes, 0).await?;
+            let members = create_network(nodes, None, 0).await?;
             let copies = client(&members[0]).await?.put(&key, value.clone().into_bytes()).await?;
             println!("{key} is stored by {copies} of {nodes} nodes");
             let others = &members[1..];
@@ -128,14 +149,29 @@ async fn client(member: &Multiaddr) -> Result<Node> {
     Ok(client)
 }
 
-/// Starts `nodes` nodes, which join through the first, and returns their addresses.
-async fn network(nodes: u16, port: u16) -> Result<Vec<Multiaddr>> {
-    let (first, address) = Node::member(port).await?;
+/// Creates a server node that listens on `listen`, or else on loopback. Also returns its address.
+async fn server(listen: Option<IpAddr>, port: u16) -> Result<(Node, Multiaddr)> {
+    match listen {
+        Some(ip) => Node::server(ip, port).await,
+        None => Node::member(port).await,
+    }
+}
+
+/// Starts `nodes` nodes, which join through the first, and returns their addresses. The first listens on `port`.
+async fn create_network(nodes: u16, listen: Option<IpAddr>, port: u16) -> Result<Vec<Multiaddr>> {
+    let (first, address) = server(listen, port).await?;
     tokio::spawn(first.serve());
-    let mut members = vec![address];
-    for _ in 1..nodes {
-        let (mut node, address) = Node::member(0).await?;
-        node.join(&members[0]).await?;
+    let mut members = join_network(nodes - 1, listen, &address).await?;
+    members.insert(0, address);
+    Ok(members)
+}
+
+/// Starts `nodes` nodes, which join through the node at `bootstrap`, and returns their addresses.
+async fn join_network(nodes: u16, listen: Option<IpAddr>, bootstrap: &Multiaddr) -> Result<Vec<Multiaddr>> {
+    let mut members = Vec::new();
+    for _ in 0..nodes {
+        let (mut node, address) = server(listen, 0).await?;
+        node.join(bootstrap).await?;
         tokio::spawn(node.serve());
         members.push(address);
     }

@@ -33,6 +33,7 @@ struct Protocols {
 /// A libp2p node. It processes network events only while one of its async methods is being awaited.
 pub struct Node {
     swarm: Swarm<Protocols>,
+    last_query: Option<kad::QueryStats>,
 }
 
 impl Node {
@@ -54,21 +55,29 @@ impl Node {
             })?
             .with_swarm_config(|config| config.with_idle_connection_timeout(IDLE))
             .build();
-        Ok(Node { swarm })
+        Ok(Node { swarm, last_query: None })
     }
 
-    /// Creates a server node that listens on `port` of 127.0.0.1, or on any free port for 0. Also returns its
-    /// address.
+    /// Creates a [`server`](Node::server) on 127.0.0.1.
     ///
     /// # Errors
     /// Fails if the port is in use.
     pub async fn member(port: u16) -> Result<(Self, Multiaddr)> {
+        Node::server(Ipv4Addr::LOCALHOST.into(), port).await
+    }
+
+    /// Creates a server node that listens on `port` of `ip`, or on any free port for 0. Also returns its address.
+    ///
+    /// # Errors
+    /// Fails if the port is in use, or if `ip` is not an address of this machine.
+    pub async fn server(ip: IpAddr, port: u16) -> Result<(Self, Multiaddr)> {
         let mut node = Node::client()?;
         // By default a node becomes a server only once it has a confirmed external address, which never
-        // happens on loopback.
+        // happens in a private network.
         node.swarm.behaviour_mut().kad.set_mode(Some(Mode::Server));
-        let taken = || format!("cannot listen on port {port}; next: choose another with -p");
-        node.swarm.listen_on(address(Ipv4Addr::LOCALHOST.into(), port)).with_context(taken)?;
+        node.swarm
+            .listen_on(address(ip, port))
+            .with_context(|| format!("cannot listen on port {port} of {ip}; next: check -p and --listen"))?;
         loop {
             if let SwarmEvent::NewListenAddr { address, .. } = node.swarm.select_next_some().await {
                 let whole = address.with(Protocol::P2p(*node.swarm.local_peer_id()));
@@ -115,6 +124,11 @@ impl Node {
     /// Returns the number of contacts in the routing table.
     fn contacts(&mut self) -> usize {
         self.swarm.behaviour_mut().kad.kbuckets().map(|bucket| bucket.num_entries()).sum()
+    }
+
+    /// Returns the number of requests and the duration of the most recent query, up to its most recent result.
+    pub fn last_query(&self) -> Option<kad::QueryStats> {
+        self.last_query
     }
 
     /// Serves requests forever.
@@ -180,10 +194,12 @@ impl Node {
             if let SwarmEvent::Behaviour(ProtocolsEvent::Kad(kad::Event::OutboundQueryProgressed {
                 id,
                 result,
+                stats,
                 ..
             })) = self.next().await
                 && id == query
             {
+                self.last_query = Some(stats);
                 return result;
             }
         }

@@ -1,63 +1,115 @@
-//! Runs the commands against networks of 20 and of 3 nodes on loopback.
+//! Tests the tasks of the practical. All nodes of a test run on loopback, in the test's own thread.
 
-use std::io::{BufRead, BufReader};
-use std::process::{Child, Command, Output, Stdio};
+use kademlia_libp2p::node::{Node, address};
+use libp2p::futures::StreamExt;
+use libp2p::identity::Keypair;
+use libp2p::kad::store::MemoryStore;
+use libp2p::kad::{self, QueryResult};
+use libp2p::multiaddr::Protocol;
+use libp2p::swarm::{NetworkBehaviour, SwarmEvent};
+use libp2p::{Multiaddr, PeerId, Swarm, SwarmBuilder, identify, noise, tcp, yamux};
+use std::net::Ipv4Addr;
 
-/// A `bootstrap` process that is killed on drop. This crate does not depend on simnet, which has `ChildGuard`.
-struct Network(Child);
+/// Starts `nodes` servers, which join through the first, and returns their addresses.
+async fn network(nodes: usize) -> Vec<Multiaddr> {
+    let mut addresses: Vec<Multiaddr> = Vec::new();
+    for _ in 0..nodes {
+        let (mut node, address) = Node::member(0).await.expect("a free port");
+        if let Some(first) = addresses.first() {
+            node.join(first).await.expect("a joining node must add its bootstrap node to its routing table");
+        }
+        tokio::spawn(node.serve());
+        addresses.push(address);
+    }
+    addresses
+}
 
-impl Drop for Network {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
+/// Creates a client whose only contact is the server at `server`.
+async fn client(server: &Multiaddr) -> Node {
+    let mut client = Node::client().expect("a client");
+    client.meet(server).await.expect("a client must add its bootstrap node to its routing table");
+    client
+}
+
+/// Creates a peer that runs only one protocol, and none of the student's code.
+fn peer_with<B: NetworkBehaviour>(protocol: impl FnOnce(&Keypair) -> B) -> Swarm<B> {
+    SwarmBuilder::with_new_identity()
+        .with_tokio()
+        .with_tcp(tcp::Config::default(), noise::Config::new, yamux::Config::default)
+        .expect("a transport")
+        .with_behaviour(protocol)
+        .expect("a protocol")
+        .build()
+}
+
+/// Returns how many nodes reply to a lookup that starts at `server`.
+async fn reachable_through(server: &Multiaddr) -> usize {
+    let mut peer = peer_with(|key| {
+        let id = PeerId::from(key.public());
+        kad::Behaviour::new(id, MemoryStore::new(id))
+    });
+    let Some(Protocol::P2p(id)) = server.iter().last() else { panic!("{server} does not end with an id") };
+    peer.behaviour_mut().add_address(&id, server.clone());
+    peer.behaviour_mut().get_closest_peers(PeerId::random());
+    loop {
+        if let SwarmEvent::Behaviour(kad::Event::OutboundQueryProgressed { result, .. }) =
+            peer.select_next_some().await
+            && let QueryResult::GetClosestPeers(closest) = result
+        {
+            return closest.expect("the lookup must not time out").peers.len();
+        }
     }
 }
 
-fn program(line: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_kademlia-libp2p"));
-    command.args(line);
-    command
+#[tokio::test]
+async fn practical_bootstrap_node_knows_where_the_joined_nodes_listen() {
+    let servers = network(5).await;
+    let reachable = reachable_through(&servers[0]).await;
+    assert!(
+        reachable == 5,
+        "a lookup through the first of 5 nodes reached {reachable} of them, expected all"
+    );
 }
 
-/// Parses the number between `before` and `after` in `text`.
-fn number(text: &str, before: &str, after: &str) -> u32 {
-    let found = text.split_once(before).and_then(|(_, rest)| rest.split_once(after));
-    found
-        .and_then(|(number, _)| number.parse().ok())
-        .unwrap_or_else(|| panic!("expected a number between `{before}` and `{after}` in: {text}"))
-}
-
-/// Starts a network of `nodes` nodes, sets a value with one client, and reads it with another. Returns the
-/// number of nodes that stored it.
-fn set_and_get(nodes: &str) -> u32 {
-    let mut network =
-        Network(program(&["bootstrap", "-n", nodes, "-p", "0"]).stdout(Stdio::piped()).spawn().unwrap());
-    let mut line = String::new();
-    BufReader::new(network.0.stdout.take().unwrap()).read_line(&mut line).unwrap();
-    let port =
-        number(&line, &format!("{nodes} nodes are running, the first at /ip4/127.0.0.1/tcp/"), "/p2p/")
-            .to_string();
-    let run = |line: &[&str]| {
-        let Output { status, stdout, stderr } = program(&[line, &["-p", &port]].concat()).output().unwrap();
-        let said = String::from_utf8([stdout, stderr].concat()).unwrap();
-        assert!(status.success(), "{said}");
-        said
+#[tokio::test]
+async fn practical_peer_without_kademlia_is_no_contact() {
+    let mut peer =
+        peer_with(|key| identify::Behaviour::new(identify::Config::new("other/1".into(), key.public())));
+    peer.listen_on(address(Ipv4Addr::LOCALHOST.into(), 0)).expect("a free port");
+    let SwarmEvent::NewListenAddr { address, .. } = peer.select_next_some().await else {
+        panic!("the first event of a listener is its address")
     };
-    let copies = number(&run(&["set", "colour", "red"]), "colour is stored by ", " nodes");
-    assert_eq!(run(&["get", "colour"]), "red\n");
-    assert_eq!(run(&["get", "shape"]), "None\n");
-    copies
+    tokio::spawn(peer.for_each(async |_| {}));
+
+    // `meet` waits for a first contact, and gives up after 10 seconds.
+    let met = Node::client().expect("a client").meet(&address).await;
+    assert!(met.is_err(), "a peer that supports only Identify was added to the routing table");
 }
 
-#[test]
-fn practical_value_that_one_client_sets_is_found_by_another() {
-    // If the nodes have not added each other to their routing tables, the value gets only a few copies.
-    let copies = set_and_get("20");
-    assert!(copies >= 15, "{copies} of 20 nodes have the value");
+#[tokio::test]
+async fn practical_network_of_fewer_than_20_nodes_stores_a_value() {
+    let servers = network(3).await;
+    let stored = client(&servers[0]).await.put("color", b"red".to_vec()).await;
+    let copies = stored.expect("a put must succeed although 3 nodes cannot reach a quorum of 20");
+    assert!(copies == 3, "the put reported {copies} copies in a network of 3 nodes, expected 3");
 }
 
-#[test]
-fn practical_network_of_fewer_than_20_nodes_stores_a_value() {
-    let copies = set_and_get("3");
-    assert!((1..=3).contains(&copies), "{copies} of 3 nodes have the value");
+#[tokio::test]
+async fn practical_larger_network_stores_20_copies() {
+    let servers = network(22).await;
+    let stored = client(&servers[0]).await.put("color", b"red".to_vec()).await;
+    let copies = stored.expect("a put must succeed in a network of 22 nodes");
+    assert!(copies == 20, "the put reported {copies} copies in a network of 22 nodes, expected 20");
+}
+
+#[tokio::test]
+async fn practical_value_that_one_client_sets_is_found_by_another() {
+    let servers = network(5).await;
+    client(&servers[0]).await.put("color", b"red".to_vec()).await.expect("a put must succeed");
+
+    let mut reader = client(&servers[4]).await;
+    let found = reader.get("color").await.expect("the lookup of a stored key must succeed");
+    assert_eq!(found.as_deref(), Some(&b"red"[..]), "the value of the stored key");
+    let missing = reader.get("shape").await.expect("a key without a value is not an error");
+    assert_eq!(missing, None, "the value of a key that was never stored");
 }

@@ -98,7 +98,7 @@ pub enum Command {
 /// The flags that select the bootstrap node and this node's own socket.
 #[derive(Args)]
 pub struct NetworkArgs {
-    /// Print every message that is sent or received
+    /// Print every message that is sent or received; `get` also prints a summary of its lookup
     #[arg(short, long)]
     debug: bool,
     /// The host of the bootstrap node, which can be any node of the network
@@ -292,8 +292,15 @@ async fn run_set(key: &str, value: Value, network_args: &NetworkArgs) -> anyhow:
 /// Looks up `key`, and prints its value or `None`.
 async fn run_get(key: &str, network_args: &NetworkArgs) -> anyhow::Result<ExitCode> {
     let Some(mut dht) = network_args.join().await? else { return Ok(ExitCode::from(UNDECIDED)) };
+    let start = tokio::time::Instant::now();
     let (value, steps) = dht.get(Id::of(key)).await?;
+    let millis = start.elapsed().as_millis();
     dht.stop().await?;
+
+    if network_args.debug {
+        let failed = steps.iter().filter(|step| step.failed).count();
+        simnet::text::warn(format_args!("lookup: {} requests, {failed} failed, {millis} ms", steps.len()));
+    }
 
     if value.is_none() && steps.iter().all(|step| step.failed) {
         print_error(format_args!(

@@ -218,10 +218,13 @@ impl PathHandout {
 
 /// Lists the assignments of a route, one per line.
 pub fn list_steps(route: &Route) -> String {
+    let lengths = route.assignments.iter().map(|assignment| assignment.selection.argument().len());
+    let width = lengths.max().unwrap_or_default();
+
     let mut lines = String::new();
     for assignment in &route.assignments {
         let parts = assignment.selection.argument();
-        lines.push_str(&format!("{:>3}. {parts:<7} {}\n", assignment.step, assignment.topic));
+        lines.push_str(&format!("{:>3}. {parts:<width$}  {}\n", assignment.step, assignment.topic));
     }
     lines
 }

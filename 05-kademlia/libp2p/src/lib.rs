@@ -1,0 +1,5 @@
+//! The practical of lab 05: a distributed hash table on libp2p. Your tasks are in [`node`].
+
+#[doc(hidden)]
+pub mod deprecated;
+pub mod node;

@@ -214,6 +214,7 @@ impl Handout {
         let text = self.readme();
         let manifest =
             fs::read_to_string(self.lab.join("lab.toml")).expect("the lab's lab.toml should be readable");
+        let manifest = tables_of_parts(&manifest);
         for (part, id) in manifest.split("[[part]]").skip(1).zip('A'..) {
             self.check_part_figures(&text, part, id);
         }
@@ -248,6 +249,24 @@ impl Handout {
         let has_numbers = below.contains(" points · our solution:");
         assert!(!has_numbers || below.contains(&expected), "README.md, Part {id}: expected `{expected}`");
     }
+}
+
+/// Returns the tables of `lab.toml` that describe the parts and their tests. Other tables, such as
+/// `[practical]`, have keys with the same names, which do not count toward any part.
+fn tables_of_parts(manifest: &str) -> String {
+    let mut tables = String::new();
+    let mut is_in_part = false;
+    for line in manifest.lines() {
+        if line.starts_with('[') {
+            let name = line.trim_start_matches('[');
+            is_in_part = name.starts_with("part]") || name.starts_with("part.");
+        }
+        if is_in_part {
+            tables.push_str(line);
+            tables.push('\n');
+        }
+    }
+    tables
 }
 
 /// Checks the total points and hours, if the handout `text` has a row for them.
@@ -537,6 +556,15 @@ fn source_lines(folder: &Path, part: char) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// A practical's hours count toward no part, wherever its table is.
+    #[test]
+    fn only_the_tables_of_parts_are_summed() {
+        let part = "[[part]]\nhours = 4\n[[part.test]]\npoints = 3\n";
+        let practical = "[practical]\nhours = 2\n[[practical.test]]\nname = \"x\"\n";
+        let tables = tables_of_parts(&[practical, part, practical, part, practical].concat());
+        assert_eq!(tables, [part, part].concat());
+    }
 
     /// Each wildcard matches only the kind of text that it is meant for.
     #[test]

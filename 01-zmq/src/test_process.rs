@@ -130,8 +130,8 @@ impl TestProcess {
     /// If the child process panicked in a `todo!`, panics with the same message, so that the test reports an
     /// unsolved task.
     fn propagate_todo(&self) {
-        if let Some(line) = self.output.iter().find(|line| line.starts_with(TODO_PREFIX)) {
-            panic!("{line}");
+        if let Some((_, task)) = self.output.iter().find_map(|line| line.split_once(TODO_PREFIX)) {
+            panic!("{TODO_PREFIX}{task}");
         }
     }
 

@@ -206,7 +206,7 @@ fn part_f_the_local_world_keeps_the_rules() {
             ["sub1", "sub2"].iter().all(|name| heard[name]["missed"] == 0 && heard[name]["received"] == 50);
         let stderr: Vec<String> =
             String::from_utf8_lossy(&output.stderr).lines().map(str::to_string).collect();
-        if let Some(unwritten) = stderr.iter().find(|line| line.starts_with("not yet implemented: ")) {
+        if let Some(unwritten) = stderr.iter().find(|line| line.contains("not yet implemented: ")) {
             panic!("{unwritten}");
         }
         expect_that(

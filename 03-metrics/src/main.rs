@@ -33,6 +33,7 @@ enum Command {
 }
 
 pub(crate) fn main() -> ExitCode {
+    simnet::local::todo::exit_at_todo();
     let done = match Arguments::parse().command {
         Command::Publish(arguments) => publish::publish(&arguments),
         Command::Subscribe(arguments) => subscribe::subscribe(&arguments),

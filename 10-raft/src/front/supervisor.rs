@@ -3,6 +3,7 @@
 use anyhow::Context;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use simnet::local::todo::{self, Todo};
 use simnet::text::quoted;
 use std::ffi::OsString;
 use std::io;
@@ -23,6 +24,7 @@ const SUPERVISED: &str = "RAFT_SUPERVISED";
 #[allow(clippy::disallowed_methods, reason = "a read of standard input blocks its thread")]
 pub fn exit_with_supervisor() -> io::Result<()> {
     if std::env::var_os(SUPERVISED).is_some() {
+        todo::report_to_parent();
         std::thread::Builder::new().name("supervisor".to_string()).spawn(|| {
             // An error also means that the pipe is closed.
             let _ = io::copy(&mut io::stdin(), &mut io::sink());
@@ -118,7 +120,7 @@ impl Supervisor {
     /// exited. Outputs that are not of the type `O` are skipped.
     ///
     /// # Errors
-    /// Fails if a child's exit status cannot be read.
+    /// Fails if a child has reached a `todo!`, or if its exit status cannot be read.
     pub async fn next<O: DeserializeOwned>(&mut self) -> anyhow::Result<Option<(String, ChildEvent<O>)>> {
         while self.children.iter().any(Supervised::is_running)
             && let Some(Line { child, text }) = self.lines.recv().await
@@ -129,6 +131,9 @@ impl Supervisor {
                 let status = process.wait().await?;
                 return Ok(Some((name.clone(), ChildEvent::Exited { status, arguments })));
             };
+            if let Some(todo) = Todo::from_child(&line) {
+                return Err(todo.into());
+            }
             let report: Value = serde_json::from_str(&line).unwrap_or_default();
             if let Ok(output) = O::deserialize(&report["output"]) {
                 return Ok(Some((name.clone(), ChildEvent::Output(output))));

@@ -7,6 +7,7 @@
 use super::figures;
 use super::hops::Hops;
 use anyhow::{Context, Result, ensure};
+use simnet::report::USAGE_ERROR;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -56,6 +57,10 @@ impl Studies {
         let output = tool.args(arguments).arg("--csv").arg(&table).output();
         let output =
             output.context("cannot start cargo, which `pubsub matrix` needs for `cargo course run`")?;
+        if output.status.code() == Some(USAGE_ERROR.into()) {
+            // The tool has printed the reason, such as a task that is not implemented.
+            std::process::exit(USAGE_ERROR.into());
+        }
         let command = arguments.join(" ");
         let stdout = String::from_utf8_lossy(&output.stdout);
         ensure!(output.status.success(), "`cargo {command}` failed with {}\n{stdout}", output.status);

@@ -122,8 +122,7 @@ impl Run<'_> {
             Some(130) => return Ok(Ended::Refused { status: 130, said }),
             // A Rust program exits with status 101 when it panics.
             Some(101) => bail!(
-                "the binary of lab {} panicked; see its output above. If it shows `not yet implemented: Part …`, \
-                implement that part first; next: cargo course test {}",
+                "the binary of lab {} panicked; see its output above; next: cargo course test {}",
                 lab.folder.name,
                 lab.short()
             ),

@@ -74,6 +74,9 @@ impl Serve {
     /// # Errors
     /// Fails if a port or the data directory cannot be used.
     pub fn run(self) -> anyhow::Result<ExitCode> {
+        if self.child {
+            simnet::local::todo::report_to_parent();
+        }
         block_on(self.serve()).with_context(|| self.name.clone())
     }
 

@@ -7,6 +7,7 @@ use anyhow::{Context, bail};
 use pubsub::service;
 use simnet::lab::block_on;
 use simnet::local::child::Signals;
+use simnet::local::todo::Todo;
 use simnet::text::{quoted, warn};
 use simnet::trace::Name;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -83,7 +84,11 @@ impl Up {
                 }
                 Some(LEADS) if is_ready => warn(format_args!("{name} is the leading broker")),
                 Some(LEADS) => leader = Some(name),
-                Some(_) => {}
+                Some(line) => {
+                    if let Some(todo) = Todo::from_child(line) {
+                        return Err(todo.into());
+                    }
+                }
                 None if !is_ready => {
                     servers[index].wait().await?;
                     bail!("the cluster did not start, because {name} exited");

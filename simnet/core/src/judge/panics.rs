@@ -17,7 +17,8 @@ thread_local! {
 }
 
 /// The start of the panic message of `todo!`.
-const TODO_PREFIX: &str = "not yet implemented";
+#[doc(hidden)]
+pub const TODO_PREFIX: &str = "not yet implemented";
 
 /// Installs, once per process, a panic hook that records the location of each panic. It calls the previous
 /// hook, so no output is lost. The exception is `todo!`, which is printed as a single line because students
@@ -52,6 +53,12 @@ pub fn quietly<T>(run: impl FnOnce() -> T) -> std::thread::Result<T> {
     let result = panic::catch_unwind(panic::AssertUnwindSafe(run));
     QUIET.set(false);
     result
+}
+
+/// Returns whether this thread is inside [`quietly`].
+#[doc(hidden)]
+pub fn is_quiet() -> bool {
+    QUIET.get()
 }
 
 /// Takes the message of this thread's last panic. This reveals panics that an async runtime has caught.

@@ -85,6 +85,7 @@ pub(super) fn node(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitC
     let protocol =
         super::run::protocol_of(shell, arguments.protocol.as_deref(), arguments.experiment.as_deref())?;
     if let (Some(options), Some(roles)) = (&arguments.options, &arguments.roles) {
+        crate::local::todo::report_to_parent();
         let setup = serde_json::from_str(roles).and_then(|json| (protocol.from_json)(&json));
         let played = setup.context("the roles are malformed")?.play(options);
         return status(&options.names[options.me.index()], played.map(|()| Ended::Told), false);

@@ -4,6 +4,7 @@ use super::roles::{Roles, erased};
 use super::setup::Setup;
 use super::test_case::TestCase;
 use super::{check, experiment, node, nodes, position, run, search, simulate};
+use crate::local::todo;
 use crate::local::transport::TransportKind;
 use anyhow::Context;
 use clap::builder::{PossibleValue, PossibleValuesParser};
@@ -110,9 +111,15 @@ impl Shell {
     /// Parses the command line and runs the selected command. `own` handles the lab-specific commands, which
     /// replace any shared command of the same name.
     ///
+    /// If the command reaches a `todo!`, the program names it in one line and exits with status 2.
+    ///
     /// # Panics
     /// Panics if no protocol was added.
     pub fn main<C: Subcommand>(self, own: impl FnOnce(C) -> anyhow::Result<ExitCode>) -> ExitCode {
+        // The explorer shows a `todo!` as the result of a step, from which the user can go back.
+        if std::env::args_os().nth(1).is_none_or(|command| command != "position") {
+            todo::exit_at_todo();
+        }
         let matches = self.command(C::has_subcommand, C::augment_subcommands).get_matches();
         let done = if matches.subcommand_name().is_some_and(C::has_subcommand) {
             C::from_arg_matches(&matches).map_err(anyhow::Error::from).and_then(own)

@@ -43,7 +43,7 @@ pub use wire::{fault_injector, frame, mutation, transport, zmtp};
 #[doc(hidden)]
 pub use disk::{folder, journal, medium, storage};
 #[doc(hidden)]
-pub use process::control;
+pub use process::{control, todo};
 #[doc(hidden)]
 pub use record::merge;
 #[cfg(unix)]

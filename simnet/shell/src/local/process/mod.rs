@@ -13,3 +13,4 @@ mod polling;
 pub mod standalone;
 pub mod stop;
 mod timers;
+pub mod todo;

@@ -9,6 +9,7 @@ use crate::local::child::Signals;
 use crate::local::fault_injector::WireFaults;
 use crate::local::merge::event;
 use crate::local::node::{Options, WireReport, unix_us};
+use crate::local::todo::Todo;
 use crate::local::transport::TransportKind;
 use serde_json::Value;
 use simnet_core::NodeId;
@@ -20,6 +21,7 @@ use simnet_core::trace::{Event, Kind, Name};
 use std::io;
 use std::path::Path;
 use std::process::{self, Stdio};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
@@ -65,6 +67,8 @@ pub(super) struct Driver<'a> {
     pub fault_events: Vec<Event>,
     /// The node that exited unexpectedly, if any.
     pub ended: Option<Name>,
+    /// The first `todo!` that a node has reported before it exited.
+    pub todo: Arc<OnceLock<Todo>>,
     /// Measures the machine's load while the nodes run. Starting them is not part of the run's times.
     pub meter: Option<LoadMeter>,
 }
@@ -105,6 +109,7 @@ impl<'a> Driver<'a> {
             cuts: CutLinks::default(),
             fault_events: Vec::new(),
             ended: None,
+            todo: Arc::default(),
             meter: None,
         }
     }
@@ -157,7 +162,7 @@ impl<'a> Driver<'a> {
             commands.push((command, Listens { on: host.listen, announced: host.announce }));
         }
 
-        let mut launch = Launch::empty();
+        let mut launch = Launch::empty(self.todo.clone());
         let start_and_drive = async {
             let started = launch.start_all_but(commands, joining.iter().map(|(node, _)| *node).collect());
             started.await.map_err(failed("could not start the cluster"))?;

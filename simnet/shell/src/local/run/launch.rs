@@ -4,6 +4,7 @@
 use crate::local::Boxed;
 use crate::local::control::{FromNode, ToNode};
 use crate::local::node::{MAX_START_DELAY, WireReport, unix_us};
+use crate::local::todo::Todo;
 use serde_json::Value;
 use simnet_core::NodeId;
 use simnet_core::text::warn;
@@ -13,6 +14,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::process::Stdio;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, ChildStdin, Command};
@@ -106,6 +108,8 @@ pub struct Launch {
     events: VecDeque<(NodeId, NodeEvent)>,
     wire: WireReport,
     epoch_us: u64,
+    /// The first `todo!` that a node has reported.
+    todo: Arc<OnceLock<Todo>>,
 }
 
 impl Launch {
@@ -125,14 +129,14 @@ impl Launch {
     /// Fails like [`Launch::start`].
     pub fn start_on(commands: Vec<(Command, Listens)>) -> Boxed<'static, io::Result<Self>> {
         Box::pin(async move {
-            let mut launch = Launch::empty();
+            let mut launch = Launch::empty(Arc::default());
             launch.start_all_but(commands, Vec::new()).await?;
             Ok(launch)
         })
     }
 
-    /// Creates a cluster that has no nodes yet.
-    pub(super) fn empty() -> Self {
+    /// Creates a cluster that has no nodes yet. `todo` receives the first `todo!` that a node reports.
+    pub(super) fn empty(todo: Arc<OnceLock<Todo>>) -> Self {
         let (incoming_sender, incoming) = mpsc::unbounded_channel();
         Launch {
             members: Vec::new(),
@@ -142,6 +146,7 @@ impl Launch {
             events: VecDeque::new(),
             wire: WireReport::default(),
             epoch_us: 0,
+            todo,
         }
     }
 
@@ -203,6 +208,7 @@ impl Launch {
         let mut child = command.spawn()?;
         let stdout = child.stdout.take().expect("it is piped");
         let incoming_sender = self.incoming_sender.clone();
+        let first_todo = self.todo.clone();
         tokio::spawn(async move {
             let mut lines = BufReader::new(stdout).lines();
             while let Ok(Some(line)) = lines.next_line().await {
@@ -211,9 +217,12 @@ impl Launch {
                         let control_line = ControlLine { node, incarnation, message: Some(message) };
                         let _ = incoming_sender.send(control_line);
                     }
-                    Err(error) => warn(format_args!(
-                        "{node} wrote `{line}`, which is not a JSON control message: {error}"
-                    )),
+                    Err(error) => match Todo::from_child(&line) {
+                        Some(todo) => _ = first_todo.set(todo),
+                        None => warn(format_args!(
+                            "{node} wrote `{line}`, which is not a JSON control message: {error}"
+                        )),
+                    },
                 }
             }
             let _ = incoming_sender.send(ControlLine { node, incarnation, message: None });
@@ -400,7 +409,7 @@ mod tests {
                     tokio::task::yield_now().await;
                 }
             };
-            let mut launch = Launch::empty();
+            let mut launch = Launch::empty(Arc::default());
             tokio::select! {
                 biased;
                 started = launch.start_all_but((0..3).map(never_listens).collect(), Vec::new()) => panic!("{started:?}"),

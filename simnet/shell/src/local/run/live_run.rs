@@ -311,9 +311,15 @@ pub(crate) fn play(
     let mut driver = Driver::new(description, world, folder.path(), command, watch);
     let result = runtime.block_on(driver.run(&mut signals));
     let dead = driver.dead();
-    let Driver { kills, ended, fault_events, meter, .. } = driver;
+    let Driver { kills, ended, fault_events, meter, todo, .. } = driver;
     // Clean up even after a failed run, but report the run's error first, because it is the root cause.
     let closed = world.close().map_err(failed(format!("could not clean up the {} world", world.name())));
+    if let Some(todo) = todo.get() {
+        // Exiting runs no destructors.
+        drop(folder);
+        closed?;
+        todo.exit();
+    }
     let (wire, mut interrupted) = result?;
     closed?;
     let &Description { lab, seed, roster, described, .. } = description;

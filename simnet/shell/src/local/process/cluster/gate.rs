@@ -198,6 +198,7 @@ impl Gate {
         let current = if self.is_unidentified {
             let started = quietly(start_process).unwrap_or_else(|panic| resume_unwind(panic));
             started.map_err(|violation| {
+                crate::local::todo::exit_if_todo(&violation);
                 io::Error::other(format!(
                     "cannot start from the data directory {}: {}; next: if another program wrote it, use another directory",
                     directory.display(),

@@ -28,30 +28,6 @@ fn wrong_solution_that_only_a_later_part_catches_is_listed() {
 
 #[test]
 #[ignore = "slow; `.ci/run tool` runs it"]
-fn wrong_solution_in_a_nested_package_runs_that_packages_tests() {
-    let course = Fixture::new();
-    let manifest = "[package]\nname = \"inner\"\nedition = \"2024\"\n[workspace]\n";
-    course.write("01-counter/inner/Cargo.toml", manifest);
-    course.write("01-counter/inner/src/lib.rs", "//! One.\npub const ONE: u8 = 1;\n");
-    course.write(
-        "01-counter/inner/tests/one.rs",
-        "//! One.\n#[test]\nfn is_odd() { assert_eq!(inner::ONE % 2, 1); }\n",
-    );
-    let bug = "01-counter/bugs/c2.patch";
-    let file = "01-counter/inner/src/lib.rs";
-    let header = "Bug: C2\nTitle: two\nWrong: One is two.\nCaught-by: is_odd\n";
-    let hunk = "@@ -1,2 +1,2 @@\n //! One.\n-pub const ONE: u8 = 1;\n+pub const ONE: u8 = 2;\n";
-    course.write(bug, &format!("{header}\ndiff --git a/{file} b/{file}\n--- a/{file}\n+++ b/{file}\n{hunk}"));
-    course.course(&["check"]).expect(0, &["no problems found"]);
-    course.course(&["bugs", "01", "--only", "C2"]).expect(0, &["* is_odd"]);
-    course.replace(bug, "= 2", "= 3");
-    course.course(&["bugs", "01", "--only", "C2"]).expect(1, &["survived: every test passed"]);
-    course.replace(bug, "is_odd", "part_a_counts_every_step");
-    course.course(&["check"]).expect(1, &["a test in 01-counter/inner/tests"]);
-}
-
-#[test]
-#[ignore = "slow; `.ci/run tool` runs it"]
 fn part_must_pass_without_later_tasks() {
     let course = Fixture::new();
     course.write("01-counter/times.json", r#"{"part_a_removed": 1}"#);

@@ -117,6 +117,20 @@ impl Selection {
         }
     }
 
+    /// Returns the form for lists and tables, such as `07`, `00 (Part D)` or `07 (Parts A to C)`.
+    pub fn label(&self) -> String {
+        let lab = self.lab.short();
+        match self.range() {
+            None => lab,
+            Some((Practical::ID, _)) => format!("{lab} ({})", Practical::ID),
+            Some((first, last)) if first == last => format!("{lab} (Part {})", first.to_uppercase()),
+            Some((first, last)) => {
+                let word = if self.lab.sheet.parts.len() == 2 { "and" } else { "to" };
+                format!("{lab} (Parts {} {word} {})", first.to_uppercase(), last.to_uppercase())
+            }
+        }
+    }
+
     /// Returns a name for generated files, such as `07-paxos` or `07-paxos-a-c`.
     pub fn file_stem(&self) -> String {
         let lab = &self.lab.folder.name;
@@ -163,6 +177,13 @@ mod tests {
             assert_eq!(select(parts).unwrap().argument(), argument, "{parts}");
         }
         assert_eq!(select("b-b").unwrap().title(), "Lab 07: X, Part B");
+    }
+
+    #[test]
+    fn label_writes_the_parts_out() {
+        for (parts, label) in [("b-b", "07 (Part B)"), ("b", "07 (Parts A and B)"), ("c", "07")] {
+            assert_eq!(select(parts).unwrap().label(), label);
+        }
     }
 
     #[test]

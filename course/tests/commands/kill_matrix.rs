@@ -251,10 +251,7 @@ fn check_flag_model_checks_every_wrong_solution_and_the_reference() {
             "5 of 5 results as expected, in ",
         ],
     );
-    assert!(
-        course.path("target/bugs/01-counter/ws-1").is_dir(),
-        "the second job has its own copy of the workspace"
-    );
+    assert!(course.path("target/bugs/ws-1").is_dir(), "the second job has its own copy of the workspace");
     let result = check(&["--only", "c1,c3", "--json"]);
     let answers = result.expect(0, &[]).stdout.lines().last().unwrap();
     for part in [

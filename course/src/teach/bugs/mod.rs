@@ -149,7 +149,8 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     for index in 0..copy_count {
         let suffix = if index == 0 { String::new() } else { format!("-{index}") };
         copies.push(ScratchCopy {
-            root: base.join(&lab.folder.name).join(format!("ws{suffix}")),
+            // All labs use the same directory, so that they share one build of simnet.
+            root: base.join(format!("ws{suffix}")),
             target: base.join(format!("target{suffix}")),
             lab: &lab,
             practical: lab.only_practical(),
@@ -163,7 +164,10 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 
     let _lock = lock(&base, "bugs")?;
     for copy in copies.iter() {
-        prebuilt::fill(workspace, &copy.target);
+        if !copy.target.exists() {
+            tree::write(&copy.root, &tree)?;
+            prebuilt::fill_with_framework(workspace, &copy.root, &copy.target);
+        }
     }
     warn(format_args!(
         "{:>12} the reference solution in {} (building it first)",

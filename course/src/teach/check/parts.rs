@@ -41,8 +41,8 @@ pub fn check(linter: &mut Linter, labs: &[Lab], writes_times: bool) -> Result<()
     let root = base.join("ws");
     let target = base.join("target");
     let _lock = bugs::lock(&base, "check --parts")?;
-    prebuilt::fill(workspace, &target);
     tree::write(&root, &tree)?;
+    prebuilt::fill_with_framework(workspace, &root, &target);
     warn(format_args!(
         "{:>12} {} with a run-time switch for each task",
         "Building",

@@ -6,6 +6,7 @@ pub mod hint_data;
 pub mod manifest;
 pub mod prebuilt;
 pub mod prerequisites;
+mod readme;
 pub mod regions;
 pub mod subset;
 pub mod unfinished;
@@ -76,6 +77,14 @@ const INSTRUCTOR_DIRS: [&str; 8] = [
     "simnet/tests/",
 ];
 
+/// The settings for editors and the dev container, which a starter includes if they exist.
+const EDITOR_FILES: [&str; 4] = [
+    ".devcontainer/Dockerfile",
+    ".devcontainer/devcontainer.json",
+    ".vscode/settings.json",
+    "rust-analyzer.toml",
+];
+
 /// The reference pages that a starter includes, if they exist, each with its description for the README.
 const STUDENT_DOCS: [(&str, &str); 12] = [
     ("docs/commands.md", "all `cargo course` commands"),
@@ -138,6 +147,8 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         return Err(error);
     }
     prune_lock(&args.out);
+    let starter = Workspace { root: args.out.clone() };
+    prebuilt::fill_with_framework(workspace, &starter.root, &starter.target());
 
     let page = summary(&args.out, count, &labs, &requested, &missing, route.as_ref());
     show::out(&page);
@@ -172,10 +183,7 @@ fn summary(
             format!("cargo course test {lab}\n  cargo course watch {lab}")
         }
     };
-    page.push_str(&format!(
-        "\nnext (the first build takes a few minutes):\n  cd {}\n  cargo course labs\n  {commands}\n",
-        quoted(out)
-    ));
+    page.push_str(&format!("\nnext:\n  cd {}\n  cargo course labs\n  {commands}\n", quoted(out)));
     page
 }
 
@@ -218,12 +226,12 @@ impl PathHandout {
 
 /// Lists the assignments of a route, one per line.
 pub fn list_steps(route: &Route) -> String {
-    let lengths = route.assignments.iter().map(|assignment| assignment.selection.argument().len());
+    let lengths = route.assignments.iter().map(|assignment| assignment.selection.label().len());
     let width = lengths.max().unwrap_or_default();
 
     let mut lines = String::new();
     for assignment in &route.assignments {
-        let parts = assignment.selection.argument();
+        let parts = assignment.selection.label();
         lines.push_str(&format!("{:>3}. {parts:<width$}  {}\n", assignment.step, assignment.topic));
     }
     lines
@@ -361,6 +369,7 @@ pub fn derive_on_route(
     tree.extend(tree::read_existing(&workspace.root, STUDENT_DOCS.map(|(path, _)| path))?);
     tree.extend(tree::read_existing(&workspace.root, ["docs/explorer.png"])?);
     tree.extend(docker::read(workspace, &labs)?);
+    tree.extend(tree::read_existing(&workspace.root, EDITOR_FILES)?);
     for lab in &labs {
         remove_solution(lab, solved.get(&lab.folder.name), &mut tree)?;
     }
@@ -369,7 +378,7 @@ pub fn derive_on_route(
         Some(route) => route.assignments[0].lab(),
         None => first_requested(&labs, requested),
     };
-    let readme = readme(&labs, &first_lab.short(), route, &tree);
+    let readme = readme::write(&labs, first_lab, route, &tree);
     tree.insert("README.md".to_owned(), readme.into());
     dead_links::remove(&mut tree);
 
@@ -528,71 +537,4 @@ fn check_output_dir(out: &Path, workspace: &Workspace) -> Result<()> {
 pub fn prune_lock(out: &Path) {
     let arguments = ["update", "--workspace", "--offline", "--quiet"];
     let _ = Command::new(cargo::program()).current_dir(out).args(arguments).output();
-}
-
-/// Returns the README of a starter. Its example commands use `first_lab`.
-fn readme(labs: &[Lab], first_lab: &str, route: Option<&Route>, tree: &Tree) -> String {
-    let mut page = "\
-# Distributed systems, by building them
-
-The framework (`simnet/`) and the tool (`course/`) are provided. Your tasks are the
-`todo!(\"Part …\")` placeholders in the files that each lab's README names.
-
-"
-    .to_owned();
-    for lab in labs {
-        page.push_str(&format!(
-            "- [{0}]({0}/README.md): {1}. {2}\n",
-            lab.folder.name,
-            lab.sheet.title,
-            lab.sheet.summary.trim_end_matches('.')
-        ));
-    }
-    if let Some(route) = route {
-        page.push_str(&readme_section(route));
-    }
-    page.push_str(&format!(
-        r#"
-```
-cargo course watch {first_lab}          rerun the tests on every save, and show what to do next
-cargo course next --hint       show the next task, with a hint
-cargo course labs              list the labs and your progress
-cargo course test {first_lab}           run the tests of a lab, and print your score
-cargo course test {first_lab} --part a  run the tests of one part
-cargo course run {first_lab}            simulate the lab's program, and draw a space-time diagram
-cargo course replay FILE       draw a recorded run
-```
-
-A failing test prints the invariant that was violated, and the command that replays the run.
-
-You may add source files, and you may add fields, `mod` and `use` lines to provided files. Grading
-ignores other changes to provided files, and `cargo course test` warns about them. `.given/` holds
-the files as they were handed out; do not edit it.
-
-"#
-    ));
-    for (path, description) in STUDENT_DOCS.iter().filter(|(path, _)| tree.contains_key(*path)) {
-        page.push_str(&format!("- [{path}]({path}): {description}\n"));
-    }
-    page
-}
-
-/// Returns the section of a starter's README that lists the steps of its path.
-fn readme_section(route: &Route) -> String {
-    let mut section = format!(
-        "\n**{}.** Take these steps in order. `cargo course watch` without a lab opens the current one.\n\
-         The hours are estimates.\n\n| Step | Topic | Parts | Hours |\n|---|---|---|---|\n",
-        route.heading()
-    );
-    for assignment in &route.assignments {
-        section.push_str(&format!(
-            "| {} | {} | [{}]({}) | {} |\n",
-            assignment.step,
-            assignment.topic,
-            assignment.selection.title(),
-            assignment.lab().file("README.md"),
-            assignment.lab().hours()
-        ));
-    }
-    section
 }

@@ -1,5 +1,6 @@
 //! Seeds a new target directory with the crates that the workspace has already built.
 
+use crate::teach::starter::subset;
 use crate::workspace::{Workspace, files};
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -13,36 +14,66 @@ use std::path::Path;
 /// settings. Files are copied rather than linked, so that a student's code cannot modify the workspace's
 /// files through them.
 pub fn fill(workspace: &Workspace, target: &Path) {
-    fill_with(workspace, target, |package| package.get("source").is_some());
+    fill_with(workspace, &workspace.root, target, is_third_party);
+}
+
+/// Like [`fill`], but also copies the build of simnet, for use by the subset of the workspace at `root`. It copies
+/// no build of a lab, because that contains the solution.
+pub fn fill_with_framework(workspace: &Workspace, root: &Path, target: &Path) {
+    if target.join("debug").exists() {
+        return;
+    }
+    for directory in ["simnet", subset::WORKSPACE_HACK] {
+        copy_modification_times(&workspace.root.join(directory), &root.join(directory));
+    }
+    fill_with(workspace, root, target, |package| is_third_party(package) || is_framework(package));
 }
 
 /// Like [`fill`], but also copies the builds of the workspace's own packages, for use by the unmodified copy of
-/// the workspace at `root`. The files in `root` get the modification times of their originals, so that Cargo
-/// rebuilds exactly what it would rebuild in the workspace.
+/// the workspace at `root`.
 pub fn fill_with_own_packages(workspace: &Workspace, root: &Path, target: &Path) {
-    for file in files::list_recursive(root).unwrap_or_default() {
-        // After an error the file keeps its newer time, which only causes a rebuild.
-        let _ = copy_modification_time(&workspace.root.join(&file), &root.join(&file));
-    }
-    fill_with(workspace, target, |_| true);
+    copy_modification_times(&workspace.root, root);
+    fill_with(workspace, root, target, |_| true);
 }
 
-/// Copies the builds of the packages whose entry in `Cargo.lock` matches `filter`.
-fn fill_with(workspace: &Workspace, target: &Path, filter: fn(&toml::Value) -> bool) {
+fn is_third_party(package: &toml::Value) -> bool {
+    package.get("source").is_some()
+}
+
+fn is_framework(package: &toml::Value) -> bool {
+    let name = package.get("name").and_then(toml::Value::as_str).unwrap_or_default();
+    name.starts_with("simnet") || name == subset::WORKSPACE_HACK
+}
+
+/// Gives each file in `copy` that equals its counterpart in `original` the same modification time, so that Cargo
+/// rebuilds only what has changed.
+fn copy_modification_times(original: &Path, copy: &Path) {
+    for file in files::list_recursive(copy).unwrap_or_default() {
+        let from = original.join(&file);
+        let to = copy.join(&file);
+        if fs::read(&from).ok() == fs::read(&to).ok() {
+            // After an error the file keeps its newer time, which only causes a rebuild.
+            let _ = copy_modification_time(&from, &to);
+        }
+    }
+}
+
+/// Copies the builds of the packages whose entry in the `Cargo.lock` of `root` matches `filter`.
+fn fill_with(workspace: &Workspace, root: &Path, target: &Path, filter: fn(&toml::Value) -> bool) {
     let from = workspace.target().join("debug");
     let to = target.join("debug");
     if !from.is_dir() || to.exists() {
         return;
     }
 
-    if copy(workspace, &from, &to, filter).is_err() {
+    let lock = fs::read_to_string(root.join("Cargo.lock")).unwrap_or_default();
+    if copy(&from, &to, &package_names(&lock, filter)).is_err() {
         // The copy is only an optimization, so discard it if it is incomplete.
         let _ = fs::remove_dir_all(&to);
     }
 }
 
-fn copy(workspace: &Workspace, from: &Path, to: &Path, filter: fn(&toml::Value) -> bool) -> io::Result<()> {
-    let packages = package_names(&fs::read_to_string(workspace.root.join("Cargo.lock"))?, filter);
+fn copy(from: &Path, to: &Path, packages: &BTreeSet<String>) -> io::Result<()> {
     // A crate's name may differ from its package's. The fingerprint directory records both.
     let mut crates = BTreeSet::new();
     for kind in [".fingerprint", "build"] {
@@ -67,7 +98,10 @@ fn copy(workspace: &Workspace, from: &Path, to: &Path, filter: fn(&toml::Value) 
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
         let stem = without_hash(&name);
-        if crates.contains(stem) || stem.strip_prefix("lib").is_some_and(|stem| crates.contains(stem)) {
+        let is_selected =
+            crates.contains(stem) || stem.strip_prefix("lib").is_some_and(|stem| crates.contains(stem));
+        // A file without an extension is the program of a crate's unit tests.
+        if is_selected && entry.path().extension().is_some() {
             copy_file(&entry.path(), &to.join("deps").join(&name))?;
         }
     }
@@ -156,5 +190,34 @@ mod tests {
         fs::remove_file(root.join("new/debug/deps/md5-0123.d")).unwrap();
         fill(&workspace, &root.join("new"));
         assert!(!root.join("new/debug/deps/md5-0123.d").exists());
+    }
+
+    #[test]
+    fn framework_is_copied_without_the_labs_and_stays_fresh_only_if_it_is_unchanged() {
+        let folder = tempfile::tempdir().unwrap();
+        let original = folder.path().join("course");
+        let starter = folder.path().join("starter");
+        let lock = "[[package]]\nname = \"lab-a\"\n\n[[package]]\nname = \"simnet\"\n";
+        for build in [".fingerprint/simnet-01/lib-simnet", ".fingerprint/lab-a-01/lib-a", "build/x-01/output"]
+        {
+            files::write(&original.join("target/debug").join(build), b"").unwrap();
+        }
+        for library in ["libsimnet-01.rlib", "liba-01.rlib"] {
+            files::write(&original.join("target/debug/deps").join(library), b"").unwrap();
+        }
+        for (source, copied) in [("simnet/same.rs", "old"), ("simnet/changed.rs", "new")] {
+            files::write(&original.join(source), b"old").unwrap();
+            File::open(original.join(source)).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+            files::write(&starter.join(source), copied.as_bytes()).unwrap();
+        }
+        files::write(&starter.join("Cargo.lock"), lock.as_bytes()).unwrap();
+
+        fill_with_framework(&Workspace { root: original }, &starter, &starter.join("target"));
+
+        let copied = files::list_recursive(&starter.join("target/debug")).unwrap();
+        assert_eq!(copied, [".fingerprint/simnet-01/lib-simnet", "deps/libsimnet-01.rlib"]);
+        let modified = |source: &str| fs::metadata(starter.join(source)).unwrap().modified().unwrap();
+        assert_eq!(modified("simnet/same.rs"), std::time::UNIX_EPOCH);
+        assert_ne!(modified("simnet/changed.rs"), std::time::UNIX_EPOCH);
     }
 }

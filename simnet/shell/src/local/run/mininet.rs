@@ -76,8 +76,7 @@ pub fn enter(placed: &Placed) -> io::Result<Entered> {
 
 /// Starts `run.py`, sends it the topology, and forwards any shutdown signal to it. Returns its exit status.
 async fn outside(placed: &Placed) -> io::Result<u8> {
-    let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2);
-    let driver = workspace.unwrap_or(Path::new(".")).join("mininet/run.py");
+    let driver = find_driver(&env::current_exe()?);
     for (needed, what) in
         [(Path::new(PYTHON), "the system's Python"), (&driver, "the course's Mininet script")]
     {
@@ -101,6 +100,25 @@ async fn outside(placed: &Placed) -> io::Result<u8> {
         }
     };
     Ok(code(status))
+}
+
+/// Returns the path of `run.py` in the workspace that `program` belongs to.
+///
+/// The directory in which simnet was compiled comes last, because a starter reuses the build of another workspace.
+fn find_driver(program: &Path) -> PathBuf {
+    const DRIVER: &str = "mininet/run.py";
+    let compiled_in = Path::new(env!("CARGO_MANIFEST_DIR"));
+    // `cargo run` and `cargo test` set this variable, which helps if the target directory is outside the workspace.
+    let started_in = env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from);
+
+    for start in [Some(program), started_in.as_deref(), Some(compiled_in)].into_iter().flatten() {
+        for directory in start.ancestors() {
+            if directory.join(DRIVER).is_file() {
+                return directory.join(DRIVER);
+            }
+        }
+    }
+    PathBuf::from(DRIVER)
 }
 
 /// Converts `status` to an exit code. As in a shell, a signal becomes 128 plus its number.

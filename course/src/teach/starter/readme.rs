@@ -1,0 +1,126 @@
+//! Writes the README of a starter.
+
+use super::STUDENT_DOCS;
+use crate::lab::Lab;
+use crate::learn::paths::route::Route;
+use crate::teach::tree::Tree;
+
+const INTRODUCTION: &str = "\
+# Distributed systems, by building them
+
+The framework (`simnet/`) and the tool (`course/`) are provided. Your tasks are the
+`todo!(\"Part …\")` placeholders in the files that each lab's README names.
+
+";
+
+const SETUP: &str = "
+## Editor and dev container
+
+You need Rust, a C compiler and git. On Windows, or without a machine of your own, open this folder in its
+[dev container](https://containers.dev) with VS Code or GitHub Codespaces. It also has Docker, Mininet and flatc.
+
+`.vscode/settings.json` and `rust-analyzer.toml` give rust-analyzer a build directory of its own, so that it does not
+block the tests. If your editor reads neither file, set `rust-analyzer.cargo.targetDir` to `true` in its settings.
+";
+
+/// Returns the README of a starter whose other files are `tree`. Its examples use `first_lab`.
+pub fn write(labs: &[Lab], first_lab: &Lab, route: Option<&Route>, tree: &Tree) -> String {
+    let mut page = INTRODUCTION.to_owned();
+    for lab in labs {
+        page.push_str(&format!(
+            "- [{0}]({0}/README.md): {1}. {2}\n",
+            lab.folder.name,
+            lab.sheet.title,
+            lab.sheet.summary.trim_end_matches('.')
+        ));
+    }
+    if let Some(route) = route {
+        page.push_str(&steps(route));
+    }
+    page.push_str(&commands(&first_lab.short()));
+    page.push_str(&hand_in(first_lab));
+    page.push_str(&reset(first_lab));
+    if tree.contains_key(".devcontainer/devcontainer.json") {
+        page.push_str(SETUP);
+    }
+
+    page.push_str("\n## Reference\n\n");
+    for (path, description) in STUDENT_DOCS.iter().filter(|(path, _)| tree.contains_key(*path)) {
+        page.push_str(&format!("- [{path}]({path}): {description}\n"));
+    }
+    page
+}
+
+/// Returns the section that lists the steps of the starter's path.
+fn steps(route: &Route) -> String {
+    let mut section = format!(
+        "\n**{}.** Take these steps in order. `cargo course watch` without a lab opens the current one.\n\
+         The hours are estimates.\n\n| Step | Topic | Parts | Hours |\n|---|---|---|---|\n",
+        route.heading()
+    );
+    for assignment in &route.assignments {
+        section.push_str(&format!(
+            "| {} | {} | [{}]({}) | {} |\n",
+            assignment.step,
+            assignment.topic,
+            assignment.selection.title(),
+            assignment.lab().file("README.md"),
+            assignment.lab().hours()
+        ));
+    }
+    section
+}
+
+fn commands(lab: &str) -> String {
+    format!(
+        "
+## Work on a lab
+
+```
+cargo course watch {lab}          rerun the tests on every save, and show what to do next
+cargo course next --hint       show the next task, with a hint
+cargo course labs              list the labs and your progress
+cargo course test {lab}           run the tests of a lab, and print your score
+cargo course test {lab} --part a  run the tests of one part
+cargo course run {lab}            simulate the lab's program, and draw a space-time diagram
+cargo course replay FILE       draw a recorded run
+```
+
+A failing test prints the invariant that was violated, and the command that replays the run.
+
+You may add source files, and you may add fields, `mod` and `use` lines to provided files. Grading
+ignores other changes to provided files, and `cargo course test` warns about them.
+"
+    )
+}
+
+fn hand_in(lab: &Lab) -> String {
+    let name = &lab.folder.name;
+    format!(
+        "
+## Hand in
+
+Unless your instructor says otherwise, upload one archive of the lab's directory. Include the parts that came solved, and
+leave out every `target` directory. Practicals are not graded.
+
+```
+tar --exclude=target -czf {name}.tar.gz {name}
+```
+"
+    )
+}
+
+fn reset(lab: &Lab) -> String {
+    let file = lab.student_paths().into_iter().next().unwrap_or_else(|| lab.file("src/lib.rs"));
+    format!(
+        "
+## Reset a file
+
+`.given/` holds every file as it was handed out; do not edit it. To discard your changes to a file, copy it from there:
+
+```
+cp .given/{file} {file}
+```
+"
+    )
+}

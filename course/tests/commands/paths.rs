@@ -187,21 +187,21 @@ fn invalid_path_is_explained_by_starter_and_by_check() {
 fn check_keeps_the_map_and_the_tables_consistent_with_the_paths() {
     let course = Class::new().course;
     course.write(
-        "README.md",
-        "```text\nLab                         Prerequisites\n02-tally\n└─ 01-counter               assumes 02:a-a\n```\n",
+        "docs/labs.md",
+        "```text\nLab                         Prerequisites\n02-tally\n└─ 01-counter               assumes 02 (Part A)\n```\n",
     );
     course.write(
         "INSTRUCTORS.md",
-        "| Step of `tour` | Parts | Topic | Hours |\n|---|---|---|---|\n| **Stage 1** | | | |\n\
-         | 1 | `02:a-a` | tallying | 0.5 |\n| **Stage 2** | `01:a-a` | *handed out solved* | |\n\
-         | 2 | `01:b-b` | undoing | 1 |\n| **Total** | | | **1.5** |\n",
+        "| Step of `tour` | Lab | Topic | Hours |\n|---|---|---|---|\n| **Stage 1** | | | |\n\
+         | 1 | 02 (Part A) | tallying | 0.5 |\n| **Stage 2** | 01 (Part A) | *handed out solved* | |\n\
+         | 2 | 01 (Part B) | undoing | 1 |\n| **Total** | | | **1.5** |\n",
     );
     course.course(&["check"]).expect(0, &["no problems found"]);
 
     course.replace("01-counter/lab.toml", "hours = 1\n", "hours = 2\n");
     course.replace("paths.toml", "knowledge", "recommended");
     let expected =
-        ["INSTRUCTORS.md:1", "| undoing | 2 |", "README.md:2", "easier after 02:a-a", ": 2 problems"];
+        ["INSTRUCTORS.md:1", "| undoing | 2 |", "docs/labs.md:2", "easier after 02 (Part A)", ": 2 problems"];
     course.course(&["check"]).expect(1, &expected);
 
     course.replace("paths.toml", "\"tour\"", "\"trip\"");

@@ -177,7 +177,7 @@ impl Route {
 
     /// Formats the table of assignments, with the student's points.
     pub fn table(&self, workspace: &Workspace) -> String {
-        let mut table = table::with_header(&[">step", "parts", "topic", ">hours", "done"]);
+        let mut table = table::with_header(&[">step", "lab", "topic", ">hours", "done"]);
         for assignment in &self.assignments {
             let lab = assignment.lab();
             let done = match assignment.results(workspace).points(lab) {
@@ -190,7 +190,7 @@ impl Route {
             };
             table.add_row([
                 assignment.step.to_string(),
-                assignment.selection.argument(),
+                assignment.selection.label(),
                 assignment.topic.clone(),
                 lab.hours().to_string(),
                 done,

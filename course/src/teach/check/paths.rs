@@ -1,5 +1,5 @@
-//! Checks the paths in `paths.toml` against the prerequisites, and that the README's map and the tables in
-//! `INSTRUCTORS.md` match that file.
+//! Checks the paths in `paths.toml` against the prerequisites, and that the map in `docs/labs.md` and the tables
+//! in `INSTRUCTORS.md` match that file.
 //!
 //! A course without the file passes, and so does a page without a map or tables.
 
@@ -7,6 +7,7 @@ use super::Linter;
 use crate::lab::Lab;
 use crate::learn::paths::route::Route;
 use crate::learn::paths::{CoursePath, FILE, Paths};
+use crate::learn::selection::Selection;
 use crate::teach::starter::Solved;
 use crate::teach::starter::prerequisites::{Edge, Graph, Relation};
 use crate::workspace::Workspace;
@@ -14,6 +15,9 @@ use anyhow::Result;
 
 /// The start of the header row of a path's table. The path's name follows.
 const TABLE_START: &str = "| Step of `";
+
+/// The page that has the map.
+const MAP_PAGE: &str = "docs/labs.md";
 
 /// The first line of the map.
 const MAP_HEADER: &str = "Lab                         Prerequisites";
@@ -93,13 +97,14 @@ fn table_name(line: &str) -> Option<&str> {
 /// Formats a path as a Markdown table.
 fn table(workspace: &Workspace, path: &CoursePath) -> Result<String> {
     let route = Route::new(workspace, path, path.stages.len())?;
-    let mut table = format!("{TABLE_START}{}` | Parts | Topic | Hours |\n|---|---|---|---|\n", path.name);
+    let mut table = format!("{TABLE_START}{}` | Lab | Topic | Hours |\n|---|---|---|---|\n", path.name);
     let mut number = 0;
     for (stage_number, stage) in (1..).zip(&path.stages) {
         let label =
             if path.stages.len() > 1 { format!("**Stage {stage_number}**") } else { "–".to_owned() };
         if !stage.solved.is_empty() {
-            table.push_str(&format!("| {label} | {} | *handed out solved* | |\n", code_list(&stage.solved)));
+            let solved = labels(workspace, &stage.solved)?;
+            table.push_str(&format!("| {label} | {solved} | *handed out solved* | |\n"));
         } else if path.stages.len() > 1 {
             table.push_str(&format!("| {label} | | | |\n"));
         }
@@ -111,7 +116,7 @@ fn table(workspace: &Workspace, path: &CoursePath) -> Result<String> {
             let hours = super::lab_table::format_hours(hours);
             table.push_str(&format!(
                 "| {number} | {} | {} | {hours} |\n",
-                code_list(&step.parts),
+                labels(workspace, &step.parts)?,
                 step.topic
             ));
         }
@@ -121,8 +126,13 @@ fn table(workspace: &Workspace, path: &CoursePath) -> Result<String> {
     Ok(table)
 }
 
-fn code_list(items: &[String]) -> String {
-    format!("`{}`", items.join("`, `"))
+/// Writes out a list of selections, as in `02 (Part C), 06`.
+fn labels(workspace: &Workspace, selections: &[String]) -> Result<String> {
+    let mut labels = Vec::new();
+    for selection in selections {
+        labels.push(Selection::parse_in_path(workspace, selection)?.label());
+    }
+    Ok(labels.join(", "))
 }
 
 fn check_map(linter: &mut Linter, graph: &Graph, labs: &[Lab]) {
@@ -134,7 +144,7 @@ fn check_map(linter: &mut Linter, graph: &Graph, labs: &[Lab]) {
         return;
     }
 
-    let mut page = linter.file("README.md");
+    let mut page = linter.file(MAP_PAGE);
     let text = page.text.replace("\r\n", "\n");
     let expected = format!("{MAP_HEADER}\n{}\n", map.lines.join("\n"));
     if text.contains(MAP_HEADER) && !text.contains(&format!("{expected}```")) {
@@ -186,7 +196,7 @@ impl Map<'_> {
         self.prerequisites(lab).first().map(|edge| edge.other.lab.folder.number)
     }
 
-    /// Lists the prerequisites of `lab`, as in `assumes 01:a-a; tests need 03:c-c`.
+    /// Lists the prerequisites of `lab`, as in `assumes 01 (Part A); programs use 06`.
     fn describe_prerequisites(&self, lab: &Lab) -> String {
         let edges = self.prerequisites(lab);
         let mut phrases = Vec::new();
@@ -197,7 +207,7 @@ impl Map<'_> {
             (Relation::Programs, "programs use"),
         ] {
             let related = edges.iter().filter(|edge| edge.relation == relation);
-            let mut others: Vec<String> = related.map(|edge| edge.other.argument()).collect();
+            let mut others: Vec<String> = related.map(|edge| edge.other.label()).collect();
             others.sort();
             if !others.is_empty() {
                 phrases.push(format!("{verb} {}", others.join(", ")));

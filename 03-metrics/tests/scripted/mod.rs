@@ -183,10 +183,31 @@ fn read_request(reader: &mut impl BufRead) -> Option<Request> {
     };
     let mut body = vec![0; find("content-length").and_then(|length| length.parse().ok()).unwrap_or(0)];
     reader.read_exact(&mut body).ok()?;
+    if find("transfer-encoding").as_deref() == Some("chunked") {
+        body = read_chunks(reader)?;
+    }
     let mut text = String::new();
     match find("content-encoding").as_deref() {
         Some("gzip") => GzDecoder::new(&body[..]).read_to_string(&mut text).ok()?,
         _ => body.as_slice().read_to_string(&mut text).ok()?,
     };
     Some((line, headers, text))
+}
+
+/// Reads a body in HTTP's chunked encoding, which the `influxdb2` crate uses for writes.
+fn read_chunks(reader: &mut impl BufRead) -> Option<Vec<u8>> {
+    let mut body = Vec::new();
+    loop {
+        let mut size_line = String::new();
+        reader.read_line(&mut size_line).ok()?;
+        let size = usize::from_str_radix(size_line.trim_end(), 16).ok()?;
+
+        // Every chunk ends with CRLF, including the empty one that ends the body.
+        let mut chunk = vec![0; size + 2];
+        reader.read_exact(&mut chunk).ok()?;
+        if size == 0 {
+            return Some(body);
+        }
+        body.extend(&chunk[..size]);
+    }
 }

@@ -1,0 +1,140 @@
+//! Tests of points and writes, against the lab's mock database.
+
+mod support;
+
+use influxdb2::models::WriteDataPoint;
+use latencies::database::Database;
+use latencies::delivery::Delivery;
+use latencies::write::{MAX_BATCH, Outcome, point, write};
+use std::time::Duration;
+use support::scripted::{ACCEPT, ClosedPort, Reply, Server, TIMEOUT};
+use support::{database, delivery, expect};
+use tokio::time::timeout;
+
+/// Returns the line that the crate writes for a delivery, or `None` if `point` rejects it.
+fn line(delivery: &Delivery) -> Option<String> {
+    let mut bytes = Vec::new();
+    point(delivery).ok()?.write_data_point_to(&mut bytes).expect("a vector accepts all bytes");
+    Some(String::from_utf8(bytes).expect("a line is UTF-8"))
+}
+
+fn deliveries(count: usize) -> Vec<Delivery> {
+    (1..=count as i64).map(delivery).collect()
+}
+
+async fn write_in_time(database: &Database, deliveries: &[Delivery]) -> Outcome {
+    match timeout(TIMEOUT, write(database, deliveries)).await {
+        Ok(outcome) => outcome,
+        Err(_) => panic!("rule broken: every request has a timeout\n  got: no outcome within {TIMEOUT:?}"),
+    }
+}
+
+/// Checks the outcome of a write in which no delivery was refused.
+#[track_caller]
+fn expect_failures(rule: &str, acknowledged: usize, failed: usize, got: Outcome) {
+    let error = Some(got.error.clone().unwrap_or_else(|| "the reason for the failure".to_string()));
+    expect(rule, Outcome { acknowledged, failed, refused: 0, error }, got);
+}
+
+#[test]
+fn practical_point_has_tags_integer_fields_and_the_send_time() {
+    expect(
+        "a point has two tags, two integer fields and the send time",
+        Some("library,publisher=pub1,topic=humidity latency_ns=84007i,seq=7i 1556813560007000000\n"),
+        line(&delivery(7)).as_deref(),
+    );
+
+    let special = Delivery { topic: "a b,c=ü".to_string(), latency_ns: -5, ..delivery(7) };
+    expect(
+        "special characters are escaped once, and a negative latency is kept",
+        Some("library,publisher=pub1,topic=a\\ b\\,c\\=ü latency_ns=-5i,seq=7i 1556813560007000000\n"),
+        line(&special).as_deref(),
+    );
+}
+
+#[test]
+fn practical_point_rejects_tags_that_the_crate_would_corrupt() {
+    for tag in ["", "C:\\", "a\\,b", "two\nlines"] {
+        let bad_topic = Delivery { topic: tag.to_string(), ..delivery(1) };
+        expect(&format!("the topic {tag:?} is rejected"), None, line(&bad_topic));
+        let bad_publisher = Delivery { publisher: tag.to_string(), ..delivery(1) };
+        expect(&format!("the publisher {tag:?} is rejected"), None, line(&bad_publisher));
+    }
+}
+
+#[tokio::test]
+async fn practical_write_sends_full_batches_in_order() {
+    let server = Server::start([]);
+    let mut database = database(&server.url());
+    database.bucket = "other".to_string();
+    let deliveries = deliveries(2 * MAX_BATCH + 1);
+
+    let outcome = write_in_time(&database, &deliveries).await;
+    let acknowledged = deliveries.len();
+    expect("every point is acknowledged", Outcome { acknowledged, ..Outcome::default() }, outcome);
+
+    let requests = server.all_requests();
+    let sizes = requests.iter().map(|request| request.body.lines().count()).collect();
+    expect("all requests but the last have MAX_BATCH points", vec![MAX_BATCH, MAX_BATCH, 1], sizes);
+    let sent = requests.iter().flat_map(|request| request.body.split_inclusive('\n'));
+    for (delivery, sent) in deliveries.iter().zip(sent) {
+        expect("points are sent in order", line(delivery).as_deref(), Some(sent));
+    }
+    expect(
+        "a request names the database's bucket, and nanoseconds",
+        "POST /api/v2/write?bucket=other&org=course&precision=ns HTTP/1.1",
+        &requests[0].line,
+    );
+    expect("a request has the token", Some("Token course-token"), requests[0].header("Authorization"));
+}
+
+#[tokio::test]
+async fn practical_write_leaves_out_refused_deliveries() {
+    let server = Server::start([]);
+    let database = database(&server.url());
+    let invalid = Delivery { topic: String::new(), ..delivery(2) };
+
+    let outcome = write_in_time(&database, &[delivery(1), invalid.clone(), delivery(3)]).await;
+    let expected = Outcome { acknowledged: 2, refused: 1, ..Outcome::default() };
+    expect("a refused delivery is counted, and the others are written", expected, outcome);
+    let sizes = server.all_requests().iter().map(|request| request.body.lines().count()).collect();
+    expect("one request has the two valid points", vec![2], sizes);
+
+    let outcome = write_in_time(&database, &[invalid]).await;
+    expect("a refused delivery is counted", Outcome { refused: 1, ..Outcome::default() }, outcome);
+    expect("nothing is counted without deliveries", Outcome::default(), write_in_time(&database, &[]).await);
+    expect("no request is sent without points", 0, server.all_requests().len());
+}
+
+#[tokio::test]
+async fn practical_write_counts_a_failed_batch_and_continues() {
+    let unauthorized = Reply::Respond(401, "", r#"{"code":"unauthorized","message":"unauthorized access"}"#);
+    for failure in [unauthorized, Reply::Respond(503, "Retry-After: 1\r\n", ""), Reply::Disconnect] {
+        let server = Server::start([failure.clone(), ACCEPT]);
+        let outcome = write_in_time(&database(&server.url()), &deliveries(MAX_BATCH + 3)).await;
+        let rule = format!("after {failure:?}, the batch counts as failed, and the next one is sent");
+        expect_failures(&rule, 3, MAX_BATCH, outcome);
+        expect("each batch is sent once", 2, server.all_requests().len());
+    }
+
+    let port = ClosedPort::reserve();
+    let outcome = write_in_time(&database(&port.url()), &deliveries(3)).await;
+    expect_failures("a refused connection fails the batch", 0, 3, outcome);
+}
+
+#[tokio::test]
+async fn practical_write_times_out_on_a_silent_server() {
+    let server = Server::start([Reply::Silent]);
+    let mut database = database(&server.url());
+    database.timeout = Duration::from_millis(100);
+
+    let three = deliveries(3);
+    // The mock closes a silent connection after `TIMEOUT`, which must not be what ends the request.
+    let Ok(outcome) = timeout(TIMEOUT / 2, write(&database, &three)).await else {
+        panic!(
+            "rule broken: a request ends after `database.timeout`\n  got: no outcome within {:?}",
+            TIMEOUT / 2
+        )
+    };
+    expect_failures("a request that times out fails its batch", 0, 3, outcome);
+}

@@ -78,12 +78,8 @@ const INSTRUCTOR_DIRS: [&str; 8] = [
 ];
 
 /// The settings for editors and the dev container, which a starter includes if they exist.
-const EDITOR_FILES: [&str; 4] = [
-    ".devcontainer/Dockerfile",
-    ".devcontainer/devcontainer.json",
-    ".vscode/settings.json",
-    "rust-analyzer.toml",
-];
+const EDITOR_FILES: [&str; 3] =
+    [".devcontainer/Dockerfile", ".devcontainer/devcontainer.json", ".vscode/settings.json"];
 
 /// The reference pages that a starter includes, if they exist, each with its description for the README.
 const STUDENT_DOCS: [(&str, &str); 12] = [

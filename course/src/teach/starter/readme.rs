@@ -19,8 +19,8 @@ const SETUP: &str = "
 You need Rust, a C compiler and git. On Windows, or without a machine of your own, open this folder in its
 [dev container](https://containers.dev) with VS Code or GitHub Codespaces. It also has Docker, Mininet and flatc.
 
-`.vscode/settings.json` and `rust-analyzer.toml` give rust-analyzer a build directory of its own, so that it does not
-block the tests. If your editor reads neither file, set `rust-analyzer.cargo.targetDir` to `true` in its settings.
+`.vscode/settings.json` gives rust-analyzer a build directory of its own. In another editor, set `cargo.targetDir` to `true`
+in rust-analyzer's settings. Otherwise the tests wait for its checks, and print \"Blocking waiting for file lock\".
 ";
 
 /// Returns the README of a starter whose other files are `tree`. Its examples use `first_lab`.

@@ -3,7 +3,9 @@
 mod commands;
 
 use clap::{Parser, Subcommand};
-use commands::{publish, report, run, send, serve_check, subscribe};
+use commands::experiment::Roles;
+use commands::{publish, report, send, serve_check, subscribe};
+use simnet::lab::programs;
 use simnet::report::{USAGE_ERROR, print_error};
 use simnet::text;
 use std::process::ExitCode;
@@ -28,8 +30,8 @@ enum Command {
     ServeCheck(serve_check::Arguments),
     /// Send a leftover spool or a line protocol file to a database.
     Send(send::Arguments),
-    /// Run a publisher and a subscriber in one process, and print a JSON report.
-    Run(run::Arguments),
+    #[command(flatten)]
+    Experiment(programs::Command),
 }
 
 pub(crate) fn main() -> ExitCode {
@@ -40,7 +42,7 @@ pub(crate) fn main() -> ExitCode {
         Command::Report(arguments) => report::report(&arguments),
         Command::ServeCheck(arguments) => serve_check::serve_check(&arguments),
         Command::Send(arguments) => send::send(&arguments),
-        Command::Run(arguments) => run::run(&arguments),
+        Command::Experiment(command) => command.execute::<Roles>(),
     };
     let done = text::check_stdout().map_err(anyhow::Error::from).and(done);
     done.unwrap_or_else(|error| {

@@ -3,7 +3,9 @@
 mod commands;
 
 use clap::{Parser, Subcommand};
-use commands::{compatible, publish, read, run, show, subscribe, write};
+use commands::experiment::Roles;
+use commands::{compatible, publish, read, show, subscribe, write};
+use simnet::lab::programs;
 use simnet::report::USAGE_ERROR;
 use simnet::text::{check_stdout, warn};
 use std::process::ExitCode;
@@ -30,8 +32,8 @@ enum Command {
     Write(write::Arguments),
     /// Check whether a new version of a schema is compatible with the old one.
     Compatible(compatible::Arguments),
-    /// Run a publisher and its subscribers on this machine, and print a report.
-    Run(run::Arguments),
+    #[command(flatten)]
+    Experiment(programs::Command),
 }
 
 pub(crate) fn main() -> ExitCode {
@@ -43,7 +45,7 @@ pub(crate) fn main() -> ExitCode {
         Command::Read(arguments) => read::read(&arguments),
         Command::Write(arguments) => write::write(&arguments),
         Command::Compatible(arguments) => compatible::compatible(&arguments),
-        Command::Run(arguments) => run::run(&arguments),
+        Command::Experiment(command) => command.execute::<Roles>(),
     };
     let done = done.and_then(|status| {
         check_stdout()?;

@@ -70,7 +70,7 @@ fn part_d_what_is_wrong_gets_one_line_and_status_2() {
             &["compatible", "Cargo.toml", "Cargo.toml"],
             "error: Cargo.toml is not a binary schema (create one with `flatc --binary --schema FILE.fbs`): ",
         ),
-        (&["run", "--on", "moon"], "error: unsupported world `moon`: this lab runs only in `local`"),
+        (&["run", "--on", "moon"], "error: unsupported world `moon`: this lab measures real clocks"),
     ] {
         let (output, status) = program::start(args).finish();
         let is_one_line = output.len() == 1 && output[0].starts_with(prefix);

@@ -1,9 +1,9 @@
 //! The subcommands of `metrics`, one per file. Provided code.
 
+pub mod experiment;
 mod options;
 pub mod publish;
 pub mod report;
-pub mod run;
 pub mod send;
 pub mod serve_check;
 pub mod subscribe;

@@ -174,7 +174,7 @@ async fn estimate_after_run(mut asker: Asker, exchanges: usize) -> Result<Answer
 
 /// Returns the offset to add to the local clock to get the publisher's. It is 0 if both programs run on the
 /// same machine, unless `estimate` forces the use of the measured offset.
-fn offset(answer: Answer, estimate: bool) -> Offset {
+pub fn offset(answer: Answer, estimate: bool) -> Offset {
     if answer.same && !estimate { Offset { offset_ns: 0, error_ns: 0 } } else { answer.offset }
 }
 

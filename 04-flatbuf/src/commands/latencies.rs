@@ -8,7 +8,7 @@ use metrics::Percentiles;
 use std::collections::VecDeque;
 
 /// The number of most recent latencies that are kept. They take 8 MB.
-const MAX_LATENCIES: usize = 1 << 20;
+pub const MAX_LATENCIES: usize = 1 << 20;
 
 /// The latencies of the most recent samples, in nanoseconds.
 #[derive(Clone, Default)]

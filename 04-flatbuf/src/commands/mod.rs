@@ -1,11 +1,11 @@
 //! The subcommands of `flatbuf`, one per file.
 
 pub mod compatible;
+pub mod experiment;
 mod file;
 mod latencies;
 pub mod publish;
 pub mod read;
-pub mod run;
 pub mod show;
 pub mod subscribe;
 pub mod terminal;

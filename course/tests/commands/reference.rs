@@ -17,9 +17,6 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use toml::{Table, Value};
 
-/// The labs whose programs have no `nodes` command, which prints the roles.
-const LABS_WITHOUT_NODES_COMMAND: [&str; 2] = ["03-metrics", "04-flatbuf"];
-
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
@@ -358,11 +355,11 @@ fn check_roles(lab: &Folder, subsection: &str, rows: &mut [Row]) {
 #[ignore = "needs the programs of all labs, which `cargo build` builds"]
 fn roles_page_has_the_defaults_of_the_programs_and_valid_examples() {
     let page = page("roles.md");
-    for lab in labs().iter().filter(|lab| !LABS_WITHOUT_NODES_COMMAND.contains(&&*lab.name)) {
+    for lab in labs() {
         for (index, text) in section(&page, &format!("## {}", lab.name)).split("\n### ").enumerate() {
             let subsection = if index == 0 { "" } else { code_spans(text)[0] };
             for mut rows in tables(text) {
-                check_roles(lab, subsection, &mut rows);
+                check_roles(&lab, subsection, &mut rows);
             }
         }
     }

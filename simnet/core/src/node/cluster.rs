@@ -32,6 +32,12 @@ pub struct Roster {
 }
 
 impl Roster {
+    /// Creates a roster of nodes that all start at once.
+    pub fn of(names: &[Name]) -> Self {
+        let ids = names.iter().cloned().zip((0..).map(NodeId)).collect();
+        Roster { names: names.to_vec(), ids, joining: BTreeMap::new() }
+    }
+
     fn add(self: &mut Arc<Self>, name: Name, after: Duration) -> NodeId {
         assert!(self.find(&name).is_none(), "two nodes are named `{name}`: node names must be unique");
         let node = NodeId(u32::try_from(self.names.len()).expect("fewer than 2^32 nodes"));

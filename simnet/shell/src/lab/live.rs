@@ -83,6 +83,7 @@ pub(super) fn run(
             delay: delay(arguments.delay),
             ambush: kill_trigger.as_ref(),
             limit: conditions.limit,
+            is_traced: true,
         };
         let (played, meter) = play(&run, world, &command, &mut roles.completion_check(nodes))?;
         let real_us = real_us_since(started);

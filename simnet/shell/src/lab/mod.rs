@@ -69,7 +69,8 @@
 //! | `node NAME --peers LIST` | runs one node of a cluster that spans terminals, containers or machines |
 //!
 //! A lab tests all of these commands with one call to [`conformance::check`], and its saved scenarios with [`scenarios::check`]. [`block_on`] and [`fresh_seed`]
-//! are helpers for lab-specific commands.
+//! are helpers for lab-specific commands. A lab whose nodes open their own sockets implements
+//! [`programs::Programs`] instead of [`Setup`].
 
 pub use crate::deprecated::lab::*;
 mod bounds;
@@ -82,6 +83,7 @@ pub mod measure;
 mod node;
 mod nodes;
 mod position;
+pub mod programs;
 #[doc(hidden)]
 pub mod result;
 mod roles;

@@ -18,12 +18,15 @@ use simnet_core::campaign::{Trial, parse_seed, write_trace};
 use simnet_core::delay::Delay;
 use simnet_core::report::{RunReport, real_us_since, wall_clock};
 use simnet_core::text::warn;
-use simnet_core::topology::{Placement, Topology};
+use simnet_core::topology::{Placed, Placement, Topology};
+use simnet_core::trace::Name;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 /// The seed to use if neither the command line nor the experiment gives one.
-const DEFAULT_SEED: u64 = 7;
+pub(super) const DEFAULT_SEED: u64 = 7;
+/// The worlds in which nodes are processes with real sockets.
+pub(super) const REAL_WORLDS: [&str; 3] = ["local", "docker", "mininet"];
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -158,10 +161,7 @@ pub(super) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
     };
     let has_links = !["local", "docker"].contains(&&*arguments.on);
     if placed.is_some() && !has_links {
-        warn(format_args!(
-            "ignoring topology and placement, because the {} world does not emulate links",
-            arguments.on
-        ));
+        warn_of_ignored_topology(&arguments.on);
     }
 
     // The links of a simulated or emulated topology can drop and delay messages, so a run that uses them has
@@ -173,27 +173,48 @@ pub(super) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
     let conditions =
         Conditions { storm, limit: experiment.limit.into(), transport, placed, locations, longest, measure };
 
-    let live = |world: &mut dyn World, conditions| {
-        live::run(shell, arguments, world, (protocol.name, roles), conditions, seed)
-    };
     match arguments.on.as_str() {
         "sim" => simulated(shell, arguments, roles, conditions, seed),
-        "local" => live(&mut ThisMachine, conditions),
-        "docker" => live(&mut Docker::new(), conditions),
+        world if REAL_WORLDS.contains(&world) => {
+            in_real_world(world, conditions.placed.clone(), &roster.names, seed, |world| {
+                live::run(shell, arguments, world, (protocol.name, roles), conditions, seed)
+            })
+        }
+        other => bail!("the world must be one of: sim local docker mininet, got `{other}`"),
+    }
+}
+
+/// Warns that the experiment's topology has no effect in `world`.
+pub(super) fn warn_of_ignored_topology(world: &str) {
+    warn(format_args!("ignoring topology and placement, because the {world} world does not emulate links"));
+}
+
+/// Calls `run` with the world `name`, which is one of [`REAL_WORLDS`]. On Mininet, a copy of this program
+/// makes that call inside the network of `placed`, or else of one switch.
+pub(super) fn in_real_world(
+    name: &str,
+    placed: Option<Placed>,
+    nodes: &[Name],
+    seed: u64,
+    run: impl FnOnce(&mut dyn World) -> anyhow::Result<ExitCode>,
+) -> anyhow::Result<ExitCode> {
+    match name {
+        "local" => run(&mut ThisMachine),
+        "docker" => run(&mut Docker::new()),
         #[cfg(unix)]
         "mininet" => {
-            let placed = match &conditions.placed {
-                Some(placed) => placed.clone(),
+            let placed = match placed {
+                Some(placed) => placed,
                 None => Topology::default()
-                    .place(&Placement::default(), &roster.names, seed)
+                    .place(&Placement::default(), nodes, seed)
                     .map_err(anyhow::Error::msg)?,
             };
             match mininet::enter(&placed)? {
-                Entered::Inside(mut world) => live(&mut world, conditions),
+                Entered::Inside(mut world) => run(&mut world),
                 Entered::Ended(status) => Ok(ExitCode::from(status)),
             }
         }
-        other => bail!("the world must be one of: sim local docker mininet, got `{other}`"),
+        other => bail!("the world `{other}` is not available on this operating system"),
     }
 }
 

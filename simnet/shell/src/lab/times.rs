@@ -127,7 +127,7 @@ impl Times {
     }
 
     /// Implements [`Times::of`]. Each output consists of its time in microseconds, its node and its JSON form.
-    fn from_json(
+    pub(super) fn from_json(
         outputs: &mut dyn Iterator<Item = (u64, NodeId, Value)>,
         recording: Recording,
         end_us: u64,
@@ -269,7 +269,7 @@ pub(super) struct Recording {
 }
 
 impl Recording {
-    fn new(measure: &Measure) -> Self {
+    pub(super) fn new(measure: &Measure) -> Self {
         let mut recording = Recording { with_quantiles: measure.quantiles, ..Recording::default() };
         recording.stopwatch.warmup_us = measure.warmup.0;
         recording

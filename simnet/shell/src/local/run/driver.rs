@@ -37,6 +37,8 @@ pub(crate) struct Description<'a> {
     pub delay: Delay,
     pub ambush: Option<&'a KillTrigger>,
     pub limit: Duration,
+    /// Whether the nodes write traces. If not, the run's trace has only the injected faults.
+    pub is_traced: bool,
 }
 
 /// Builds the command that runs a node.

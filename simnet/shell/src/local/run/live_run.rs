@@ -280,6 +280,7 @@ impl<'a, P: Process<Output: DeserializeOwned>> LiveRun<'a, P> {
             delay: self.delay,
             ambush: self.ambush.as_ref(),
             limit: self.limit,
+            is_traced: true,
         };
         let mut watch = |run_event: &RunEvent<Value>, _more_follow| {
             Ok(watch(match *run_event {
@@ -322,16 +323,19 @@ pub(crate) fn play(
     }
     let (wire, mut interrupted) = result?;
     closed?;
-    let &Description { lab, seed, roster, described, .. } = description;
+    let &Description { lab, seed, roster, described, is_traced, .. } = description;
 
-    let collected =
-        runtime.block_on(collect_promptly(traces(folder.path()), dead, &mut signals, &mut interrupted));
+    let collected = if is_traced {
+        runtime.block_on(collect_promptly(traces(folder.path()), dead, &mut signals, &mut interrupted))
+    } else {
+        Ok(None)
+    };
     // Do not wait for a merge that was abandoned.
     runtime.shutdown_background();
     let mut trace = match collected? {
         Some(trace) => trace,
         // A signal may arrive before any node has created its trace file.
-        None if interrupted => {
+        None if interrupted || !is_traced => {
             Trace { header: header(lab, seed, &roster.names, described), events: Vec::new() }
         }
         None => return Err(LiveRunError::Silent),

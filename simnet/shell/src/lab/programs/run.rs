@@ -1,0 +1,249 @@
+//! The `run` command, which starts one process per node on the hosts of a world, and prints the report.
+
+use super::node::Finished;
+use super::{Arrival, Client, Programs, TRANSPORT, names, print_json, read_checked};
+use crate::lab::experiment::{self, Claims, File};
+use crate::lab::measure::Measure;
+use crate::lab::run::{
+    DEFAULT_SEED, REAL_WORLDS, exit_when_tool_dies, in_real_world, shown, warn_of_ignored_topology,
+};
+use crate::lab::times::{NodeLocations, Recording, Times};
+use crate::local::fault_injector::WireFaults;
+use crate::local::host_load::LoadMeter;
+use crate::local::live_run::{Description, RunEvent, play};
+use crate::local::node::{Options, unix_us};
+use crate::local::transport::TransportKind;
+use crate::local::world::World;
+use anyhow::{Context, Result, anyhow, bail};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use simnet_core::NodeId;
+use simnet_core::campaign::parse_seed;
+use simnet_core::cluster::Roster;
+use simnet_core::delay::{Delay, Micros};
+use simnet_core::report::{INTERRUPTED, INVARIANT_VIOLATED, UNDECIDED, real_us_since, wall_clock};
+use simnet_core::text::warn;
+use simnet_core::topology::{Link, Placed};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::process::{Command, ExitCode};
+
+/// How much longer than the run's time limit a node waits, so that the limit ends the run and not the node.
+const TIMEOUT_MARGIN_US: u64 = 60_000_000;
+
+/// The arguments of `run`.
+#[derive(clap::Args)]
+pub struct Arguments {
+    /// Where to run: local, docker or mininet
+    #[arg(long, value_name = "WORLD", default_value = "local")]
+    on: String,
+    /// The experiment file, which sets roles, topology, faults and limit (TOML or JSON)
+    #[arg(long, value_name = "FILE")]
+    experiment: Option<PathBuf>,
+    /// The seed. It only determines a random placement [default: the experiment's, or else 7]
+    #[arg(long, value_parser = parse_seed, allow_hyphen_values = true)]
+    seed: Option<u64>,
+    /// The transport. This lab supports only zmq
+    #[arg(long, default_value = TRANSPORT)]
+    transport: String,
+    /// Not supported: runs of this lab have no trace
+    #[arg(long, value_name = "FILE")]
+    trace: Option<PathBuf>,
+    /// Print the report as one line of JSON
+    #[arg(long)]
+    json: bool,
+}
+
+/// A validated experiment.
+struct Run<P: Programs> {
+    file: File<P>,
+    measure: Measure,
+    roster: Roster,
+    seed: u64,
+    /// The topology, if the experiment has one and the world emulates it.
+    placed: Option<Placed>,
+}
+
+pub(super) fn run<P: Programs>(arguments: &Arguments) -> Result<ExitCode> {
+    check_flags(arguments)?;
+    exit_when_tool_dies();
+    let run = Run::<P>::read(arguments)?;
+    in_real_world(&arguments.on, run.placed.clone(), &run.roster.names, run.seed, |world| {
+        run.warn_of_ignored_settings(arguments);
+        run.perform(world, arguments.json)
+    })
+}
+
+fn check_flags(arguments: &Arguments) -> Result<()> {
+    if !REAL_WORLDS.contains(&&*arguments.on) {
+        bail!(
+            "unsupported world `{}`: this lab measures real clocks on real sockets; next: pass --on local, docker or mininet",
+            arguments.on
+        );
+    }
+    if arguments.transport != TRANSPORT {
+        bail!("unsupported transport `{}`: expected {TRANSPORT}", arguments.transport);
+    }
+    Ok(())
+}
+
+impl<P: Programs> Run<P> {
+    fn read(arguments: &Arguments) -> Result<Self> {
+        let path = arguments.experiment.as_deref();
+        let invalid = |error: String| anyhow!("{}: {error}", shown(path));
+        let file = read_checked::<P>(path)?;
+        let measure = path.map(experiment::read::<Claims>).transpose()?.unwrap_or_default().measure;
+        let roster = Roster::of(&names(&file.roles));
+        let seed = arguments.seed.or(file.seed).unwrap_or(DEFAULT_SEED);
+
+        file.faults.check_node_names(&roster).map_err(invalid)?;
+        if file.faults.faults.iter().any(|scheduled| scheduled.fault.kind().starts_with("crash")) {
+            let why = "this lab's nodes cannot rejoin a run after a crash; next: use `pause` or `isolate`";
+            return Err(invalid(why.to_string()));
+        }
+
+        let placed = experiment::place(file.topology.clone(), file.placement.clone(), &roster.names, seed);
+        let mut placed = placed.map_err(invalid)?;
+        if placed.is_some() && arguments.on != "mininet" {
+            warn_of_ignored_topology(&arguments.on);
+            placed = None;
+        }
+        Ok(Run { file, measure, roster, seed, placed })
+    }
+
+    fn warn_of_ignored_settings(&self, arguments: &Arguments) {
+        // `cargo course run` passes the flag to every lab, and reports a missing trace itself.
+        if arguments.trace.is_some() && std::env::var_os("COURSE_TOOL").is_none() {
+            warn("ignoring --trace, because this lab does not run simnet processes and so records no trace");
+        }
+        if self.file.weather.is_some() {
+            warn("ignoring [network], because this lab uses a real network; next: use [topology] on mininet");
+        }
+        if self.file.sync != Delay::NONE {
+            warn("ignoring sync, because this lab's nodes have no simulated disks");
+        }
+    }
+
+    /// Runs the nodes until every client has finished or the time limit expires, and prints the report.
+    fn perform(&self, world: &mut dyn World, as_one_line: bool) -> Result<ExitCode> {
+        let program = std::env::current_exe().context("cannot determine the path of this executable")?;
+        let roles = serde_json::to_string(&self.file.roles)?;
+        let timeout = Micros(self.file.limit.0.saturating_add(TIMEOUT_MARGIN_US)).to_string();
+        let command = |node: &Options| {
+            let mut command = Command::new(&program);
+            command.args(["node", "--roles", &roles, "--timeout", &timeout, "--options", &node.to_string()]);
+            Ok(command)
+        };
+
+        let mut finished = BTreeMap::new();
+        let mut epoch_us = None;
+        let mut end_us = 0;
+        let expected = self.roster.names.len() - 1;
+        let mut watch = |event: &RunEvent<Value>, _more_follow| {
+            if let RunEvent::Told(node, output) = event {
+                let output = Finished::<P::Observed>::deserialize(output)?;
+                end_us = unix_us().saturating_sub(output.epoch_us);
+                epoch_us = Some(output.epoch_us);
+                finished.insert(*node, output.observed);
+            }
+            Ok(finished.len() == expected)
+        };
+        let started = wall_clock();
+        let (played, meter) = play(&self.description(), world, &command, &mut watch)?;
+        let real_us = real_us_since(started);
+        if played.interrupted {
+            warn("interrupted: all nodes have been stopped");
+            return Ok(ExitCode::from(INTERRUPTED));
+        }
+        let host = meter.map(LoadMeter::finish);
+
+        let waits = self.waits(&finished);
+        let nodes: Vec<NodeId> = finished.keys().copied().collect();
+        let clients: Vec<_> =
+            finished.into_iter().map(|(node, observed)| self.client(node, observed)).collect();
+        let summary = self.file.roles.summarize(&clients);
+        if waits.is_empty() {
+            self.file.roles.store(world.name(), self.seed, &clients)?;
+        } else {
+            end_us = self.file.limit.0;
+        }
+
+        let report = json!({
+            "lab": P::LAB,
+            "world": world.name(),
+            "seed": self.seed,
+            "nodes": self.roster.names,
+            "outcome": summary.outcome,
+            "violations": summary.violations,
+            "waits": waits,
+            "messages": summary.messages,
+            "faults": played.faults(),
+            "times": self.times(summary.arrivals, &nodes, epoch_us.unwrap_or_default(), end_us),
+            "trace_hash": "none: real sockets",
+            "virtual_us": end_us,
+            "real_us": real_us,
+            "trace": Value::Null,
+            "transport": TRANSPORT,
+            "host": host,
+        });
+        print_json(&report, as_one_line)?;
+
+        if !summary.violations.is_empty() {
+            return Ok(ExitCode::from(INVARIANT_VIOLATED));
+        }
+        Ok(ExitCode::from(if waits.is_empty() { 0 } else { UNDECIDED }))
+    }
+
+    fn description(&self) -> Description<'_> {
+        Description {
+            lab: P::LAB,
+            described: &self.file.title,
+            roster: &self.roster,
+            seed: self.seed,
+            faults: &self.file.faults,
+            transport: TransportKind::Zmq,
+            wire: WireFaults::NONE,
+            delay: Delay::NONE,
+            ambush: None,
+            limit: self.file.limit.into(),
+            is_traced: false,
+        }
+    }
+
+    /// Returns a line for each client that has not finished.
+    fn waits(&self, finished: &BTreeMap<NodeId, P::Observed>) -> Vec<String> {
+        let mut waits = Vec::new();
+        for (node, name) in (0..).map(NodeId).zip(&self.roster.names).skip(1) {
+            if !finished.contains_key(&node) {
+                waits.push(format!("{name}: the last message of {}", P::SERVER));
+            }
+        }
+        waits
+    }
+
+    fn client(&self, node: NodeId, observed: P::Observed) -> Client<P::Observed> {
+        let path = self.placed.as_ref().map(|placed| path_from_server(placed, node));
+        Client { name: self.roster.names[node.index()].clone(), path, observed }
+    }
+
+    /// Computes the latency statistics. `nodes` has the node of each client that `arrivals` refer to.
+    fn times(&self, mut arrivals: Vec<Arrival>, nodes: &[NodeId], epoch_us: u64, end_us: u64) -> Times {
+        let micros = |ns: i64| ns.max(0).unsigned_abs() / 1000;
+        arrivals.sort_by_key(|arrival| arrival.sent_ns.saturating_add(arrival.latency_ns));
+        let mut outputs = arrivals.into_iter().map(|arrival| {
+            let latency_us = micros(arrival.latency_ns);
+            let at_us = micros(arrival.sent_ns).saturating_sub(epoch_us) + latency_us;
+            (at_us, nodes[arrival.client], json!({ "Received": { "latency_us": latency_us } }))
+        });
+
+        let sites = self.placed.as_ref().map(|placed| placed.nodes().map(|(_, host)| host.clone()).collect());
+        let locations = NodeLocations { names: self.roster.names.clone(), sites };
+        Times::from_json(&mut outputs, Recording::new(&self.measure), end_us, &locations)
+    }
+}
+
+fn path_from_server(placed: &Placed, client: NodeId) -> Vec<Link> {
+    let graph = placed.graph();
+    let path = graph.path(placed.host_of(NodeId(0)), placed.host_of(client));
+    path.into_iter().map(|(link, _)| graph.links[link].clone()).collect()
+}

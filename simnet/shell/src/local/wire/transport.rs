@@ -194,7 +194,8 @@ pub(crate) enum Rejection {
     #[error("it has the same identity as this node; next: start each node only once")]
     SameNode,
     #[error(
-        "it expected a different node at this address, so that node has moved or the node lists differ; next: start all nodes with the same list"
+        "it expected a different node at this address. This is harmless if that node had the address before it \
+         stopped or moved; otherwise the two nodes' lists give it different addresses"
     )]
     WrongReceiver(NodeId),
     #[error("its message does not match its hello; next: start all nodes from the same build")]

@@ -706,6 +706,17 @@ fn report_reads_a_victoria_metrics_export() {
 }
 
 #[test]
+fn report_explains_that_a_server_may_not_have_flushed() {
+    for filter in [&[][..], &["--where", "topic=humidity"]] {
+        let server = Server::start([Reply::Respond(200, "", ""), Reply::Respond(200, "", "")]);
+        let (output, status) = run(&[&["report", "--url", &server.url()], filter].concat());
+        assert_eq!(status, 2, "{output:?}");
+        assert!(output[0].contains("only after it has flushed them"), "{output:?}");
+        assert!(output[0].contains("next: run the command again"), "{output:?}");
+    }
+}
+
+#[test]
 fn report_explains_a_file_with_only_malformed_lines() {
     let (output, status) = reported("nonsense\n\u{1b}[2J\n", &[]);
     assert_eq!(status, 2, "{output:?}");

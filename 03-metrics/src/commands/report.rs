@@ -169,7 +169,11 @@ fn print_table(found: &Collected, query: &Query, every_ns: Option<i64>) {
 fn explain_no_samples(found: &Collected, query: &Query, measurement: &str) -> String {
     let field = &query.field;
     let is_none_selected = found.groups.without == 0;
-    if is_none_selected && let Some((first, last)) = found.time_range_ns {
+    if found.is_empty_export {
+        format!(
+            "the database has no point of `{measurement}` with the field `{field}` yet: VictoriaMetrics shows new points only after it has flushed them, which takes a few seconds; next: run the command again, and if nothing changes, check --measurement and --field"
+        )
+    } else if is_none_selected && let Some((first, last)) = found.time_range_ns {
         format!(
             "no point of `{measurement}` is between --from and --until; its timestamps range from {first} to {last}"
         )
@@ -220,6 +224,8 @@ struct Collected {
     time_range_ns: Option<(i64, i64)>,
     /// A warning to print if the database does not store points exactly.
     inexact: Option<&'static str>,
+    /// Whether VictoriaMetrics returned no point at all, as it does until it has flushed the first ones.
+    is_empty_export: bool,
 }
 
 impl Collected {
@@ -305,12 +311,15 @@ fn collect(arguments: &Arguments, query: &Query) -> Result<Collected> {
         let target = arguments.database.required()?;
         let timeout = arguments.timeout.into();
         let bar = progress(None, "points read");
+        let mut has_points = false;
         let exact = query_database(&target, query, timeout, &mut |point| {
+            has_points = true;
             bar.inc(1);
             collected.add(point, query, &unbounded);
         })?;
         if !exact {
             collected.inexact = Some(MILLISECOND_WARNING);
+            collected.is_empty_export = !has_points;
         }
         if let Some(error_query) = error_query {
             query_database(&target, &error_query, timeout, &mut |point| {

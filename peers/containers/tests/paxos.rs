@@ -1,71 +1,51 @@
 //! Runs lab 07's Paxos with one container per node, managed by testcontainers, while containers are killed,
 //! paused and disconnected. Every run is recorded and then replayed to check the lab's invariants.
+//! The containers are those of the lab's practical, with a directory for traces added.
 //!
 //! `docker/build 07 && cargo test -p containers -- --ignored`
 
 use paxos::{Node, Roles};
+use paxos_containers::container::{self, Container};
+use paxos_containers::{Deployment, NODES};
 use serde_json::Value;
 use simnet::lab::Setup;
 use simnet::local::recording::collect;
 use simnet::local::replay::Replay;
 use simnet::trace::{Event, Kind, Name, Trace};
 use std::collections::BTreeMap;
-use std::fs;
-use std::os::unix::fs::MetadataExt;
 use std::process::Command;
 use std::time::Duration;
 use tempfile::TempDir;
-use testcontainers::core::{Mount, WaitFor};
+use testcontainers::ImageExt;
+use testcontainers::core::Mount;
 use testcontainers::runners::AsyncRunner;
-use testcontainers::{ContainerAsync, GenericImage, ImageExt};
 use tokio::task::JoinSet;
 
-/// All nodes that a test may start. These are the nodes of `Roles::default()`.
-const NODES: [&str; 8] = ["p1", "p2", "a1", "a2", "a3", "l1", "c1", "c2"];
 /// How long a test waits for an expected event.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A cluster whose nodes are containers. Dropping it removes the containers and their files.
 struct Cluster {
-    nodes: BTreeMap<&'static str, ContainerAsync<GenericImage>>,
-    /// The name of the Docker network, which is also the prefix of the container names.
-    network: String,
-    /// Holds one data directory per node, and the traces.
-    dir: TempDir,
+    nodes: BTreeMap<&'static str, Container>,
+    deployment: Deployment,
+    traces: TempDir,
 }
 
 impl Cluster {
-    fn new(test: &str) -> Self {
-        let dir = tempfile::tempdir().unwrap();
-        for node in NODES {
-            fs::create_dir(dir.path().join(node)).unwrap();
-        }
-        fs::create_dir(dir.path().join("traces")).unwrap();
-        let network = format!("paxos-{test}-{}", std::process::id());
-        Cluster { nodes: BTreeMap::new(), network, dir }
-    }
-
-    fn container(&self, node: &str) -> String {
-        format!("{}-{node}", self.network)
+    fn new() -> Self {
+        let deployment = Deployment::new(None).unwrap();
+        Cluster { nodes: BTreeMap::new(), deployment, traces: tempfile::tempdir().unwrap() }
     }
 
     /// Starts `nodes` and waits until all of them are listening.
     async fn start(&mut self, nodes: &[&'static str]) {
-        let peers = NODES.map(|node| format!("{node}={}:5555", self.container(node))).join(",");
-        let path = self.dir.path().to_str().unwrap();
-        let owner = fs::metadata(path).unwrap();
+        let traces = Mount::bind_mount(self.traces.path().to_str().unwrap(), "/traces");
         let mut starting = JoinSet::new();
         for node in nodes.iter().copied() {
-            let container = GenericImage::new("course", "latest")
-                .with_entrypoint("/paxos")
-                .with_wait_for(WaitFor::message_on_stderr("listens on"))
-                .with_cmd(["node", node, "--peers", &peers, "--data", "/data", "--trace", "/traces"])
-                .with_container_name(self.container(node))
-                .with_network(&self.network)
-                .with_user(format!("{}:{}", owner.uid(), owner.gid()))
-                .with_mount(Mount::bind_mount(format!("{path}/{node}"), "/data"))
-                .with_mount(Mount::bind_mount(format!("{path}/traces"), "/traces"));
-            starting.spawn(async move { (node, container.start().await) });
+            let mut service = self.deployment.service(node);
+            service.arguments.push("--trace=/traces".to_owned());
+            let request = container::request(&service).with_mount(traces.clone());
+            starting.spawn(async move { (node, request.start().await) });
         }
         while let Some(started) = starting.join_next().await {
             let (node, container) = started.unwrap();
@@ -76,24 +56,26 @@ impl Cluster {
     }
 
     /// Kills a node with `SIGKILL`.
-    fn kill(&self, node: &str) {
-        docker(&["kill", &self.container(node)]);
+    async fn kill(&self, node: &str) {
+        container::kill(&self.nodes[node]).await.unwrap();
     }
 
     /// Disconnects a node from the Docker network.
     fn disconnect(&self, node: &str) {
-        docker(&["network", "disconnect", &self.network, &self.container(node)]);
+        let service = self.deployment.service(node);
+        docker(&["network", "disconnect", &service.network, &service.container_name]);
     }
 
     /// Connects a disconnected node to the Docker network again.
     fn reconnect(&self, node: &str) {
-        docker(&["network", "connect", &self.network, &self.container(node)]);
+        let service = self.deployment.service(node);
+        docker(&["network", "connect", &service.network, &service.container_name]);
     }
 
     /// Merges the traces recorded so far. `dead` lists the nodes that were killed and not restarted.
     fn trace(&self, dead: &[&str]) -> Option<Trace> {
         let dead: Vec<Name> = dead.iter().copied().map(Name::from).collect();
-        collect(&self.dir.path().join("traces"), &dead).unwrap()
+        collect(self.traces.path(), &dead).unwrap()
     }
 
     /// Waits until at least `count` recorded events match `predicate`, and returns them.
@@ -168,7 +150,7 @@ fn docker(arguments: &[&str]) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a Docker engine and lab 07's image; run: docker/build 07 && cargo test -p containers -- --ignored"]
 async fn cluster_agrees_on_one_value() {
-    let mut cluster = Cluster::new("agrees");
+    let mut cluster = Cluster::new();
     cluster.start(&NODES).await;
     let value = cluster.decided_value("l1").await;
     assert!(["red", "blue"].contains(&value.as_str()), "{value}");
@@ -181,9 +163,9 @@ async fn cluster_agrees_on_one_value() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a Docker engine and lab 07's image; run: docker/build 07 && cargo test -p containers -- --ignored"]
 async fn cluster_decides_with_one_acceptor_killed() {
-    let mut cluster = Cluster::new("killed");
+    let mut cluster = Cluster::new();
     cluster.start(&["p1", "a1", "a2", "a3", "l1"]).await;
-    cluster.kill("a2");
+    cluster.kill("a2").await;
     cluster.start(&["c1"]).await;
     assert_eq!(cluster.decided_value("c1").await, "red");
     assert_eq!(cluster.decided_value("l1").await, "red");
@@ -193,7 +175,7 @@ async fn cluster_decides_with_one_acceptor_killed() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a Docker engine and lab 07's image; run: docker/build 07 && cargo test -p containers -- --ignored"]
 async fn cluster_waits_while_a_majority_is_disconnected() {
-    let mut cluster = Cluster::new("majority");
+    let mut cluster = Cluster::new();
     cluster.start(&["a1", "a2", "a3"]).await;
     cluster.disconnect("a2");
     cluster.disconnect("a3");
@@ -222,13 +204,13 @@ async fn cluster_waits_while_a_majority_is_disconnected() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a Docker engine and lab 07's image; run: docker/build 07 && cargo test -p containers -- --ignored"]
 async fn acceptor_killed_after_its_promise_keeps_it() {
-    let mut cluster = Cluster::new("promise");
+    let mut cluster = Cluster::new();
     // Within a round, proposer p2's ballots are higher than p1's. p2 gets a promise from acceptor a1, and is
     // killed before it can propose a value.
     cluster.start(&["a1", "p2", "c2"]).await;
     cluster.wait_for_events(1, "a1 promises", message_event(Kind::Deliver, "p2", "Promise")).await;
-    cluster.kill("a1");
-    cluster.kill("p2");
+    cluster.kill("a1").await;
+    cluster.kill("p2").await;
     cluster.nodes["a1"].start().await.unwrap();
     cluster.start(&["p1"]).await;
     // p1 starts with a lower ballot than the one that a1 promised before it was killed.
@@ -248,13 +230,13 @@ async fn acceptor_killed_after_its_promise_keeps_it() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a Docker engine and lab 07's image; run: docker/build 07 && cargo test -p containers -- --ignored"]
 async fn proposer_paused_before_a_decision_cannot_undo_it() {
-    let mut cluster = Cluster::new("paused");
+    let mut cluster = Cluster::new();
     cluster.start(&["a1", "p1", "c1"]).await;
     cluster.wait_for_events(1, "p1 starts a ballot", message_event(Kind::Deliver, "p1", "Promise")).await;
     cluster.nodes["p1"].pause().await.unwrap();
     // Kill p1's client so that it cannot fail over to p2, because the test needs the other client's value,
     // "blue", to be chosen.
-    cluster.kill("c1");
+    cluster.kill("c1").await;
     cluster.start(&["a2", "a3", "p2", "l1", "c2"]).await;
     assert_eq!(cluster.decided_value("c2").await, "blue");
     assert_eq!(cluster.decided_value("l1").await, "blue");

@@ -2,7 +2,7 @@
 
 use crate::lab::Lab;
 use crate::learn::paths::route::Route;
-use crate::learn::solved::{self, Solved};
+use crate::learn::solved::Solved;
 use crate::learn::{practical, progress};
 use crate::testing::results::LabResults;
 use crate::workspace::Workspace;
@@ -23,7 +23,7 @@ pub fn run(_args: &Args, workspace: &Workspace) -> Result<u8> {
         ));
         return Ok(0);
     }
-    let solved = solved::read(workspace);
+    let solved = Solved::read(workspace);
     let mut table = table::with_header(&["lab", "title", ">parts", ">hours", ">points", "done"]);
     for lab in &labs {
         table.add_row([
@@ -49,7 +49,7 @@ pub fn run(_args: &Args, workspace: &Workspace) -> Result<u8> {
 /// Describes how much of a lab is done.
 fn status(workspace: &Workspace, lab: &Lab, solved: &Solved) -> String {
     let points = LabResults::read(workspace, lab).map(|results| results.points(lab));
-    match (points, solved::describe(solved, lab)) {
+    match (points, solved.describe(lab)) {
         (Some(points), _) if points == lab.points() => "all".to_owned(),
         (Some(points), None) => format!("{points} of {}", lab.points()),
         (Some(points), Some(solved)) => format!("{points} of {}; {solved}", lab.points()),

@@ -31,11 +31,15 @@ pub struct Paths {
 /// A named way through the course.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[allow(dead_code, reason = "only the instructor commands read `programs_run`")]
 pub struct CoursePath {
     /// The value of `starter --path`, such as `short`.
     pub name: String,
     /// The display title, such as `Short path`.
     pub title: String,
+    /// Whether the path must assign, or hand out solved, every part that the programs of its labs need.
+    #[serde(default)]
+    pub programs_run: bool,
     /// The stages, in order.
     #[serde(rename = "stage")]
     pub stages: Vec<Stage>,
@@ -44,11 +48,15 @@ pub struct CoursePath {
 /// The steps that are handed out together, once those of the earlier stages are due.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[allow(dead_code, reason = "only the instructor commands read `solved`")]
+#[allow(dead_code, reason = "only the instructor commands read the solved parts")]
 pub struct Stage {
     /// The labs, or their first parts, that are handed out with their solutions from this stage on.
     #[serde(default)]
     pub solved: Vec<String>,
+    /// The parts that are handed out with their solutions from this stage on, although earlier parts of their labs
+    /// are not.
+    #[serde(default)]
+    pub solved_parts: Vec<String>,
     /// The steps, in order.
     pub steps: Vec<Step>,
 }
@@ -76,7 +84,7 @@ pub struct Prerequisites {
     pub knowledge: Vec<String>,
     /// The parts that are a good preparation, but are optional.
     pub recommended: Vec<String>,
-    /// The parts whose code only the lab's programs and experiments need.
+    /// The parts whose code only the lab's programs and experiments need. They may be later parts of the same lab.
     pub programs: Vec<String>,
     /// The parts whose solutions also solve this part, and so must not be handed out before it is due.
     pub revealed_by: Vec<String>,

@@ -2,7 +2,8 @@
 
 use crate::lab::{self, Lab};
 use crate::learn::paths::route::Route;
-use crate::learn::{practical, solved};
+use crate::learn::practical;
+use crate::learn::solved::Solved;
 use crate::testing::results::{self, LabResults};
 use crate::workspace::Workspace;
 use crate::{show, table};
@@ -23,12 +24,12 @@ pub fn run(_args: &Args, workspace: &Workspace) -> Result<u8> {
     };
     let mut page = String::new();
     let mut earned = 0;
-    let solved = solved::read(workspace);
+    let solved = Solved::read(workspace);
     for lab in &labs {
         let results = LabResults::read(workspace, lab).unwrap_or_default();
         let parts = parts(&lab.with_practical(), &results);
         page.push_str(&line(&lab.folder.name, results.points(lab), lab.points(), &parts));
-        if let Some(solved) = solved::describe(&solved, lab) {
+        if let Some(solved) = solved.describe(lab) {
             page.push_str(&format!("{:<16} {solved}\n", ""));
         }
         earned += results.points(lab);
@@ -101,12 +102,12 @@ pub fn all_labs(workspace: &Workspace) -> Result<String> {
     let mut started = Vec::new();
     let mut handed_out = Vec::new();
     let mut rest = 0;
-    let solved = solved::read(workspace);
+    let solved = Solved::read(workspace);
     for lab in lab::all(workspace)? {
         let points = LabResults::read(workspace, &lab).map_or(0, |results| results.points(&lab));
         match points {
             _ if points == lab.points() => done.push(format!("lab {}", lab.short())),
-            0 if solved::is_whole_lab(&solved, &lab) => handed_out.push(format!("lab {}", lab.short())),
+            0 if solved.has_whole_lab(&lab) => handed_out.push(format!("lab {}", lab.short())),
             0 => rest += 1,
             _ => started.push(format!("lab {}, {points} of {} points", lab.short(), lab.points())),
         }

@@ -2,7 +2,7 @@
 
 use crate::lab::{Lab, Part, Test};
 use crate::learn::next_failure::FailedTest;
-use crate::learn::solved;
+use crate::learn::solved::Solved;
 use crate::testing::failure::Failure;
 use crate::testing::graded::{Graded, Verdict};
 use crate::workspace::{Workspace, files};
@@ -51,12 +51,12 @@ pub fn current_lab<'a>(workspace: &Workspace, labs: &'a [Lab]) -> Option<&'a Lab
         return Some(latest);
     }
 
-    let solved = solved::read(workspace);
+    let solved = Solved::read(workspace);
     let mut unfinished = Vec::new();
     for lab in labs {
         let is_finished = match LabResults::read(workspace, lab) {
             Some(results) => results.points(lab) == lab.points(),
-            None => solved::is_whole_lab(&solved, lab),
+            None => solved.has_whole_lab(lab),
         };
         if !is_finished {
             unfinished.push(lab);

@@ -2,6 +2,7 @@
 
 use crate::lab::{Lab, Part, Test};
 use crate::learn::paths::route::Route;
+use crate::learn::solved::Solved;
 use crate::learn::{leftovers, practical, tasks};
 use crate::limits;
 use crate::testing::failure::{Failure, TIMEOUT_MESSAGE};
@@ -85,7 +86,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     };
 
     let results = LabResults::update(workspace, &lab, &tests)?;
-    show::out(&page(tested, part, &tests, took));
+    show::out(&page(tested, part, &Solved::read(workspace), &tests, took));
     let next = match route {
         _ if part.is_some_and(|part| {
             part.is_practical() && part.tests.iter().any(|test| results.is_open(test))
@@ -115,11 +116,10 @@ fn exit_status(tests: &[Graded]) -> u8 {
 }
 
 /// Formats the report: the score table, the unimplemented tasks and the failures.
-fn page(lab: &Lab, part: Option<&Part>, tests: &[Graded], took: Duration) -> String {
+fn page(lab: &Lab, part: Option<&Part>, solved: &Solved, tests: &[Graded], took: Duration) -> String {
     let parts: Vec<&Part> =
         lab.sheet.parts.iter().filter(|listed| part.is_none_or(|only| only.id == listed.id)).collect();
-    let untouched: BTreeSet<&str> =
-        parts.iter().filter(|part| tasks::is_untouched(lab, part)).map(|part| &*part.id).collect();
+    let untouched = untouched_parts(lab, solved);
 
     let mut page = format!("\n{}\n\n", lab.title());
     match part {
@@ -134,6 +134,7 @@ fn page(lab: &Lab, part: Option<&Part>, tests: &[Graded], took: Duration) -> Str
             page.push_str(&format!("\n{}", show::wrap(&note, 0, table::width())));
         }
     }
+    page.push_str(&solved_parts_note(lab, solved, tests));
     page.push_str(&unwritten(lab, tests));
     page.push_str(&failures(lab, tests, &untouched));
 
@@ -148,6 +149,40 @@ fn page(lab: &Lab, part: Option<&Part>, tests: &[Graded], took: Duration) -> Str
         page.push_str(&format!("\n{advice}"));
     }
     page
+}
+
+/// Returns the IDs of the parts that the student has not started. A solved part counts if it follows such a part,
+/// because its tests cannot pass yet.
+fn untouched_parts<'a>(lab: &'a Lab, solved: &Solved) -> BTreeSet<&'a str> {
+    let mut untouched = BTreeSet::new();
+    for part in &lab.sheet.parts {
+        let is_blocked = !untouched.is_empty() && solved.contains(&lab.folder.name, &part.id);
+        if is_blocked || tasks::is_untouched(lab, part) {
+            untouched.insert(part.id.as_str());
+        }
+    }
+    untouched
+}
+
+/// Explains why a solved part that follows one of the student's parts does not pass, if there is such a part.
+fn solved_parts_note(lab: &Lab, solved: &Solved, tests: &[Graded]) -> String {
+    let is_solved = |part: &&Part| solved.contains(&lab.folder.name, &part.id);
+    let mut failing = Vec::new();
+    for part in lab.sheet.parts.iter().skip_while(is_solved).filter(is_solved) {
+        let mut own = tests.iter().filter(|graded| part.tests.iter().any(|test| test.name == graded.name));
+        if own.any(|graded| !graded.verdict.earns_points()) {
+            failing.push(part.name());
+        }
+    }
+    if failing.is_empty() {
+        return String::new();
+    }
+
+    let note = format!(
+        "Handed out solved: {}. The tests of a solved part also run your code of the earlier parts.",
+        failing.join(", ")
+    );
+    format!("\n{}", show::wrap(&note, 0, table::width()))
 }
 
 /// Formats the result of each test of a practical. `tests` has the order of the practical's tests.

@@ -64,7 +64,7 @@ impl Class {
 #[test]
 fn student_follows_a_path_through_its_stages_and_keeps_their_work() {
     let class = Class::new();
-    class.starter(&["--path", "tour"]).expect(0, &["A tour, stage 1 of 2:\n  1. 02:a-a  tallying\n"]);
+    class.starter(&["--path", "tour"]).expect(0, &["A tour, stage 1 of 2:\n  1. 02 (Part A)  tallying\n"]);
     assert!(!class.path("01-counter").exists());
     assert!(class.read("README.md").contains("| 1 | tallying | [Lab 02: A tally, Part A]"));
     class
@@ -80,7 +80,7 @@ fn student_follows_a_path_through_its_stages_and_keeps_their_work() {
     }
 
     class.starter(&["--update"]).expect(0, &["all provided files are up to date"]);
-    class.starter(&["--stage", "2"]).expect(0, &["01-counter", "  2. 01:b-b  undoing\n"]);
+    class.starter(&["--stage", "2"]).expect(0, &["01-counter", "  2. 01 (Part B)  undoing\n"]);
     assert_eq!(class.read("02-tally/src/tally.rs"), own);
     assert!(class.read("01-counter/src/counter.rs").contains("self.steps += 1;"));
     class.student(&["labs"]).expect(0, &["A handed out solved", "next: step 2 of 2, undoing"]);
@@ -119,6 +119,124 @@ fn starter_never_has_the_solution_to_an_open_assignment() {
     class.starter(&["--path", "tour"]).expect(0, &[]);
     class.starter(&["--add", "01", "--solved", "01:a"]).expect_usage_error(&["reveals a solution"]);
     assert!(!class.path("01-counter").exists());
+}
+
+/// Students write Part A of lab 01, and its program also needs Part B.
+const PATH_WITH_A_LATER_PART: &str = r#"
+[[path]]
+name = "tour"
+title = "A tour"
+programs_run = true
+
+[[path.stage]]
+solved_parts = ["01:b-b"]
+steps = [{ parts = ["01:a-a"], topic = "counting" }]
+
+[prerequisites]
+"01" = { programs = ["01"] }
+"#;
+
+const COUNTER: &str = "01-counter/src/counter.rs";
+const TODO_A: &str = "todo!(\"Part A: count a step\")";
+const OWN_A: &str = "self.steps = 1 + self.steps; self.steps";
+
+/// Returns a class whose starter was handed out before its path had `solved_parts`.
+fn class_that_lacks_the_later_part(extend_course: impl FnOnce(&Fixture)) -> Class {
+    let class = Class::new();
+    extend_course(&class.course);
+    let old_path = PATH_WITH_A_LATER_PART.replace("programs_run", "# ").replace("solved_parts", "# ");
+    class.course.write("paths.toml", &old_path);
+    class.starter(&["--path", "tour"]).expect(0, &[]);
+    assert!(!class.read(COUNTER).contains("secret_of_the_solution"));
+
+    class.course.write("paths.toml", PATH_WITH_A_LATER_PART);
+    class
+}
+
+#[test]
+fn later_part_is_handed_out_without_the_earlier_one() {
+    let class = Class::new();
+    class.course.write("paths.toml", PATH_WITH_A_LATER_PART);
+    class.course.course(&["check"]).expect(0, &["no problems found"]);
+    class.starter(&["--path", "tour"]).expect(0, &[]);
+
+    let code = class.read(COUNTER);
+    assert!(code.contains(TODO_A) && !code.contains("self.steps += 1"), "{code}");
+    assert!(code.contains("secret_of_the_solution"), "{code}");
+    class.student(&["labs"]).expect(0, &["  B handed out solved", "next: step 1 of 1"]);
+    class.student(&["next"]).expect(0, &["write: count a step"]);
+    let unfinished = class.student(&["test", "01"]);
+    unfinished.expect(1, &["Handed out solved: Part B."]);
+    assert!(!unfinished.stdout.contains("FAIL"), "{}", unfinished.stdout);
+
+    class.replace(COUNTER, TODO_A, OWN_A);
+    class.student(&["test", "01", "--part", "a"]).expect(0, &["the path `tour` is done"]);
+    class.student(&["test", "01"]).expect(0, &["6/6"]);
+}
+
+#[test]
+fn update_adds_a_later_part_to_the_students_code() {
+    let class = class_that_lacks_the_later_part(|_| {});
+    class.replace(COUNTER, TODO_A, OWN_A);
+
+    class.starter(&["--update"]).expect(0, &["counter.rs: updated and merged with your changes"]);
+    let code = class.read(COUNTER);
+    assert!(code.contains(OWN_A) && code.contains("secret_of_the_solution"), "{code}");
+    class.starter(&["--update"]).expect(0, &["all provided files are up to date"]);
+
+    // The manifest records the part, so the workspace cannot move to a path that assigns it.
+    class.course.write(
+        "paths.toml",
+        "[[path]]\nname = 'trip'\ntitle = 'A trip'\n[[path.stage]]\nsteps = [{ parts = ['01'], topic = 'all' }]\n",
+    );
+    class
+        .starter(&["--update", "--path", "trip"])
+        .expect_usage_error(&["Part B of 01-counter, which is handed out solved"]);
+}
+
+#[test]
+fn update_solves_only_the_tasks_of_a_later_part_that_the_student_has_not_written() {
+    let reset = "    /// Forgets all steps.\n    pub fn reset(&mut self) {\n        // solution: begin — Part B: reset\n        \
+                 self.steps = 0;\n        // solution: end\n    }\n\n    /// Counts a step and";
+    let class =
+        class_that_lacks_the_later_part(|course| course.replace(COUNTER, "    /// Counts a step and", reset));
+    class.replace(COUNTER, "todo!(\"Part B: reset\")", "*self = Counter::default();");
+
+    class
+        .starter(&["--update"])
+        .expect(0, &["solutions were added, except where you have changed the lines"]);
+    let code = class.read(COUNTER);
+    assert!(code.contains("*self = Counter::default();") && !code.contains("self.steps = 0;"), "{code}");
+    assert!(code.contains("secret_of_the_solution") && code.contains(TODO_A), "{code}");
+    assert!(class.read(&format!("{COUNTER}.new")).contains("self.steps = 0;"));
+}
+
+#[test]
+fn later_parts_must_complete_the_programs_and_reveal_no_assignment() {
+    let class = Class::new();
+    let expect_problem = |paths: &str, message: &str| {
+        class.course.write("paths.toml", paths);
+        class.starter(&["--path", "tour"]).expect_usage_error(&[message]);
+        class.course.course(&["check"]).expect(1, &["paths.toml:", message]);
+    };
+    for (from, to, message) in [
+        ("01:b-b", "01:b", "assigns Part A of 01-counter, which is handed out solved"),
+        ("01:b-b", "01:x", "`solved_parts` in the path `tour`: 01-counter has no part `x`"),
+        ("\"01:b-b\"", "", "the programs of 01-counter need Part B of 01-counter"),
+        (
+            "programs = [\"01\"]",
+            "programs = [\"02:a-a\"]",
+            "the programs of 01-counter need Part A of 02-tally",
+        ),
+        ("01:a-a", "02:a-a", "hands out Part B of 01-counter solved, which needs the code of Part A"),
+    ] {
+        expect_problem(&PATH_WITH_A_LATER_PART.replace(from, to), message);
+    }
+
+    class.course.open_design_with_subtasks();
+    expect_problem(PATH_WITH_A_LATER_PART, "is inside the whole-file task \"Part A: design a counter\"");
+    let swapped = PATH_WITH_A_LATER_PART.replace("solved_parts = [\"01:b-b", "solved_parts = [\"01:a");
+    expect_problem(&swapped.replace("01:a-a", "01:b-b"), "is the file around \"Part B: take a step back\"");
 }
 
 #[test]

@@ -42,12 +42,12 @@ fn check_file(linter: &mut Linter, labs: &[Lab]) -> Result<()> {
 
     for path in &paths.all {
         for problem in graph.problems(workspace, path, 1, &Solved::new())? {
-            let expected = "every part assigned once, after its prerequisites and before its solution";
+            let expected = "every part assigned once, after its prerequisites and before its solution, and no missing code";
             linter.file(FILE).at(
                 &path.name,
                 &problem,
                 expected,
-                "change the path's steps, stages or `solved`",
+                "change the path's steps, stages, `solved` or `solved_parts`",
             );
         }
     }
@@ -107,6 +107,11 @@ fn table(workspace: &Workspace, path: &CoursePath) -> Result<String> {
             table.push_str(&format!("| {label} | {solved} | *handed out solved* | |\n"));
         } else if path.stages.len() > 1 {
             table.push_str(&format!("| {label} | | | |\n"));
+        }
+
+        if !stage.solved_parts.is_empty() {
+            let parts = labels(workspace, &stage.solved_parts)?;
+            table.push_str(&format!("| – | {parts} | *later parts, handed out solved* | |\n"));
         }
 
         for step in &stage.steps {

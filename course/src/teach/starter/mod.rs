@@ -19,7 +19,7 @@ use crate::learn::paths::route::Route;
 use crate::learn::paths::{self, Paths};
 use crate::learn::selection::Selection;
 pub use crate::learn::solved::Solved;
-use crate::learn::{mistakes, solved, tasks};
+use crate::learn::{mistakes, tasks};
 use crate::show;
 use crate::teach::bugs::variant;
 use crate::teach::exam;
@@ -110,7 +110,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let mut route = None;
     let requested: Vec<Folder> = if let Some(name) = &args.path {
         let handout = PathHandout::new(workspace, name, args.stage.unwrap_or(1), &solved)?;
-        add_all_solved(&mut solved, &handout.solved);
+        solved.add_all(&handout.solved);
         route = Some(handout.route);
         handout.labs
     } else if args.lab.is_empty() {
@@ -213,7 +213,7 @@ impl PathHandout {
         let solved = prerequisites::solved_in_stage(workspace, path, stage)?;
         let mut labs: BTreeSet<Folder> =
             route.assignments.iter().map(|assignment| assignment.lab().folder.clone()).collect();
-        for name in solved.keys() {
+        for name in solved.labs() {
             labs.insert(lab::find_folder(workspace, name)?);
         }
         Ok(PathHandout { route, labs: labs.into_iter().collect(), solved })
@@ -236,7 +236,7 @@ pub fn list_steps(route: &Route) -> String {
 /// Rejects `--solved` for a lab that is not in the starter. Otherwise, adding that lab later would
 /// unexpectedly hand out its solution.
 pub fn ensure_solved_labs_included(solved: &Solved, labs: &[Lab]) -> Result<()> {
-    if let Some(other) = solved.keys().find(|name| labs.iter().all(|lab| lab.folder.name != **name)) {
+    if let Some(other) = solved.labs().find(|name| labs.iter().all(|lab| lab.folder.name != **name)) {
         bail!(
             "--solved names {other}, which is not in this starter; expected a selected lab or one of its dependencies"
         );
@@ -270,24 +270,9 @@ pub fn solved(workspace: &Workspace, specs: &[String]) -> Result<Solved> {
                 lab.short()
             );
         }
-        add_solved(&mut solved, lab.folder.name.clone(), last.to_owned());
+        solved.add(&lab);
     }
     Ok(solved)
-}
-
-/// Marks the parts of `lab` up to `last` as solved. Later parts that are already solved stay solved.
-fn add_solved(solved: &mut Solved, lab: String, last: String) {
-    let known = solved.entry(lab).or_default();
-    if last > *known {
-        *known = last;
-    }
-}
-
-/// Marks the parts in `more` as solved too.
-pub fn add_all_solved(solved: &mut Solved, more: &Solved) {
-    for (lab, last) in more {
-        add_solved(solved, lab.clone(), last.clone());
-    }
 }
 
 /// Warns about each solved lab that uses a lab whose tasks the students must still implement, unless `route`
@@ -300,11 +285,11 @@ pub fn warn_about_unsolved_dependencies(
 ) -> Result<()> {
     let assignments = route.iter().flat_map(|route| &route.assignments);
     let assigned: Vec<&Folder> = assignments.map(|assignment| &assignment.lab().folder).collect();
-    for lab in labs.iter().filter(|lab| solved.contains_key(&lab.folder.name)) {
+    for lab in labs.iter().filter(|lab| solved.labs().any(|name| *name == lab.folder.name)) {
         let imports = lab::with_imports(workspace, std::slice::from_ref(&lab.folder))?;
         for other in labs.iter().filter(|other| other.folder != lab.folder && imports.contains(&other.folder))
         {
-            if !solved::is_whole_lab(solved, other) && !assigned.contains(&&other.folder) {
+            if !solved.has_whole_lab(other) && !assigned.contains(&&other.folder) {
                 warn(format_args!(
                     "warning: the solution of {} uses {}, so some of its tests or programs may fail until students implement that lab; next: to hand it out solved too, add --solved {}",
                     lab.folder.name,
@@ -367,7 +352,7 @@ pub fn derive_on_route(
     tree.extend(docker::read(workspace, &labs)?);
     tree.extend(tree::read_existing(&workspace.root, EDITOR_FILES)?);
     for lab in &labs {
-        remove_solution(lab, solved.get(&lab.folder.name), &mut tree)?;
+        remove_solution(lab, solved, &mut tree)?;
     }
 
     let first_lab = match route {
@@ -389,8 +374,9 @@ pub fn derive_on_route(
         let assigned: Vec<String> = requested.iter().map(|lab| lab.name.clone()).collect();
         manifest::set_starter_list(&mut tree, "labs", &assigned)?;
     }
-    let solved: Vec<String> = solved.iter().map(|(lab, part)| format!("{lab}:{part}")).collect();
-    manifest::set_starter_list(&mut tree, "solved", &solved)?;
+    for (key, entries) in solved.manifest_lists() {
+        manifest::set_starter_list(&mut tree, key, &entries)?;
+    }
     Ok((labs, tree))
 }
 
@@ -416,25 +402,21 @@ fn remove_instructor_files(tree: &mut Tree) -> Result<()> {
 }
 
 /// Removes a lab's wrong solutions, variants and exam questions, and replaces its regions with `todo!()`s, except in
-/// the parts up to `solved`.
-fn remove_solution(lab: &Lab, solved: Option<&String>, tree: &mut Tree) -> Result<()> {
+/// the `solved` parts.
+fn remove_solution(lab: &Lab, solved: &Solved, tree: &mut Tree) -> Result<()> {
     let lab = &lab.with_practical();
     let name = &lab.folder.name;
     tree.retain(|path, _| !is_for_instructors(path));
-    let is_solved = |region: &regions::Region| solved.is_some_and(|last| region.part <= *last);
-    // The solution of a part may call a task of a later part. Students who write that part themselves add the
-    // placeholder as the handout tells them to.
-    let placeholders = if solved.is_some() { lab.sheet.until.clone() } else { BTreeMap::new() };
     let mut crate_roots = vec!["src/lib.rs".to_owned()];
     crate_roots.extend(lab.sheet.practical.iter().flat_map(crate_roots_of));
     for file in whole_file::solution_files(lab) {
         tree.remove(&lab.file(&file));
     }
-    for (file, text) in whole_file::student_code(lab, is_solved, &placeholders)? {
+    for (file, text) in student_files(lab, solved)? {
         if file == "src/main.rs" || file.starts_with("src/bin/") {
             crate_roots.push(file.clone());
         }
-        tree.insert(lab.file(&file), unfinished::silence_warnings(&text).into());
+        tree.insert(lab.file(&file), text.into());
     }
 
     // Store the task list and the known mistakes for the hints, because neither can be derived once the
@@ -461,6 +443,29 @@ fn remove_solution(lab: &Lab, solved: Option<&String>, tree: &mut Tree) -> Resul
         );
     }
     Ok(())
+}
+
+/// Returns the student files of `lab` as a starter has them, keyed by their path within the lab.
+fn student_files(lab: &Lab, solved: &Solved) -> Result<BTreeMap<String, String>> {
+    let is_solved = |region: &regions::Region| solved.contains(&lab.folder.name, &region.part);
+    let mut files = whole_file::student_code(lab, is_solved, &placeholders(lab, solved))?;
+    for text in files.values_mut() {
+        *text = unfinished::silence_warnings(text);
+    }
+    Ok(files)
+}
+
+/// Returns the placeholders of the tasks that follow a solved part, whose solution may call them.
+///
+/// Students who write that part themselves add the placeholders as the handout tells them to.
+fn placeholders(lab: &Lab, solved: &Solved) -> BTreeMap<String, String> {
+    let Some(first_solved) = lab.sheet.parts.iter().find(|part| solved.contains(&lab.folder.name, &part.id))
+    else {
+        return BTreeMap::new();
+    };
+    let mut placeholders = lab.sheet.until.clone();
+    placeholders.retain(|task, _| regions::part_of_task(task).is_some_and(|part| part > first_solved.id));
+    placeholders
 }
 
 /// Returns the files, relative to the lab, that may be the root of a crate with tasks of `practical`.

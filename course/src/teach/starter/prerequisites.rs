@@ -1,10 +1,10 @@
 //! Checks a path against the prerequisites in `paths.toml`.
 
-use crate::lab::{Lab, Part, Practical};
+use crate::lab::{self, Lab, Part, Practical};
 use crate::learn::paths::route::Route;
-use crate::learn::paths::{CoursePath, FILE, Paths};
+use crate::learn::paths::{CoursePath, FILE, Paths, Stage};
 use crate::learn::selection::Selection;
-use crate::teach::starter::{self, Solved};
+use crate::teach::starter::{self, Solved, whole_file};
 use crate::workspace::Workspace;
 use anyhow::{Context, Result};
 use std::collections::BTreeSet;
@@ -66,7 +66,7 @@ impl PartId {
     }
 
     fn is_solved(&self, solved: &Solved) -> bool {
-        solved.get(&self.lab).is_some_and(|last| self.part <= *last)
+        solved.contains(&self.lab, &self.part)
     }
 }
 
@@ -123,7 +123,7 @@ impl Graph {
         let mut assigned = BTreeSet::new();
         for assignment in &route.assignments {
             let mut solved = solved_in_stage(workspace, path, assignment.stage)?;
-            starter::add_all_solved(&mut solved, also_solved);
+            solved.add_all(also_solved);
 
             for part in PartId::all_in(&assignment.selection) {
                 if assignment.stage >= first_stage
@@ -135,6 +135,52 @@ impl Graph {
                     ));
                 }
                 assigned.insert(part);
+            }
+        }
+
+        for stage in first_stage..=path.stages.len() {
+            problems.extend(self.missing_code(workspace, path, stage)?);
+        }
+        problems.extend(divided_files(workspace, path)?);
+        Ok(problems)
+    }
+
+    /// Describes the code that is missing once a stage of `path` is finished: that of the parts which the stage's
+    /// `solved_parts` need and, if the path promises it, that of the parts which the stage's programs need.
+    fn missing_code(&self, workspace: &Workspace, path: &CoursePath, stage: usize) -> Result<Vec<String>> {
+        let route = Route::new(workspace, path, stage)?;
+        let solved = solved_in_stage(workspace, path, stage)?;
+        let mut present = BTreeSet::new();
+        for assignment in &route.assignments {
+            present.extend(PartId::all_in(&assignment.selection));
+        }
+        for name in solved.labs() {
+            let parts = PartId::all_in(&Selection::whole(lab::find(workspace, name)?));
+            present.extend(parts.into_iter().filter(|part| part.is_solved(&solved)));
+        }
+
+        let mut problems = Vec::new();
+        let stage_name = format!("stage {stage} of the path `{}`", path.name);
+        for selection in solved_parts(workspace, path, &path.stages[stage - 1])? {
+            for part in PartId::all_in(&selection) {
+                if let Some(missing) = self.needed_code(&part).iter().find(|other| !present.contains(other)) {
+                    problems.push(format!(
+                        "{stage_name} hands out {part} solved, which needs the code of {missing}, which is neither assigned nor handed out solved"
+                    ));
+                }
+            }
+        }
+        if path.programs_run {
+            let mut missing = BTreeSet::new();
+            for part in &present {
+                for other in self.related(part, Relation::Programs) {
+                    if !present.contains(&other) && missing.insert(other.clone()) {
+                        problems.push(format!(
+                            "the programs of {} need {other}, which {stage_name} neither assigns nor hands out solved",
+                            part.lab
+                        ));
+                    }
+                }
             }
         }
         Ok(problems)
@@ -159,16 +205,22 @@ impl Graph {
             }
         }
 
+        let needed = self.needed_code(part);
+        let missing = needed.iter().find(|other| !assigned.contains(other) && !other.is_solved(solved))?;
+        Some(format!(
+            "which needs the code of {missing}, which is neither assigned earlier nor handed out solved"
+        ))
+    }
+
+    /// Returns the parts whose code the graded tests of `part` need.
+    fn needed_code(&self, part: &PartId) -> Vec<PartId> {
         let mut needed = self.related(part, Relation::Code);
         if !self.independent.contains(part)
             && let Some(previous) = part.previous()
         {
             needed.push(previous);
         }
-        let missing = needed.iter().find(|other| !assigned.contains(other) && !other.is_solved(solved))?;
-        Some(format!(
-            "which needs the code of {missing}, which is neither assigned earlier nor handed out solved"
-        ))
+        needed
     }
 
     /// Returns the parts to which `part` has this relation.
@@ -188,9 +240,54 @@ fn select(workspace: &Workspace, parts: &str) -> Result<Selection> {
         .with_context(|| format!("{FILE}: `{parts}` in [prerequisites]"))
 }
 
+/// Describes each whole-file task that `solved_parts` separates from one of its subtasks.
+///
+/// A subtask's solution can be handed out only within the solution of its file, and that reveals the design around
+/// the other subtasks.
+fn divided_files(workspace: &Workspace, path: &CoursePath) -> Result<Vec<String>> {
+    let mut problems = Vec::new();
+    for (number, stage) in (1..).zip(&path.stages) {
+        let solved = solved_in_stage(workspace, path, number)?;
+        for selection in solved_parts(workspace, path, stage)? {
+            let lab = &selection.lab;
+            for whole_file::Subtask { file, subtask } in whole_file::subtasks(lab) {
+                let (handed_out, relation, other) = if selection.contains(&file.part) {
+                    (file.task, "is the file around", subtask)
+                } else if selection.contains(&subtask.part) {
+                    (subtask.task, "is inside the whole-file task", file)
+                } else {
+                    continue;
+                };
+                if !solved.contains(&lab.folder.name, &other.part) {
+                    problems.push(format!(
+                        "stage {number} of the path `{}` hands out \"{handed_out}\" of {} solved, which {relation} \"{}\", which is not solved",
+                        path.name, lab.folder.name, other.task
+                    ));
+                }
+            }
+        }
+    }
+    Ok(problems)
+}
+
+/// Looks up the `solved_parts` of a stage of `path`.
+fn solved_parts(workspace: &Workspace, path: &CoursePath, stage: &Stage) -> Result<Vec<Selection>> {
+    let selections = stage.solved_parts.iter().map(|parts| Selection::parse(workspace, parts));
+    selections
+        .collect::<Result<_>>()
+        .with_context(|| format!("{FILE}: `solved_parts` in the path `{}`", path.name))
+}
+
 /// Returns the parts that the stages of `path` up to `stage` hand out solved.
 pub fn solved_in_stage(workspace: &Workspace, path: &CoursePath, stage: usize) -> Result<Solved> {
-    let parts: Vec<String> = path.stages.iter().take(stage).flat_map(|stage| stage.solved.clone()).collect();
-    starter::solved(workspace, &parts)
-        .with_context(|| format!("{FILE}: `solved` in the path `{}`", path.name))
+    let mut solved = Solved::new();
+    for stage in path.stages.iter().take(stage) {
+        let first_parts = starter::solved(workspace, &stage.solved)
+            .with_context(|| format!("{FILE}: `solved` in the path `{}`", path.name))?;
+        solved.add_all(&first_parts);
+        for selection in solved_parts(workspace, path, stage)? {
+            solved.add(&selection.lab);
+        }
+    }
+    Ok(solved)
 }

@@ -3,7 +3,6 @@
 
 use crate::lab::{self, Folder, Lab};
 use crate::learn::paths::route;
-use crate::learn::solved;
 use crate::learn::tasks::{self, Task};
 use crate::show;
 use crate::teach::starter::manifest;
@@ -61,11 +60,12 @@ pub fn run(out: &Path, changes: Changes, workspace: &Workspace) -> Result<u8> {
         bail!("{out_name} already includes {}; next: use --update to update it", duplicate.name);
     }
 
-    let mut all_solved = solved::read(&existing);
-    starter::add_all_solved(&mut all_solved, &changes.solved);
+    let already_solved = Solved::read(&existing);
+    let mut all_solved = already_solved.clone();
+    all_solved.add_all(&changes.solved);
     let mut route = None;
     if let Some(handout) = path_handout(&existing, &changes, &all_solved, workspace)? {
-        starter::add_all_solved(&mut all_solved, &handout.solved);
+        all_solved.add_all(&handout.solved);
         for folder in handout.labs {
             if !assigned_labs.contains(&folder.name) && !added.contains(&folder) {
                 added.push(folder);
@@ -86,7 +86,8 @@ pub fn run(out: &Path, changes: Changes, workspace: &Workspace) -> Result<u8> {
     }
     manifest::set_starter_list(&mut tree, "labs", &assigned_labs)?;
 
-    let summary = Merge::of(&existing, &labs, &tree)?.write(&existing)?;
+    let before_solving = files_before_solving(&labs, &already_solved, &tree)?;
+    let summary = Merge::of(&existing, &labs, &tree, before_solving)?.write(&existing)?;
     tree.remove(LOCK_FILE);
     tree::write(&existing.root.join(given::FOLDER), &tree)?;
     starter::prune_lock(&existing.root);
@@ -163,6 +164,23 @@ fn new_whole_file_tasks(lab: &Lab, base: &Tree) -> Vec<String> {
     files.keys().map(|file| lab.file(file)).collect()
 }
 
+/// Returns the files of `tree` in which the update solves tasks, as they would be with only the `already_solved`
+/// parts. Whole-file tasks are left out, because a student's design cannot be mixed with the reference solution's.
+fn files_before_solving(labs: &[Lab], already_solved: &Solved, tree: &Tree) -> Result<Tree> {
+    let mut files = Tree::new();
+    for lab in labs {
+        let whole_files = whole_file::files(lab);
+        for (file, text) in starter::student_files(lab, already_solved)? {
+            let path = lab.file(&file);
+            let before = File::from(text);
+            if !whole_files.contains_key(&file) && !same_contents(Some(&before), tree.get(&path)) {
+                files.insert(path, before);
+            }
+        }
+    }
+    Ok(files)
+}
+
 /// How a file is updated if both the course and the student have changed it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum FileKind {
@@ -188,18 +206,20 @@ struct Merge {
     merged_cleanly: Vec<String>,
     /// One message for each file with conflicting changes, which names the `.new` or `.mine` file.
     conflicts: Vec<String>,
+    /// The result of [`files_before_solving`].
+    before_solving: Tree,
 }
 
 impl Merge {
     /// Plans a three-way merge of the files as they were handed out, the student's files, and the current
     /// files in `tree`.
-    fn of(existing: &Workspace, labs: &[Lab], tree: &Tree) -> Result<Self> {
+    fn of(existing: &Workspace, labs: &[Lab], tree: &Tree, before_solving: Tree) -> Result<Self> {
         let base = read_merge_base(existing)?;
         let labs: &[Lab] = &labs.iter().map(Lab::with_practical).collect::<Vec<_>>();
         let student_files: BTreeSet<String> = labs.iter().flat_map(Lab::student_paths).collect();
         let redesigned: Vec<String> = labs.iter().flat_map(|lab| new_whole_file_tasks(lab, &base)).collect();
 
-        let mut merge = Merge::default();
+        let mut merge = Merge { before_solving, ..Merge::default() };
         for path in base.keys().chain(tree.keys()).collect::<BTreeSet<_>>() {
             let local_path = existing.root.join(path);
             let local = if local_path.is_file() { Some(tree::read_file(&local_path)?) } else { None };
@@ -293,10 +313,7 @@ impl Merge {
                         self.plan_write(path, &File { bytes, executable: new.executable });
                         self.merged_cleanly.push(path.to_owned());
                     }
-                    None if is_student_file => {
-                        self.plan_write(&format!("{path}.new"), new);
-                        self.conflicts.push(format!("  {path}: conflict; your file is unchanged, and the updated version is {path}.new\n"));
-                    }
+                    None if is_student_file => self.plan_student_conflict(path, &own, &base, new)?,
                     None => {
                         self.plan_write(&format!("{path}.mine"), &local);
                         self.plan_write(path, new);
@@ -306,6 +323,29 @@ impl Merge {
                     }
                 }
             }
+        }
+        Ok(())
+    }
+
+    /// Plans the update of a student file in which the student's changes conflict with the course's.
+    ///
+    /// If only newly solved tasks conflict, the student's lines are kept, and the other tasks get their solutions.
+    fn plan_student_conflict(&mut self, path: &str, own: &File, base: &File, new: &File) -> Result<()> {
+        self.plan_write(&format!("{path}.new"), new);
+
+        if let Some(before) = self.before_solving.get(path)
+            && let Some(bytes) = merge_file(own, base, before, &[])?
+            && let Some(bytes) = merge_file(&File { bytes, ..*own }, before, new, &["--ours"])?
+            && bytes != own.bytes
+        {
+            self.plan_write(path, &File { bytes, ..*new });
+            self.conflicts.push(format!(
+                "  {path}: solutions were added, except where you have changed the lines; {path}.new has all of them\n"
+            ));
+        } else {
+            self.conflicts.push(format!(
+                "  {path}: conflict; your file is unchanged, and the updated version is {path}.new\n"
+            ));
         }
         Ok(())
     }

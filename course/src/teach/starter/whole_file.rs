@@ -112,7 +112,7 @@ pub fn handed_out(selection: &Selection, starter: &Tree) -> Result<BTreeMap<Stri
         }
     }
 
-    let divided = tasks_with_subtasks(lab);
+    let divided: Vec<Region> = subtasks(lab).into_iter().map(|subtask| subtask.file).collect();
     let is_solved = |region: &Region| {
         if region.is_whole_file() { divided.contains(region) } else { !selection.contains(&region.part) }
     };
@@ -120,13 +120,25 @@ pub fn handed_out(selection: &Selection, starter: &Tree) -> Result<BTreeMap<Stri
     Ok(given)
 }
 
-/// Returns the regions of the whole-file tasks that have subtasks.
-fn tasks_with_subtasks(lab: &Lab) -> Vec<Region> {
+/// A region inside a whole-file task.
+pub struct Subtask {
+    /// The region of the whole file.
+    pub file: Region,
+    /// The subtask's own region.
+    pub subtask: Region,
+}
+
+/// Returns the subtasks of all whole-file tasks of `lab`.
+pub fn subtasks(lab: &Lab) -> Vec<Subtask> {
     let mut found = Vec::new();
     for file in &lab.sheet.student_files {
         let regions = regions::read(&lab.read(file).unwrap_or_default()).unwrap_or_default();
-        if regions.len() > 1 && regions[0].is_whole_file() {
-            found.push(regions[0].clone());
+        if let [file, subtasks @ ..] = &regions[..]
+            && file.is_whole_file()
+        {
+            found.extend(
+                subtasks.iter().map(|subtask| Subtask { file: file.clone(), subtask: subtask.clone() }),
+            );
         }
     }
     found

@@ -214,6 +214,7 @@ impl Map<'_> {
             let related = edges.iter().filter(|edge| edge.relation == relation);
             let mut others: Vec<String> = related.map(|edge| edge.other.label()).collect();
             others.sort();
+            others.dedup();
             if !others.is_empty() {
                 phrases.push(format!("{verb} {}", others.join(", ")));
             }

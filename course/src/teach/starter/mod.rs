@@ -347,6 +347,9 @@ pub fn derive_on_route(
     if workspace.root.join("mininet").is_dir() {
         tree.extend(tree::read_dir(&workspace.root, "mininet")?);
     }
+    if tree.keys().any(|path| path.ends_with("/fuzz/Cargo.toml")) {
+        tree.extend(tree::read_existing(&workspace.root, ["fuzz/Cargo.toml", "fuzz/Cargo.lock"])?);
+    }
     tree.extend(tree::read_existing(&workspace.root, STUDENT_DOCS.map(|(path, _)| path))?);
     tree.extend(tree::read_existing(&workspace.root, ["docs/explorer.png"])?);
     tree.extend(docker::read(workspace, &labs)?);

@@ -319,13 +319,16 @@ impl Setup for Roles {
 
     /// The cluster for model checking: two publishers, one subscriber and one topic.
     fn small() -> Self {
+        // Every command calls this function, so it must not parse a frequency, which is a task of Part F.
         Roles {
             publishers: 2,
             subscribers: 1,
+            dissemination: Dissemination::Direct,
             publisher_topics: 1,
             subscriber_topics: 1,
+            frequency: Frequency::default(),
             iterations: 2,
-            ..Roles::default()
+            resend: Duration::from_millis(60).into(),
         }
     }
 

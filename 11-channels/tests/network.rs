@@ -5,6 +5,7 @@ use channels::peer::Pace;
 use channels::{Body, Channels, Guarantee, Options, Outcome, Receiver, Sending};
 use serde::{Deserialize, Serialize};
 use simnet::rule::{expect, expect_that};
+use simnet::test_kit::TIMEOUT;
 use std::collections::BTreeSet;
 use std::net::TcpListener;
 use std::pin::Pin;
@@ -13,9 +14,6 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, ReadBuf};
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::timeout;
-
-/// The timeout of each wait. It is generous because the machine may be busy.
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Job {
@@ -35,7 +33,7 @@ struct Program {
 
 impl Program {
     fn run<T>(&self, what: impl Future<Output = T>) -> T {
-        let bounded = async { timeout(TIMEOUT, what).await.expect("the operation finishes within a minute") };
+        let bounded = async { timeout(TIMEOUT, what).await.expect("the operation finishes in time") };
         self.runtime.as_ref().expect("the node is running").block_on(bounded)
     }
 

@@ -5,6 +5,7 @@ mod harness;
 use gossip::setup::Roles;
 use serde_json::{Value, json};
 use simnet::lab::{conformance, scenarios};
+use simnet::test_kit::Program;
 use simtest::{Mode, ProgramOptions};
 use std::process::{Command, Output};
 
@@ -60,23 +61,17 @@ fn a_broken_rule_counts_even_if_the_seed_passes_when_it_runs_again() {
 
 #[test]
 fn node_runs_its_timers_in_real_time() {
-    use std::io::{BufRead, BufReader, Write};
-    use std::process::Stdio;
-    let mut command = Command::new(GOSSIP);
-    let mut child =
-        command.args(["serve", "g-set"]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    let mut node = Program::start(Command::new(GOSSIP).args(["serve", "g-set"]));
     let init = json!({"type": "init", "msg_id": 7, "node_id": "n0", "node_ids": ["n0", "n1"]});
     let add = json!({"type": "add", "msg_id": 8, "element": 1});
-    let mut stdin = child.stdin.take().unwrap();
     for body in [init, add] {
-        writeln!(stdin, "{}", json!({"src": "c1", "dest": "n0", "body": body})).unwrap();
+        node.write_line(&json!({"src": "c1", "dest": "n0", "body": body}).to_string());
     }
-    let lines = BufReader::new(child.stdout.as_mut().unwrap()).lines();
-    let mut sent = lines.map(|line| serde_json::from_str::<Value>(&line.unwrap()).unwrap());
+    let mut sent =
+        std::iter::repeat_with(|| serde_json::from_str::<Value>(&node.stdout.next_line()).unwrap());
     assert_eq!(sent.next().unwrap()["body"], json!({"type": "init_ok", "in_reply_to": 7}));
     assert!(sent.any(|message| message["dest"] == "n1"), "the node should gossip without further input");
-    drop(stdin);
-    assert!(child.wait().unwrap().success());
+    node.with_input("").expect_exit(0);
 }
 
 #[test]

@@ -8,19 +8,15 @@
 #![allow(clippy::disallowed_methods, reason = "the test waits for external processes in real time")]
 #![allow(clippy::disallowed_types, reason = "the test waits for external processes in real time")]
 
-use simnet::ChildGuard;
+use simnet::test_kit::{Program, TIMEOUT, cargo_build, wait_for};
 use std::fs;
-use std::io::{BufRead, BufReader, Write};
 use std::iter;
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
-use std::process::{ChildStdin, Command, ExitStatus, Stdio};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
+use std::process::{Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
-/// Longer than any startup, election or request takes on a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(60);
 /// The environment variable that is set when the test runs inside its network namespace.
 const IN_NAMESPACE: &str = "DURABILITY_INSIDE";
 
@@ -165,13 +161,12 @@ fn in_network_namespace(name: &str, packages: &[&str], test: impl FnOnce()) {
     if std::env::var_os(IN_NAMESPACE).is_some() {
         return test();
     }
-    let mut build = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    build.args(["build", "--quiet", "--bins", "--examples"]);
     for package in packages {
-        build.args(["-p", package]);
+        match *package {
+            "lab-channels" => cargo_build(&["-p", package, "--example", "work_queue"]),
+            _ => cargo_build(&["-p", package]),
+        };
     }
-    let built = build.status();
-    assert!(built.expect("cargo runs").success(), "{packages:?} do not build");
     let script = "ip link set lo up && exec \"$@\"";
     let done = Command::new("unshare")
         .args(["--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"])
@@ -179,59 +174,22 @@ fn in_network_namespace(name: &str, packages: &[&str], test: impl FnOnce()) {
         .arg(std::env::current_exe().expect("locate the test executable"))
         .args(["--exact", name, "--include-ignored", "--nocapture"])
         .env(IN_NAMESPACE, "1")
-        .status();
-    assert!(done.expect("run `unshare`").success(), "{name} failed in its network namespace");
+        .stderr(Stdio::inherit())
+        .output();
+    let report = String::from_utf8(done.expect("run `unshare`").stdout).expect("the output is UTF-8");
+    print!("{report}");
+    // The exit status would also be 0 if no test had this name.
+    assert!(report.contains("ok. 1 passed"), "{name} did not pass in its network namespace");
 }
 
-/// A child process whose stdout and stderr are merged into `lines`. It is killed on drop.
-struct Program {
-    child: ChildGuard,
-    input: Option<ChildStdin>,
-    lines: Receiver<String>,
+/// Starts a client that reads `lines` from its stdin.
+fn start_client(service: Service, lines: impl Iterator<Item = String>) -> Program {
+    Program::start(&mut service.client()).with_input(lines.map(|line| line + "\n").collect::<String>())
 }
 
-impl Program {
-    fn start(mut command: Command) -> Self {
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child =
-            command.spawn().map(ChildGuard::new).unwrap_or_else(|error| panic!("{command:?}: {error}"));
-        let (sender, lines) = channel();
-        let stdout = child.stdout.take().expect("the stream is piped");
-        let stderr = child.stderr.take().expect("the stream is piped");
-        let stderr_sender = sender.clone();
-        thread::spawn(move || {
-            for line in BufReader::new(stdout).lines().map_while(Result::ok) {
-                let _ = sender.send(line);
-            }
-        });
-        thread::spawn(move || {
-            for line in BufReader::new(stderr).lines().map_while(Result::ok) {
-                let _ = stderr_sender.send(line);
-            }
-        });
-        Program { input: child.stdin.take(), child, lines }
-    }
-
-    /// Writes `lines` to the program's stdin and then closes it.
-    fn send_input(&mut self, lines: Vec<String>) {
-        let mut input = self.input.take().expect("stdin is still open");
-        // Ignore write errors, which mean that the program exited early.
-        thread::spawn(move || lines.iter().try_for_each(|line| writeln!(input, "{line}")));
-    }
-
-    fn line(&self) -> Option<String> {
-        match self.lines.recv_timeout(TIMEOUT) {
-            Ok(line) => Some(line),
-            Err(RecvTimeoutError::Disconnected) => None,
-            Err(RecvTimeoutError::Timeout) => {
-                panic!("the program neither printed a line nor exited within {TIMEOUT:?}")
-            }
-        }
-    }
-
-    fn exit_status(&mut self) -> Option<ExitStatus> {
-        self.child.try_wait().expect("poll the child process")
-    }
+/// Waits for the next line of a program's stdout or stderr. Returns `None` once both have ended.
+fn next_line(program: &Program) -> Option<String> {
+    program.output.next_bytes().map(|line| String::from_utf8_lossy(&line).into_owned())
 }
 
 /// A running service, and the keys whose writes it has acknowledged.
@@ -268,19 +226,18 @@ impl Cluster {
     /// Starts `member` and waits until it is ready. If it exits instead, returns its last line of output.
     fn run(&mut self, member: usize) -> Result<(), String> {
         let before = self.marker_time(member);
-        let begun = Instant::now();
-        let mut program = Program::start(self.service.serve(member, &self.data(member)));
+        let mut program = Program::start(&mut self.service.serve(member, &self.data(member)));
         let listens = || {
             let port = self.service.port(member);
             port.is_none_or(|port| TcpStream::connect(("127.0.0.1", port)).is_ok())
         };
-        while self.marker_time(member) == before || !listens() {
-            if program.exit_status().is_some() {
-                return Err(program.lines.iter().last().unwrap_or_default());
+        wait_for(&format!("member {member} is ready or has exited"), || {
+            if self.marker_time(member) != before && listens() {
+                return Some(Ok(()));
             }
-            assert!(begun.elapsed() < TIMEOUT, "member {member} neither became ready nor exited");
-            thread::sleep(Duration::from_millis(5));
-        }
+            program.child.try_wait().expect("poll the child process")?;
+            Some(Err(program.output.rest().pop().unwrap_or_default()))
+        })?;
         self.members[member] = Some(program);
         Ok(())
     }
@@ -293,8 +250,7 @@ impl Cluster {
     fn write(&mut self, count: usize, until: usize, interrupt: impl FnOnce(&mut Self)) {
         let keys = self.next..self.next + count;
         self.next = keys.end;
-        let mut client = Program::start(self.service.client());
-        client.send_input(keys.clone().map(|key| self.service.write(key)).collect());
+        let client = start_client(self.service, keys.clone().map(|key| self.service.write(key)));
         let mut interrupt = Some(interrupt);
         let mut count = 0;
         for key in keys {
@@ -318,9 +274,9 @@ impl Cluster {
         let all_down = self.members.iter().all(Option::is_none);
         loop {
             let line = if all_down {
-                client.lines.recv_timeout(Duration::from_millis(50)).ok()?
+                client.output.next_within(Duration::from_millis(50)).ok()?
             } else {
-                client.line()?
+                next_line(client)?
             };
             if !line.starts_with("Starting client") {
                 return Some(line);
@@ -333,8 +289,7 @@ impl Cluster {
         if self.written.is_empty() {
             return Vec::new();
         }
-        let mut client = Program::start(self.service.client());
-        client.send_input(self.written.iter().map(|key| self.service.read(*key)).collect());
+        let client = start_client(self.service, self.written.iter().map(|key| self.service.read(*key)));
         let is_present = |key: usize| {
             let answer = self.answer(&client).unwrap_or_default();
             // An unavailable service must not be mistaken for one that has lost data.
@@ -353,11 +308,11 @@ impl Cluster {
         }
         for program in self.members.iter().flatten() {
             // Discard the lines that were printed before this check.
-            while program.lines.try_recv().is_ok() {}
+            program.output.available();
         }
         let mut done = self.members.iter().flatten().map(|program| {
             let begun = Instant::now();
-            iter::from_fn(|| program.line())
+            iter::from_fn(|| next_line(program))
                 .take_while(|_| begun.elapsed() < TIMEOUT)
                 .any(|line| line.starts_with("works on job") || line.ends_with(": delivered"))
         });
@@ -375,15 +330,9 @@ impl Cluster {
             self.write(4, 4, |_| {});
             value(self.next - 1)
         };
-        let begun = Instant::now();
-        while let Some(member) = (0..self.members.len()).find(|member| !self.has_synced(*member, &newest)) {
-            assert!(
-                begun.elapsed() < TIMEOUT,
-                "{:?}: member {member} did not store `{newest}`",
-                self.service
-            );
-            thread::sleep(Duration::from_millis(5));
-        }
+        wait_for(&format!("all members of {:?} have stored `{newest}`", self.service), || {
+            (0..self.members.len()).all(|member| self.has_synced(member, &newest)).then_some(())
+        });
     }
 
     /// Returns whether the member's journal contains `text`, and its sync marker covers the whole journal.
@@ -495,7 +444,7 @@ fn kill_during_first_start_does_not_prevent_restart() {
                 written: vec![],
                 next: 0,
             };
-            let first = Program::start(service.serve(0, &cluster.data(0)));
+            let first = Program::start(&mut service.serve(0, &cluster.data(0)));
             thread::sleep(Duration::from_micros(400) * round);
             drop(first);
             assert_eq!(cluster.run(0), Ok(()), "killed {} µs after it started", 400 * round);

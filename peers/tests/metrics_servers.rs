@@ -9,8 +9,6 @@
 #![allow(clippy::float_arithmetic, reason = "the tests compare measurements")]
 #![allow(missing_docs, reason = "test crates have no public API")]
 
-mod reserved_port;
-
 use metrics::influx::address::Target;
 use metrics::influx::ask;
 use metrics::influx::check::check;
@@ -20,33 +18,30 @@ use metrics::line::Precision;
 use metrics::query::{Figures, Groups, Query, Sample, figures};
 use metrics::reader::read;
 use metrics::{Delivered, Point, Sink};
-use reserved_port::ReservedPort;
 use serde_json::Value;
 use simnet::ChildGuard;
+use simnet::test_kit::{Program, TIMEOUT, cargo_build, reserve_ports, wait_for};
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-/// The timeout of every operation in these tests.
-const TIMEOUT: Duration = Duration::from_secs(60);
 /// The number of messages in an end-to-end run.
 const MESSAGES: usize = 100_000;
 
 /// A VictoriaMetrics server that can be restarted on the same port and data. It is killed on drop.
 struct Victoria {
     child: Option<ChildGuard>,
-    port: ReservedPort,
+    port: u16,
     data: PathBuf,
 }
 
 impl Victoria {
     fn start(data: &Path) -> Self {
-        let mut server = Victoria { child: None, port: ReservedPort::new(), data: data.to_path_buf() };
+        let mut server = Victoria { child: None, port: reserve_ports(1), data: data.to_path_buf() };
         server.restart();
         server
     }
@@ -54,7 +49,7 @@ impl Victoria {
     fn restart(&mut self) {
         let mut command = Command::new("victoria-metrics");
         command.arg(format!("-storageDataPath={}", self.data.display()));
-        command.arg(format!("-httpListenAddr=127.0.0.1:{}", self.port.number));
+        command.arg(format!("-httpListenAddr=127.0.0.1:{}", self.port));
         command.args(["-retentionPeriod=12", "-search.latencyOffset=0s", "-loggerLevel=ERROR"]);
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         let child = command
@@ -62,15 +57,7 @@ impl Victoria {
             .map(ChildGuard::new)
             .expect("victoria-metrics is installed (apt-get install victoria-metrics)");
         self.child = Some(child);
-        let begun = Instant::now();
-        while get(self.port.number, "/health").is_err() {
-            assert!(
-                begun.elapsed() < TIMEOUT,
-                "victoria-metrics did not respond on port {} within {TIMEOUT:?}",
-                self.port.number
-            );
-            thread::sleep(Duration::from_millis(20));
-        }
+        wait_for("victoria-metrics responds", || get(self.port, "/health").ok());
     }
 
     /// Kills the server with `SIGKILL`, so that it cannot flush its buffers.
@@ -81,7 +68,7 @@ impl Victoria {
     }
 
     fn url(&self) -> String {
-        format!("http://127.0.0.1:{}", self.port.number)
+        format!("http://127.0.0.1:{}", self.port)
     }
 
     /// Exports the series that match `name`. Polls until they have `points` points or the timeout expires,
@@ -100,11 +87,10 @@ impl Victoria {
     /// Flushes the server and exports the series that match `name`. Maps each label set to its samples (time
     /// in milliseconds, value).
     fn export_now(&self, name: &str) -> BTreeMap<BTreeMap<String, String>, Vec<(i64, f64)>> {
-        get(self.port.number, "/internal/force_flush").expect("flush the server");
+        get(self.port, "/internal/force_flush").expect("flush the server");
         let query: String =
             format!("{{__name__=~\"{name}\"}}").bytes().map(|byte| format!("%{byte:02x}")).collect();
-        let text =
-            get(self.port.number, &format!("/api/v1/export?match[]={query}")).expect("export the series");
+        let text = get(self.port, &format!("/api/v1/export?match[]={query}")).expect("export the series");
         let mut all: BTreeMap<_, Vec<(i64, f64)>> = BTreeMap::new();
         for line in text.lines() {
             let series: Value = serde_json::from_str(line).unwrap_or_else(|error| panic!("{error}: {line}"));
@@ -252,17 +238,17 @@ fn check_reports_how_victoria_metrics_handles_malformed_lines() {
 /// An InfluxDB 1 server, which is used because its parser rejects malformed lines. It is killed on drop.
 struct Influx {
     _child: ChildGuard,
-    port: ReservedPort,
+    port: u16,
 }
 
 impl Influx {
     fn start(dir: &Path) -> Self {
-        let port = ReservedPort::new();
-        let other = ReservedPort::new();
+        let port = reserve_ports(1);
+        let other = reserve_ports(1);
         let at = dir.display();
         let settings = format!(
             "reporting-disabled = true\nbind-address = \"127.0.0.1:{}\"\n[meta]\ndir = \"{at}/meta\"\n[data]\ndir = \"{at}/data\"\nwal-dir = \"{at}/wal\"\n[http]\nbind-address = \"127.0.0.1:{}\"\n[monitor]\nstore-enabled = false\n",
-            other.number, port.number
+            other, port
         );
         let path = dir.join("influxdb.conf");
         std::fs::write(&path, settings).expect("a file can be written");
@@ -272,21 +258,13 @@ impl Influx {
         command.arg("-config").arg(path).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         let child =
             command.spawn().map(ChildGuard::new).expect("InfluxDB 1 is installed (apt-get install influxdb)");
-        let begun = Instant::now();
-        while get(port.number, "/ping").is_err() {
-            assert!(
-                begun.elapsed() < TIMEOUT,
-                "influxd did not respond on port {} within {TIMEOUT:?}",
-                port.number
-            );
-            thread::sleep(Duration::from_millis(20));
-        }
+        wait_for("influxd responds", || get(port, "/ping").ok());
         Influx { _child: child, port }
     }
 
     /// Sends a POST request, and returns the status code and the whole response.
     fn post(&self, path: &str, body: &str) -> (u16, String) {
-        let mut stream = TcpStream::connect(("127.0.0.1", self.port.number)).expect("connect to the server");
+        let mut stream = TcpStream::connect(("127.0.0.1", self.port)).expect("connect to the server");
         stream.set_read_timeout(Some(TIMEOUT)).expect("set the read timeout");
         write!(stream, "POST {path} HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}", body.len())
             .expect("write to the peer");
@@ -346,60 +324,13 @@ fn has_ambiguous_backslash(text: &str) -> bool {
     text.ends_with('\\') || text.contains(r"\\") || text.contains(r"\,")
 }
 
-/// A running `metrics` command and its stdout. It is killed on drop.
-struct Program {
-    child: ChildGuard,
-    lines: Receiver<String>,
+/// Returns a command for the `metrics` binary, which is built on first use.
+fn metrics() -> Command {
+    Command::new(cargo_build(&["-p", "lab-metrics", "--bin", "metrics"]))
 }
 
-impl Program {
-    fn start(arguments: &[&str]) -> Self {
-        let mut command = Command::new(program());
-        command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::inherit());
-        let mut child = command.spawn().map(ChildGuard::new).expect("the program was built");
-        let out = child.stdout.take().expect("the stream is piped");
-        let (sender, lines) = channel();
-        thread::spawn(move || {
-            BufReader::new(out).lines().map_while(Result::ok).try_for_each(|line| sender.send(line))
-        });
-        Program { child, lines }
-    }
-
-    fn wait_for_line(&self, what: &str) -> String {
-        loop {
-            let line =
-                self.lines.recv_timeout(TIMEOUT).unwrap_or_else(|error| panic!("expected `{what}`: {error}"));
-            println!("  {line}");
-            if line.contains(what) {
-                return line;
-            }
-        }
-    }
-
-    fn wait_for_success(mut self) {
-        while let Ok(line) = self.lines.recv_timeout(2 * TIMEOUT) {
-            println!("  {line}");
-        }
-        let status = self.child.wait().expect("wait for the child process");
-        assert!(status.success(), "{status}");
-    }
-}
-
-/// Returns the path of the `metrics` binary, which is built on first use.
-fn program() -> PathBuf {
-    static BUILT: std::sync::OnceLock<PathBuf> = std::sync::OnceLock::new();
-    let build = || {
-        let cargo = std::env::var_os("CARGO").unwrap_or("cargo".into());
-        let mut command = Command::new(cargo);
-        command.args(["build", "--quiet", "-p", "lab-metrics", "--bin", "metrics"]);
-        assert!(command.status().expect("cargo runs").success(), "lab-metrics does not build");
-        let test = std::env::current_exe().expect("locate the test executable");
-        test.parent()
-            .and_then(Path::parent)
-            .expect("the test executable is in target/debug/deps")
-            .join("metrics")
-    };
-    BUILT.get_or_init(build).clone()
+fn start(arguments: &[&str]) -> Program {
+    Program::start(metrics().args(arguments))
 }
 
 /// Runs `metrics publish` and `metrics subscribe`, which writes to a file and to `server`, and returns the
@@ -415,21 +346,12 @@ fn measure(
     let spool = dir.join("spool");
     let text = |path: &Path| path.display().to_string();
     let messages = MESSAGES.to_string();
-    let publisher = Program::start(&[
-        "publish",
-        "--port",
-        "0",
-        "--clock-port",
-        "0",
-        "--messages",
-        &messages,
-        "--every",
-        every,
-    ]);
-    let first = publisher.wait_for_line("publishing on");
+    let mut publisher =
+        start(&["publish", "--port", "0", "--clock-port", "0", "--messages", &messages, "--every", every]);
+    let first = publisher.stdout.wait_for("publishing on");
     let at: Vec<&str> = first.split([' ', ',']).filter(|word| word.starts_with("tcp://")).collect();
     let url = server.url();
-    let subscriber = Program::start(&[
+    let mut subscriber = start(&[
         "subscribe",
         "-p",
         at[0],
@@ -444,10 +366,10 @@ fn measure(
         "--capacity",
         "200000",
     ]);
-    subscriber.wait_for_line("joined");
+    subscriber.stdout.wait_for("joined");
     meanwhile(server, &file, &subscriber);
-    subscriber.wait_for_success();
-    publisher.wait_for_success();
+    subscriber.expect_exit(0);
+    publisher.expect_exit(0);
     assert_eq!(
         std::fs::metadata(&spool).expect("the spool file exists").len(),
         0,
@@ -517,11 +439,7 @@ fn file_and_server_reports_agree_on_100000_points() {
     assert_eq!(file_stats, server_stats, "the file's and the server's statistics differ");
     // `metrics report` must print the same statistics for both sources.
     for of in [vec![file.display().to_string()], vec!["--url".to_string(), server.url()]] {
-        let report = Command::new(program())
-            .args(["report", "--json"])
-            .args(&of)
-            .output()
-            .expect("run `metrics report`");
+        let report = metrics().args(["report", "--json"]).args(&of).output().expect("run `metrics report`");
         let report: Value = serde_json::from_slice(&report.stdout).expect("the report is JSON");
         let groups = report["groups"].as_array().expect("groups");
         assert_eq!(groups.len(), 2, "{of:?}");
@@ -556,16 +474,13 @@ fn no_point_is_lost_when_the_server_is_killed_repeatedly() {
     };
     let file = measure(dir.path(), &mut server, "60us", |server, file, subscriber| {
         for percent in [20, 50, 80] {
-            let begun = Instant::now();
             let received =
                 || std::fs::read(file).expect("read the file").iter().filter(|byte| **byte == b'\n').count();
-            while received() < MESSAGES * percent / 100 {
-                assert!(begun.elapsed() < TIMEOUT, "timed out waiting for messages");
-                thread::sleep(Duration::from_millis(20));
-            }
+            let what = format!("{percent}% of the messages have arrived");
+            wait_for(&what, || (received() >= MESSAGES * percent / 100).then_some(()));
             killed(server, &format!("after {percent}% of the messages"));
         }
-        subscriber.wait_for_line("run.lp: 100000 points written");
+        subscriber.stdout.wait_for("run.lp: 100000 points written");
         killed(server, "while the subscriber waits for the last points to settle");
     });
     let points = file_points(&file);

@@ -4,29 +4,18 @@
 //! to the path of its `raft` program.
 
 #![cfg(target_os = "linux")]
-#![allow(clippy::disallowed_methods, reason = "the test waits for external processes in real time")]
-#![allow(clippy::disallowed_types, reason = "the test waits for external processes in real time")]
 
 use serde_json::Value;
 use simnet::ChildGuard;
+use simnet::test_kit::{cargo_build, reserve_ip, wait_for};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
 
 const PREVIOUS_RELEASE: &str = "4d932e7f";
-/// Longer than any startup, election or request takes on a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(120);
 
 fn run(command: &mut Command) {
     assert!(command.status().is_ok_and(|status| status.success()), "{command:?} failed");
-}
-
-/// Builds the workspace in `source`, and returns the path of its `raft` program.
-fn build(source: &Path, target: &Path) -> PathBuf {
-    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    run(cargo.args(["build", "--quiet", "-p", "lab-raft", "--target-dir"]).arg(target).current_dir(source));
-    target.join("debug/raft")
 }
 
 /// Returns the `raft` programs of the previous release and of this one.
@@ -42,17 +31,15 @@ fn programs() -> (PathBuf, PathBuf) {
             .arg(&archive)
             .current_dir(&repository));
         run(Command::new("tar").arg("-xf").arg(&archive).current_dir(&source));
-        build(&source, &source.join("target"))
+        let manifest = source.join("Cargo.toml").display().to_string();
+        let target = source.join("target").display().to_string();
+        cargo_build(&["-p", "lab-raft", "--manifest-path", &manifest, "--target-dir", &target])
     });
-    (previous, build(&repository, &temporary.join("..")))
+    (previous, cargo_build(&["-p", "lab-raft"]))
 }
 
 fn wait_until(what: &str, mut is_done: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !is_done() {
-        assert!(start.elapsed() < TIMEOUT, "waited {TIMEOUT:?} until {what}");
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    wait_for(what, || is_done().then_some(()));
 }
 
 /// Three members on a loopback address that is specific to this test process.
@@ -64,8 +51,7 @@ struct Cluster {
 
 impl Cluster {
     fn new() -> Self {
-        let id = std::process::id();
-        let address = format!("127.78.{}.{}", id >> 8 & 0xFF, 1 + id % 250);
+        let address = reserve_ip();
         let list = format!("m1={address}:7101,m2={address}:7103,m3={address}:7105");
         Cluster {
             list,

@@ -1,18 +1,13 @@
 //! Tests of the `vsr` binary: the command line that all labs share, and the replicated store.
 
-#![allow(
-    clippy::disallowed_types,
-    clippy::disallowed_methods,
-    reason = "these tests wait for real processes"
-)]
-
 use simnet::ChildGuard;
 use simnet::lab::conformance;
+use simnet::test_kit::{Program, TIMEOUT, reserve_ports, wait_for};
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use vsr::message::{ClientId, Message};
 use vsr::setup::Roles;
 use vsr::store::Store;
@@ -22,7 +17,7 @@ fn binary_passes_the_conformance_suite() {
     conformance::check::<Roles>("09-vsr", env!("CARGO_BIN_EXE_vsr"), env!("CARGO_TARGET_TMPDIR"));
 }
 
-/// A cluster of server processes on a loopback address that is specific to this test process.
+/// A cluster of server processes on reserved ports.
 struct Servers {
     members: String,
     folder: PathBuf,
@@ -30,35 +25,25 @@ struct Servers {
     initial_members: usize,
 }
 
+/// Reserves a port for each of `count` servers, and returns the value of `--members`.
+fn reserve_members(count: u16) -> String {
+    let first = reserve_ports(count);
+    let members: Vec<String> = (first..first + count).map(|port| format!("127.0.0.1:{port}")).collect();
+    members.join(",")
+}
+
 impl Servers {
     /// Configures `count` servers, of which the first `initial_members` form the initial group.
     fn new(name: &str, count: u16, initial_members: usize) -> Self {
-        let id = std::process::id();
-        let host = if cfg!(target_os = "linux") {
-            format!("127.79.{}.{}", id >> 8 & 0xFF, 1 + id % 250)
-        } else {
-            "127.0.0.1".to_string()
-        };
-        let first = 7000 + 10 * initial_members as u16;
-        let members: Vec<String> = (first..first + count).map(|port| format!("{host}:{port}")).collect();
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
         let _ = std::fs::remove_dir_all(&folder);
         std::fs::create_dir_all(&folder).expect("failed to create a temporary directory");
         Servers {
-            members: members.join(","),
+            members: reserve_members(count),
             folder,
             running: (0..count).map(|_| None).collect(),
             initial_members,
         }
-    }
-
-    /// Shifts all ports by `by`, to avoid those of another test with the same initial group size.
-    fn move_ports(&mut self, by: u16) {
-        let moved = self.members.split(',').map(|member| {
-            let (host, port) = member.rsplit_once(':').expect("a member is HOST:PORT");
-            format!("{host}:{}", port.parse::<u16>().expect("the port is a number") + by)
-        });
-        self.members = moved.collect::<Vec<_>>().join(",");
     }
 
     fn command(&self, command: &str) -> Command {
@@ -90,12 +75,9 @@ impl Servers {
             BufReader::new(stream).read_line(&mut reply)?;
             Ok(matches!(serde_json::from_str(&reply), Ok(Message::<Store>::Pong { .. })))
         };
-        let deadline = Instant::now() + Duration::from_secs(100);
         for (address, _) in self.members.split(',').zip(&self.running).filter(|(_, child)| child.is_some()) {
-            while !is_joined(address).unwrap_or(false) {
-                assert!(Instant::now() < deadline, "the server at {address} did not join within 100 s");
-                std::thread::sleep(Duration::from_millis(10));
-            }
+            let what = format!("the server at {address} has joined");
+            wait_for(&what, || is_joined(address).unwrap_or(false).then_some(()));
         }
     }
 
@@ -108,17 +90,10 @@ impl Servers {
     /// Runs a client with `lines` as its input, and returns its output.
     fn ask(&self, lines: &str) -> String {
         let mut command = self.command("client");
-        command.args(["--timeout", "100"]).stdin(Stdio::piped()).stdout(Stdio::piped());
-        let mut client = command.spawn().expect("failed to start the client");
-        client
-            .stdin
-            .take()
-            .expect("stdin is piped")
-            .write_all(lines.as_bytes())
-            .expect("the client reads its input");
-        let output = client.wait_with_output().expect("failed to wait for the client");
-        assert_eq!(output.status.code(), Some(0), "every request must be answered: {output:?}");
-        String::from_utf8(output.stdout).expect("the output is UTF-8")
+        command.args(["--timeout", &TIMEOUT.as_secs().to_string()]);
+        let mut client = Program::start(&mut command).with_input(lines);
+        client.expect_exit(0);
+        client.stdout.rest().into_iter().map(|line| line + "\n").collect()
     }
 }
 
@@ -177,7 +152,6 @@ fn data_survives_replacing_all_initial_members() {
 #[test]
 fn oversized_request_and_unreachable_group_are_rejected() {
     let mut servers = Servers::new("refused", 3, 3);
-    servers.move_ports(60);
     for server in 0..3 {
         servers.start(server);
     }
@@ -218,9 +192,8 @@ fn group_can_move_to_other_ports_but_refuses_the_directory_of_another_group() {
         let member = servers.members.split(',').nth(server).expect("the server is listed");
         servers.folder.join(format!("vsr-{}", member.rsplit_once(':').expect("a member is HOST:PORT").1))
     };
-    let [mut own, other] = [("own", 200), ("other", 210)].map(|(name, offset)| {
+    let [mut own, other] = ["own", "other"].map(|name| {
         let mut servers = Servers::new(name, 3, 3);
-        servers.move_ports(offset);
         for server in 0..3 {
             servers.start(server);
         }
@@ -239,7 +212,7 @@ fn group_can_move_to_other_ports_but_refuses_the_directory_of_another_group() {
         servers
     });
     let directories = [folder(&own, 0), folder(&own, 1), folder(&other, 2)];
-    own.move_ports(20);
+    own.members = reserve_members(3);
     for (server, directory) in directories.iter().enumerate() {
         std::fs::rename(directory, folder(&own, server)).expect("failed to move a data directory");
     }
@@ -247,7 +220,6 @@ fn group_can_move_to_other_ports_but_refuses_the_directory_of_another_group() {
         own.start(server);
     }
     assert_eq!(own.ask("GET key\n"), "{\"result\": \"own\"}\n");
-    let output = own.command("server").args(["-id", "2"]).output().expect("failed to start a server");
-    let error = String::from_utf8_lossy(&output.stderr);
-    assert!(error.contains("belongs to a different cluster than r1 and r2"), "{error}");
+    Program::start(own.command("server").args(["-id", "2"]))
+        .expect_exit_with(2, "belongs to a different cluster than r1 and r2");
 }

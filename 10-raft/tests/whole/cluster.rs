@@ -6,61 +6,17 @@ use raft::store::{Command as StoreCommand, Op, Response};
 use raft::{Ask, Reply};
 use simnet::ChildGuard;
 use simnet::local::peers::Host;
+use simnet::test_kit::{TIMEOUT, reserve_ip, wait_for};
 use std::fs::{self, File};
-use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
-use tokio::net::TcpSocket;
-
-/// The timeout of one request or wait. It is generous because the machine may be busy.
-pub const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Returns a command for the `raft` program.
 pub fn raft() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_raft"));
     command.stdin(Stdio::null());
     command
-}
-
-/// Returns a loopback address that no concurrent test uses, so that all tests can use the same ports.
-pub fn unused_address() -> String {
-    static NEXT: AtomicU8 = AtomicU8::new(80);
-    let id = std::process::id();
-    format!("127.{}.{}.{}", NEXT.fetch_add(1, Ordering::Relaxed), id >> 8 & 0xFF, 1 + id % 250)
-}
-
-/// Reserves two consecutive ports of 127.0.0.1. Returns the first port and the sockets that hold them.
-///
-/// The sockets never listen, so a member can bind the same ports, but Linux assigns them to no other socket.
-pub fn reserve_ports() -> (u16, [TcpSocket; 2]) {
-    let reserve = |port: u16| {
-        let socket = TcpSocket::new_v4()?;
-        socket.set_reuseaddr(true)?;
-        socket.bind((Ipv4Addr::LOCALHOST, port).into()).map(|()| socket)
-    };
-    loop {
-        let first = reserve(0).expect("a port is free");
-        let port = first.local_addr().expect("the socket is bound").port();
-        if let Some(Ok(second)) = port.checked_add(1).map(reserve) {
-            return (port, [first, second]);
-        }
-    }
-}
-
-/// Polls `check` until it returns a value.
-#[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "the test waits for real processes")]
-#[track_caller]
-pub fn wait_for<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
-    let start = std::time::Instant::now();
-    loop {
-        if let Some(value) = check() {
-            return value;
-        }
-        assert!(start.elapsed() < TIMEOUT, "waited {TIMEOUT:?} until {what}");
-        std::thread::sleep(Duration::from_millis(20));
-    }
 }
 
 /// Replaces the directory `to` with a copy of the files in `from`.
@@ -89,7 +45,7 @@ impl Cluster {
     pub fn new(command: &'static str) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory can be created");
         let flags = ["--election", "500", "--heartbeat", "50"];
-        Cluster { address: unused_address(), directory, flags, command, members: [None, None, None] }
+        Cluster { address: reserve_ip().to_string(), directory, flags, command, members: [None, None, None] }
     }
 
     /// Starts the three members of a key-value store, and waits until all of them participate. A member that

@@ -1,6 +1,6 @@
 //! Fills the disks of real members. Each member has a small tmpfs in a private mount namespace.
 
-use crate::cluster::{Cluster, wait_for};
+use crate::cluster::Cluster;
 use crate::zookeeper::{Client, create, delete, get};
 use raft::front::remote::Remote;
 use raft::front::wire;
@@ -9,11 +9,11 @@ use raft::store::{Command as StoreCommand, Op, Response, Store};
 use simnet::NodeId;
 use simnet::local::peers::Host;
 use simnet::rule::{expect, expect_that};
+use simnet::test_kit::{TIMEOUT, wait_for};
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::process::Command;
-use std::time::Duration;
 
 /// The environment variable that is set when a test runs inside its mount namespace.
 const IN_NAMESPACE: &str = "RAFT_TEST_IN_NAMESPACE";
@@ -244,8 +244,7 @@ fn refused_retry_warns_that_the_write_may_take_effect() {
             }
         }
     });
-    let mut client =
-        Remote::new(vec![Host { name: "127.0.0.1".to_string(), port }], Duration::from_secs(100));
+    let mut client = Remote::new(vec![Host { name: "127.0.0.1".to_string(), port }], TIMEOUT);
     let put = Op::Put { key: "key".to_string(), value: "value".to_string(), lease: None };
     let error = client.command(StoreCommand::new(put)).expect_err("the write is refused");
     assert!(error.contains("the disk is full on m1") && error.ends_with("may still take effect."), "{error}");

@@ -1,15 +1,14 @@
 //! Starts real members on the wrong data directories or with the wrong flags, and upgrades a cluster whose
 //! directories have no identity.
 
-use crate::cluster::{
-    Cluster, copy_directory, encoded_put, leader, put, raft, reserve_ports, unused_address, values, wait_for,
-};
+use crate::cluster::{Cluster, copy_directory, encoded_put, leader, put, raft, values};
 use raft::front::gateway;
 use raft::store::Store;
 use raft::{Config, Member, Node, Pace};
 use simnet::local::node::{Options, run_with_gateway};
 use simnet::local::transport::{Bound, TransportKind};
 use simnet::rule::{expect, expect_that};
+use simnet::test_kit::{reserve_ip, reserve_ports, wait_for};
 use simnet::{Delay, NodeId};
 use std::net::SocketAddr;
 use std::process::Output;
@@ -91,7 +90,7 @@ fn flags_must_match_the_directory_except_for_addresses() {
     expect("a refused directory is not claimed", false, record.exists());
     std::fs::rename(&aside, &record).expect("the record can be put back");
 
-    cluster.address = unused_address();
+    cluster.address = reserve_ip().to_string();
     cluster.run_all();
     expect("a cluster can move to other addresses", vec!["v1".to_string()], values(&mut cluster.client()));
 }
@@ -101,7 +100,7 @@ fn local_cluster_stops_if_its_members_cannot_start() {
     let data = tempfile::tempdir().expect("a temporary directory can be created");
     let file = data.path().join("file");
     std::fs::write(&file, "").expect("the file can be written");
-    let (port, _reserved) = reserve_ports();
+    let port = reserve_ports(2);
     let up = raft().args(["up", "--count", "1", "--port", &port.to_string(), "--data"]).arg(&file).output();
     expect_usage_error("`up` reports the failure", "1 of 1 members could not start", up);
     let all = raft().args(["coordination", "--force-new-cluster", "--data"]).arg(&file).output();

@@ -22,19 +22,18 @@ fn experiment_can_have_values_above_64_kib() {
 #[cfg(target_os = "linux")]
 #[test]
 fn ensemble_accepts_a_non_utf8_data_directory() {
-    use std::io::{BufRead, BufReader};
+    use simnet::test_kit::{Program, reserve_ports};
     use std::os::unix::ffi::OsStrExt;
-    use std::process::{Command, Stdio};
+    use std::process::Command;
     let folder =
         std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join(std::ffi::OsStr::from_bytes(b"data-\xFF"));
     let _ = std::fs::remove_dir_all(&folder);
-    let (port, _reserved) = crate::cluster::reserve_ports();
+    let port = reserve_ports(2);
     let mut raft = Command::new(env!("CARGO_BIN_EXE_raft"));
     raft.args(["coordination", "--count", "1", "--port", &port.to_string(), "--data"]).arg(&folder);
-    let mut raft = raft.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("the program starts");
-    let lines = BufReader::new(raft.stderr.take().expect("stderr is piped")).lines().map_while(Result::ok);
-    let messages: Vec<String> = lines.take_while(|line| !line.contains("clients connect to")).collect();
-    let ended = Command::new("kill").args(["-TERM", &raft.id().to_string()]).status();
-    assert!(ended.is_ok_and(|status| status.success()) && raft.wait().is_ok(), "{messages:?}");
-    assert!(folder.join("m1").is_dir(), "{messages:?}");
+    let mut raft = Program::start(&mut raft);
+    raft.stderr.wait_for("clients connect to");
+    raft.signal("TERM");
+    raft.expect_exit(0);
+    assert!(folder.join("m1").is_dir(), "{}", raft.log());
 }

@@ -1,9 +1,10 @@
 //! Runs members as real processes, and checks that acknowledged writes survive kills and disk damage.
 
-use crate::cluster::{Cluster, TIMEOUT, copy_directory, encoded_put, leader, put, raft, values};
+use crate::cluster::{Cluster, copy_directory, encoded_put, leader, put, raft, values};
 use crate::harness::expect_value;
 use raft::store::{Command as StoreCommand, Op, Response};
 use simnet::rule::{expect, expect_that};
+use simnet::test_kit::TIMEOUT;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
@@ -70,10 +71,6 @@ fn restarted_member_catches_up_on_a_backlog_of_many_messages() {
 }
 
 #[test]
-#[allow(
-    clippy::disallowed_methods,
-    reason = "the test waits to show that real processes do not elect a leader"
-)]
 fn wiped_member_does_not_vote_for_a_log_without_acknowledged_writes() {
     let mut cluster = Cluster::start();
     let mut client = cluster.client();
@@ -88,9 +85,9 @@ fn wiped_member_does_not_vote_for_a_log_without_acknowledged_writes() {
     cluster.kill(leader);
     cluster.run(wiped, &[]);
     cluster.run(late, &[]);
-    // Only the killed leader has the second write, so the wiped member and the lagging one must not elect a
-    // leader during this wait. A slow machine cannot make the wait fail the test.
-    std::thread::sleep(Duration::from_secs(3));
+    // Only the killed leader has the second write, so the wiped member must not help the lagging one to win an
+    // election. The simulated storms check that a member in this state casts no vote.
+    cluster.wait_for_log(wiped, "will not vote until the leader readmits it");
     cluster.run(leader, &[]);
     expect_value("both writes survive", "keys:", 2, values(&mut client).len());
     // Only a leader can readmit the wiped member, which accepts no entries and casts no vote until then.
@@ -177,6 +174,7 @@ fn force_new_cluster_is_ignored_on_an_empty_disk() {
     cluster.kill_all();
     std::fs::remove_dir_all(cluster.folder(0)).expect("it has a folder");
     cluster.run(0, &["--force-new-cluster"]);
+    cluster.wait_for_log(0, "ignores --force-new-cluster because it has no data");
     let mut short_timeout_client = cluster.client_for(Duration::from_secs(3));
     let read = short_timeout_client.command(StoreCommand::new(Op::Get { key: "k0".to_string() }));
     expect_that("a wiped member does not serve an empty store", "a timeout", read.is_err(), &read);

@@ -8,6 +8,7 @@ use raft::sessions::Serial;
 use raft::store::{Command, Op, Response, Store};
 use raft::{Ask, Reply};
 use simnet::local::peers::Host;
+use simnet::test_kit::TIMEOUT;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::thread;
@@ -61,7 +62,7 @@ fn large_request_succeeds_on_a_slow_link_without_many_copies() {
     let host = Host { name: address.ip().to_string(), port: address.port() };
     let command = Command::new(Op::Put { key: "k".to_string(), value: "v".repeat(VALUE_BYTES), lease: None });
     let ask = Ask::Do { serial: Serial { session: 1, number: 1 }, command };
-    let reply = Remote::new(vec![host], Duration::from_secs(30)).ask(&ask);
+    let reply = Remote::new(vec![host], TIMEOUT).ask(&ask);
     drop(TcpStream::connect(address).expect("the member is listening"));
     let carried = member.join().expect("the member does not panic");
 

@@ -2,11 +2,12 @@
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "real time is measured")]
 
-use crate::cluster::{Cluster, TIMEOUT, leader, wait_for};
+use crate::cluster::{Cluster, leader};
 use raft::front::remote::Remote;
 use raft::store::{Command, Op, Response};
 use raft::{Ask, Reply};
 use simnet::rule::expect;
+use simnet::test_kit::{TIMEOUT, wait_for};
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};

@@ -1,7 +1,8 @@
 //! Runs a ZooKeeper ensemble as real processes, with a minimal client that can pipeline its requests.
 
-use crate::cluster::{Cluster, TIMEOUT, wait_for};
+use crate::cluster::Cluster;
 use simnet::rule::expect;
+use simnet::test_kit::{TIMEOUT, wait_for};
 use std::io::{self, BufReader, Read, Write};
 use std::net::TcpStream;
 

@@ -1,13 +1,14 @@
 //! Uses `pubsub up`, `publish` and `subscribe` as a user would.
 
-use crate::programs::{Cluster, Program, free_ports, signal};
+use crate::programs::{Cluster, PORTS, read_lines};
 use pubsub::service::client::{MAX_PAYLOAD_BYTES, MAX_TOPIC_BYTES};
 use simnet::local::zmtp::{self, MORE};
+use simnet::test_kit::{Program, reserve_ports};
 use std::fs;
 use std::io::Write;
 use std::net::{Ipv4Addr, TcpStream};
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use tempfile::{TempDir, tempdir};
 
 const PUBSUB: &str = env!("CARGO_BIN_EXE_pubsub");
@@ -30,14 +31,14 @@ fn lines_of_successive_publishers_reach_live_and_late_subscribers() {
         let mut live = cluster.subscribe(&[topic, "--count", "6"]);
         let inputs = [b"one\r\n\n\x00\xff".to_vec(), "\u{feff}two\n".into(), utf16("drei\r\nvier\r\n")];
         for input in inputs {
-            cluster.publish(&[topic]).with_input(input).expect_exit(Some(0), "to 1 subscriber");
+            cluster.publish(&[topic]).with_input(input).expect_exit_with(0, "to 1 subscriber");
         }
-        assert_eq!(live.read_lines(7), [&b"one"[..], b"", b"\x00\xff", b"two", b"drei", b"vier"]);
-        live.expect_exit(Some(0), "");
+        assert_eq!(read_lines(&live, 7), [&b"one"[..], b"", b"\x00\xff", b"two", b"drei", b"vier"]);
+        live.expect_exit(0);
         let mut late = cluster.subscribe(&[topic, "--history", "2"]);
-        assert_eq!(late.read_lines(2), [b"drei", b"vier"]);
-        signal(late.child.id(), "INT");
-        late.expect_exit(Some(0), "");
+        assert_eq!(read_lines(&late, 2), [b"drei", b"vier"]);
+        late.signal("INT");
+        late.expect_exit(0);
     }
 }
 
@@ -50,8 +51,8 @@ fn line_above_the_limit_is_an_error_and_earlier_lines_arrive() {
     cluster
         .publish(&["t"])
         .with_input(input)
-        .expect_exit(Some(2), "line 2 is longer than the limit of 1048576");
-    assert!(subscriber.read_lines(1) == [largest]);
+        .expect_exit_with(2, "line 2 is longer than the limit of 1048576");
+    assert!(read_lines(&subscriber, 1) == [largest]);
 }
 
 #[test]
@@ -63,20 +64,20 @@ fn utf16_lines_are_published_before_the_input_ends_and_invalid_ones_are_errors()
         let publisher = cluster.publish(&["t"]);
         // The low byte of U+010A is an LF.
         publisher.child.stdin.as_ref().unwrap().write_all(&utf16("\u{10a}🦀\r\n")).unwrap();
-        assert_eq!(subscriber.read_lines(1), ["\u{10a}🦀".as_bytes()]);
+        assert_eq!(read_lines(&subscriber, 1), ["\u{10a}🦀".as_bytes()]);
         let mut publisher = publisher.with_input(invalid);
-        publisher.expect_exit(Some(2), "cannot read line 2");
-        assert!(publisher.log.contains("not valid UTF-16"), "{}", publisher.log);
+        publisher.expect_exit_with(2, "cannot read line 2");
+        assert!(publisher.log().contains("not valid UTF-16"), "{}", publisher.log());
     }
-    cluster.publish(&["t"]).with_input(b"\xff\xfe\0\0a\0\0\0").expect_exit(Some(2), "UTF-32");
-    cluster.publish(&["t"]).with_input(b"\xfe\xff\0a\0\n").expect_exit(Some(0), "");
-    cluster.publish(&["t"]).with_input(b"\xef\xbb\n").expect_exit(Some(0), "");
-    assert_eq!(subscriber.read_lines(2), [&b"a"[..], b"\xef\xbb"]);
+    cluster.publish(&["t"]).with_input(b"\xff\xfe\0\0a\0\0\0").expect_exit_with(2, "UTF-32");
+    cluster.publish(&["t"]).with_input(b"\xfe\xff\0a\0\n").expect_exit(0);
+    cluster.publish(&["t"]).with_input(b"\xef\xbb\n").expect_exit(0);
+    assert_eq!(read_lines(&subscriber, 2), [&b"a"[..], b"\xef\xbb"]);
 }
 
 #[test]
 fn zeromq_message_above_a_limit_is_skipped_and_later_ones_arrive() {
-    let (_data, mut cluster) = cluster();
+    let (_data, cluster) = cluster();
     let subscriber = cluster.subscribe(&["t"]);
     let mut socket = TcpStream::connect((Ipv4Addr::LOCALHOST, cluster.port)).unwrap();
     socket.write_all(&zmtp::handshake("PUB")).unwrap();
@@ -92,27 +93,27 @@ fn zeromq_message_above_a_limit_is_skipped_and_later_ones_arrive() {
         let mut bytes: Vec<u8> = earlier.iter().flat_map(|frame| zmtp::frame(MORE, frame)).collect();
         bytes.extend([zmtp::frame(0, last), zmtp::frame(0, b"t valid")].concat());
         socket.write_all(&bytes).unwrap();
-        let warning = cluster.up.wait_for("the ZeroMQ socket");
+        let warning = cluster.up.stderr.wait_for("the ZeroMQ socket");
         assert!(warning.contains("skipped a message") && warning.contains(reason), "{warning}");
-        assert_eq!(subscriber.read_lines(1), [b"valid"]);
+        assert_eq!(read_lines(&subscriber, 1), [b"valid"]);
     }
 }
 
 #[test]
 fn publish_fails_if_its_lines_are_not_confirmed() {
-    let (_data, mut cluster) = cluster();
+    let (_data, cluster) = cluster();
     let mut lonely = cluster.publish(&["t", "--subscribers", "1", "--timeout", "1"]).with_input("a\n");
-    lonely.expect_exit(Some(1), "waiting for 1 subscriber (the topic has 0)");
+    lonely.expect_exit_with(1, "waiting for 1 subscriber (the topic has 0)");
     let mut subscriber = cluster.subscribe(&["t"]);
     cluster.kill("b1");
-    cluster.publish(&["t", "--timeout", "1"]).with_input("b\n").expect_exit(Some(1), "1 line not confirmed");
+    cluster.publish(&["t", "--timeout", "1"]).with_input("b\n").expect_exit_with(1, "1 line not confirmed");
     let mut interrupted = cluster.publish(&["t"]).with_input("c\n");
-    interrupted.wait_for("waiting for the brokers");
-    signal(interrupted.child.id(), "INT");
-    interrupted.expect_exit(Some(130), "1 line not confirmed");
+    interrupted.stderr.wait_for("waiting for the brokers");
+    interrupted.signal("INT");
+    interrupted.expect_exit_with(130, "1 line not confirmed");
     cluster.kill("gateway");
-    subscriber.expect_exit(Some(1), "lost the connection to the gateway");
-    cluster.publish(&["t"]).expect_exit(Some(2), "start `pubsub up`");
+    subscriber.expect_exit_with(1, "lost the connection to the gateway");
+    cluster.publish(&["t"]).expect_exit_with(2, "start `pubsub up`");
 }
 
 #[test]
@@ -120,47 +121,49 @@ fn subscriber_exits_quietly_when_its_output_is_closed() {
     let (_data, cluster) = cluster();
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
-    let mut subscriber = Program::start_with_stdout(&mut cluster.command(&["subscribe", "t"]), writer.into());
-    subscriber.wait_for("subscribed to");
+    let mut subscriber =
+        Program::start_with(&mut cluster.command(&["subscribe", "t"]), Stdio::null(), writer.into());
+    subscriber.stderr.wait_for("subscribed to");
     // A test on another thread may briefly hold the read end while it starts a process. More output than
     // the pipe can buffer makes the write fail even then.
     let input = vec![b'x'; MAX_PAYLOAD_BYTES];
     let mut publisher = cluster.publish(&["t"]).with_input(input);
-    publisher.wait_for("1 reached no subscriber");
-    publisher.expect_exit(Some(0), "a reliable subscriber disconnected without acknowledging 1 line");
-    subscriber.expect_exit(Some(0), "");
+    publisher.stderr.wait_for("1 reached no subscriber");
+    publisher.expect_exit_with(0, "a reliable subscriber disconnected without acknowledging 1 line");
+    subscriber.expect_exit(0);
 }
 
 #[test]
 fn service_continues_after_servers_restart_without_their_disks() {
-    let (data, mut cluster) = cluster();
+    let (data, cluster) = cluster();
     let subscriber = cluster.subscribe(&["t"]);
-    cluster.publish(&["t"]).with_input("before\n").expect_exit(Some(0), "to 1 subscriber");
+    cluster.publish(&["t"]).with_input("before\n").expect_exit_with(0, "to 1 subscriber");
     drop(subscriber);
     let _restarted = ["gateway", "d1"].map(|name| {
         cluster.kill(name);
         fs::remove_dir_all(data.path().join(name)).unwrap();
         let mut serve = cluster.command(&["serve", name, "--port", &cluster.port.to_string(), "--data"]);
-        let mut server = Program::start(serve.arg(data.path()));
-        server.wait_for("is running");
+        let server = Program::start(serve.arg(data.path()));
+        server.stderr.wait_for("is running");
         server
     });
-    cluster.up.wait_for("b1 is the leading broker");
+    cluster.up.stderr.wait_for("b1 is the leading broker");
     let subscriber = cluster.subscribe(&["t"]);
     let mut publisher = cluster.publish(&["t"]);
     writeln!(publisher.child.stdin.as_ref().unwrap(), "after").unwrap();
-    assert_eq!(subscriber.read_lines(1), [b"after"]);
+    assert_eq!(read_lines(&subscriber, 1), [b"after"]);
     drop(publisher.child.stdin.take());
-    publisher.expect_exit(Some(0), "published 1 line");
+    publisher.expect_exit_with(0, "published 1 line");
 }
 
 #[test]
 fn no_server_outlives_up() {
     for (name, status) in [("INT", Some(0)), ("KILL", None)] {
         let (_data, mut cluster) = cluster();
-        signal(cluster.up.child.id(), name);
+        cluster.up.signal(name);
         // The servers share the standard error of `up`, so it ends only when all of them have exited.
-        cluster.up.expect_exit(status, "");
+        cluster.up.stderr.rest();
+        assert_eq!(cluster.up.wait_for_exit(), status);
     }
 }
 
@@ -168,14 +171,14 @@ fn no_server_outlives_up() {
 fn data_directory_that_contradicts_the_flags_is_refused() {
     let [ours, theirs] = [(); 2].map(|()| {
         let (data, mut cluster) = cluster();
-        signal(cluster.up.child.id(), "TERM");
-        cluster.up.expect_exit(Some(0), "");
+        cluster.up.signal("TERM");
+        cluster.up.expect_exit(0);
         data
     });
     let refused = |data: &Path, flags: &[&str], reason: &str| {
         let mut up = Command::new(PUBSUB);
-        up.args(["up", "--port", &free_ports().to_string()]).args(flags).arg("--data").arg(data);
-        Program::start(&mut up).expect_exit(Some(2), reason);
+        up.args(["up", "--port", &reserve_ports(PORTS).to_string()]).args(flags).arg("--data").arg(data);
+        Program::start(&mut up).expect_exit_with(2, reason);
     };
     let identity = ours.path().join("cluster.json");
     fs::write(&identity, utf16(&fs::read_to_string(&identity).unwrap())).unwrap();
@@ -188,12 +191,12 @@ fn data_directory_that_contradicts_the_flags_is_refused() {
 
 #[test]
 fn node_that_restarts_without_a_data_directory_uses_a_higher_session() {
-    let port = free_ports();
+    let port = reserve_ports(PORTS);
     let peers = format!("pub1=127.0.0.1:{port},sub1=127.0.0.1:{},d1=127.0.0.1:{}", port + 1, port + 2);
     let sessions = [(); 2].map(|()| {
         let mut node = Command::new(PUBSUB);
         node.args(["node", "pub1", "--peers", &peers, "--roles", r#"{"way":"direct"}"#]);
-        let published = Program::start(&mut node).read_lines(2).remove(1);
+        let published = read_lines(&Program::start(&mut node), 2).remove(1);
         let published: serde_json::Value = serde_json::from_slice(&published).unwrap();
         published["output"]["Published"]["session"].as_u64().expect("the second output is a sample")
     });
@@ -202,14 +205,14 @@ fn node_that_restarts_without_a_data_directory_uses_a_higher_session() {
 
 #[test]
 fn publisher_keeps_its_data_directory_when_another_publisher_is_added() {
-    let port = free_ports();
+    let port = reserve_ports(PORTS);
     let data = tempdir().unwrap();
     let one = format!("pub1=127.0.0.1:{port},sub1=127.0.0.1:{},d1=127.0.0.1:{}", port + 1, port + 2);
     let two = format!("{one},pub2=127.0.0.1:{}", port + 3);
     for peers in [one, two] {
         let mut node = Command::new(PUBSUB);
         node.args(["node", "pub1", "--peers", &peers, "--roles", r#"{"way":"direct"}"#]);
-        let output = Program::start(node.arg("--data").arg(data.path())).read_lines(2).remove(1);
+        let output = read_lines(&Program::start(node.arg("--data").arg(data.path())), 2).remove(1);
         let output = String::from_utf8_lossy(&output);
         assert!(output.contains("Published"), "with {peers}, pub1 printed {output}");
     }
@@ -233,21 +236,21 @@ fn dht_json_is_read_in_any_encoding_and_checked() {
             .unwrap();
     };
     file(&[0, 1, 2, 3, 4, 5, 6, 7]);
-    let lines = run(&["ring", "dht.json", "a"]).read_lines(10).join(&b'\n');
+    let lines = read_lines(&run(&["ring", "dht.json", "a"]), 10).join(&b'\n');
     let lines = String::from_utf8(lines).unwrap();
     assert!(lines.lines().next().unwrap().ends_with("fingers: disc1 disc2 disc4"), "{lines}");
     // `printf a | sha256sum` starts with ca978112ca1b, which lies between 6 << 45 and 7 << 45.
     assert!(lines.ends_with("has the key ca978112ca1b, and is stored on: disc7 disc0 disc1"), "{lines}");
 
-    run(&["hosts", "--dht", "dht.json", "--out", "first"]).expect_exit(Some(0), "");
-    run(&["hosts", "--dht", "first/dht.json", "--out", "second"]).expect_exit(Some(0), "");
+    run(&["hosts", "--dht", "dht.json", "--out", "first"]).expect_exit(0);
+    run(&["hosts", "--dht", "first/dht.json", "--out", "second"]).expect_exit(0);
     let read = |name: &str| fs::read_to_string(dir.path().join(name)).unwrap();
     let peers = read("first/peers");
     assert!(peers.starts_with("pub1=10.0.0.1:5557\n") && peers.ends_with("d8=10.0.0.4:5556\n"), "{peers}");
     assert_eq!(read("first/dht.json"), read("second/dht.json"));
 
     file(&[0, 0]);
-    run(&["ring", "dht.json"]).expect_exit(Some(2), "have the same id disc0");
+    run(&["ring", "dht.json"]).expect_exit_with(2, "have the same id disc0");
     file(&[8]);
-    run(&["ring", "dht.json"]).expect_exit(Some(2), "at most 48 bits");
+    run(&["ring", "dht.json"]).expect_exit_with(2, "at most 48 bits");
 }

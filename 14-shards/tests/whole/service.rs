@@ -4,13 +4,10 @@
 
 use crate::store::{Connection, Store, TEST_TIMEOUTS};
 use serde_json::Value;
+use simnet::test_kit::Program;
 use std::fs;
-use std::io::{self, BufRead, BufReader};
-use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::{Command, Stdio};
-use std::sync::mpsc;
-use std::time::Duration;
+use std::process::Command;
 
 fn store(directory: &Path, groups: u32) -> Store {
     Store::new(
@@ -214,28 +211,12 @@ fn store_does_not_start_if_a_whole_group_has_lost_its_data() {
 #[test]
 fn nodes_exit_when_up_is_killed() {
     let directory = tempfile::tempdir().unwrap();
-    let mut command = store(directory.path(), 1).command("up");
-    let mut up = command.process_group(0).stderr(Stdio::piped()).spawn().unwrap();
+    let mut up = Program::start(&mut store(directory.path(), 1).command("up"));
+    up.stderr.wait_for("ready; stop with Ctrl-C");
 
+    up.child.stop();
     // Every node inherits this pipe, so it ends only when all of them have exited.
-    let mut log = BufReader::new(up.stderr.take().unwrap());
-    let (sender, events) = mpsc::channel();
-    std::thread::spawn(move || {
-        if (&mut log).lines().any(|line| line.unwrap().contains("ready; stop with Ctrl-C")) {
-            sender.send("ready").unwrap();
-        }
-        io::copy(&mut log, &mut io::sink()).unwrap();
-        sender.send("all have exited").unwrap();
-    });
-
-    let timeout = Duration::from_secs(120);
-    let before = events.recv_timeout(timeout);
-    up.kill().unwrap();
-    let after = events.recv_timeout(timeout);
-    // Leave no process behind if the test fails. The group's id is that of `up` until `up` has been waited for.
-    Command::new("sh").args(["-c", &format!("kill -KILL -{}", up.id())]).status().unwrap();
-    up.wait().unwrap();
-    assert_eq!([before, after], [Ok("ready"), Ok("all have exited")]);
+    up.stderr.rest();
 }
 
 #[test]

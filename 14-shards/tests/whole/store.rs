@@ -1,21 +1,16 @@
 //! Runs `shards up` as a child process, and talks to it in RESP. The tests and the benchmark in `peers/` use
 //! this module too.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "real processes run in real time")]
-
 use serde_json::Value;
 use simnet::ChildGuard;
+use simnet::test_kit::{TIMEOUT, reserve_ip, signal, wait_for};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU8, Ordering};
-use std::time::{Duration, Instant};
 
-/// The timeout of one request or wait. It is generous because the machine may be busy.
-const TIMEOUT: Duration = Duration::from_secs(120);
 pub const PORT: u16 = 6390;
 /// Elections are faster than by default, so that tests wait less. Commands have as much time as a request, so
 /// that none fails with `TRYAGAIN` on a busy machine.
@@ -37,11 +32,8 @@ pub struct Store {
 impl Store {
     /// Prepares a store that keeps its data and its log in `directory`.
     pub fn new(program: &Path, directory: &Path, flags: &str) -> Self {
-        static NEXT: AtomicU8 = AtomicU8::new(140);
-        let id = std::process::id();
-        let ip = format!("127.{}.{}.{}", NEXT.fetch_add(1, Ordering::Relaxed), id >> 8 & 0xFF, id & 0xFF);
         Store {
-            ip,
+            ip: reserve_ip().to_string(),
             program: program.into(),
             directory: directory.into(),
             flags: flags.into(),
@@ -110,11 +102,7 @@ impl Store {
     }
 
     fn wait_from(&self, offset: usize, text: &str) {
-        let start = Instant::now();
-        while !self.log()[offset..].contains(text) {
-            assert!(start.elapsed() < TIMEOUT, "expected `{text}` in the log, got:\n{}", self.log());
-            std::thread::sleep(Duration::from_millis(20));
-        }
+        wait_for(&format!("the log contains `{text}`"), || self.log()[offset..].contains(text).then_some(()));
     }
 
     /// Kills a running node with SIGKILL.
@@ -128,7 +116,8 @@ impl Store {
         assert!(!log.contains(&format!("{name} exited")), "{name} is not running:\n{log}");
         let process =
             log.split_once(&prefix).and_then(|(_, rest)| rest.split(|it: char| !it.is_ascii_digit()).next());
-        assert!(signal(process.expect("the log has the process id"), "KILL"), "cannot kill {name}");
+        let process = process.and_then(|id| id.parse().ok()).expect("the log has the process id");
+        assert!(signal(process, "KILL"), "cannot kill {name}");
         self.wait_for(&format!("{name} exited"));
     }
 
@@ -142,7 +131,7 @@ impl Store {
     /// Stops `shards up`, which kills its nodes with SIGKILL, and then kills the restarted nodes.
     pub fn stop(&mut self) {
         if let Some(mut up) = self.up.take() {
-            signal(&up.id().to_string(), "TERM");
+            signal(up.id(), "TERM");
             let _ = up.wait();
         }
         self.restarted.clear();
@@ -173,6 +162,9 @@ impl Store {
 impl Drop for Store {
     fn drop(&mut self) {
         self.stop();
+        if std::thread::panicking() {
+            eprintln!("the log:\n{}", fs::read_to_string(self.directory.join("log")).unwrap_or_default());
+        }
     }
 }
 
@@ -183,13 +175,6 @@ pub fn result_of(command: Child) -> Result<Value, String> {
         return Err(String::from_utf8_lossy(&output.stderr).into_owned());
     }
     Ok(serde_json::from_slice(&output.stdout).expect("the output is JSON"))
-}
-
-fn signal(process: &str, name: &str) -> bool {
-    Command::new("sh")
-        .args(["-c", &format!("kill -{name} {process}")])
-        .status()
-        .is_ok_and(|status| status.success())
 }
 
 /// A connection to the gateway.

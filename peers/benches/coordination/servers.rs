@@ -3,8 +3,9 @@
 use clap::Parser;
 use coordination::front::serve::Serve;
 use simnet::ChildGuard;
+use simnet::test_kit::reserve_ports;
 use std::fs;
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
@@ -41,14 +42,9 @@ pub fn serve_as_child(flags: &[String]) -> ExitCode {
     }
 }
 
-fn free_port() -> u16 {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
-    listener.local_addr().expect("the socket is bound").port()
-}
-
 impl Server {
     pub fn ours(data: &Path) -> Self {
-        let port = free_port();
+        let port = reserve_ports(1);
         let mut command = Command::new(std::env::current_exe().expect("this program"));
         command.args([SERVE, "--port", &port.to_string(), "--data"]).arg(data);
         Self::start("coordination", port, &mut command)
@@ -60,7 +56,7 @@ impl Server {
         if !jar.exists() {
             return None;
         }
-        let port = free_port();
+        let port = reserve_ports(1);
         fs::create_dir_all(data).expect("a folder");
         let config = data.join("zoo.cfg");
         let text = format!(

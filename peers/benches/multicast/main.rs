@@ -13,8 +13,9 @@
 mod stats;
 
 use serde_json::Value;
+use simnet::test_kit::cargo_build;
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 const MESSAGES: u32 = 1_000_000;
@@ -82,17 +83,8 @@ fn repairs(folder: &Path) -> Vec<u64> {
 }
 
 fn main() {
-    let root =
-        PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("..").canonicalize().expect("the workspace exists");
     let scratch = tempfile::tempdir().expect("there is a folder for temporary files");
-    let cargo = std::env::var_os("CARGO").unwrap_or("cargo".into());
-    let built = Command::new(cargo)
-        .current_dir(&root)
-        .args(["build", "--release", "--quiet", "-p", "lab-mcast"])
-        .status();
-    assert!(built.expect("cargo can be run").success(), "lab 08 does not build");
-    let target = std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root.join("target"), PathBuf::from);
-    let ours = target.join("release/mcast").display().to_string();
+    let ours = cargo_build(&["-p", "lab-mcast", "--release"]).display().to_string();
     let theirs = scratch.path().join("thr").display().to_string();
     let compiled = Command::new("cc")
         .args([

@@ -23,8 +23,6 @@
     reason = "real time is measured"
 )]
 
-#[path = "../../tests/built_program/mod.rs"]
-mod built_program;
 mod etcd;
 mod limit;
 #[path = "../coordination/load.rs"]

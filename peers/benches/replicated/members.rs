@@ -3,12 +3,12 @@
 use crate::load::Measurement;
 use serde_json::Value;
 use simnet::ChildGuard;
+use simnet::test_kit::{cargo_build, reserve_ports};
 use std::fs;
 use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 /// How many members each system has.
@@ -24,27 +24,15 @@ pub struct Members {
     _processes: Vec<ChildGuard>,
 }
 
-/// Returns `count` free ports whose successors are free too, because a member of lab 10 uses two adjacent
-/// ports.
+/// Reserves `count` ports and their successors, because a member of lab 10 uses two adjacent ports.
 fn free_ports(count: usize) -> Vec<u16> {
-    let mut held = Vec::new();
-    while held.len() < 2 * count {
-        let one = TcpListener::bind("127.0.0.1:0").expect("a free port");
-        let port = one.local_addr().expect("the socket is bound").port();
-        if let Some(Ok(next)) = port.checked_add(1).map(|next| TcpListener::bind(("127.0.0.1", next))) {
-            held.extend([one, next]);
-        }
-    }
-    held.iter()
-        .step_by(2)
-        .map(|listener| listener.local_addr().expect("the socket is bound").port())
-        .collect()
+    let first = reserve_ports(2 * count as u16);
+    (first..).step_by(2).take(count).collect()
 }
 
 /// Builds lab 10's program in the release profile, once, and returns its path.
-fn raft() -> &'static Path {
-    static BUILT: OnceLock<PathBuf> = OnceLock::new();
-    BUILT.get_or_init(|| crate::built_program::build("lab-raft", "release"))
+fn raft() -> PathBuf {
+    cargo_build(&["-p", "lab-raft", "--release"])
 }
 
 impl Members {

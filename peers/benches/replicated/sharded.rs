@@ -11,7 +11,8 @@
 use crate::load::Measurement;
 use crate::members::Members;
 use crate::store::{Connection, Store};
-use crate::{BYTES, Work, built_program, etcd, in_turn, report};
+use crate::{BYTES, Work, etcd, in_turn, report};
+use simnet::test_kit::cargo_build;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -49,7 +50,8 @@ pub fn compare(folder: &Path, work: Work) -> bool {
         return false;
     };
     // An unoptimized benchmark is only a smoke test, which need not wait for a release build.
-    let program = built_program::build("lab-shards", if cfg!(debug_assertions) { "dev" } else { "release" });
+    let profile = if cfg!(debug_assertions) { "dev" } else { "release" };
+    let program = cargo_build(&["-p", "lab-shards", "--profile", profile]);
     let mut ours = Store::new(&program, folder, "--groups 3");
     ours.start();
     let mut rows = Vec::new();

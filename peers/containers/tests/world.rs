@@ -4,35 +4,21 @@
 //! `cargo test -p containers --test world -- --include-ignored`
 
 use serde_json::Value;
+use simnet::test_kit::{Program, cargo_build};
 use simnet::trace::{Kind, Trace};
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::{BufRead, BufReader, Read};
 use std::ops::Range;
 use std::path::Path;
-use std::process::{Child, ChildStderr, Command, Stdio};
-use std::sync::LazyLock;
+use std::process::{Command, Stdio};
 use tempfile::TempDir;
-
-/// The path of lab 07's binary, which is built on first use.
-static PAXOS: LazyLock<String> = LazyLock::new(|| {
-    let cargo = std::env::var_os("CARGO").unwrap_or("cargo".into());
-    let mut build = Command::new(cargo);
-    build
-        .args(["build", "-p", "lab-paxos", "--bin", "paxos", "--message-format", "json"])
-        .stderr(Stdio::inherit());
-    let log = String::from_utf8(build.output().unwrap().stdout).unwrap();
-    let artifacts = log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-    let mut programs = artifacts.filter_map(|artifact| Some(artifact["executable"].as_str()?.to_string()));
-    programs.next_back().expect("cargo has built the program `paxos`")
-});
 
 /// Returns the command that runs `experiment` in containers, with its temporary files under `dir`.
 fn run(dir: &TempDir, experiment: &str) -> Command {
     let name = dir.path().file_name().unwrap();
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name).with_extension("toml");
     fs::write(&path, experiment).unwrap();
-    let mut command = Command::new(&*PAXOS);
+    let mut command = Command::new(cargo_build(&["-p", "lab-paxos", "--bin", "paxos"]));
     command.args(["run", "--on", "docker", "--json", "--experiment"]).arg(path);
     command.env("TMPDIR", dir.path()).stdin(Stdio::null());
     command
@@ -40,28 +26,12 @@ fn run(dir: &TempDir, experiment: &str) -> Command {
 
 /// Starts a run that continues until it is stopped. Returns once its nodes are running or, if `faults` is not
 /// empty, once a node is paused.
-fn start_endless_run(dir: &TempDir, faults: &str) -> (Child, BufReader<ChildStderr>) {
+fn start_endless_run(dir: &TempDir, faults: &str) -> Program {
     // The delay exceeds the time limit, so no message is ever sent and the run cannot finish.
     let mut command = run(dir, &format!("limit = \"300s\"\n{faults}"));
-    command.args(["--delay", "400000"]).stdout(Stdio::null()).stderr(Stdio::piped());
-    let mut child = command.spawn().unwrap();
-    let mut log = BufReader::new(child.stderr.take().unwrap());
-    wait_for_line(&mut log, if faults.is_empty() { "nodes running over" } else { "paused" });
-    (child, log)
-}
-
-fn wait_for_line(log: &mut impl BufRead, what: &str) {
-    let mut line = String::new();
-    let mut before = String::new();
-    while !line.contains(what) {
-        before += &line;
-        line.clear();
-        assert_ne!(
-            log.read_line(&mut line).unwrap(),
-            0,
-            "the run exited before it printed `{what}`:\n{before}"
-        );
-    }
+    let run = Program::start(command.args(["--delay", "400000"]));
+    run.stderr.wait_for(if faults.is_empty() { "nodes running over" } else { "paused" });
+    run
 }
 
 /// Counts the containers, networks and images of each run, keyed by the run's directory.
@@ -95,10 +65,6 @@ fn resources() -> BTreeMap<String, usize> {
 /// Counts the containers, networks and images of all runs whose files are under `dir`.
 fn resources_under(dir: &Path) -> usize {
     resources().iter().filter(|(run, _)| Path::new(run).starts_with(dir)).map(|(_, count)| count).sum()
-}
-
-fn signal(child: &Child, name: &str) {
-    assert!(Command::new("kill").args([name, &child.id().to_string()]).status().unwrap().success());
 }
 
 fn is_empty(dir: &TempDir) -> bool {
@@ -186,11 +152,10 @@ messages = 3
 #[ignore = "needs a Docker engine; run: cargo test -p containers -- --ignored"]
 fn interrupted_run_leaves_nothing_behind() {
     let dir = tempfile::tempdir().unwrap();
-    let (mut child, mut log) = start_endless_run(&dir, "");
+    let mut endless = start_endless_run(&dir, "");
     assert_eq!(resources_under(dir.path()), 10, "expected 8 containers, 1 network and 1 image");
-    signal(&child, "-INT");
-    log.read_to_end(&mut Vec::new()).unwrap();
-    assert_eq!(child.wait().unwrap().code(), Some(130));
+    endless.signal("INT");
+    endless.expect_exit(130);
     assert_eq!(resources_under(dir.path()), 0);
     assert!(is_empty(&dir));
 }
@@ -203,19 +168,17 @@ fn next_run_cleans_up_only_the_killed_drivers_resources() {
     // Pause a node, because a paused container does not exit when the process that started it is killed, and
     // so is left behind.
     let pause = "[[faults]]\nat = \"0s\"\nfault = \"pause\"\nnode = \"a1\"\n";
-    let (mut dead, _log) = start_endless_run(&killed, pause);
-    let (mut other, mut log) = start_endless_run(&running, "");
-    dead.kill().unwrap();
-    dead.wait().unwrap();
+    let mut dead = start_endless_run(&killed, pause);
+    let mut other = start_endless_run(&running, "");
+    dead.child.stop();
     assert_ne!(resources_under(killed.path()), 0);
     let next = run(&killed, "limit = \"60s\"").output().unwrap();
     assert_eq!(next.status.code(), Some(0), "{}", String::from_utf8_lossy(&next.stderr));
     assert_eq!(resources_under(killed.path()), 0);
     assert!(is_empty(&killed));
     assert_eq!(resources_under(running.path()), 10, "the concurrent run must keep its resources");
-    signal(&other, "-TERM");
-    log.read_to_end(&mut Vec::new()).unwrap();
-    assert_eq!(other.wait().unwrap().code(), Some(130));
+    other.signal("TERM");
+    other.expect_exit(130);
     assert_eq!(resources_under(running.path()), 0);
 }
 

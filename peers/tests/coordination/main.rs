@@ -9,8 +9,6 @@
 
 mod programs;
 mod random;
-#[path = "../reserved_port/mod.rs"]
-mod reserved_port;
 
 use programs::{Server, Service, curator, go, kazoo, kazoo_client, run_client, zk_cli};
 use std::collections::BTreeMap;

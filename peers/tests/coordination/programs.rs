@@ -1,8 +1,8 @@
 //! Starts the external programs that the tests use: the servers, zkCli.sh, and the Curator, Go and kazoo
 //! clients.
 
-use crate::reserved_port::ReservedPort;
 use simnet::ChildGuard;
+use simnet::test_kit::{cargo_build, reserve_ports, wait_for};
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -10,7 +10,7 @@ use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The pip requirement for the client whose test suite is run.
 const KAZOO: &str = "kazoo==2.11.0";
@@ -28,58 +28,46 @@ const TEST_DEPENDENCIES: [&str; 8] = [
 
 /// Returns the path of lab 06's binary, which is built on first use.
 fn coordination() -> PathBuf {
-    static BUILT: OnceLock<PathBuf> = OnceLock::new();
-    BUILT.get_or_init(|| build("lab-coordination", "coordination")).clone()
+    cargo_build(&["-p", "lab-coordination"])
 }
 
 /// Returns the path of lab 10's binary, which is built on first use.
 fn raft() -> PathBuf {
-    static BUILT: OnceLock<PathBuf> = OnceLock::new();
-    BUILT.get_or_init(|| build("lab-raft", "raft")).clone()
-}
-
-fn build(package: &str, program: &str) -> PathBuf {
-    let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    let built = Command::new(cargo).args(["build", "-p", package]).status();
-    assert!(built.expect("cargo runs").success(), "{package} does not build");
-    let target = Path::new(env!("CARGO_TARGET_TMPDIR"))
-        .parent()
-        .expect("the temporary directory is inside the target directory");
-    target.join("debug").join(program)
+    cargo_build(&["-p", "lab-raft"])
 }
 
 /// A server process on a reserved port. It is killed on drop.
 pub struct Server {
     command: Command,
     child: ChildGuard,
-    port: ReservedPort,
+    port: u16,
 }
 
 impl Server {
     pub fn ours(data: &Path) -> Self {
-        let port = ReservedPort::new();
+        let port = reserve_ports(1);
         let mut command = Command::new(coordination());
-        command.args(["serve", "--port", &port.number.to_string(), "--data"]).arg(data);
+        command.args(["serve", "--port", &port.to_string(), "--data"]).arg(data);
         Self::start(port, command)
     }
 
     /// Starts lab 06's server without `--data`, so that it loses all state when it exits.
     pub fn in_memory() -> Self {
-        let port = ReservedPort::new();
+        let port = reserve_ports(1);
         let mut command = Command::new(coordination());
-        command.args(["serve", "--port", &port.number.to_string()]);
+        command.args(["serve", "--port", &port.to_string()]);
         Self::start(port, command)
     }
 
     /// Starts Apache ZooKeeper from the Debian package.
     pub fn zookeeper(data: &Path) -> Self {
-        let port = ReservedPort::new();
+        let port = reserve_ports(1);
         fs::create_dir_all(data).expect("create a directory");
         let config = data.join("zoo.cfg");
         let text = format!(
             "tickTime=2000\ndataDir={}\nclientPort={}\nclientPortAddress=127.0.0.1\nadmin.enableServer=false\n",
             data.display(),
-            port.number
+            port
         );
         fs::write(&config, text).expect("write the file");
         let mut command = Command::new("java");
@@ -88,7 +76,7 @@ impl Server {
         Self::start(port, command)
     }
 
-    fn start(port: ReservedPort, mut command: Command) -> Self {
+    fn start(port: u16, mut command: Command) -> Self {
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         let child = command.spawn().map(ChildGuard::new).expect("the server starts");
         let server = Server { command, child, port };
@@ -97,7 +85,7 @@ impl Server {
     }
 
     pub fn port(&self) -> u16 {
-        self.port.number
+        self.port
     }
 
     /// Kills the server and restarts it with the same port and data directory.
@@ -108,11 +96,7 @@ impl Server {
     }
 
     fn wait(&self) {
-        let begun = Instant::now();
-        while !is_ready(self.port.number) {
-            assert!(begun.elapsed() < Duration::from_secs(60), "{:?} was not ready after 60 s", self.command);
-            std::thread::sleep(Duration::from_millis(20));
-        }
+        wait_for(&format!("{:?} is ready", self.command), || is_ready(self.port).then_some(()));
     }
 }
 
@@ -131,7 +115,7 @@ fn is_ready(port: u16) -> bool {
 /// Feeds `lines` to zkCli.sh and returns its output, without log lines, timestamps and session IDs.
 pub fn zk_cli(server: &Server, lines: &str) -> Vec<String> {
     let mut cli = Command::new("/usr/share/zookeeper/bin/zkCli.sh")
-        .args(["-server", &format!("127.0.0.1:{}", server.port.number)])
+        .args(["-server", &format!("127.0.0.1:{}", server.port)])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -196,7 +180,7 @@ pub fn run_client(client: &Command, server: &mut Server) -> Vec<String> {
         .arg("240")
         .arg(client.get_program())
         .args(client.get_args())
-        .arg(format!("127.0.0.1:{}", server.port.number))
+        .arg(format!("127.0.0.1:{}", server.port))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
@@ -242,9 +226,9 @@ pub fn kazoo(service: Service, files: &[&str]) -> (usize, BTreeSet<String>) {
         files.iter().map(|file| tests.join(file)).collect()
     };
     let path = format!("{here}:{}", std::env::var("PATH").unwrap_or_default());
-    let port = ReservedPort::new();
+    let port = reserve_ports(1);
     let (mut command, members, first_port) = match service {
-        Service::Server => (Command::new(&python), "1", port.number.to_string()),
+        Service::Server => (Command::new(&python), "1", port.to_string()),
         Service::Ensemble => {
             // The suite needs about 30 consecutive ports, which a new network namespace guarantees.
             let mut command = Command::new("unshare");

@@ -13,10 +13,10 @@ use coordination::message::Handshake;
 use coordination::request::{
     Change, Event, Kind, Operation, Request, Response, SessionId, Stat, WatchKind, WatchMode, Zxid,
 };
+use simnet::test_kit::TIMEOUT;
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::time::Duration;
 
 /// The cases that are not generated, because ZooKeeper 3.8.0 behaves differently or needs a setting.
 pub const EXCLUDED_CASES: [&str; 5] = [
@@ -216,7 +216,7 @@ impl Side {
     fn new(server: &Server) -> Self {
         let clients = (0..2).map(|number| {
             let stream = TcpStream::connect(("127.0.0.1", server.port())).expect("connect to the server");
-            stream.set_read_timeout(Some(Duration::from_secs(20))).expect("set a socket option");
+            stream.set_read_timeout(Some(TIMEOUT)).expect("set a socket option");
             stream.set_nodelay(true).expect("set a socket option");
             let mut client = Client { stream, session: 0 };
             let mut bytes = Vec::new();

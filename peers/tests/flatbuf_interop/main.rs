@@ -23,13 +23,12 @@ use flatbuf::topic::write::Writer;
 use flatbuf::wire;
 use python::Python;
 use serde_json::{Value, json};
+use simnet::test_kit::TIMEOUT;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 use tools::{flatcs, lab, run};
-
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Decodes a buffer to JSON with flatc.
 fn json_of(flatc: &Path, schema: &str, bytes: &[u8]) -> Value {

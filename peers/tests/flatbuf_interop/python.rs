@@ -1,22 +1,12 @@
 //! Runs `peer.py` as a child process and exchanges lines with it.
 
 use crate::tools::{lab, run, venv};
-use simnet::ChildGuard;
-use std::io::{BufRead, BufReader, Write};
+use simnet::test_kit::Program;
 use std::path::Path;
-use std::process::{ChildStdin, Command, Stdio};
-use std::sync::mpsc::{Receiver, channel};
-use std::time::Duration;
-
-/// How long to wait for a line of output.
-const TIMEOUT: Duration = Duration::from_secs(30);
+use std::process::Command;
 
 /// A running `peer.py`. It is killed on drop.
-pub struct Python {
-    _child: ChildGuard,
-    lines: Receiver<String>,
-    stdin: ChildStdin,
-}
+pub struct Python(Program);
 
 impl Python {
     /// Generates Python code for the schema in `dir`, then starts `peer.py` with `arguments`.
@@ -24,43 +14,19 @@ impl Python {
         let mut flatc = Command::new(venv().join("bin/flatc"));
         run(flatc.arg("--python").arg("-o").arg(dir).arg(lab().join("schema/topic.fbs")));
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/flatbuf_interop/peer.py");
-        let mut child = Command::new(venv().join("bin/python3"))
-            .arg(script)
-            .args(arguments)
-            .env("PYTHONPATH", dir)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .map(ChildGuard::new)
-            .expect("start Python");
-        let out = BufReader::new(child.stdout.take().expect("the stream is piped"));
-        let err = BufReader::new(child.stderr.take().expect("the stream is piped"));
-        let (sender, lines) = channel();
-        let stderr_sender = sender.clone();
-        std::thread::spawn(move || out.lines().map_while(Result::ok).try_for_each(|line| sender.send(line)));
-        std::thread::spawn(move || {
-            err.lines()
-                .map_while(Result::ok)
-                .try_for_each(|line| stderr_sender.send(format!("error: {line}")))
-        });
-        let stdin = child.stdin.take().expect("the stream is piped");
-        Python { _child: child, lines, stdin }
+        let mut python = Command::new(venv().join("bin/python3"));
+        Python(Program::start(python.arg(script).args(arguments).env("PYTHONPATH", dir)))
     }
 
-    /// Returns the next line of output. Panics on a timeout, or if the line came from stderr.
+    /// Returns the next line of output. Panics on a timeout, or if the script has written to stderr.
     pub fn read_line(&self) -> String {
-        let line = self.lines.recv_timeout(TIMEOUT).expect("Python prints a line before the timeout");
-        assert!(
-            !line.starts_with("error: "),
-            "Python: {line} {:?}",
-            self.lines.try_iter().collect::<Vec<_>>()
-        );
+        let line = self.0.stdout.next_line();
+        assert_eq!(self.0.log(), "", "Python reported an error");
         line
     }
 
     /// Writes a line to the script's stdin.
     pub fn write_line(&mut self, line: &str) {
-        writeln!(self.stdin, "{line}").expect("write to the peer");
+        self.0.write_line(line);
     }
 }

@@ -16,13 +16,12 @@ use python_nodes::Python;
 use serde_json::json;
 use simnet::local::recording::collect;
 use simnet::local::replay::Replay;
+use simnet::test_kit::{TIMEOUT, reserve_ports};
 use std::collections::BTreeSet;
-use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::time::Duration;
 use tokio::time::Instant;
-
-const JOIN_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Returns test values, each paired with its Python `repr`.
 fn values() -> Vec<(Value, &'static str)> {
@@ -43,18 +42,6 @@ fn any_port() -> SocketAddr {
     SocketAddr::from((Ipv4Addr::LOCALHOST, 0))
 }
 
-/// Finds `count` consecutive free ports at or above `from`, and returns the first. Concurrent tests must pass
-/// different values of `from`. The ports are below 32,768, so Linux does not assign them to a node that binds
-/// port 0 before Python has started.
-fn free_ports(from: u16, count: u16) -> u16 {
-    let free =
-        |first: u16| (first..first + count).all(|port| UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).is_ok());
-    (from..32_768 - count)
-        .step_by(usize::from(count))
-        .find(|first| free(*first))
-        .expect("some ports are free")
-}
-
 /// Starts `count` Python nodes on consecutive ports from `first`. They join the network of `seed`, or form a
 /// new one.
 fn python(first: u16, count: u16, seed: Option<SocketAddr>) -> Python {
@@ -66,14 +53,14 @@ fn python(first: u16, count: u16, seed: Option<SocketAddr>) -> Python {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs Python 3 with venv, and PyPI; run: cargo test -p peers --test kademlia_interop -- --include-ignored"]
 async fn our_node_joins_a_network_of_python_nodes() {
-    let first = free_ports(20_000, 12);
+    let first = reserve_ports(12);
     let mut python = python(first, 12, None);
     let traces = Path::new(env!("CARGO_TARGET_TMPDIR")).join("kademlia-traces");
     let _ = std::fs::remove_dir_all(&traces);
     let mut plan = Dht::listening(any_port()).joining([SocketAddr::from((Ipv4Addr::LOCALHOST, first))]);
     plan.traces = Some(traces.clone());
     let mut dht = Dht::start(plan.clone()).await.unwrap();
-    let contacts = dht.joined(JOIN_TIMEOUT).await.unwrap();
+    let contacts = dht.joined(TIMEOUT).await.unwrap();
     assert!(contacts >= 10, "our node knows only {contacts} of 12 nodes");
     for (number, (value, repr)) in values().into_iter().enumerate() {
         let ours = format!("ours {number}");
@@ -112,10 +99,10 @@ async fn python_nodes_join_a_network_of_ours() {
     let seed = ours[0].address();
     for _ in 0..5 {
         let mut dht = Dht::start(Dht::listening(any_port()).joining([seed])).await.unwrap();
-        dht.joined(JOIN_TIMEOUT).await.unwrap();
+        dht.joined(TIMEOUT).await.unwrap();
         ours.push(dht);
     }
-    let mut python = python(free_ports(30_000, 3), 3, Some(seed));
+    let mut python = python(reserve_ports(3), 3, Some(seed));
     assert!(python.ask(json!({"node": 0})).as_u64() >= Some(6), "a Python node should know our 6 nodes");
     for (number, (value, repr)) in values().into_iter().enumerate() {
         let set = number % 6;
@@ -152,7 +139,7 @@ async fn ask(seed: SocketAddr, key: &str, request_timeout: Duration) -> (Option<
     let settings = Settings { patience: request_timeout, ..Settings::default() };
     let plan = Plan { settings, ..Dht::listening(any_port()) };
     let mut client = Dht::start(plan.joining([seed]).as_client()).await.unwrap();
-    client.joined(JOIN_TIMEOUT).await.unwrap();
+    client.joined(TIMEOUT).await.unwrap();
     let (value, steps) = client.get(Id::of(key)).await.unwrap();
     client.stop().await.unwrap();
     (value, steps.iter().map(|step| step.node).collect())
@@ -161,12 +148,12 @@ async fn ask(seed: SocketAddr, key: &str, request_timeout: Duration) -> (Option<
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs Python 3 with venv, and PyPI; run: cargo test -p peers --test kademlia_interop -- --include-ignored"]
 async fn our_clients_occupy_one_routing_table_entry_of_a_python_node() {
-    let first = free_ports(22_000, 4);
+    let first = reserve_ports(4);
     let mut python = python(first, 4, None);
     assert_eq!(python.ask(json!({"node": 1, "set": "color", "value": "'red'"})), json!(true));
     let seed = SocketAddr::from((Ipv4Addr::LOCALHOST, first));
     for _ in 0..30 {
-        let (value, queried) = ask(seed, "color", JOIN_TIMEOUT).await;
+        let (value, queried) = ask(seed, "color", TIMEOUT).await;
         assert_eq!(value, Some(Value::from("red")));
         assert_eq!(queried, [Address::from(seed)], "the bootstrap node has the value");
     }
@@ -191,10 +178,10 @@ async fn dead_python_nodes_do_not_delay_lookups() {
     let mut first = Dht::start(plan()).await.unwrap();
     let seed = first.address();
     let mut second = Dht::start(plan().joining([seed])).await.unwrap();
-    second.joined(JOIN_TIMEOUT).await.unwrap();
+    second.joined(TIMEOUT).await.unwrap();
     second.put(Id::of("color"), Value::from("red")).await.unwrap();
-    drop(python(free_ports(24_000, 30), 30, Some(seed)));
-    let (value, queried) = ask(seed, "color", JOIN_TIMEOUT).await;
+    drop(python(reserve_ports(30), 30, Some(seed)));
+    let (value, queried) = ask(seed, "color", TIMEOUT).await;
     assert_eq!(value, Some(Value::from("red")));
     assert_eq!(queried, [Address::from(seed)], "the bootstrap node has the value");
     // Looking up a missing key queries all of the closest contacts, and so waits for dead ones to time out.

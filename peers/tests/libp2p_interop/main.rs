@@ -12,28 +12,17 @@ mod python_nodes;
 
 use python_nodes::Python;
 use serde_json::{Value, json};
-use simnet::ChildGuard;
-use std::io::{BufRead, BufReader};
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
-use std::sync::OnceLock;
+use simnet::test_kit::{Program, cargo_build};
+use std::process::Command;
 
 const PACKAGE: &str = "libp2p==0.8.1";
 const SCRIPT: &str = "libp2p_interop/peer.py";
 
 /// Returns a command for the lab's binary, which the first call builds.
 fn program() -> Command {
-    static PROGRAM: OnceLock<PathBuf> = OnceLock::new();
-    let build = || {
-        let target = Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("libp2p");
-        let manifest = concat!(env!("CARGO_MANIFEST_DIR"), "/../05-kademlia/libp2p/Cargo.toml");
-        let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-        let mut build = Command::new(cargo);
-        build.args(["build", "--locked", "--manifest-path", manifest, "--target-dir"]).arg(&target);
-        assert!(build.status().expect("run cargo").success(), "{build:?}");
-        target.join("debug/kademlia-libp2p")
-    };
-    Command::new(PROGRAM.get_or_init(build))
+    let manifest = concat!(env!("CARGO_MANIFEST_DIR"), "/../05-kademlia/libp2p/Cargo.toml");
+    let target = concat!(env!("CARGO_TARGET_TMPDIR"), "/../libp2p");
+    Command::new(cargo_build(&["--locked", "--manifest-path", manifest, "--target-dir", target]))
 }
 
 /// Runs a client command against the node on `port` and returns its stdout. Panics if it fails.
@@ -52,12 +41,8 @@ fn port(address: &str) -> &str {
 #[ignore = "builds libp2p; needs Python 3 with venv, and PyPI; run: cargo test -p peers --test libp2p_interop -- --include-ignored"]
 fn python_nodes_join_a_network_of_ours() {
     let command = ["bootstrap", "--nodes", "5", "--port", "0"];
-    let mut ours =
-        ChildGuard::new(program().args(command).stdout(Stdio::piped()).spawn().expect("start the program"));
-    let mut line = String::new();
-    BufReader::new(ours.stdout.take().expect("the stream is piped"))
-        .read_line(&mut line)
-        .expect("the output is UTF-8");
+    let ours = Program::start(program().args(command));
+    let line = ours.stdout.next_line();
     let address = line.rsplit(' ').next().expect("the address comes last").trim();
     let (mut python, _) = Python::start(PACKAGE, SCRIPT, &["2".to_string(), address.to_string()]);
     let port = port(address);

@@ -3,26 +3,16 @@
 //!
 //! The two hosts are network namespaces that exist only during the test.
 
-use std::path::PathBuf;
+use simnet::test_kit::{TIMEOUT, cargo_build};
 use std::process::Command;
-use std::sync::OnceLock;
 
 const MESSAGES: u32 = 300;
 /// The same rate and recovery window as in `epgm.py`.
 const FLAGS: &str = "--rate 10000 --recovery 10000";
 
 /// Returns the path of the `mcast` binary, which is built on first use.
-fn mcast() -> &'static str {
-    static PROGRAM: OnceLock<String> = OnceLock::new();
-    PROGRAM.get_or_init(|| {
-        let root = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("..");
-        let cargo = std::env::var_os("CARGO").unwrap_or("cargo".into());
-        let built =
-            Command::new(cargo).current_dir(&root).args(["build", "--quiet", "-p", "lab-mcast"]).status();
-        assert!(built.expect("cargo can be run").success(), "lab 08 does not build");
-        let target = std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root.join("target"), PathBuf::from);
-        target.join("debug/mcast").canonicalize().expect("cargo built the binary").display().to_string()
-    })
+fn mcast() -> String {
+    cargo_build(&["-p", "lab-mcast"]).display().to_string()
 }
 
 /// Runs each command on its own host, with `loss` percent packet loss, and returns the lines that the second
@@ -36,7 +26,14 @@ fn on_two_hosts(loss: u32, first: &str, second: &str) -> Vec<String> {
     let second =
         format!("(until grep -qi 0101C0EF /proc/net/igmp; do sleep 0.1; done; touch {ready}) & {second}");
     let output = Command::new("timeout")
-        .args(["--signal=KILL", "90", "unshare", "-nmpf", "--kill-child", "--mount-proc"])
+        .args([
+            "--signal=KILL",
+            &TIMEOUT.as_secs().to_string(),
+            "unshare",
+            "-nmpf",
+            "--kill-child",
+            "--mount-proc",
+        ])
         .arg(format!("{dir}/two_hosts.sh"))
         .args([&loss.to_string(), &first, &second])
         .output()

@@ -4,19 +4,15 @@
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
-use std::io::{BufRead, BufReader};
+use simnet::test_kit::{Program, TIMEOUT};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
-use std::sync::mpsc;
-use std::time::Duration;
+use std::process::{Command, Stdio};
 
-/// The time that `chromedriver` may take to start.
-const STARTUP_TIMEOUT: Duration = Duration::from_secs(30);
 /// The timeout of one WebDriver command, in seconds.
-const COMMAND_TIMEOUT_SECONDS: u64 = 60;
-/// The timeout of one script, in milliseconds.
-const SCRIPT_TIMEOUT_MS: u64 = 30_000;
+const COMMAND_TIMEOUT_SECONDS: u64 = 2 * TIMEOUT.as_secs();
+/// The timeout of one script or page load, in milliseconds.
+const SCRIPT_TIMEOUT_MS: u64 = 1_000 * TIMEOUT.as_secs();
 
 /// A script that runs before the page's own, and collects errors, policy violations and alerts.
 const ERROR_COLLECTOR: &str = "
@@ -40,7 +36,7 @@ pub mod key {
 
 /// A browser with one window. Dropping it terminates the browser.
 pub struct Browser {
-    driver: Child,
+    driver: Program,
     url: String,
     /// The directory for the browser's profile and downloads.
     directory: tempfile::TempDir,
@@ -50,17 +46,10 @@ impl Browser {
     /// Starts `chromedriver` and a headless Chromium.
     pub fn start() -> Self {
         let directory = tempfile::tempdir().expect("could not create a temporary directory");
-        let mut driver = Command::new("chromedriver")
-            .args(["--port=0"])
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            // Use a new process group, so that the browser can be killed even if `chromedriver` does not stop
-            // it.
-            .process_group(0)
-            .spawn()
-            .expect("could not start chromedriver; next: install it (on Debian: apt-get install chromium chromium-driver)");
-        let port = port(&mut driver);
+        // Use a new process group, so that the browser can be killed even if `chromedriver` does not stop it.
+        let driver = Program::start(Command::new("chromedriver").arg("--port=0").process_group(0));
+        let started = driver.stdout.wait_for(" started successfully on port ");
+        let port = started.trim_end_matches('.').rsplit(' ').next().expect("the port comes last");
         let mut browser = Browser { driver, url: format!("http://127.0.0.1:{port}"), directory };
         let arguments = [
             "--headless",
@@ -80,7 +69,7 @@ impl Browser {
                 "args": arguments,
                 "prefs": { "download.default_directory": browser.directory.path().join("downloads") },
             },
-            "timeouts": { "script": SCRIPT_TIMEOUT_MS, "pageLoad": 60_000, "implicit": 0 },
+            "timeouts": { "script": SCRIPT_TIMEOUT_MS, "pageLoad": SCRIPT_TIMEOUT_MS, "implicit": 0 },
         } } });
         let session = browser.command("POST", "/session", &capabilities);
         let id = session["sessionId"].as_str().expect("a session has an id").to_owned();
@@ -294,38 +283,12 @@ impl Browser {
     }
 }
 
-/// Reads the port on which `chromedriver` listens from its output.
-#[allow(
-    clippy::disallowed_methods,
-    reason = "reading with a timeout needs a thread; this is not protocol code"
-)]
-fn port(driver: &mut Child) -> u16 {
-    let stdout = driver.stdout.take().expect("its output is piped");
-    let (sender, receiver) = mpsc::channel();
-    std::thread::spawn(move || {
-        // Keep reading after the port is found, because `chromedriver` would block on a full pipe.
-        for line in BufReader::new(stdout).lines().map_while(Result::ok) {
-            let port =
-                line.split_once(" started successfully on port ").map(|(_, rest)| rest.trim_end_matches('.'));
-            if let Some(port) = port.and_then(|port| port.parse().ok()) {
-                let _ = sender.send(port);
-            }
-        }
-    });
-    receiver.recv_timeout(STARTUP_TIMEOUT).unwrap_or_else(|_| {
-        let _ = driver.kill();
-        panic!("chromedriver did not print its port within {STARTUP_TIMEOUT:?}")
-    })
-}
-
 impl Drop for Browser {
     fn drop(&mut self) {
         // Deleting the session stops the browser. Then kill whatever remains in `chromedriver`'s process
         // group.
         let _ = minreq::delete(self.url.as_str()).with_timeout(10).send();
-        let group = format!("-{}", self.driver.id());
+        let group = format!("-{}", self.driver.child.id());
         let _ = Command::new("kill").args(["-KILL", "--", &group]).stderr(Stdio::null()).status();
-        let _ = self.driver.kill();
-        let _ = self.driver.wait();
     }
 }

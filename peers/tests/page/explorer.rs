@@ -2,21 +2,14 @@
 
 use super::browser::Browser;
 use super::count;
-use simnet::ChildGuard;
-use std::io::{BufRead, BufReader};
-use std::path::Path;
-use std::process::{Command, Stdio};
+use simnet::test_kit::{Program, cargo_build};
+use std::process::Command;
 
 /// Starts the explorer with `arguments`, and opens its page.
-fn open(arguments: &[&str]) -> (ChildGuard, Browser) {
-    let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    assert!(Command::new(cargo).args(["build", "-p", "course"]).status().expect("cargo runs").success());
-    let tool = Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("debug/course");
-    let started =
-        Command::new(tool).args(["explore", "--page"]).args(arguments).stdout(Stdio::piped()).spawn();
-    let mut explorer = ChildGuard::new(started.expect("the tool starts"));
-    let mut line = String::new();
-    BufReader::new(explorer.stdout.take().expect("stdout is piped")).read_line(&mut line).expect("a line");
+fn open(arguments: &[&str]) -> (Program, Browser) {
+    let mut tool = Command::new(cargo_build(&["-p", "course"]));
+    let explorer = Program::start(tool.args(["explore", "--page"]).args(arguments));
+    let line = explorer.stdout.next_line();
     let browser = Browser::start();
     browser.load(line.split(' ').nth(1).expect("the explorer prints its address"));
     browser.wait("document.documentElement.dataset.ready === 'true'");

@@ -4,8 +4,6 @@
 #![allow(clippy::disallowed_methods, reason = "the test waits for external processes in real time")]
 #![allow(missing_docs, reason = "test crates have no public API")]
 
-#[path = "../built_program/mod.rs"]
-mod built_program;
 #[allow(dead_code, reason = "only the Python installation is used here")]
 #[path = "../zmq_interop/libzmq.rs"]
 mod libzmq;
@@ -13,7 +11,8 @@ mod libzmq;
 #[path = "../../../12-pubsub/tests/service/programs.rs"]
 mod programs;
 
-use programs::{Cluster, Program};
+use programs::{Cluster, read_lines};
+use simnet::test_kit::{Program, cargo_build};
 use std::io::Write;
 use std::process::Command;
 
@@ -30,13 +29,14 @@ fn pyzmq(cluster: &Cluster, kind: &str, topic: &str) -> Program {
 }
 
 /// Returns the broker that has most recently become the leader, waiting for one that is still running.
-fn leader(up: &mut Program) -> String {
+fn leader(up: &Program) -> String {
     const LEADS: &str = " is the leading broker";
     loop {
-        let last = up.log.lines().rev().find_map(|line| line.strip_suffix(LEADS));
-        match last.filter(|name| !up.log.contains(&format!("{name} exited"))) {
+        let log = up.log();
+        let last = log.lines().rev().find_map(|line| line.strip_suffix(LEADS));
+        match last.filter(|name| !log.contains(&format!("{name} exited"))) {
             Some(name) => return name.to_string(),
-            None => up.wait_for(LEADS),
+            None => up.stderr.wait_for(LEADS),
         };
     }
 }
@@ -66,17 +66,16 @@ fn check(subscriber: &str, prefix: &str, lines: &[Vec<u8>]) {
 #[ignore = "installs pyzmq from PyPI"]
 fn nothing_is_lost_or_duplicated_while_leading_brokers_are_killed() {
     let data = tempfile::tempdir().unwrap();
-    let mut cluster =
-        Cluster::start(&built_program::build("lab-pubsub", "dev"), data.path(), &["--zmq-history", "1"]);
+    let cluster = Cluster::start(&cargo_build(&["-p", "lab-pubsub"]), data.path(), &["--zmq-history", "1"]);
     let mut command_subscriber = cluster.subscribe(&["sensors/1"]);
     // ZeroMQ does not confirm a subscription. This line shows that it is active, and that history works.
-    cluster.publish(&["sensors/0"]).with_input("first\n").expect_exit(Some(0), "");
+    cluster.publish(&["sensors/0"]).with_input("first\n").expect_exit(0);
     let zmq_subscriber = pyzmq(&cluster, "sub", "sensors/");
-    assert_eq!(zmq_subscriber.read_lines(1), [b"sensors/0 first"]);
+    assert_eq!(read_lines(&zmq_subscriber, 1), [b"sensors/0 first"]);
 
     let mut command_publisher = cluster.publish(&["sensors/1", "--subscribers", "2"]);
     let mut zmq_publisher = pyzmq(&cluster, "pub", "sensors/1");
-    zmq_publisher.wait_for("ready");
+    zmq_publisher.stderr.wait_for("ready");
     let mut received = Vec::new();
     for round in 0..ROUNDS {
         std::thread::scope(|scope| {
@@ -95,31 +94,31 @@ fn nothing_is_lost_or_duplicated_while_leading_brokers_are_killed() {
                     });
                     killed_tx
                 });
-            received.extend(command_subscriber.read_lines(100));
-            let leader = leader(&mut cluster.up);
+            received.extend(read_lines(&command_subscriber, 100));
+            let leader = leader(&cluster.up);
             cluster.kill(&leader);
             for writer in writers.iter() {
                 writer.send(()).unwrap();
             }
-            received.extend(command_subscriber.read_lines(2 * LINES - 100));
+            received.extend(read_lines(&command_subscriber, 2 * LINES - 100));
         });
     }
     drop(command_publisher.child.stdin.take());
-    command_publisher.expect_exit(Some(0), &format!("published {} lines", ROUNDS * LINES));
+    command_publisher.expect_exit_with(0, &format!("published {} lines", ROUNDS * LINES));
     check("the command", "", &received);
-    check("pyzmq", "sensors/1 ", &zmq_subscriber.read_lines(2 * ROUNDS * LINES));
+    check("pyzmq", "sensors/1 ", &read_lines(&zmq_subscriber, 2 * ROUNDS * LINES));
 
     // A late duplicate would arrive before this line.
-    cluster.publish(&["sensors/1"]).with_input("last\n").expect_exit(Some(0), "to 2 subscribers");
-    assert_eq!(command_subscriber.read_lines(1), [b"last"]);
-    assert_eq!(zmq_subscriber.read_lines(1), [b"sensors/1 last"]);
-    programs::signal(command_subscriber.child.id(), "INT");
-    command_subscriber.expect_exit(Some(0), "");
+    cluster.publish(&["sensors/1"]).with_input("last\n").expect_exit_with(0, "to 2 subscribers");
+    assert_eq!(read_lines(&command_subscriber, 1), [b"last"]);
+    assert_eq!(read_lines(&zmq_subscriber, 1), [b"sensors/1 last"]);
+    command_subscriber.signal("INT");
+    command_subscriber.expect_exit(0);
 
     let input = [&vec![b'x'; 2 << 20][..], b"\nvalid\n"].concat();
     let _oversized = pyzmq(&cluster, "pub", "sensors/2").with_input(input);
-    cluster.up.wait_for("a payload may have at most 1048576 bytes");
-    assert_eq!(zmq_subscriber.read_lines(1), [b"sensors/2 valid"]);
-    assert!(!cluster.up.log.contains("disconnected the ZeroMQ socket"), "{}", cluster.up.log);
+    cluster.up.stderr.wait_for("a payload may have at most 1048576 bytes");
+    assert_eq!(read_lines(&zmq_subscriber, 1), [b"sensors/2 valid"]);
+    assert!(!cluster.up.log().contains("disconnected the ZeroMQ socket"), "{}", cluster.up.log());
     assert_eq!(zmq_publisher.child.try_wait().unwrap(), None, "the publisher's heartbeats were answered");
 }

@@ -1,23 +1,13 @@
 //! Runs the DHT nodes of a PyPI package in a child process, and controls them with one JSON request per line.
 
 use serde_json::Value;
-use simnet::ChildGuard;
-use std::io::{BufRead, BufReader, Write};
+use simnet::test_kit::Program;
 use std::path::{Path, PathBuf};
-use std::process::{ChildStdin, Command, Stdio};
-use std::sync::mpsc::{Receiver, channel};
+use std::process::{Command, Stdio};
 use std::sync::{Mutex, PoisonError};
-use std::time::Duration;
-
-/// How long to wait for a response. A package may wait 10 s for each dead node.
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A Python process that runs DHT nodes. It is killed on drop.
-pub struct Python {
-    _child: ChildGuard,
-    responses: Receiver<String>,
-    requests: ChildStdin,
-}
+pub struct Python(Program);
 
 impl Python {
     /// Installs `package` (such as `kademlia==2.2.3`) and starts `script`, a path relative to `peers/tests`.
@@ -25,30 +15,20 @@ impl Python {
     pub fn start(package: &str, script: &str, arguments: &[String]) -> (Self, Value) {
         let mut command = Command::new(venv(package).join("bin/python3"));
         command.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests").join(script)).args(arguments);
-        let mut child = command
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .map(ChildGuard::new)
-            .expect("start Python");
-        let (sender, responses) = channel();
-        let out = BufReader::new(child.stdout.take().expect("the stream is piped"));
-        std::thread::spawn(move || out.lines().map_while(Result::ok).try_for_each(|line| sender.send(line)));
-        let requests = child.stdin.take().expect("the stream is piped");
-        let python = Python { _child: child, responses, requests };
+        let python = Python(Program::start(&mut command));
         let ready = python.read_response()["ready"].take();
         assert!(ready.is_array(), "the first line must list the nodes that are ready");
         (python, ready)
     }
 
     fn read_response(&self) -> Value {
-        let line = self.responses.recv_timeout(TIMEOUT).expect("Python responds before the timeout");
+        let line = self.0.stdout.next_line();
         serde_json::from_str(&line).expect("the response is JSON")
     }
 
     /// Sends a request and returns the response.
     pub fn ask(&mut self, request: Value) -> Value {
-        writeln!(self.requests, "{request}").expect("write to the peer");
+        self.0.write_line(&request.to_string());
         self.read_response()
     }
 }

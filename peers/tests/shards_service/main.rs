@@ -4,8 +4,6 @@
 #![allow(clippy::disallowed_methods, reason = "the test waits for external processes in real time")]
 #![allow(missing_docs, reason = "test crates have no public API")]
 
-#[path = "../built_program/mod.rs"]
-mod built_program;
 #[path = "../python_nodes/mod.rs"]
 mod python_nodes;
 #[allow(dead_code, reason = "the lab's own tests use the rest")]
@@ -14,13 +12,14 @@ mod store;
 
 use python_nodes::Python;
 use serde_json::json;
+use simnet::test_kit::cargo_build;
 use std::io::Write;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use store::{PORT, Store, TEST_TIMEOUTS};
 
 fn start(directory: &Path) -> Store {
-    let program = built_program::build("lab-shards", "dev");
+    let program = cargo_build(&["-p", "lab-shards"]);
     let mut store = Store::new(&program, directory, &format!("--groups 3 --port {PORT} {TEST_TIMEOUTS}"));
     store.start();
     store

@@ -7,6 +7,7 @@ mod glomers;
 mod traced;
 
 use serde_json::Value;
+use simnet::test_kit::cargo_build;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::LazyLock;
@@ -17,13 +18,7 @@ static SIMTEST: LazyLock<PathBuf> = LazyLock::new(|| executable(&[]));
 
 /// Builds the package `simtest` with these additional flags, and returns the path of the program.
 fn executable(flags: &[&str]) -> PathBuf {
-    let mut build = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
-    build.args(["build", "--quiet", "--package", "simtest", "--message-format=json"]).args(flags);
-    let built = build.current_dir(env!("CARGO_MANIFEST_DIR")).stderr(Stdio::inherit()).output();
-    let output = String::from_utf8(built.expect("cargo can be run").stdout).expect("cargo's output is UTF-8");
-    let messages = output.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-    let mut programs = messages.filter_map(|message| message["executable"].as_str().map(PathBuf::from));
-    programs.next_back().expect("cargo has built the program")
+    cargo_build(&[&["-p", "simtest"], flags].concat())
 }
 
 /// Runs `simtest test` with `flags` in the directory `nodes/`, and returns its exit status and its stdout.

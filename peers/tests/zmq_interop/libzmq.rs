@@ -1,15 +1,10 @@
 //! Runs libzmq peers as Python processes, using pyzmq from a virtual environment under `target/`.
 
-use simnet::ChildGuard;
-use std::io::{BufRead, BufReader, Write};
+use simnet::test_kit::Program;
 use std::path::{Path, PathBuf};
-use std::process::{ChildStdin, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::OnceLock;
-use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
-
-/// The timeout for each step of a peer.
-pub const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The pip requirement for pyzmq, whose wheel bundles libzmq 4.3.5.
 const PYZMQ: &str = "pyzmq==27.1.0";
@@ -49,9 +44,7 @@ fn install() -> PathBuf {
 
 /// A libzmq socket in a `peer.py` process. The process is killed on drop.
 pub struct Peer {
-    _child: ChildGuard,
-    lines: Receiver<String>,
-    stdin: ChildStdin,
+    program: Program,
     /// The endpoint that the socket is bound or connected to.
     pub endpoint: String,
 }
@@ -68,52 +61,29 @@ impl Peer {
         options: &[&str],
     ) -> Self {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/zmq_interop/peer.py");
-        let mut child = Command::new(python)
-            .args([script, kind, mode, endpoint, &rounds.to_string()])
-            .args(options)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .map(ChildGuard::new)
-            .expect("start Python");
-        let out = BufReader::new(child.stdout.take().expect("the stream is piped"));
-        let err = BufReader::new(child.stderr.take().expect("the stream is piped"));
-        let (sender, lines) = channel();
-        let stderr_sender = sender.clone();
-        std::thread::spawn(move || out.lines().map_while(Result::ok).try_for_each(|line| sender.send(line)));
-        std::thread::spawn(move || {
-            err.lines()
-                .map_while(Result::ok)
-                .try_for_each(|line| stderr_sender.send(format!("error: {line}")))
-        });
-        let stdin = child.stdin.take().expect("the stream is piped");
-        let mut peer = Peer { _child: child, lines, stdin, endpoint: String::new() };
+        let mut command = Command::new(python);
+        command.args([script, kind, mode, endpoint, &rounds.to_string()]).args(options);
+        let mut peer = Peer { program: Program::start(&mut command), endpoint: String::new() };
         peer.endpoint =
             peer.read_line().strip_prefix("at ").expect("the first line contains the endpoint").to_string();
         peer
     }
 
-    /// Returns the next line of output. Panics on a timeout, or if the line came from stderr.
+    /// Returns the next line of output. Panics on a timeout, or if the peer has written to stderr.
     pub fn read_line(&self) -> String {
-        let line =
-            self.lines.recv_timeout(TIMEOUT).expect("the libzmq peer prints a line before the timeout");
-        assert!(
-            !line.starts_with("error: "),
-            "the libzmq peer failed: {line} {:?}",
-            self.lines.try_iter().collect::<Vec<_>>()
-        );
+        let line = self.program.stdout.next_line();
+        assert_eq!(self.program.log(), "", "the libzmq peer reported an error");
         line
     }
 
     /// Returns the next line of output if one is available, without blocking.
     pub fn try_read_line(&self) -> Option<String> {
-        self.lines.try_recv().ok()
+        self.program.stdout.next_within(Duration::ZERO).ok()
     }
 
     /// Writes a line to the peer's stdin.
     pub fn write_line(&mut self, line: &str) {
-        writeln!(self.stdin, "{line}").expect("write to the peer");
+        self.program.write_line(line);
     }
 
     /// Asserts that the peer reports that all messages were correct.

@@ -12,8 +12,9 @@ mod ours;
 
 use comfy_table::{Table, TableStyle};
 use futures_util::StreamExt;
-use libzmq::{Peer, TIMEOUT, python};
+use libzmq::{Peer, python};
 use ours::{PairTest, message, with_timeout};
+use simnet::test_kit::TIMEOUT;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use tokio::time::timeout;
 use zeromq::{PullSocket, PushSocket, Socket, SocketEvent, SocketRecv, SocketSend, SubSocket, ZmqError};

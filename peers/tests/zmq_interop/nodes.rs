@@ -2,10 +2,11 @@
 //! DEALER forwards them to another node.
 
 use crate::block_on;
-use crate::libzmq::{TIMEOUT, python};
+use crate::libzmq::python;
 use simnet::NodeId;
 use simnet::local::frame::Envelope;
 use simnet::local::transport::{Bound, Identity, TransportKind};
+use simnet::test_kit::TIMEOUT;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::process::Stdio;
 use tokio::io::{AsyncBufReadExt, BufReader};

@@ -1,8 +1,9 @@
 //! Our side of each test case: one socket of the `zeromq` crate, used as in lab 01's programs.
 
-use crate::libzmq::{Peer, TIMEOUT};
+use crate::libzmq::Peer;
 use bytes::Bytes;
 use futures_util::StreamExt;
+use simnet::test_kit::TIMEOUT;
 use std::future::Future;
 use std::time::Duration;
 use tokio::time::timeout;

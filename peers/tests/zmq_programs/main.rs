@@ -9,58 +9,15 @@
 mod libzmq;
 mod middleware;
 
-use libzmq::{TIMEOUT, python};
-use simnet::ChildGuard;
-use std::io::{BufRead, BufReader, Read, Write};
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
-use std::sync::OnceLock;
-use std::sync::mpsc::{Receiver, channel};
+use libzmq::python;
+use simnet::test_kit::{self, cargo_build};
+use std::path::Path;
+use std::process::Command;
 
-/// Returns the path of the `zmq` binary, which is built on first use.
-fn zmq() -> &'static Path {
-    static PROGRAM: OnceLock<PathBuf> = OnceLock::new();
-    PROGRAM.get_or_init(|| {
-        let cargo = std::env::var_os("CARGO").unwrap_or("cargo".into());
-        let mut build = Command::new(cargo);
-        build.args(["build", "--quiet", "--package", "lab-zmq", "--bin", "zmq", "--message-format=json"]);
-        let built = build.current_dir(env!("CARGO_MANIFEST_DIR")).stderr(Stdio::inherit()).output();
-        let output =
-            String::from_utf8(built.expect("cargo can be run").stdout).expect("cargo's output is UTF-8");
-        let messages = output.lines().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok());
-        let mut programs = messages.filter_map(|message| message["executable"].as_str().map(PathBuf::from));
-        programs.next_back().expect("cargo has built the program `zmq`")
-    })
-}
-
-/// A child process whose stdout and stderr are merged into `lines`. It is killed on drop.
-struct Program {
-    child: ChildGuard,
-    lines: Receiver<String>,
-    what: String,
-}
+/// One of our programs or a libzmq peer. Its stdout and stderr are read as one sequence of lines.
+struct Program(test_kit::Program);
 
 impl Program {
-    fn start(mut command: Command, what: String) -> Self {
-        let mut child = command
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .map(ChildGuard::new)
-            .expect("start the program");
-        let (sender, lines) = channel();
-        let read = |from: Box<dyn Read + Send>| {
-            let sender = sender.clone();
-            std::thread::spawn(move || {
-                BufReader::new(from).lines().map_while(Result::ok).try_for_each(|line| sender.send(line))
-            });
-        };
-        read(Box::new(child.stdout.take().expect("the stream is piped")));
-        read(Box::new(child.stderr.take().expect("the stream is piped")));
-        Program { child, lines, what }
-    }
-
     /// Starts `zmq` with the space-separated arguments `command_line`.
     fn ours(command_line: &str) -> Self {
         Program::ours_in(Path::new("."), command_line)
@@ -68,39 +25,43 @@ impl Program {
 
     /// Starts `zmq` with the space-separated arguments `command_line`, in the working directory `dir`.
     fn ours_in(dir: &Path, command_line: &str) -> Self {
-        let mut command = Command::new(zmq());
+        let mut command = Command::new(cargo_build(&["-p", "lab-zmq", "--bin", "zmq"]));
         command.args(command_line.split(' ')).current_dir(dir);
-        Program::start(command, format!("zmq {command_line}"))
+        Program(test_kit::Program::start(&mut command))
     }
 
     /// Starts the libzmq peer, `roles.py`. The first argument names the role that it plays.
     fn theirs(arguments: &[&str]) -> Self {
         let mut command = Command::new(python());
         command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/zmq_programs/roles.py")).args(arguments);
-        Program::start(command, format!("roles.py {arguments:?}"))
+        Program(test_kit::Program::start(&mut command))
     }
 
     /// Writes a line to the program's stdin.
     fn write_line(&mut self, line: &str) {
-        let input = self.child.stdin.as_mut().expect("the stream is piped");
-        writeln!(input, "{line}").expect("write to the peer");
+        self.0.write_line(line);
     }
 
     /// Sends the signal `name`. `STOP` simulates a hang, and `CONT` resumes the process.
     fn signal(&self, name: &str) {
-        let kill = format!("kill -{name} {}", self.child.id());
-        assert!(Command::new("sh").args(["-c", &kill]).status().expect("run `sh`").success());
+        self.0.signal(name);
     }
 
     fn next(&self) -> Option<String> {
-        self.lines.recv_timeout(TIMEOUT).ok()
+        self.0.output.next_bytes().map(|line| String::from_utf8_lossy(&line).into_owned())
     }
 
     /// Asserts that the next line is `expected`.
     #[track_caller]
     fn expect_line(&self, expected: &str) {
         let line = self.next();
-        assert_eq!(line.as_deref(), Some(expected), "{}; remaining output: {:?}", self.what, self.rest());
+        assert_eq!(
+            line.as_deref(),
+            Some(expected),
+            "{}; remaining output: {:?}",
+            self.0.command_line(),
+            self.rest()
+        );
     }
 
     /// Skips lines that start with `before`, and asserts that `expected` follows.
@@ -112,20 +73,25 @@ impl Program {
                 return;
             }
             let holds = line.as_ref().is_some_and(|line| line.starts_with(before));
-            assert!(holds, "{} printed {line:?}, expected `{expected}`: {:?}", self.what, self.rest());
+            assert!(
+                holds,
+                "{} printed {line:?}, expected `{expected}`: {:?}",
+                self.0.command_line(),
+                self.rest()
+            );
         }
     }
 
     /// Returns the words of the next line that start with `line_prefix`. Panics if there are none.
     #[track_caller]
     fn words_with_prefix(&self, line_prefix: &str) -> Vec<String> {
-        let line = self.next().unwrap_or_else(|| panic!("{} printed nothing within {TIMEOUT:?}", self.what));
+        let line = self.0.output.next_line();
         let words = line.split([' ', ',']).filter(|word| word.starts_with(line_prefix));
         let found: Vec<String> = words.map(ToString::to_string).collect();
         assert!(
             !found.is_empty(),
             "{} printed `{line}`, expected a word that starts with `{line_prefix}`: {:?}",
-            self.what,
+            self.0.command_line(),
             self.rest()
         );
         found
@@ -138,27 +104,18 @@ impl Program {
     }
 
     fn rest(&self) -> Vec<String> {
-        self.lines.try_iter().collect()
+        self.0.output.available()
     }
 
     /// Returns the remaining output, and asserts that the program exits successfully.
     #[track_caller]
-    fn expect_success(self) -> Vec<String> {
-        let what = self.what.clone();
-        let (output, status) = self.rest_and_status();
-        assert_eq!(status, Some(0), "{what}: {output:?}");
-        output
+    fn expect_success(mut self) -> Vec<String> {
+        self.0.expect_exit(0)
     }
 
-    /// Returns the remaining output and the exit code, which is `None` if the program had to be killed.
+    /// Waits for the program to exit, and returns the remaining output and the exit code.
     fn rest_and_status(mut self) -> (Vec<String>, Option<i32>) {
-        let mut output = Vec::new();
-        while let Ok(line) = self.lines.recv_timeout(TIMEOUT) {
-            output.push(line);
-        }
-        // Either the program has exited and closed its pipes, or the timeout expired and it must be killed.
-        let _ = self.child.kill();
-        (output, self.child.wait().expect("wait for the child process").code())
+        (self.0.output.rest(), self.0.wait_for_exit())
     }
 }
 

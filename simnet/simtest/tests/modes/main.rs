@@ -4,6 +4,7 @@
 mod traced;
 
 use serde_json::Value;
+use simnet::ChildGuard;
 use simnet::test_kit::TIMEOUT;
 use std::fs::File;
 use std::io::Read;
@@ -157,7 +158,7 @@ fn assert_descendants_end(mode: &str, kill: bool) {
         sender.send(fifo.read_exact(&mut [0])).unwrap();
         sender.send(fifo.read_to_end(&mut Vec::new()).map(drop)).unwrap();
     });
-    let mut simtest = test.command.stdout(Stdio::null()).spawn().unwrap();
+    let mut simtest = test.command.stdout(Stdio::null()).spawn().map(ChildGuard::new).unwrap();
     let forked = events.recv_timeout(TIMEOUT);
     if kill {
         simtest.kill().unwrap();

@@ -18,7 +18,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 fn advice(endpoint: &str, error: &io::Error) -> &'static str {
     match error.kind() {
         _ if endpoint.starts_with("ipc:") => "does the directory exist, and is the path free?",
-        io::ErrorKind::AddrInUse => "is another program using the port? --port 0 picks a free port",
+        io::ErrorKind::AddrInUse => "is another program using the port? Port 0 picks a free port",
         io::ErrorKind::PermissionDenied => "ports below 1024 need root; use a higher port",
         _ => "does the address belong to this machine?",
     }
@@ -267,7 +267,7 @@ mod tests {
         let at = bind(&mut first, "tcp://127.0.0.1:0").await.unwrap();
         let error = bind(&mut PullSocket::new(), &at).await.unwrap_err();
         assert!(error.to_string().starts_with(&format!("could not listen on {at}: ")), "{error}");
-        assert!(error.to_string().ends_with("--port 0 picks a free port"), "{error}");
+        assert!(error.to_string().ends_with("Port 0 picks a free port"), "{error}");
         let error = bind(&mut PullSocket::new(), "tcp://192.0.2.1:0").await.unwrap_err();
         assert!(error.to_string().ends_with("does the address belong to this machine?"), "{error}");
         first.close().await;

@@ -36,6 +36,7 @@ fn usage_errors_print_one_line_and_exit_with_status_2() {
     // The busy port has a listener that never sends anything, so a ZMTP handshake with it times out.
     let silent = format!("error: no response from tcp://{silent_address} within 100ms");
     let read = "error: invalid address `nonsense`: expected ";
+    let twice = format!("error: {free} is given twice; ");
     let short = ["--timeout", "100ms"];
     for (arguments, expected) in [
         (vec!["tiers", "server", "-p", &port], taken.as_str()),
@@ -47,6 +48,9 @@ fn usage_errors_print_one_line_and_exit_with_status_2() {
         (vec!["tiers", "client", "-u", "nonsense"], read),
         (vec!["broker", "broker", "-p", &port], &taken),
         (vec!["broker", "broker", "--listen", &free, "--servers", &path], &taken_path),
+        (vec!["broker", "broker", "--listen", &free, "--servers", &free], &twice),
+        (vec!["proxy", "proxy", "--xsub", &free, "--xpub", &free], &twice),
+        (vec!["sensors", "subscriber", "-a", &free, "-a", &free], &twice),
         (vec!["broker", "server", "-u", &silent_address, short[0], short[1]], &silent),
         (vec!["broker", "client", "-u", &silent_address, short[0], short[1]], &silent),
         (vec!["pirate", "server", "-p", &port], &taken),
@@ -70,6 +74,31 @@ fn usage_errors_print_one_line_and_exit_with_status_2() {
         assert!(is_one_line, "zmq {arguments:?} should print only `{expected}…`, got {errors:?}");
         assert_eq!(status, 2, "zmq {arguments:?} printed {errors:?}");
     }
+}
+
+#[test]
+fn watch_cannot_both_listen_and_connect() {
+    let (output, status) = start(&["pirate", "watch", "-p", "0", "-u", "nonsense"]).finish();
+    assert!(output[0].contains("cannot be used with"), "{output:?}");
+    assert_eq!(status, 2);
+}
+
+#[test]
+fn source_reports_the_timeout_that_was_given() {
+    let sink = fake_server(handshake("PULL"));
+    let (output, status) = start(&["pipeline", "source", &sink, "--port", "0", "--timeout", "2s"]).finish();
+    let expected = "error: only 0 of 2 workers connected within 2s; ";
+    assert!(output.iter().any(|line| line.starts_with(expected)), "{output:?}");
+    assert_eq!(status, 2);
+}
+
+#[test]
+fn participant_warns_if_its_registration_is_not_answered() {
+    let other_program = fake_server(handshake("REP"));
+    let config = concat!(env!("CARGO_MANIFEST_DIR"), "/config.ini");
+    let mut subscriber =
+        start(&["middleware", "subscriber", "-d", &other_program, "--timeout", "2", "-c", config]);
+    subscriber.wait_for("has not answered the registration within 2s");
 }
 
 /// Returns every `HOST:PORT` in a line.

@@ -8,6 +8,7 @@ use simnet::{NodeId, Time};
 use std::process::Command;
 use std::time::Duration;
 use zmq::middleware::config::Dissemination;
+use zmq::middleware::message::{Asked, from_bytes};
 use zmq::middleware::setup::Roles;
 use zmq::middleware::turn::Output;
 
@@ -33,6 +34,13 @@ fn missed_sample_is_a_violation_only_on_a_lossless_timely_network() {
         let judged = roles.judge_with_delay(longest_ms.map(Duration::from_millis), &reported);
         assert_eq!(matches!(judged, Judgement::Broken(_)), is_broken, "{roles}, {longest_ms:?}: {judged:?}");
     }
+}
+
+#[test]
+fn error_for_a_long_unknown_field_is_short() {
+    let request = format!("{{\"{}\":1}}", "é".repeat(1000));
+    let why = from_bytes::<Asked>("a request", request.as_bytes()).unwrap_err();
+    assert!(why.len() < 300 && why.contains("expected a request"), "{why}");
 }
 
 #[test]

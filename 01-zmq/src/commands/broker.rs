@@ -1,6 +1,6 @@
 //! `zmq broker`: a request-reply broker, its servers and its clients.
 
-use super::options::{Listen, LogLevel, Timeout};
+use super::options::{Listen, LogLevel, Timeout, require_distinct};
 use super::terminal::print_line;
 use anyhow::Result;
 use clap::Subcommand;
@@ -8,6 +8,7 @@ use simnet::delay::Delay;
 use zmq::broker::client::{Client, Reply};
 use zmq::broker::serve::{Broker, Event};
 use zmq::broker::server::{self, Server, Settings};
+use zmq::endpoint::endpoint;
 
 /// The default port for clients.
 const CLIENTS: u16 = 5559;
@@ -74,7 +75,10 @@ pub enum Role {
 pub async fn broker(role: Role) -> Result<()> {
     match role {
         Role::Broker { listen, servers, limit } => {
-            let broker = Broker::bind(&listen.endpoint(CLIENTS), &servers, limit.max(1)).await?;
+            let clients = endpoint(&listen.endpoint(CLIENTS), None)?;
+            let servers = endpoint(&servers, None)?;
+            require_distinct(&[&clients, &servers], "the clients and --servers")?;
+            let broker = Broker::bind(&clients, &servers, limit.max(1)).await?;
             print_line(&format!(
                 "listening on {} (clients) and {} (servers)",
                 broker.clients_at, broker.servers_at

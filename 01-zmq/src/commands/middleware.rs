@@ -10,11 +10,15 @@ use simnet::campaign::parse_seed;
 use simnet::random::Purpose;
 use simnet::report::UNDECIDED;
 use simnet::text::{self, warn};
+use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::future::pending;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
-use zmq::middleware::application::{Publisher, Subscriber};
+use tokio::time::sleep;
+use zmq::middleware::application::{Publisher, State, Subscriber};
 use zmq::middleware::config::{Config, Dissemination};
 use zmq::middleware::discovery::Expected;
 use zmq::middleware::frequency::Frequency;
@@ -191,7 +195,8 @@ async fn participant(
     ParticipantArgs { discovery, seed, timeout, common }: &ParticipantArgs,
 ) -> Result<()> {
     let dissemination = dissemination(common)?;
-    let (sockets, port) = Sockets::open(discovery, endpoint.as_ref(), Duration::from_secs(*timeout)).await?;
+    let timeout = Duration::from_secs(*timeout);
+    let (sockets, port) = Sockets::open(discovery, endpoint.as_ref(), timeout).await?;
     if let Some(endpoint) = &mut endpoint {
         endpoint.port = port;
         print_line(&format!("{name} listens on {endpoint}"));
@@ -213,8 +218,35 @@ async fn participant(
         }
     };
     let within = common.within.map(Duration::from_secs);
-    run_participant(participant, sockets, random, within, |output| printer.print(output), on_ignored).await?;
-    Ok(())
+    let is_registered = Cell::new(false);
+    let observe = |output: &Output| {
+        if *output == Output::Entered(State::IsReady) {
+            is_registered.set(true);
+        }
+        printer.print(output);
+    };
+    tokio::select! {
+        result = run_participant(participant, sockets, random, within, observe, on_ignored) => Ok(result?),
+        never = warn_unless_registered(&is_registered, discovery, timeout) => match never {},
+    }
+}
+
+/// Prints a warning if the registration is unanswered after `timeout`, and never returns.
+///
+/// Any REP or ROUTER socket accepts the connection, so the peer may be another of this lab's programs. It may
+/// also be a discovery service that is merely slow, so the participant keeps waiting.
+async fn warn_unless_registered(
+    is_registered: &Cell<bool>,
+    discovery: &Endpoint,
+    timeout: Duration,
+) -> Infallible {
+    sleep(timeout).await;
+    if !is_registered.get() {
+        warn(format_args!(
+            "warning: {discovery} has not answered the registration within {timeout:?}; is it a `zmq middleware discovery`?"
+        ));
+    }
+    pending().await
 }
 
 /// Hashes a name (FNV-1a) to the ID of a random stream, so that participants with the same seed choose

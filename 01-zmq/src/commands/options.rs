@@ -1,8 +1,10 @@
 //! Options that several programs share: the listening address, the timeout and the log level.
 
 use super::terminal::print_line;
+use anyhow::{Result, bail};
 use clap::Args;
 use simnet::delay::Micros;
+use std::collections::BTreeSet;
 
 /// The flags that select the endpoint to listen on.
 #[derive(Args)]
@@ -26,6 +28,20 @@ impl Listen {
             None => format!("tcp://{}:{}", self.host, self.port.unwrap_or(port)),
         }
     }
+}
+
+/// Fails if one of the normalized `endpoints` occurs twice. Port 0 may repeat, because each use of it picks
+/// another port. `flags` names the flags that gave the endpoints.
+pub fn require_distinct(endpoints: &[impl AsRef<str>], flags: &str) -> Result<()> {
+    let mut seen = BTreeSet::new();
+    for endpoint in endpoints {
+        let endpoint = endpoint.as_ref();
+        let picks_a_port = endpoint.starts_with("tcp://") && endpoint.ends_with(":0");
+        if !picks_a_port && !seen.insert(endpoint) {
+            bail!("{endpoint} is given twice; use different addresses for {flags}");
+        }
+    }
+    Ok(())
 }
 
 /// The `--timeout` flag.

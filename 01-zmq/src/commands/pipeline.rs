@@ -21,7 +21,7 @@ use zmq::monitor::watch::watch;
 use zmq::pipeline::batch::Step;
 use zmq::pipeline::message::MAX_NAME_BYTES;
 use zmq::pipeline::sink::collect;
-use zmq::pipeline::source::{send_batch, wait_for_workers};
+use zmq::pipeline::source::{SourceError, send_batch, wait_for_workers};
 use zmq::pipeline::task::{Cost, tasks};
 use zmq::pipeline::worker::work;
 use zmq::relay::{Inbound, Rules, outbound};
@@ -81,7 +81,7 @@ pub struct Worker {
     /// The sink: a host, tcp://HOST:PORT or ipc://PATH. Required if the source is given.
     #[arg(default_value = "127.0.0.1")]
     sink: String,
-    /// The worker's name, without spaces.
+    /// The worker's name, without spaces. The sink adds up the results of workers that share a name.
     #[arg(long, default_value = "worker")]
     name: String,
     /// Exit after this many batches [default: run until killed].
@@ -127,7 +127,13 @@ async fn run_source(source: &Source) -> Result<ExitCode> {
     let deadline = Instant::now() + timeout;
     loop {
         let remaining = deadline.saturating_duration_since(Instant::now());
-        wait_for_workers(&mut events, source.workers as usize, remaining).await?;
+        match wait_for_workers(&mut events, source.workers as usize, remaining).await {
+            // Report the timeout that the user chose, instead of what was left of it.
+            Err(SourceError::TooFew(connected, needed, _)) => {
+                bail!(SourceError::TooFew(connected, needed, timeout));
+            }
+            waited => waited?,
+        }
         if inbound.gone() == 0 {
             break;
         }

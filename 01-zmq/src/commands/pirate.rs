@@ -52,7 +52,7 @@ pub enum Role {
         #[command(flatten)]
         listen: Listen,
         /// Connect to the peer at this address instead of listening.
-        #[arg(short = 'u', long)]
+        #[arg(short = 'u', long, conflicts_with_all = ["listen", "host", "port"])]
         url: Option<String>,
         /// The maximum time between two heartbeats.
         #[arg(long, default_value = "200ms")]

@@ -1,5 +1,6 @@
 //! `zmq proxy`: a pub/sub proxy, and the weather publisher and subscriber that connect to it.
 
+use super::options::require_distinct;
 use super::terminal::{LINGER, print_line};
 use super::weather::{Reports, Wanted, publish_reports, subscribe};
 use anyhow::{Context, Result};
@@ -129,6 +130,7 @@ async fn run_proxy(args: &ProxyArgs) -> Result<()> {
     let mut subscribers = XPubSocket::new();
     let xsub = endpoint::endpoint(&args.xsub, args.port.unwrap_or(PUBLISHERS))?;
     let xpub = endpoint::endpoint(&args.xpub, args.port.unwrap_or(SUBSCRIBERS))?;
+    require_distinct(&[&xsub, &xpub], "--xsub and --xpub")?;
     if args.plain {
         let upstream = Inbound::open(&xsub, &mut publishers).await?;
         let downstream = Inbound::open(&xpub, &mut subscribers).await?;

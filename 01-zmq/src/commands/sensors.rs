@@ -1,5 +1,6 @@
 //! `zmq sensors`: several publishing stations, and one subscriber that delivers their readings by upcalls.
 
+use super::options::require_distinct;
 use super::proxy::publish_through;
 use super::terminal::{LINGER, print_line};
 use anyhow::{Result, bail};
@@ -148,6 +149,8 @@ async fn listen(args: &SubscriberArgs) -> Result<()> {
     for address in &args.addresses {
         publishers.push(endpoint::endpoint(address, None)?);
     }
+    // A second connection to a publisher would deliver each of its readings twice.
+    require_distinct(&publishers, "--address")?;
     let wanted = [
         parse_wanted(&args.temperature, args.exactly)?,
         parse_wanted(&args.pressure, args.exactly)?,

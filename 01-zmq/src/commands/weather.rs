@@ -49,7 +49,7 @@ pub struct Reports {
     /// The seed for the reports (decimal or 0x…).
     #[arg(long, value_parser = parse_seed, default_value = "7")]
     seed: u64,
-    /// The pause after each report; 0us publishes as fast as possible.
+    /// The pause before each report; 0us publishes as fast as possible.
     #[arg(long, default_value = "0us")]
     every: Micros,
     /// The number of reports [default: unlimited].

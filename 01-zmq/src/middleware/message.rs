@@ -202,7 +202,12 @@ pub fn from_bytes<T: DeserializeOwned>(what: &str, bytes: &[u8]) -> Result<T, St
         return Err(format!("received {} bytes, but expected {what} of at most {LONGEST}", bytes.len()));
     }
     serde_json::from_slice(bytes).map_err(|error| {
-        format!("received `{}`, but expected {what}: {}", preview(bytes), one_line(&error.to_string()))
+        let cause = one_line(&error.to_string());
+        let mut why = format!("received `{}`, but expected {what}: {cause}", preview(bytes));
+        while why.len() >= 300 {
+            why.pop();
+        }
+        why
     })
     // solution: end
 }

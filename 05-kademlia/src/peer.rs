@@ -460,7 +460,8 @@ impl Peer {
         self.heard(Contact { id, address }, id_is_confirmed, ctx);
 
         match why {
-            Why::Check if !self.has_joined => self.found_network(ctx),
+            // A node that is its own bootstrap node has found no network, and must wait for its retry timer.
+            Why::Check if !self.has_joined && id != self.id => self.found_network(ctx),
             Why::Check => {}
             Why::Gift => {
                 self.transfer_timeouts.remove(&id);

@@ -14,6 +14,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+use tokio::net::UdpSocket;
 use zmq::middleware::message::Endpoint;
 use zmq::middleware::topic::Topic;
 use zmq::middleware::turn::Output;
@@ -62,9 +63,10 @@ pub enum Command {
         /// The name that subscribers print for this publisher
         #[arg(short, long, default_value = "pub")]
         name: String,
-        /// The IP address or host name at which subscribers can reach this publisher
-        #[arg(short, long, default_value = "127.0.0.1")]
-        address: String,
+        /// The IP address or host name at which subscribers can reach this publisher [default: the address from
+        /// which this machine reaches the bootstrap node]
+        #[arg(short, long)]
+        address: Option<String>,
         /// Wait for this many subscribers before publishing
         #[arg(short, long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(..=1000))]
         subscribers: u32,
@@ -216,6 +218,22 @@ impl NetworkArgs {
         SocketAddr::new(self.listen.unwrap_or(all), port)
     }
 
+    /// Returns the address from which this machine reaches the bootstrap node, as the host part of an endpoint.
+    async fn own_host(&self) -> anyhow::Result<String> {
+        let seed = self.seed().await?;
+        if seed.ip().is_loopback() {
+            return Ok(Ipv4Addr::LOCALHOST.to_string());
+        }
+
+        // Connecting a UDP socket sends nothing, but makes the operating system choose a source address.
+        let socket = UdpSocket::bind(self.listen(0, Some(seed))).await?;
+        socket.connect(seed).await.with_context(|| format!("cannot find a route to {seed}"))?;
+        Ok(match socket.local_addr()?.ip().to_canonical() {
+            IpAddr::V4(ip) => ip.to_string(),
+            IpAddr::V6(ip) => format!("[{ip}]"),
+        })
+    }
+
     /// Starts a node in client mode. If the bootstrap node does not respond, prints an error and returns
     /// `None`.
     async fn join(&self) -> anyhow::Result<Option<Dht>> {
@@ -258,6 +276,10 @@ async fn run(command: Command) -> anyhow::Result<ExitCode> {
         Command::Get { key, network_args } => run_get(&key, &network_args).await,
         Command::Publish { topic, name, address, subscribers, samples, frequency, network_args } => {
             let Some(mut dht) = network_args.join().await? else { return Ok(ExitCode::from(UNDECIDED)) };
+            let address = match address {
+                Some(address) => address,
+                None => network_args.own_host().await?,
+            };
             let endpoint = Endpoint { address, port: 0 };
             let every = Duration::from_secs(1) / frequency;
             let publisher = Publisher { name, endpoint, topic, subscribers, samples, every };
@@ -343,6 +365,12 @@ async fn run_crawl(network_args: &NetworkArgs) -> anyhow::Result<ExitCode> {
     let listen = network_args.listen(network_args.override_port.unwrap_or(0), Some(seed));
     let network = crawl::crawl(listen, seed).await?;
     print_line(&network)?;
+    if network.0.is_empty() {
+        print_error(format_args!(
+            "no node responded at {seed}; next: start a node with kademlia bootstrap -c -p {}",
+            seed.port()
+        ));
+    }
     if network.is_truncated() {
         print_error(format_args!(
             "the crawler stopped at its limit of {} nodes, so the list is incomplete",
@@ -387,7 +415,7 @@ async fn bootstrap(
             () = signals.arrive() => return dht.stop().await.map(|()| ExitCode::SUCCESS),
             joined = dht.joined(JOIN_TIMEOUT) => match joined {
                 Ok(contacts) => print_line(format_args!("joined the network; contacts: {contacts}"))?,
-                Err(error) => print_error(format_args!("{error} at {}:{}; still retrying", network_args.ipaddr, network_args.port)),
+                Err(error) => print_error(format_args!("{error} at {}:{}; still retrying; the first node of a network needs -c", network_args.ipaddr, network_args.port)),
             }
         }
     }

@@ -1,6 +1,7 @@
 //! A crawler, which discovers the nodes of a network by querying each node for its contacts. Provided code.
 
 use crate::contact::{Address, Contact};
+use crate::front::dht::bind;
 use crate::id::Id;
 use crate::message::Message;
 use crate::wire::{Datagram, read, write};
@@ -8,7 +9,6 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
-use tokio::net::UdpSocket;
 use tokio::time::{Instant, timeout_at};
 
 /// How long to wait for each reply.
@@ -64,7 +64,7 @@ struct InFlight {
 /// Fails if the socket cannot be bound, or nothing can be sent to `seed`.
 #[allow(clippy::disallowed_types, reason = "the crawler runs outside the simulation and needs real timeouts")]
 pub async fn crawl(listen: SocketAddr, seed: SocketAddr) -> anyhow::Result<Network> {
-    let socket = UdpSocket::bind(listen).await?;
+    let socket = bind(listen).await?;
     let me = Id::CLIENT;
     let secret = Id::of(format!("crawler at {}", socket.local_addr()?));
     let mut network = Network::default();

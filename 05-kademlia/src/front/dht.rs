@@ -20,11 +20,12 @@ use crate::message::{Message, Output, Step};
 use crate::node::Node;
 use crate::peer::{Peer, Settings};
 use crate::value::Value;
-use anyhow::{Context, bail};
+use anyhow::bail;
 use simnet::lab::fresh_seed;
 use simnet::local::node::Notification;
 use simnet::local::standalone::{Standalone, run_standalone};
 use simnet::{Cluster, NodeId};
+use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -146,9 +147,7 @@ impl Dht {
             plan.machine = machine();
         }
 
-        let socket = UdpSocket::bind(plan.listen).await.with_context(|| {
-            format!("cannot listen on {}; next: choose another port with -o", plan.listen)
-        })?;
+        let socket = bind(plan.listen).await?;
         let address = socket.local_addr()?;
         let cluster = plan.cluster();
         let (replies, answers) = mpsc::unbounded_channel();
@@ -295,6 +294,17 @@ impl Dht {
             Ok(()) => anyhow::anyhow!("the node has stopped"),
             Err(error) => error.context("the node has stopped"),
         }
+    }
+}
+
+/// Opens a UDP socket on `address`.
+pub(crate) async fn bind(address: SocketAddr) -> anyhow::Result<UdpSocket> {
+    match UdpSocket::bind(address).await {
+        Ok(socket) => Ok(socket),
+        Err(error) if error.kind() == ErrorKind::AddrNotAvailable => {
+            bail!("cannot listen on {address}: {error}; next: give --listen an address of this machine")
+        }
+        Err(error) => bail!("cannot listen on {address}: {error}; next: choose another port with -o"),
     }
 }
 

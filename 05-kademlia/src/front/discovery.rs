@@ -8,7 +8,7 @@
 use crate::front::dht::Dht;
 use crate::id::Id;
 use crate::value::Value;
-use anyhow::Context;
+use anyhow::{Context, bail};
 use simnet::Random;
 use simnet::local::node::unix_us;
 use simnet::random::Purpose;
@@ -136,8 +136,8 @@ impl Publisher {
 /// with the new publisher and prints a warning.
 ///
 /// # Errors
-/// Fails if a publisher is not found, or nothing is received, for the duration `within`, or if the DHT node
-/// has stopped.
+/// Fails if a publisher is not found or not reachable, or nothing is received, for the duration `within`, or
+/// if the DHT node has stopped.
 pub async fn subscribe(
     dht: &mut Dht,
     topics: &[Topic],
@@ -148,8 +148,7 @@ pub async fn subscribe(
     let mut streams = BTreeMap::new();
     for topic in BTreeSet::from_iter(topics.iter().copied()) {
         socket.subscribe(topic.name()).await?;
-        let timed_out = || format!("no publisher of {topic} was found within {} s", within.as_secs());
-        let provider = timeout(within, find(dht, topic, &mut socket)).await.with_context(timed_out)??;
+        let provider = find(dht, topic, within, &mut socket).await?;
         streams.insert(topic, Stream::new(provider));
     }
 
@@ -173,7 +172,10 @@ pub async fn subscribe(
                 within.as_secs(),
                 stream.incoming.waits_for()
             );
-            if let Some(provider) = connect(dht, *topic, Some(&stream.provider), &mut socket).await? {
+            if let Some(provider) = look_up(dht, *topic).await?
+                && provider.endpoint != stream.provider.endpoint
+                && connect(&mut socket, &provider.endpoint).await
+            {
                 warn(format_args!(
                     "the publisher of {topic} has been replaced by {} at {}; its last samples may be missing",
                     provider.publisher, provider.endpoint
@@ -237,38 +239,53 @@ impl Stream {
     }
 }
 
-/// Looks up the publisher of `topic` and connects to it. Retries until it succeeds, because the stored
-/// address may be missing or belong to a publisher that has exited.
-async fn find(dht: &mut Dht, topic: Topic, socket: &mut SubSocket) -> anyhow::Result<Provider> {
-    loop {
-        if let Some(provider) = connect(dht, topic, None, socket).await? {
-            return Ok(provider);
+/// Looks up the publisher of `topic` and connects to it. Retries for the duration `within`, because the
+/// stored address may be missing or belong to a publisher that has exited.
+async fn find(
+    dht: &mut Dht,
+    topic: Topic,
+    within: Duration,
+    socket: &mut SubSocket,
+) -> anyhow::Result<Provider> {
+    let mut last_endpoint = None;
+    let attempts = async {
+        loop {
+            if let Some(provider) = look_up(dht, topic).await? {
+                last_endpoint = Some(provider.endpoint.clone());
+                if connect(socket, &provider.endpoint).await {
+                    return anyhow::Ok(provider);
+                }
+            }
+            sleep(RETRY_DELAY).await;
         }
-        sleep(RETRY_DELAY).await;
+    };
+    if let Ok(result) = timeout(within, attempts).await {
+        return result;
+    }
+
+    let seconds = within.as_secs();
+    match last_endpoint {
+        None => bail!("no publisher of {topic} was found within {seconds} s"),
+        Some(endpoint) => bail!(
+            "cannot connect to the publisher of {topic} at {endpoint} within {seconds} s; next: check that it \
+             is still running, and that its -a is an address that this machine can reach"
+        ),
     }
 }
 
-/// Looks up the publisher of `topic`, and connects to it unless it is `known`. Returns it if that succeeds.
-async fn connect(
-    dht: &mut Dht,
-    topic: Topic,
-    known: Option<&Provider>,
-    socket: &mut SubSocket,
-) -> anyhow::Result<Option<Provider>> {
+/// Returns the publisher that is stored under the name of `topic`, or `None` if there is no valid entry.
+async fn look_up(dht: &mut Dht, topic: Topic) -> anyhow::Result<Option<Provider>> {
     let (value, _) = dht.get(Id::of(topic.name())).await?;
     let Some(Value::Text(text)) = value else { return Ok(None) };
     let Ok(provider) = from_bytes::<Provider>("a publisher's address", text.as_bytes()) else {
         return Ok(None);
     };
-    if known.is_some_and(|known| known.endpoint == provider.endpoint) {
-        return Ok(None);
-    }
-
-    let connected = outbound::connect(socket, &format!("tcp://{}", provider.endpoint), SOCKET_TIMEOUT).await;
-    if connected.is_err() {
-        return Ok(None);
-    }
     Ok(Some(Provider { topics: vec![topic], ..provider }))
+}
+
+/// Connects `socket` to the publisher at `endpoint`, and returns whether that succeeded.
+async fn connect(socket: &mut SubSocket, endpoint: &Endpoint) -> bool {
+    outbound::connect(socket, &format!("tcp://{endpoint}"), SOCKET_TIMEOUT).await.is_ok()
 }
 
 /// Returns whether a message received on an XPUB socket subscribes to `topic`: the byte 1, then the topic's

@@ -54,6 +54,22 @@ mod key_transfer {
     }
 }
 
+mod bootstrap {
+    use crate::network::{peer, rpc_id, settings};
+    use kademlia::{Id, Message};
+    use simnet::NodeId;
+
+    #[test]
+    fn node_that_is_its_own_bootstrap_node_waits_before_it_pings_again() {
+        let (mut solo, pings) = peer(&[1], settings());
+        let own_pong = Message::Pong { rpc: rpc_id(&pings[0].message), me: Id::default() };
+        assert_eq!(solo.receive(NodeId(1), own_pong).len(), 0, "the node should send nothing at once");
+
+        let (_, sent) = solo.fire_next_timer().expect("the retry timer should be running");
+        assert!(matches!(sent[0].message, Message::Ping { .. }), "{:?}", sent[0].message);
+    }
+}
+
 mod picture {
     use kademlia::contact::Address;
     use kademlia::id::Id;

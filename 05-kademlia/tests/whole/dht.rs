@@ -160,6 +160,20 @@ fn command_without_a_network_explains_how_to_start_one() {
     let port = silent.local_addr().unwrap().port().to_string();
     let (status, printed) = run(&["get", "colour", "-p", &port]);
     assert!(status == Some(3) && printed.contains("kademlia bootstrap -c"), "{printed}");
+    let (status, printed) = run(&["crawl", "-p", &port]);
+    assert!(status == Some(3) && printed.contains("kademlia bootstrap -c"), "{printed}");
+}
+
+#[test]
+fn commands_name_a_port_that_is_taken() {
+    let taken = std::net::UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+    let port = taken.local_addr().unwrap().port().to_string();
+    for command in ["bootstrap", "crawl"] {
+        let (status, printed) = run(&[command, "--listen", "127.0.0.1", "-o", &port, "-p", &port]);
+        assert_eq!(status, Some(2), "{printed}");
+        assert!(printed.contains(&format!("cannot listen on 127.0.0.1:{port}")), "{printed}");
+        assert!(printed.contains("choose another port with -o"), "{printed}");
+    }
 }
 
 /// Starts a node that answers pings, and answers `FindNode` with `nodes`, but ignores `FindValue`. Returns its

@@ -2,10 +2,12 @@
 
 use kademlia::front::dht::Dht;
 use kademlia::{Id, Value};
-use simnet::test_kit::{Program, TIMEOUT};
+use simnet::test_kit::{Program, TIMEOUT, reserve_ports};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::process::Command;
 use std::time::Duration;
+use zmq::middleware::message::{Endpoint, Provider, to_bytes};
+use zmq::middleware::topic::Topic;
 
 /// Starts a `kademlia` command with `node` as its bootstrap node.
 fn start(node: &Dht, line: &str) -> Program {
@@ -79,5 +81,19 @@ async fn subscriber_follows_a_restarted_publisher() {
     assert!(received.contains("light 0 of pub: ") && received.contains("light 2 of pub: "), "{received}");
     assert!(received.contains("the publisher of light has been replaced"), "{received}");
     printed(new);
+    node.stop().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn subscriber_names_the_address_that_it_cannot_reach() {
+    let mut node = network().await;
+    let endpoint = Endpoint { address: "127.0.0.1".to_string(), port: reserve_ports(1) };
+    let expected = format!("cannot connect to the publisher of light at {endpoint}");
+    let topic: Topic = "light".parse().unwrap();
+    let provider = Provider { publisher: "gone".to_string(), endpoint, topics: vec![topic] };
+    let entry = Value::Text(String::from_utf8(to_bytes(&provider)).unwrap());
+    node.put(Id::of("light"), entry).await.unwrap();
+
+    start(&node, "subscribe light --timeout 3").expect_exit_with(3, &expected);
     node.stop().await.unwrap();
 }

@@ -29,7 +29,12 @@ impl Endpoint {
             }
             known.push(format!("{} ({address})", interface.name));
         }
-        anyhow::bail!("no interface `{wanted}` has an IPv4 address; choose one of: {}", known.join(", "))
+
+        let known = known.join(", ");
+        if wanted.is_empty() {
+            anyhow::bail!("no interface other than the loopback has an IPv4 address; choose one of: {known}");
+        }
+        anyhow::bail!("no interface `{wanted}` has an IPv4 address; choose one of: {known}")
     }
 }
 

@@ -22,6 +22,7 @@ use simnet::text::warn;
 use simnet::{Cluster, NodeId};
 use std::cell::Cell;
 use std::io::{self, BufRead, Read, Write};
+use std::net::{SocketAddrV4, UdpSocket};
 use std::path::PathBuf;
 use std::pin::{Pin, pin};
 use std::process::ExitCode;
@@ -165,10 +166,18 @@ impl Publish {
         let source = Box::new(Source::new(tsi, interface, vec![NETWORK], pace).announced(ANNOUNCEMENTS));
 
         let mut signals = Signals::listen()?;
+        let nak_address = SocketAddrV4::new(interface, endpoint.group.port());
+        let is_shared = is_in_use(nak_address);
         let (counter, transmitted) = watch::channel(Transmitted::default());
         let opened = socket::open_counting(Role::Source, interface, endpoint.group, NETWORK, counter);
         let (gateway, program, _) = opened.with_context(|| format!("{endpoint} cannot be opened"))?;
         warn(format_args!("publishing to {endpoint} from {interface}, session {tsi}"));
+        if is_shared {
+            warn(format_args!(
+                "another program also receives at {nak_address}; if it is a publisher, each NAK reaches only \
+                 one of the two and repairs can fail, so give each publisher its own port"
+            ));
+        }
 
         let (sent, sent_rx) = watch::channel(0_u64);
         let mut notify = |notification: Notification<'_, Output>| {
@@ -245,6 +254,12 @@ impl Publish {
             format!("cannot read line {} of the input; the earlier lines were sent", queued + 1)
         })
     }
+}
+
+/// Returns whether a UDP socket already receives at `address`. The node's own sockets do not reveal that,
+/// because they allow their port to be shared.
+fn is_in_use(address: SocketAddrV4) -> bool {
+    matches!(UdpSocket::bind(address), Err(error) if error.kind() == io::ErrorKind::AddrInUse)
 }
 
 /// Sends batches of messages to `batches`, until the input ends or the channel closes. The input is `count`
@@ -324,6 +339,13 @@ impl Subscribe {
         let opened = socket::open(Role::Receiver, interface, endpoint.group, NETWORK);
         let (gateway, _program, refused) = opened.with_context(|| format!("{endpoint} cannot be opened"))?;
         warn(format_args!("subscribed to {endpoint} on {interface}"));
+        for topic in &self.topics {
+            if topic.parse::<Endpoint>().is_ok() {
+                warn(format_args!(
+                    "`{topic}` is used as a topic, because a subscriber has only one endpoint"
+                ));
+            }
+        }
 
         let (progress_tx, progress) = watch::channel(Progress::default());
         let first_delivery = Cell::new(None::<Duration>);

@@ -2,7 +2,8 @@
 //!
 //! Several programs on one machine may share a group's port. A multicast datagram reaches all of them, but a
 //! unicast datagram reaches only the socket with the most specific address. A receiver therefore binds the
-//! group's address, and a source binds its interface's address, to which NAKs are sent.
+//! group's address, and a source binds its interface's address, to which NAKs are sent. Two sources must not
+//! share that address and port, because each NAK would reach only one of them.
 
 pub use crate::deprecated::socket::*;
 use crate::packet::{Packet, Tsi};

@@ -92,3 +92,30 @@ fn subscribers_choose_their_back_offs_from_different_seeds() {
     });
     assert_ne!(seeds[0], seeds[1]);
 }
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: multicast on the loopback interface")]
+fn publisher_warns_if_it_shares_its_port_with_another_publisher() {
+    let port = reserve_ports(1);
+    let warns = || {
+        let output =
+            command("publish", port, "--messages 1 --linger 0").output().expect("the command starts");
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8_lossy(&output.stderr).contains("give each publisher its own port")
+    };
+
+    let _subscriber = start(&mut command("subscribe", port, "--count --timeout 120"));
+    assert!(!warns(), "a subscriber receives no NAKs, so it may share the port");
+
+    let _publisher = start(&mut command("publish", port, "--messages 1 --linger 120000"));
+    assert!(warns(), "a second publisher on the port printed no warning");
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: multicast on the loopback interface")]
+fn subscriber_warns_that_a_second_endpoint_is_a_topic() {
+    let port = reserve_ports(1);
+    let flags = format!("epgm://127.0.0.1;{GROUP}:{port} --timeout 0");
+    let mut subscriber = start(&mut command("subscribe", port, &flags));
+    subscriber.expect_exit_with(0, "is used as a topic");
+}

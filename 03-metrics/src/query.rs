@@ -122,7 +122,8 @@ pub fn figures(samples: &[Sample]) -> Option<Figures> {
 /// its start.
 ///
 /// A window includes its start and excludes its end. It starts at a multiple of `every_ns`, even for negative
-/// timestamps: with a length of 10, the timestamp −1 is in the window that starts at −10.
+/// timestamps: with a length of 10, the timestamp −1 is in the window that starts at −10. A start below
+/// `i64::MIN` saturates.
 ///
 /// # Panics
 /// Panics unless `every_ns` is positive.

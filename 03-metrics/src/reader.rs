@@ -94,7 +94,8 @@ pub fn read_from(from: impl Read, precision: Precision, mut each: impl FnMut(Poi
 /// | an error | counted in `bad`; the first `MAX_EXAMPLES` are stored in `first_bad` |
 ///
 /// A line that is too long to read in full (`length > bytes.len()`) is malformed, not torn. A [`Bad`] holds
-/// the line number and the `excerpt` of the line. Reading always continues with the next line.
+/// the line number, the `excerpt` of the line, and the error of `parse_line`. For a torn line, `why` is a text
+/// such as "skipped an incomplete last line". Reading always continues with the next line.
 ///
 /// # Errors
 /// Fails if the source cannot be read or is not text.

@@ -31,7 +31,8 @@ impl Backoff {
     /// Returns the delay in microseconds after `failures` consecutive failures (1 or more).
     ///
     /// The nominal delay is `first_us × 2^(failures − 1)`, capped at `most_us`. Each call picks a new random
-    /// delay between half of the nominal delay and all of it, using `self.random.between(range)`.
+    /// delay between half of the nominal delay and all of it, using `self.random.between(a..b)`, which
+    /// excludes `b`.
     ///
     /// `retry_after_s` is the server's `Retry-After` in seconds, which is capped at [`LONGEST_ASKED_US`]. The
     /// result is the larger of the two delays. Neither argument may cause an overflow, even at its maximum.

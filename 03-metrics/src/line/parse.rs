@@ -185,11 +185,8 @@ impl Cursor<'_> {
     }
 
     /// Checks that only spaces remain.
-    fn expect_end(&self) -> Result<(), LineError> {
-        if self.rest().trim_start_matches(' ').is_empty() {
-            Ok(())
-        } else {
-            Err(self.malformed("the end of the line"))
-        }
+    fn expect_end(&mut self) -> Result<(), LineError> {
+        self.skip_spaces();
+        if self.rest().is_empty() { Ok(()) } else { Err(self.malformed("the end of the line")) }
     }
 }

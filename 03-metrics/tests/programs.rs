@@ -613,7 +613,7 @@ fn report_shows_the_clock_error_bound() {
     let (output, status) = reported(&lines([2_000_000, 5_000_000, 3_000_000]), &[]);
     assert_eq!(status, 0, "{output:?}");
     assert!(output[0].ends_with("error ≤") && output[1].ends_with(" 5.000"), "{output:?}");
-    assert!(output[3].starts_with("different clocks: "), "{output:?}");
+    assert!(output[3].starts_with("estimated offset: "), "{output:?}");
     let (output, _) = reported(&lines([2_000_000, 5_000_000, 3_000_000]), &["--every", "1s"]);
     let last: Vec<&str> = output[1..4].iter().filter_map(|row| row.split(' ').next_back()).collect();
     assert_eq!(last, ["2.000", "5.000", "3.000"]);
@@ -801,4 +801,44 @@ fn flags_that_have_no_effect_are_reported() {
         let (output, _) = start_in(dir.path(), args, &[]).finish();
         assert!(output.iter().any(|line| line.starts_with(warning)), "metrics {args:?} printed {output:?}");
     }
+}
+
+#[test]
+fn taken_clock_port_error_names_its_flag() {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let port = listener.local_addr().expect("an address").port().to_string();
+    let (output, status) = run(&["publish", "--port", "0", "--clock-port", &port]);
+    assert!(status == 2 && output[0].ends_with("(this is the --clock-port)"), "{output:?}");
+
+    let (output, status) = run(&["publish", "--port", &port, "--clock-port", &port]);
+    assert!(status == 2 && output[0].starts_with("error: --port and --clock-port are both"), "{output:?}");
+}
+
+#[test]
+fn file_that_is_also_the_spool_is_refused_at_startup() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let url = Server::start([]).url();
+    let args = ["publish", "-p", "0", "--clock-port", "0", "--url", &url, "--file", "a", "--spool", "./a"];
+    let (output, status) = start_in(dir.path(), &args, &[]).finish();
+    assert!(status == 2 && output[0].starts_with("error: ./a is both --file and the spool"), "{output:?}");
+}
+
+#[test]
+fn subscriber_names_a_topic_that_matched_nothing() {
+    let mut publisher = start(&["publish", "--port", "0", "--clock-port", "0", "--messages", "2"], &[]);
+    let (at, clock) = addresses(&publisher.wait_for("publishing on"));
+    let (output, status) = run(&["subscribe", "-p", &at, "-c", &clock, "-t", "light", "--timeout", "3s"]);
+    assert!(output.iter().any(|line| line.starts_with("no message matched --topic light")), "{output:?}");
+    assert_eq!(status, 2, "{output:?}");
+}
+
+#[test]
+fn report_warns_about_a_repeated_file_and_an_unknown_tag() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    std::fs::write(dir.path().join("a"), "delivery,topic=t latency_ns=1i 1\n").expect("a file");
+    let (output, status) = start_in(dir.path(), &["report", "a", "./a", "--by", "topc"], &[]).finish();
+    for warning in ["./a is given more than once", "no selected point has the tag `topc`"] {
+        assert!(output.iter().any(|line| line.starts_with(warning)), "{output:?}");
+    }
+    assert_eq!(status, 0, "{output:?}");
 }

@@ -11,7 +11,7 @@ use metrics::{Drain, FileSink, Options, Point, Recorder};
 use simnet::delay::Micros;
 use simnet::local::stop::Stop;
 use simnet::text::{self, print_line, quoted, warn};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// The upper limit of `--capacity`. The queue allocates all of its slots at startup.
 const MAX_CAPACITY: i64 = 1 << 22;
@@ -118,6 +118,14 @@ fn non_default_flags(options: &[(&str, &str, &str)]) -> String {
 /// Returns an environment variable, treating an empty one as unset.
 fn env_var(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+/// Returns whether two paths resolve to the same existing file.
+fn is_same_file(first: &Path, second: &Path) -> bool {
+    match (first.canonicalize(), second.canonicalize()) {
+        (Ok(first), Ok(second)) => first == second,
+        _ => false,
+    }
 }
 
 /// The flags that control delivery to a database.
@@ -231,6 +239,9 @@ impl Sinks {
             let context_message =
                 || format!("could not use the spool {}; next: choose another with --spool", spool.display());
             FileSink::check(&spool).with_context(context_message)?;
+            if self.file.as_ref().is_some_and(|file| is_same_file(file, &spool)) {
+                bail!("{} is both --file and the spool; next: choose another with --spool", spool.display());
+            }
             if !Spool::is_one(&spool) {
                 bail!(
                     "{} contains lines but is not a spool; next: choose another with --spool, or upload it with `metrics send`",

@@ -2,7 +2,7 @@
 
 use super::options::{Recorders, Sinks};
 use super::terminal::{counted, progress, status_of};
-use anyhow::{Result, bail};
+use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use metrics::clock::service::Clock;
 use metrics::clock::wall;
@@ -81,6 +81,9 @@ pub fn publish(arguments: &Arguments) -> Result<ExitCode> {
     if arguments.name.is_empty() || arguments.name.len() > 255 {
         bail!("--name has {} bytes, but it must have 1 to 255", arguments.name.len());
     }
+    if arguments.port != 0 && arguments.port == arguments.clock_port {
+        bail!("--port and --clock-port are both {}; next: pass two different ports", arguments.port);
+    }
     block_on(publish_all(arguments))
 }
 
@@ -89,7 +92,8 @@ async fn publish_all(arguments: &Arguments) -> Result<ExitCode> {
     arguments.sinks.check(PROGRAM)?;
     let mut publisher =
         Publisher::bind(&endpoint::endpoint(&arguments.host, arguments.port)?, timeout).await?;
-    let clock = Clock::bind(&endpoint::endpoint(&arguments.host, arguments.clock_port)?)?;
+    let clock = Clock::bind(&endpoint::endpoint(&arguments.host, arguments.clock_port)?)
+        .map_err(|error| anyhow!("{error} (this is the --clock-port)"))?;
     print_line(format_args!("publishing on {}, clock on {}", publisher.endpoint, clock.endpoint));
 
     publisher.wait_for(arguments.subscribers).await?;

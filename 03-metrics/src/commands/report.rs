@@ -18,6 +18,7 @@ use metrics::{Percentiles, Point, chart};
 use serde_json::{Value, json};
 use simnet::delay::Micros;
 use simnet::text::{self, print_line, truncate, warn};
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -29,6 +30,8 @@ use std::time::Duration;
 const MAX_WINDOWS: usize = 100_000;
 /// Tag values are truncated to this many columns in the table.
 const MAX_TAG_WIDTH: usize = 40;
+/// The tag to group by if there is no `--by`.
+const DEFAULT_TAG: &str = "topic";
 
 /// The arguments of `metrics report`.
 #[derive(Args)]
@@ -46,7 +49,7 @@ pub struct Arguments {
     #[arg(short, long, default_value = "latency_ns")]
     field: String,
     /// Group points by these comma-separated tags.
-    #[arg(short, long = "by", value_delimiter = ',', default_value = "topic")]
+    #[arg(short, long = "by", value_delimiter = ',', default_value = DEFAULT_TAG)]
     by: Vec<String>,
     /// Select only points with this tag, given as KEY=VALUE. May be repeated.
     #[arg(short = 'w', long = "where", value_parser = parse_filter)]
@@ -95,6 +98,7 @@ pub fn report(arguments: &Arguments) -> Result<ExitCode> {
         bail!("--every must be longer than 0, such as 1s");
     }
 
+    warn_repeated_files(&arguments.files);
     let found = collect(arguments, &query)?;
     let groups = &found.groups;
     let untimed = found.untimed;
@@ -119,6 +123,7 @@ pub fn report(arguments: &Arguments) -> Result<ExitCode> {
     }
 
     let without_number = groups.without.saturating_sub(untimed);
+    warn_missing_tags(groups, &query);
     warn_skipped(untimed, "without a timestamp");
     warn_skipped(without_number, "without a numeric value in the field");
     if !found.readings.is_empty()
@@ -141,6 +146,27 @@ pub fn report(arguments: &Arguments) -> Result<ExitCode> {
         draw(arguments, &found, folder)?;
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Warns about each file that is given more than once.
+fn warn_repeated_files(files: &[PathBuf]) {
+    let mut seen = BTreeSet::new();
+    for file in files {
+        if let Ok(resolved) = file.canonicalize()
+            && !seen.insert(resolved)
+        {
+            warn(format_args!("{} is given more than once, so its points are counted again", file.display()));
+        }
+    }
+}
+
+/// Warns about each tag of `--by` that no sample has. Data without topics need not override the default.
+fn warn_missing_tags(groups: &Groups, query: &Query) {
+    for (index, tag) in query.by.iter().enumerate() {
+        if tag != DEFAULT_TAG && groups.samples.keys().all(|values| values[index].is_empty()) {
+            warn(format_args!("no selected point has the tag `{tag}`; next: check --by"));
+        }
+    }
 }
 
 /// Warns that `count` points were skipped, unless `count` is 0.
@@ -267,7 +293,7 @@ impl Collected {
     /// Returns the note on clock error that is printed below the table.
     fn clock_note(&self) -> Option<&'static str> {
         Some(if self.largest_error()? > 0.0 {
-            "different clocks: `error ≤` is the bound from before the run; `metrics subscribe` prints one that includes drift"
+            "estimated offset: `error ≤` is the bound from before the run; `metrics subscribe` prints one that includes drift"
         } else {
             "same clock: latencies have no clock offset error"
         })

@@ -12,7 +12,7 @@ use metrics::{Point, Value};
 use simnet::delay::Micros;
 use simnet::lab::block_on;
 use simnet::local::stop::Stop;
-use simnet::text::{print_line, truncate};
+use simnet::text::{print_line, truncate, warn};
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -117,6 +117,13 @@ async fn subscribe_all(arguments: &Arguments) -> Result<ExitCode> {
     }
     if counts.unstamped > 0 {
         print_line(format_args!("skipped {} without a send time", counted(counts.unstamped, "message")));
+    }
+
+    if ended.is_err() && counts.topics.is_empty() && !arguments.topics.is_empty() {
+        warn(format_args!(
+            "no message matched --topic {}; next: compare it with the publisher's topics",
+            arguments.topics.join(", ")
+        ));
     }
 
     let complete = recorders.finish(&mut stop).await?;

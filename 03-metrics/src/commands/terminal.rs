@@ -51,7 +51,7 @@ pub async fn shut_down<T: Send + 'static>(
                 updates += 1;
                 if updates == UPDATES_BEFORE_NOTICE {
                     bar.suspend(|| warn(format_args!(
-                        "{name}: waiting for the server to acknowledge and persist all lines (--settle); press Ctrl-C to leave the rest in the spool"
+                        "{name}: waiting for the server to acknowledge and persist all lines (--settle); press Ctrl-C to stop, and leave the rest on disk"
                     )));
                 }
             }

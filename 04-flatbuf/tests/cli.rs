@@ -433,6 +433,31 @@ fn write_command_produces_the_same_end_marker_bytes_as_flatc() {
 }
 
 #[test]
+fn write_command_accepts_a_negative_timestamp() {
+    let directory = tempfile::tempdir().expect("could not create a temporary directory");
+    let file = directory.path().join("negative");
+    let path = file.to_str().expect("the path is UTF-8");
+    let (output, status) = program::start(&["write", path, "--ts", "-1.5"]).finish();
+    expect_status("a negative --ts is accepted", 0, status, &output);
+    let (output, _) = program::start(&["read", path]).finish();
+    let line = r#"seq_no 7, ts -1.5, name "DATA", data [0, 1, 2, 3, 4]"#;
+    expect_line("the file has the negative timestamp", line, &output);
+}
+
+#[test]
+fn show_command_does_not_label_a_truncated_vector_as_padding() {
+    let directory = tempfile::tempdir().expect("could not create a temporary directory");
+    let file = directory.path().join("truncated");
+    // The vector's first element, which is 0, starts at position 48.
+    std::fs::write(&file, &include_bytes!("../buffers/topic-data.bin")[..50])
+        .expect("could not write the file");
+    let (output, status) = program::start(&["show", file.to_str().expect("the path is UTF-8")]).finish();
+    expect_status("a truncated buffer is invalid", 1, status, &output);
+    let is_labeled = output.iter().any(|line| line.contains("48  00 00") && line.ends_with("not read"));
+    expect_that("the rest of the vector is labeled", "`not read` at position 48", is_labeled, &output);
+}
+
+#[test]
 fn maximum_size_limit_does_not_overflow() {
     let buffer = concat!(env!("CARGO_MANIFEST_DIR"), "/buffers/topic-data.bin");
     for command in ["show", "read"] {

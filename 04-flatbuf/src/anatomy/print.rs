@@ -9,28 +9,35 @@ const BYTES_PER_LINE: usize = 8;
 const MAX_LINES: usize = 8;
 
 /// Returns the lines of the hex dump. Bytes outside every span are labeled "padding" if they are all zero,
-/// and "unreferenced bytes" otherwise.
+/// and "unreferenced bytes" otherwise. In a malformed buffer they are labeled "not read", because they may
+/// belong to a value that could not be read.
 pub fn lines(bytes: &[u8], anatomy: &Anatomy) -> Vec<String> {
     let mut lines = Vec::new();
     let mut reached = 0;
     for span in &anatomy.spans {
         if span.at > reached {
-            gap(bytes, reached, span.at, &mut lines);
+            gap(bytes, anatomy, reached, span.at, &mut lines);
         }
         let suffix = if span.at < reached { " (overlaps)" } else { "" };
         show(bytes, span, suffix, &mut lines);
         reached = reached.max(span.at.saturating_add(span.length));
     }
     if reached < bytes.len() {
-        gap(bytes, reached, bytes.len(), &mut lines);
+        gap(bytes, anatomy, reached, bytes.len(), &mut lines);
     }
     lines
 }
 
 /// Appends the lines for the bytes `from..to`, which no span covers.
-fn gap(bytes: &[u8], from: usize, to: usize, lines: &mut Vec<String>) {
+fn gap(bytes: &[u8], anatomy: &Anatomy, from: usize, to: usize, lines: &mut Vec<String>) {
     let is_padding = bytes[from..to.min(bytes.len())].iter().all(|byte| *byte == 0);
-    let text = if is_padding { "padding" } else { "unreferenced bytes" };
+    let text = if !anatomy.trouble.is_empty() {
+        "not read"
+    } else if is_padding {
+        "padding"
+    } else {
+        "unreferenced bytes"
+    };
     show(bytes, &Span { at: from, length: to - from, text: text.to_string() }, "", lines);
 }
 

@@ -25,7 +25,8 @@ pub struct Arguments {
     /// from other machines.
     #[arg(long, default_value = "127.0.0.1")]
     host: String,
-    /// The port to listen on. With 0, the system picks a free port, which the first line of output shows.
+    /// The port to listen on, if --host is only a host. With 0, the system picks a free port, which the first
+    /// line of output shows.
     #[arg(short, long, default_value_t = PORT)]
     port: u16,
     /// The number of samples to publish.

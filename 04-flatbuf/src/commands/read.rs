@@ -15,7 +15,8 @@ use std::process::ExitCode;
 pub struct Arguments {
     /// The buffer to read: a `Station.Message` if it has that schema's file identifier, otherwise a `Topic`.
     file: PathBuf,
-    /// Use the hand-written reader of Part A instead of generated code. It reads only `Topic` buffers.
+    /// Use the hand-written reader of Part A instead of generated code. It reads every buffer as a `Topic`,
+    /// whatever its file identifier.
     #[arg(long)]
     by_hand: bool,
     /// The maximum size of the buffer, in bytes.

@@ -32,7 +32,7 @@ const MAX_NAME_CHARS: usize = 100;
 #[derive(Args)]
 pub struct Arguments {
     /// The publisher's address: a host, tcp://HOST:PORT or ipc://PATH.
-    #[arg(default_value = "127.0.0.1")]
+    #[arg(default_value = "127.0.0.1", value_name = "ADDRESS")]
     ip: String,
     /// The publisher's port, if the address is only a host.
     #[arg(short, long, default_value_t = PORT)]

@@ -28,7 +28,7 @@ pub struct Arguments {
     #[arg(long, default_value_t = 7)]
     seq_no: u32,
     /// The sample's timestamp, in seconds since the Unix epoch.
-    #[arg(long, default_value_t = 1.5)]
+    #[arg(long, default_value_t = 1.5, allow_negative_numbers = true)]
     ts: f64,
     /// The sample's topic name.
     #[arg(long, default_value = "DATA")]

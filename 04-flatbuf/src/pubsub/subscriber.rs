@@ -33,7 +33,7 @@ pub enum SubscribeError {
     SentAway(GateError),
     /// [`MOST_REFUSED`] consecutive messages were rejected. Holds the reason for the last one.
     #[error(
-        "rejected {MOST_REFUSED} consecutive messages, the last because {0}; next: check the publisher's address"
+        "rejected {MOST_REFUSED} consecutive messages, the last because {0}; next: check the publisher's address and --max-bytes"
     )]
     Nonsense(Refusal),
     /// The ZeroMQ socket returned an error.

@@ -35,7 +35,8 @@ impl<'a> Table<'a> {
     /// bytes, including the header. The second, the table's size, is not checked.
     ///
     /// # Errors
-    /// If the vtable's position is negative or odd, or the vtable does not lie entirely within the buffer.
+    /// [`Malformed::Outside`] if the vtable's position is negative (the prepared `outside`), or the vtable
+    /// does not lie entirely within the buffer. [`Malformed::Unaligned`] if its position is odd.
     /// [`Malformed::OddVtable`] if its size is odd or less than 4.
     pub fn new(buffer: Buffer<'a>, at: usize) -> Result<Self, Malformed> {
         let back = buffer.i32(at, "a table")?;

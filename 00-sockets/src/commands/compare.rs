@@ -7,12 +7,15 @@
 )]
 
 use super::positive_duration;
+use anyhow::Context;
 use comfy_table::Table;
 use simnet::delay::Micros;
 use simnet::report::print_line;
 use simnet::text::plural;
-use sockets::client::{Client, ClientError};
+use sockets::message::{Reply, Request};
 use sockets::serve::{Event, Model, Running, Settings};
+use sockets::stream::{read_frame, write_frame};
+use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Barrier};
@@ -106,14 +109,9 @@ fn measure(model: Model, arguments: &Arguments, pause: Duration) -> anyhow::Resu
     let mut clients = Vec::new();
     for _ in 0..arguments.clients {
         let barrier = Arc::clone(&barrier);
-        let client = thread::spawn(move || -> Result<(), ClientError> {
+        let client = thread::spawn(move || {
             barrier.wait();
-            let mut client = Client::connect(&address.ip().to_string(), address.port(), timeout)?;
-            for _ in 0..requests {
-                thread::sleep(pause);
-                client.ask(20)?;
-            }
-            client.finish()
+            run_slow_client(address, requests, pause, timeout)
         });
         clients.push(client);
     }
@@ -121,7 +119,35 @@ fn measure(model: Model, arguments: &Arguments, pause: Duration) -> anyhow::Resu
     barrier.wait();
     let started = Instant::now();
     for client in clients {
-        client.join().expect("a client does not panic")?;
+        let result = client.join().expect("a client does not panic");
+        result.with_context(|| format!("a client of the {model} server failed"))?;
     }
     Ok((started.elapsed(), connections.peak.load(Ordering::SeqCst)))
+}
+
+/// Sends `requests` requests with a `pause` before each, and then waits for the server to close.
+///
+/// It does not use `Client`, because that is a task of Part C, and this command is the demo of Part B.
+fn run_slow_client(
+    address: SocketAddr,
+    requests: u32,
+    pause: Duration,
+    timeout: Duration,
+) -> anyhow::Result<()> {
+    let mut stream = TcpStream::connect_timeout(&address, timeout)?;
+    stream.set_read_timeout(Some(timeout))?;
+    stream.set_nodelay(true)?;
+    let limit = Settings::default().longest_frame;
+
+    for _ in 0..requests {
+        thread::sleep(pause);
+        write_frame(&mut stream, &Request { number: 20 }.to_bytes())?;
+        let reply = read_frame(&mut stream, limit).context("could not read a reply")?;
+        let payload = reply.context("the server closed the connection instead of replying")?;
+        Reply::from_bytes(&payload)?;
+    }
+
+    stream.shutdown(Shutdown::Write)?;
+    read_frame(&mut stream, limit).context("the server did not close the connection after its last reply")?;
+    Ok(())
 }

@@ -75,6 +75,28 @@ impl PeerList {
     /// # Errors
     /// Fails if the file cannot be read or an entry is invalid. The message names the entry.
     pub fn read(argument: &str) -> Result<Self, String> {
+        let list = Self::from_argument(argument)?;
+        // This is no error, because two clients can use one address in turn.
+        if let Some((first, second, host)) = list.shared_address() {
+            simnet_core::text::warn(format_args!(
+                "warning: {first} and {second} both have the address {host}, so they cannot run at the same time; \
+                 next: give each node its own port"
+            ));
+        }
+        Ok(list)
+    }
+
+    /// Returns two nodes that have the same address, and that address.
+    fn shared_address(&self) -> Option<(&str, &str, &Host)> {
+        for (index, (name, host)) in self.0.iter().enumerate() {
+            if let Some((earlier, _)) = self.0[..index].iter().find(|(_, other)| other == host) {
+                return Some((earlier, name, host));
+            }
+        }
+        None
+    }
+
+    fn from_argument(argument: &str) -> Result<Self, String> {
         if argument.contains('=') {
             return argument.parse();
         }
@@ -251,6 +273,14 @@ mod tests {
             hosts.iter().map(Host::to_string).collect::<Vec<_>>(),
             ["alpha:5555", "[::1]:7", "beta:5555"]
         );
+    }
+
+    #[test]
+    fn an_address_that_two_nodes_share_is_found() {
+        let list: PeerList = "a1=x:1,a2=x:2,b1=y:1".parse().unwrap();
+        assert_eq!(list.shared_address(), None);
+        let list: PeerList = "b1=x:1,a2=x:2,a1=x:1".parse().unwrap();
+        assert_eq!(list.shared_address(), Some(("a1", "b1", &"x:1".parse().unwrap())));
     }
 
     #[test]

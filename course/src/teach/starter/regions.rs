@@ -358,8 +358,9 @@ const ALLOW: &str = "\
 // Some imports, fields and functions are unused until you implement the tasks that need them. Once you have
 // finished all tasks, remove these attributes temporarily to find the unused items in your code.
 #![allow(dead_code, unused_imports)]
-#![allow(clippy::diverging_sub_expression, clippy::never_loop, clippy::needless_return, clippy::let_unit_value)]
-#![allow(clippy::new_without_default, clippy::ptr_arg, clippy::needless_pass_by_value, clippy::match_single_binding)]
+#![allow(clippy::diverging_sub_expression, clippy::never_loop, clippy::needless_return)]
+#![allow(clippy::let_unit_value, clippy::new_without_default, clippy::ptr_arg)]
+#![allow(clippy::needless_pass_by_value, clippy::match_single_binding)]
 ";
 
 /// Inserts [`ALLOW`] into a crate root, after the crate's documentation.

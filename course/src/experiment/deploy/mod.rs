@@ -117,7 +117,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
                 list.nodes.len()
             ));
         }
-        let roles = experiment.get("roles").map(ToString::to_string);
+        let roles = roles_of(&experiment, &list.roles).map(|roles| roles.to_string());
         let cluster = Cluster { name, image: args.image.clone(), list, roles };
         match args.to {
             Orchestrator::Compose => compose::compose(&cluster),
@@ -132,6 +132,18 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     Ok(0)
 }
 
+/// Returns the `[roles]` table of `experiment`, with the roles that it sets at the top level, as lab 03 allows.
+/// `effective` holds all roles, as the lab has read them.
+fn roles_of(experiment: &Map<String, Value>, effective: &Value) -> Option<Value> {
+    let mut roles = experiment.get("roles").cloned();
+    for key in experiment.keys() {
+        if let Some(value) = effective.get(key) {
+            roles.get_or_insert_default()[key] = value.clone();
+        }
+    }
+    roles
+}
+
 /// Warns if `experiment` has keys that a manifest cannot express.
 fn warn_of_ignored_keys(experiment: &Map<String, Value>) {
     let unsupported =
@@ -139,5 +151,21 @@ fn warn_of_ignored_keys(experiment: &Map<String, Value>) {
     let ignored: Vec<&str> = unsupported.into_iter().filter(|key| experiment.contains_key(*key)).collect();
     if !ignored.is_empty() {
         warn(format_args!("ignored: {}, because a manifest only starts the nodes", ignored.join(", ")));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn roles_include_those_at_the_top_level() {
+        let effective = json!({"size": 9, "subscribers": 2, "messages": 100});
+        let roles = |experiment: Value| roles_of(experiment.as_object().unwrap(), &effective);
+        assert_eq!(roles(json!({"title": "x"})), None);
+        assert_eq!(roles(json!({"size": 9})), Some(json!({"size": 9})));
+        let both = json!({"size": 9, "roles": {"subscribers": 2}});
+        assert_eq!(roles(both), Some(json!({"size": 9, "subscribers": 2})));
     }
 }

@@ -67,7 +67,8 @@ pub enum StorageError {
 
 /// The suggested action when the journal is unusable.
 const ADVICE: &str = "next: restore this node's own files. If they are lost, empty the directory: a replica recovers its data from its peers, \
-    while a standalone server must start empty or from a backup of the whole directory";
+    while a standalone server must start empty or from a backup of the whole directory. A Paxos acceptor must never \
+    rejoin its cluster with an empty directory";
 
 /// The contents of storage when it was opened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -359,7 +360,11 @@ impl<M: Medium> FileStorage<M> {
     ) -> Result<(), StorageError> {
         let directory_id = directory_id.filter(|directory_id| *directory_id != UNOWNED_DIRECTORY_ID);
         let (found, expected) = match self.owner() {
-            Some(recorded_owner) if recorded_owner.node != me.0 => (recorded_owner.name, name.to_string()),
+            // A node's ID depends on the other nodes in the peer list.
+            Some(owner) if owner.node != me.0 && owner.name == name => {
+                (format!("{name} of a cluster with other nodes"), format!("{name} of this cluster"))
+            }
+            Some(owner) if owner.node != me.0 => (owner.name, name.to_string()),
             Some(Owner { folder, .. }) if directory_id.is_none_or(|directory_id| directory_id == folder) => {
                 return Ok(());
             }

@@ -11,6 +11,7 @@ use simnet::Observe;
 use simnet::checked::{Answer, Question};
 use simnet::diagram;
 use simnet::lab::Setup;
+use simnet::local::todo;
 use simnet::report::{INVARIANT_VIOLATED, print_line};
 use std::process::ExitCode;
 
@@ -36,6 +37,10 @@ pub fn standstill(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         Protocol::Commit => [Decision::Commit, Decision::Abort].map(blocked_after).to_vec(),
         Protocol::BenOr => vec![unchanged_round()],
     };
+    for (violation, _) in found.iter().filter_map(|(_, answer)| answer.broken.as_ref()) {
+        todo::exit_if_todo(violation);
+    }
+
     for (description, answer) in &found {
         print_line(format_args!("checking every schedule: {description}"))?;
         print_line(format_args!(

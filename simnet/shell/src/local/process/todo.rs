@@ -108,7 +108,7 @@ pub fn report_to_parent() {
 
 /// Exits as [`exit_at_todo`] requests if `violation` is a `todo!`. Call it when a step that was only tried turns
 /// out to be part of the run.
-pub(crate) fn exit_if_todo(violation: &Violation) {
+pub fn exit_if_todo(violation: &Violation) {
     if HOOK.is_completed()
         && let Some(todo) = Todo::from_violation(violation)
     {

@@ -7,7 +7,8 @@ A transcript is a code block marked `mininet`. Its first line starts Mininet, li
 `mininet> ` are commands, and the other lines are the expected output. `…` matches any text, or any number of
 lines if it is alone on its line. Each network runs in private namespaces. SHOW=1 prints the actual output.
 
-A practical has its own build, so the transcripts in its section run only with `--practical`, and then no others.
+A practical has its own build, so the transcripts in its section run only with `--practical`,
+and then no others do.
 """
 
 from __future__ import annotations

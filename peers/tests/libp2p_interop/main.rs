@@ -1,7 +1,7 @@
 //! Runs lab 05's libp2p program in a py-libp2p network, and py-libp2p nodes in a network of ours, over TCP,
 //! Noise and Yamux.
 //!
-//! The program is built under `target/libp2p`, and py-libp2p is installed from PyPI. All nodes run on
+//! The program is built in its own package, and py-libp2p is installed from PyPI. All nodes run on
 //! loopback.
 
 #![allow(clippy::disallowed_methods, reason = "the test waits for external processes in real time")]
@@ -21,8 +21,7 @@ const SCRIPT: &str = "libp2p_interop/peer.py";
 /// Returns a command for the lab's binary, which the first call builds.
 fn program() -> Command {
     let manifest = concat!(env!("CARGO_MANIFEST_DIR"), "/../05-kademlia/libp2p/Cargo.toml");
-    let target = concat!(env!("CARGO_TARGET_TMPDIR"), "/../libp2p");
-    Command::new(cargo_build(&["--locked", "--manifest-path", manifest, "--target-dir", target]))
+    Command::new(cargo_build(&["--locked", "--manifest-path", manifest]))
 }
 
 /// Runs a client command against the node on `port` and returns its stdout. Panics if it fails.

@@ -82,7 +82,7 @@ cargo course next --hint       show the next task, with a hint
 cargo course labs              list the labs and your progress
 cargo course test {lab}           run the tests of a lab, and print your score
 cargo course test {lab} --part a  run the tests of one part
-cargo course run {lab}            simulate the lab's program, and draw a space-time diagram
+cargo course run {lab}            run the lab's default experiment
 cargo course replay FILE       draw a recorded run
 ```
 

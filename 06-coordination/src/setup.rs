@@ -190,10 +190,11 @@ impl Setup for Roles {
         let barrier_sizes = [self.barrier, self.together, self.original];
         let barriers_in_use = barrier_sizes.iter().filter(|size| **size > 0).count();
         if barriers_in_use > 1 {
-            return Err(
-                "barrier, together and original use the same znode, so at most one of them may be above 0"
-                    .to_string(),
-            );
+            let [barrier, together, original] = barrier_sizes;
+            return Err(format!(
+                "barrier, together and original use the same znode, so at most one of them may be above 0, \
+                 got {barrier}, {together} and {original}; next: set the others to 0"
+            ));
         }
         in_range(&self.counts().map(|(name, count, _)| (name, count.into(), 0..=1_000)))?;
         in_range(&[

@@ -34,7 +34,7 @@ pub enum Stop {
     #[error("the recipe is blocked")]
     NotYet,
     /// A request has failed.
-    #[error("{0}")]
+    #[error(transparent)]
     Error(#[from] Error),
 }
 

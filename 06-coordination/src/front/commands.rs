@@ -8,14 +8,14 @@ use crate::workload::Program;
 use crate::zk::{Script, Step, Zk};
 use clap::Args;
 use simnet::local::peers::Host;
-use std::io::IsTerminal;
+use std::io::{ErrorKind, IsTerminal};
 use std::time::Duration;
 
 /// The flags for connecting to a server.
 #[derive(Args, Clone, Debug)]
 pub struct Server {
     /// The server's host name or IP address.
-    #[arg(short, long, default_value = "127.0.0.1")]
+    #[arg(short, long, default_value = "127.0.0.1", value_parser = parse_host)]
     address: String,
     /// The server's port.
     #[arg(short, long, default_value_t = 2181)]
@@ -23,6 +23,14 @@ pub struct Server {
     /// The session timeout to request, in milliseconds.
     #[arg(short, long, default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(100..=3_600_000))]
     timeout: u64,
+}
+
+/// Rejects `HOST:PORT`, the form that other ZooKeeper clients take, because the port has its own flag.
+fn parse_host(text: &str) -> Result<String, String> {
+    match text.parse::<Host>() {
+        Ok(Host { name, port }) => Err(format!("the port has its own flag; next: use `-a {name} -p {port}`")),
+        Err(_) => Ok(text.to_string()),
+    }
 }
 
 impl Server {
@@ -37,7 +45,11 @@ impl Server {
         let name = name.to_string();
         let print = move |output: &Output| simnet::text::print_line(format!("{name}: {}", describe(output)));
         Remote::connect(&address, self.session_timeout(), print).map_err(|error| {
-            anyhow::anyhow!("{error}; next: start a server with `coordination serve -p {}`", self.port)
+            if error.kind() == ErrorKind::ConnectionRefused {
+                anyhow::anyhow!("{error}; next: start a server with `coordination serve -p {}`", self.port)
+            } else {
+                error.into()
+            }
         })
     }
 }
@@ -89,11 +101,17 @@ impl Session {
     /// Runs the demonstration and prints what the client reads. Returns whether the session's znode is gone.
     ///
     /// # Errors
-    /// Fails if the path is malformed or taken, the server is unreachable, or a request fails.
+    /// Fails if the path is malformed, taken or has no parent, the server is unreachable, or a request fails.
     pub fn run(self) -> anyhow::Result<bool> {
         let mut remote = self.server.connect("client")?;
         crate::path::check(&self.name).map_err(|error| anyhow::anyhow!("{}: {error}", self.name))?;
         let zk: &mut dyn Zk = &mut remote;
+
+        let parent = crate::path::parent(&self.name);
+        anyhow::ensure!(
+            zk.exists(parent)?.is_some(),
+            "the parent {parent} does not exist; next: create it, or choose another path with -n"
+        );
 
         // The program waits for an ephemeral znode of another session to disappear, but any other would stay.
         let is_taken = zk.exists(&self.name)?.is_some_and(|stat| stat.ephemeral_owner == 0);
@@ -198,6 +216,12 @@ fn current_round(zk: &mut dyn Zk, size: u32) -> Step<String> {
 
 /// Enters and leaves the double barrier at `root`, and reports each step.
 fn meet(zk: &mut dyn Zk, root: &str, name: &str, size: u32) -> Step<()> {
+    if zk.exists(&crate::path::join(root, name))?.is_some() {
+        simnet::text::warn(format_args!(
+            "{name}: another session has this name at {root}, so this client waits until that session ends; \
+             next: give each client its own name with -n"
+        ));
+    }
     zk.tell(Output::Arrived { of: size });
     barrier::enter(zk, root, name, size)?;
     zk.tell(Output::Passed);

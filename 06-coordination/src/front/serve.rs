@@ -11,6 +11,7 @@ use simnet::local::child::Signals;
 use simnet::local::gateway::Gateway;
 use simnet::local::standalone::{Standalone, run_standalone};
 use simnet::{Cluster, NodeId, Observe};
+use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -91,9 +92,8 @@ impl Serve {
 
         let signals = Signals::listen()?;
         let bind_address = SocketAddr::new(self.address, self.port);
-        let listener = TcpListener::bind(bind_address).await.map_err(|error| {
-            anyhow::anyhow!("could not listen on {bind_address}: {error}; next: choose another port with -p")
-        })?;
+        let listener =
+            TcpListener::bind(bind_address).await.map_err(|error| listen_error(bind_address, &error))?;
         let address = listener.local_addr()?;
         let standalone = Standalone {
             lab: "06-coordination".to_string(),
@@ -138,6 +138,16 @@ impl Serve {
             run_server(StandaloneServer::new(server), standalone, gateway, signals).await
         }
     }
+}
+
+/// Describes a failure to listen on `address`, and names the flag that can fix it.
+fn listen_error(address: SocketAddr, error: &io::Error) -> anyhow::Error {
+    let advice = match error.kind() {
+        ErrorKind::AddrInUse | ErrorKind::PermissionDenied => "; next: choose another port with -p",
+        ErrorKind::AddrNotAvailable => "; next: choose an address of this machine with -a",
+        _ => "",
+    };
+    anyhow::anyhow!("could not listen on {address}: {error}{advice}")
 }
 
 /// Runs `server` until a termination signal arrives.

@@ -64,6 +64,55 @@ fn session_command_refuses_the_path_of_a_persistent_znode() {
 }
 
 #[test]
+fn errors_name_the_flag_that_is_wrong() {
+    let server = Server::start("0", &[]);
+    let stderr = failure(&server, "session -n /x/y");
+    assert!(stderr.contains("the parent /x does not exist"), "{stderr}");
+    let stderr = failure(&server, &format!("shell -a {}", server.address));
+    assert!(stderr.contains(&format!("use `-a 127.0.0.1 -p {}`", server.port())), "{stderr}");
+
+    let mut serve = Command::new(env!("CARGO_BIN_EXE_coordination"));
+    Program::start(serve.args(["serve", "-p", server.port()])).expect_exit_with(2, "another port with -p");
+}
+
+#[test]
+fn barrier_client_reports_that_its_name_is_taken() {
+    let server = Server::start("0", &[]);
+    let mut remote = server.connect();
+    let zk: &mut dyn Zk = &mut remote;
+    zk.ensure("/barrier/size-1/1").expect("the server is running");
+    zk.create("/barrier/size-1/1/ada", b"", Kind::Ephemeral, false).expect("the name is free");
+
+    let mut ada = Program::start(&mut command(&server, "barrier -c 1 -n ada"));
+    ada.stderr.wait_for("another session has this name");
+    drop(remote);
+    ada.expect_exit(0);
+}
+
+/// The result must not depend on the seed, because a student's lock has other timings than the reference.
+#[test]
+fn delay_experiment_has_a_refused_write_with_any_seed() {
+    let experiment = concat!(env!("CARGO_MANIFEST_DIR"), "/experiments/delay.toml");
+    for seed in 1..=20 {
+        let mut run = Command::new(env!("CARGO_BIN_EXE_coordination"));
+        run.args(["run", "--experiment", experiment, "--seed", &seed.to_string()]);
+        let output = run.output().expect("the command starts");
+        assert!(output.status.success(), "seed {seed}: {output:?}");
+        let report: serde_json::Value = serde_json::from_slice(&output.stdout).expect("the report is JSON");
+        let outcome = &report["outcome"];
+        assert!(outcome["late_writes_refused"].as_u64() > Some(0), "seed {seed}: {outcome}");
+    }
+}
+
+#[test]
+fn original_experiment_does_not_finish() {
+    let experiment = concat!(env!("CARGO_MANIFEST_DIR"), "/experiments/original.toml");
+    let mut run = Command::new(env!("CARGO_BIN_EXE_coordination"));
+    let output = run.args(["run", "--experiment", experiment]).output().expect("the command starts");
+    assert_eq!(output.status.code(), Some(3), "{output:?}");
+}
+
+#[test]
 fn shell_lists_and_deletes_a_subtree() {
     let server = Server::start("0", &[]);
     let script = "create /a\ncreate /a/b\nls -R -s /a\ndeleteall /a\nls /\n";

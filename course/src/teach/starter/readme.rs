@@ -111,7 +111,7 @@ tar --exclude=target -czf {name}.tar.gz {name}
 }
 
 fn reset(lab: &Lab) -> String {
-    let file = lab.student_paths().into_iter().next().unwrap_or_else(|| lab.file("src/lib.rs"));
+    let file = lab.student_paths().next().unwrap_or_else(|| lab.file("src/lib.rs"));
     format!(
         "
 ## Reset a file

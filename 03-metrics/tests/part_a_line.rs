@@ -441,7 +441,7 @@ fn part_a_a_line_that_is_none_is_refused_where_it_goes_wrong() {
         "the syntax error in `m f=1 1 2` is reported at the extra text, or at the space before it",
         "8 or 9",
         matches!(byte, 8 | 9),
-        &byte,
+        byte,
     );
     for line in ["m,=v f=1", "m,t= f=1", "m =1", ",t=v f=1", " ,t=v f=1", "m  =1", "m f=1,"] {
         let got = parse(line);

@@ -33,7 +33,7 @@ enum Command {
     /// Check whether a new version of a schema is compatible with the old one.
     Compatible(compatible::Arguments),
     #[command(flatten)]
-    Experiment(programs::Command),
+    Experiment(Box<programs::Command>),
 }
 
 pub(crate) fn main() -> ExitCode {

@@ -346,7 +346,12 @@ impl Subject<'_> {
     fn start_endless_run(&self, name: &str) -> (Program, PathBuf) {
         let dir = self.dir.join(name);
         fs::create_dir_all(&dir).expect("the scratch directory should be writable");
-        let experiment = self.file("endless.toml", "limit = \"600s\"\n");
+        // A protocol may finish without any delivery, but a run does not end before its last fault.
+        let late_fault = format!(
+            "[[faults]]\nat = \"500s\"\nlasts = \"1s\"\nfault = \"crash\"\nnode = \"{}\"\n",
+            self.nodes[0]
+        );
+        let experiment = self.file("endless.toml", &format!("limit = \"600s\"\n{late_fault}"));
         let mut command =
             self.command(&format!("run --on local --delay 100000000 --experiment {experiment}"));
         let run = Program::start_with(command.env("TMPDIR", &dir), Stdio::null(), Stdio::null());

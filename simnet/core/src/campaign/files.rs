@@ -20,10 +20,23 @@ pub fn write_trace(trace: &Trace, path: &Path) -> std::io::Result<()> {
 /// Returns the directory for the traces and seeds of failing tests, `target/failures/<lab>`. `lab` is
 /// the name of the package's directory.
 pub fn failures_dir(lab: &str) -> PathBuf {
-    // Tests run from `target/<profile>/deps`, and Cargo puts a `CACHEDIR.TAG` file in the target directory.
     let executable = std::env::current_exe().unwrap_or_default();
-    let target = executable.ancestors().find(|directory| directory.join("CACHEDIR.TAG").exists());
-    target.unwrap_or(Path::new("target")).join("failures").join(lab)
+    target_dir(&executable).unwrap_or(Path::new("target")).join("failures").join(lab)
+}
+
+/// Returns Cargo's target directory, if `executable` is in one.
+fn target_dir(executable: &Path) -> Option<&Path> {
+    for directory in executable.ancestors() {
+        // Cargo has a lock file in `target/<profile>`. It tags `target` only if it has created that directory itself,
+        // which it has not in a starter or on a mounted volume.
+        if directory.join(".cargo-lock").exists() {
+            return directory.parent();
+        }
+        if directory.join("CACHEDIR.TAG").exists() {
+            return Some(directory);
+        }
+    }
+    None
 }
 
 impl Campaign<'_> {
@@ -70,6 +83,24 @@ impl Campaign<'_> {
         // This is only a warning: without the file, the next campaign merely does not try these seeds first.
         if let Err(error) = text::write(&path, |to| to.write_all(lines.as_bytes())) {
             eprintln!("could not save the failing seeds in {}: {error}", path.display());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn target_directory_is_found_without_a_tag_and_inside_another_cache() {
+        let cache = tempfile::tempdir().unwrap();
+        let target = cache.path().join("my-labs/target");
+        std::fs::create_dir_all(target.join("debug/deps")).unwrap();
+        std::fs::write(cache.path().join("CACHEDIR.TAG"), "").unwrap();
+        std::fs::write(target.join("debug/.cargo-lock"), "").unwrap();
+
+        for executable in ["debug/paxos", "debug/deps/part_a-0123"] {
+            assert_eq!(target_dir(&target.join(executable)), Some(target.as_path()));
         }
     }
 }

@@ -15,11 +15,22 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The name of the file, in the workspace root.
 pub const FILE: &str = "paths.toml";
 
+/// The latest version of the file's format.
+const VERSION: u32 = 2;
+
+/// The key that is read first, because a later version may have unknown keys.
+#[derive(Deserialize)]
+struct Header {
+    version: Option<u32>,
+}
+
 /// The contents of `paths.toml`. Its format is documented in `docs/file-formats.md`.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[allow(dead_code, reason = "only the instructor commands read the prerequisites")]
 pub struct Paths {
+    /// The version of the format. Files of version 1 do not state it.
+    version: Option<u32>,
     /// The paths, in the order of the file.
     #[serde(rename = "path", default)]
     pub all: Vec<CoursePath>,
@@ -98,6 +109,13 @@ impl Paths {
     }
 
     fn parse(text: &str) -> Result<Self> {
+        let version = lab::parse::<Header>(text)?.version.unwrap_or(1);
+        ensure!(
+            (1..=VERSION).contains(&version),
+            "the file has version {version}, but this tool reads versions 1 to {VERSION}; next: use the release of the course \
+             that the file came with"
+        );
+
         let paths: Paths = lab::parse(text)?;
         let mut names = BTreeSet::new();
         for CoursePath { name, stages, .. } in &paths.all {

@@ -154,6 +154,21 @@ fn class_that_lacks_the_later_part(extend_course: impl FnOnce(&Fixture)) -> Clas
 }
 
 #[test]
+fn files_of_version_1_are_updated_and_later_versions_are_refused() {
+    let class = class_that_lacks_the_later_part(|_| {});
+    for manifest in ["Cargo.toml", ".given/Cargo.toml"] {
+        class.replace(manifest, "version = 2\n", "");
+    }
+    class.starter(&["--update"]).expect(0, &[]);
+    assert!(class.read("Cargo.toml").contains("version = 2\n"));
+
+    class.replace("Cargo.toml", "version = 2\n", "version = 3\n");
+    class.starter(&["--update"]).expect_usage_error(&["is a starter of version 3"]);
+    class.course.write("paths.toml", "version = 3\nnew_key = true\n");
+    class.course.course(&["check"]).expect(1, &["has version 3, but this tool reads versions 1 to 2"]);
+}
+
+#[test]
 fn later_part_is_handed_out_without_the_earlier_one() {
     let class = Class::new();
     class.course.write("paths.toml", PATH_WITH_A_LATER_PART);

@@ -201,10 +201,15 @@ pub fn make_coverage_optional(config: &mut DocumentMut) -> Result<()> {
 /// The table of the workspace manifest that describes a starter.
 const STARTER_METADATA: &str = "workspace.metadata.course";
 
+/// The latest version of that table's format. A starter of version 1 does not state its version.
+pub const STARTER_VERSION: i64 = 2;
+
 /// Marks a workspace as a starter (a student's workspace), in which `cargo course` refuses to run instructor
 /// commands.
 pub fn mark_as_starter(manifest: &mut DocumentMut) -> Result<()> {
-    ensure_table(manifest, STARTER_METADATA)?.insert("starter", value(true));
+    let metadata = ensure_table(manifest, STARTER_METADATA)?;
+    metadata.insert("starter", value(true));
+    metadata.insert("version", value(STARTER_VERSION));
     Ok(())
 }
 

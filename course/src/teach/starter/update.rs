@@ -47,6 +47,14 @@ pub fn run(out: &Path, changes: Changes, workspace: &Workspace) -> Result<u8> {
             "{out_name} is not a starter; next: create one by running this command without --add and --update, and with --path if it has --stage"
         )
     })?;
+    if let Some(toml::Value::Integer(version)) = existing.metadata("course", "version")
+        && version > manifest::STARTER_VERSION
+    {
+        bail!(
+            "{out_name} is a starter of version {version}, but this tool writes version {}; next: update the course first",
+            manifest::STARTER_VERSION
+        );
+    }
 
     let existing_labs: Vec<String> = lab::folders(&existing)?.into_iter().map(|folder| folder.name).collect();
     let mut added: Vec<Folder> =

@@ -46,6 +46,7 @@ pub mod message;
 pub mod node;
 pub mod proposer;
 pub mod quorum;
+mod recovery;
 pub mod rules;
 pub mod setup;
 

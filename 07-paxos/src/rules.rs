@@ -6,6 +6,7 @@
 use crate::ballot::{Ballot, Proposal, Value};
 use crate::message::{Message, Output};
 use crate::node::{Node, View};
+use crate::recovery;
 use simnet::checked::Rename;
 use simnet::text::plural;
 use simnet::{Coverage, Monitor, MonitorEvent, NodeId, Nodes, Observe, Time, Violation};
@@ -145,6 +146,7 @@ impl Invariants {
                 return Err(Violation::new(ONE_USE, expected, format!("{name} also sends Prepare {ballot}")));
             }
             if start.incarnation != incarnation {
+                recovery::exit_if_unimplemented();
                 let expected =
                     format!("{name} starts a ballot above {ballot}, which it used before it crashed");
                 let got = format!("{name} sends Prepare {ballot} again");
@@ -156,6 +158,9 @@ impl Invariants {
         if let Some(highest) = self.highest.get(&from)
             && *highest > ballot
         {
+            if incarnation > 0 {
+                recovery::exit_if_unimplemented();
+            }
             let expected = format!("{name} starts a ballot above {highest}, its highest so far");
             return Err(Violation::new(ONE_USE, expected, format!("{name} sends Prepare {ballot}")));
         }
@@ -341,6 +346,9 @@ impl Invariants {
         let Some(commitment) = self.commitments.get(&node) else { return Ok(()) };
         let when = if restarted { "after its restart, " } else { "" };
         if promised < commitment.promised {
+            if restarted {
+                recovery::exit_if_unimplemented();
+            }
             let expected = format!(
                 "{name} remembers its promise of ballot {}",
                 or_nothing(commitment.promised.as_ref())

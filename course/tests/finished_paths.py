@@ -40,9 +40,11 @@ TIMEOUT_S = 1800
 
 # Further arguments of `cargo course run LAB`, which reach code that the default run does not.
 MORE_RUNS = {
-    "07": ["--seed 27"],
     "12": ["--sweep roles.directory=kademlia,coordination", "--sweep roles.way=multicast"],
 }
+
+# The number of further seeds for a lab that the path has only in part, because only some runs need the rest.
+SEEDS = 40
 
 # What a program prints when it reaches a `todo!`.
 UNIMPLEMENTED = re.compile(r"error: .* at (?P<lab>\d\d)-.*not yet implemented: Part (?P<part>[A-Z]): .*")
@@ -258,7 +260,10 @@ def build_workspace(path: CoursePath) -> None:
 
 def check_main_program(path: CoursePath, lab: Lab) -> None:
     """Runs the lab's default experiment, and those in `MORE_RUNS`."""
-    for arguments in ["", *MORE_RUNS.get(lab.number, [])]:
+    runs = ["", *MORE_RUNS.get(lab.number, [])]
+    if "sim" in lab.config["worlds"] and not set(lab.parts) <= path.present:
+        runs += [f"--seed {seed}" for seed in range(SEEDS)]
+    for arguments in runs:
         result = run(f"cargo course run {lab.number} {arguments}".rstrip())
         if result.status == 0 or path.has_programs_of(lab):
             result.expect()

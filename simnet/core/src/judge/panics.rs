@@ -49,9 +49,9 @@ pub fn install_hook() {
 /// reaches it.
 #[doc(hidden)]
 pub fn quietly<T>(run: impl FnOnce() -> T) -> std::thread::Result<T> {
-    QUIET.set(true);
+    let was_quiet = QUIET.replace(true);
     let result = panic::catch_unwind(panic::AssertUnwindSafe(run));
-    QUIET.set(false);
+    QUIET.set(was_quiet);
     result
 }
 

@@ -115,3 +115,13 @@ pub fn exit_if_todo(violation: &Violation) {
         todo.exit();
     }
 }
+
+/// Exits as [`exit_at_todo`] requests if `task` reaches a `todo!`, and ignores any other panic. Use it for a task
+/// that a run needs, but does not call until the student has written another one.
+pub fn exit_if_unimplemented(task: impl FnOnce()) {
+    if HOOK.is_completed()
+        && let Err(panic) = panics::quietly(task)
+    {
+        exit_if_todo(&panics::violation("a node", &*panic));
+    }
+}

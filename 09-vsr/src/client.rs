@@ -49,6 +49,9 @@ impl<S: StateMachine> Client<S> {
     /// Requests the next operation, or outputs `Finished` if there is none.
     fn next(&mut self, ctx: &mut Ctx<'_, S>) {
         self.number += 1;
+        while ctx.skips_operation(self.number) {
+            self.number += 1;
+        }
         let Some(operation) = self.operation() else {
             ctx.cancel_timer(Timer::Retry);
             ctx.output(Output::Finished);

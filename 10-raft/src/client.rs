@@ -100,6 +100,11 @@ impl<S: StateMachine> Client<S> {
 
     /// Starts or retries the current task. A session is opened before the first command.
     fn next(&mut self, ctx: &mut Ctx<'_, S>) {
+        while !self.is_waiting && ctx.skips_operation(self.done as u64 + 1) && self.done + 1 < self.work.len()
+        {
+            self.done += 1;
+            self.tag += 1;
+        }
         let Some(task) = self.work.get(self.done) else { return };
         if !self.is_waiting {
             self.is_waiting = true;

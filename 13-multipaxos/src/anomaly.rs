@@ -7,7 +7,7 @@ use simnet::history::{History, Operation};
 use simnet::text::truncate;
 
 /// The maximum length of a value in an explanation, in characters.
-const MAX_VALUE: usize = 80;
+const MAX_VALUE: usize = 90;
 
 type Call = Operation<Command, Response>;
 

@@ -14,7 +14,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 /// The maximum length of a label, in characters.
-const MAX_LABEL: usize = 60;
+const MAX_LABEL: usize = 90;
 
 thread_local! {
     /// The commands that have been hashed during the current call of [`label`], or `None` outside of it.
@@ -30,12 +30,12 @@ pub(crate) fn record(command: &Command) {
     });
 }
 
-/// Formats a command, as in `Put k1 "c1.2;"`.
+/// Formats a command, as diagrams do: `Put(key=k1 value=c1.2;)`.
 pub(crate) fn describe(command: &Command) -> String {
     match command {
-        Command::Get { key } => format!("Get {key}"),
-        Command::Put { key, value } => format!("Put {key} {value:?}"),
-        Command::Append { key, suffix } => format!("Append {key} {suffix:?}"),
+        Command::Get { key } => format!("Get(key={key})"),
+        Command::Put { key, value } => format!("Put(key={key} value={value})"),
+        Command::Append { key, suffix } => format!("Append(key={key} suffix={suffix})"),
     }
 }
 
@@ -74,7 +74,7 @@ impl Labels {
         }
     }
 
-    /// Formats a value, as in `#3676294340 (Put k1 "c1.2;")`.
+    /// Formats a value, as in `#3676294340 (Put(key=k1 value=c1.2;))`.
     pub fn value(&self, value: Digest) -> String {
         format!("{value}{}", self.label_of(Some(value)))
     }

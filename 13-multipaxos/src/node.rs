@@ -198,8 +198,12 @@ impl<D: Design> Observed<D> {
     }
 
     fn submit_next(&mut self, ctx: &mut Context<'_, Self>) {
-        let Role::Client { roles, number, submitted, .. } = &mut self.role else { return };
+        let Role::Client { roles, number, submitted, answered } = &mut self.role else { return };
         *submitted += 1;
+        while ctx.skips_operation((*submitted).into()) && *submitted < roles.requests {
+            *submitted += 1;
+            *answered += 1;
+        }
         let command = workload::command(roles, *number, *submitted);
         ctx.output(Output::Asked(command.clone()));
         self.handle(ctx, |design, ctx| design.submit(command, ctx));

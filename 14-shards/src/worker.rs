@@ -153,6 +153,11 @@ impl Worker {
             self.save(ctx);
             return;
         };
+        while ctx.skips_operation(u64::from(self.progress.begun) + 1) {
+            // Generate the skipped transaction, so that the later ones get the same random numbers.
+            workload.next(self.progress.completed, &mut |bound| ctx.random(bound));
+            self.progress.begun += 1;
+        }
         let Some(program) = workload.next(self.progress.completed, &mut |bound| ctx.random(bound)) else {
             self.save(ctx);
             ctx.output(Output::Finished);

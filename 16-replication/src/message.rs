@@ -14,8 +14,15 @@ pub struct OperationId(pub u64);
 
 /// Orders the writes to one key. Tags are compared by their first number, and then by their second, the
 /// **tie-breaker**.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Tag(pub u64, pub u64);
+
+/// Formats `Tag(1, 5)` as `[1 5]`, as diagrams and scenarios do.
+impl fmt::Debug for Tag {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "[{} {}]", self.0, self.1)
+    }
+}
 
 /// A value with the tag of the write that stored it.
 ///
@@ -30,7 +37,7 @@ pub struct Version {
 
 impl fmt::Display for Version {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} with tag {}.{}", self.value, self.tag.0, self.tag.1)
+        write!(f, "{} with tag {:?}", self.value, self.tag)
     }
 }
 

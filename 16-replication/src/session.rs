@@ -100,7 +100,25 @@ impl Session {
         }
     }
 
+    /// Passes over the operations that shrinking has removed. It draws their random numbers, so that the later
+    /// operations stay the same.
+    fn skip_operations(&mut self, ctx: &mut Ctx<'_>) {
+        let workload = &self.settings.workload;
+        while ctx.skips_operation(self.started + 1) {
+            workload.request(self.started, 0, ctx);
+            if let Backend::Causal(client) = &self.backend {
+                client.choose_replica(ctx);
+            }
+            if workload.pause_before(self.started + 1, ctx).is_none() {
+                return;
+            }
+            self.started += 1;
+        }
+    }
+
     fn invoke_next(&mut self, ctx: &mut Ctx<'_>) {
+        self.skip_operations(ctx);
+
         // For example, the third operation of client 2 has the ID 302.
         let id = OperationId((self.started + 1) * (MAX_CLIENTS + 1) + self.settings.number);
         let request = self.settings.workload.request(self.started, id.0, ctx);
@@ -173,8 +191,12 @@ impl CausalClient {
         CausalClient { replicas, token: Token::default(), call: None }
     }
 
+    fn choose_replica(&self, ctx: &mut Ctx<'_>) -> NodeId {
+        self.replicas[ctx.random(self.replicas.len() as u64) as usize]
+    }
+
     fn invoke(&mut self, id: OperationId, request: Request, ctx: &mut Ctx<'_>) {
-        let replica = self.replicas[ctx.random(self.replicas.len() as u64) as usize];
+        let replica = self.choose_replica(ctx);
         self.call = Some(Call { id, request, replica });
         self.send_request(ctx);
     }

@@ -11,7 +11,7 @@ use std::time::Duration;
 /// The flags of every test. Every request must succeed, Maelstrom's key-value services do not exist, and the
 /// nodes have 5 s to converge after the last request and the last fault.
 const COMMON_FLAGS: &str =
-    "--availability total --no-services --recovery-time 5 --allow-extra-fields --shrink-time 5";
+    "--availability total --no-services --recovery-time 5 --allow-extra-fields --shrink-time 20";
 
 /// A partition that starts in the first half of the requests, and heals a minute after the last. No request
 /// then prompts the nodes to exchange their updates.

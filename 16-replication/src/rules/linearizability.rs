@@ -8,23 +8,52 @@
 use super::{Anomaly, LINEARIZABLE, Writes, ends_before, regularity};
 use crate::history::{INITIAL, Key, Kind, Operation, Value};
 use simnet::history::History;
-use simnet::linearizability::{self, Keyed, Register, RegisterOp, RegisterRet};
+use simnet::linearizability::{self, Keyed, Register, RegisterOp, RegisterRet, Verdict};
+use simnet::text::plural;
 use simnet::{Judgement, Violation};
 use std::collections::BTreeMap;
 
 /// The maximum number of steps of the search.
 const BUDGET: u64 = 5_000_000;
 
+/// The maximum number of operations that are drawn of a history whose values repeat.
+const MAX_DRAWN: usize = 8;
+
 const EXPECTED: &str = "a legal order of the operations that respects real time";
 
 pub(super) fn check(history: &[Operation]) -> Judgement {
-    let verdict = linearizability::check(&Keyed::new(Register::new(INITIAL)), &convert(history), BUDGET);
-    if verdict.is_not_linearizable()
-        && let Some(anomaly) = find_anomaly(history)
-    {
-        return Judgement::Broken(Violation::new(LINEARIZABLE, EXPECTED, anomaly.describe()));
+    let converted = convert(history);
+    let verdict = linearizability::check(&Keyed::new(Register::new(INITIAL)), &converted, BUDGET);
+    let Verdict::NotLinearizable(counterexample) = &verdict else {
+        return verdict.judge(LINEARIZABLE, EXPECTED);
+    };
+    let anomaly = find_anomaly(history).unwrap_or_else(|| {
+        let offending =
+            converted.operations().iter().position(|operation| operation.id == counterexample.offending);
+        prefix_until(history, history[offending.expect("the operation is in the history")])
+    });
+    Judgement::Broken(Violation::new(LINEARIZABLE, EXPECTED, anomaly.describe()))
+}
+
+/// Returns the latest operations on the key of `offending`, the first read whose result has no legal order.
+fn prefix_until(history: &[Operation], offending: Operation) -> Anomaly {
+    let mut operations = history.to_vec();
+    operations.retain(|other| other.key == offending.key && !ends_before(&offending, other));
+    operations.sort_by_key(|operation| operation.start);
+    let omitted = operations.len().saturating_sub(MAX_DRAWN);
+    operations.drain(..omitted);
+    operations.push(offending);
+
+    let mut reason =
+        vec![format!("No order that respects real time explains {offending} and the earlier reads.")];
+    if omitted > 0 {
+        reason.push(format!(
+            "The drawing omits {} on {}.",
+            plural(omitted, "earlier operation"),
+            offending.key
+        ));
     }
-    verdict.judge(LINEARIZABLE, EXPECTED)
+    Anomaly { operations, reason }
 }
 
 /// Looks for a few operations that show why `history` is not linearizable. That is possible only if each

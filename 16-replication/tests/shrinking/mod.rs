@@ -2,27 +2,35 @@
 
 use simnet::Violation;
 
-/// Removes single steps for as long as `replay` still violates the same invariant, and returns the last
-/// violation.
+/// Removes steps for as long as `replay` still violates the same invariant, and returns the last violation.
 pub fn shrink<S: Clone>(
     mut steps: Vec<S>,
     mut violation: Violation,
     replay: impl Fn(&[S]) -> Option<Violation>,
 ) -> Violation {
-    loop {
-        let length = steps.len();
-        for index in (0..length).rev() {
+    'shorter: loop {
+        for removed in removals(steps.len()) {
             let mut shorter = steps.clone();
-            shorter.remove(index);
+            for index in removed.into_iter().rev() {
+                shorter.remove(index);
+            }
             if let Some(found) = replay(&shorter)
                 && found.rule == violation.rule
             {
                 steps = shorter;
                 violation = found;
+                continue 'shorter;
             }
         }
-        if steps.len() == length {
-            return violation;
-        }
+        return violation;
     }
+}
+
+/// Iterates over the ascending lists of indices to try removing: single steps, ranges, and then pairs. The steps of one
+/// operation can often be removed only together.
+fn removals(length: usize) -> impl Iterator<Item = Vec<usize>> {
+    let bounds = (0..length).flat_map(move |first| (first + 1..length).map(move |last| (first, last)));
+    let singles = (0..length).rev().map(|index| vec![index]);
+    let ranges = bounds.clone().map(|(first, last)| (first..=last).collect());
+    singles.chain(ranges).chain(bounds.map(|(first, last)| vec![first, last]))
 }

@@ -101,7 +101,8 @@ pub fn test_in_process<S: Server>(options: &Options, make: impl Fn() -> S + Send
         let make = make.clone();
         run::run(case, &case.cluster(move || make()), pass)
     };
-    report::Test { options, runner: &runner, is_deterministic: true, print: &|_| {} }.run()
+    report::Test { options, runner: &runner, is_deterministic: true, is_in_process: true, print: &|_| {} }
+        .run()
 }
 
 /// Tests nodes that run as child programs.

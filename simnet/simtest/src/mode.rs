@@ -146,7 +146,7 @@ fn test_in_mode(
         });
         run(case, &cluster, pass)
     };
-    let mut report = Test { options, runner: &runner, is_deterministic, print }.run();
+    let mut report = Test { options, runner: &runner, is_deterministic, is_in_process: false, print }.run();
     report.json["mode"] = flag_name(&mode).into();
     report
 }

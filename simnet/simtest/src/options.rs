@@ -100,7 +100,7 @@ pub struct Options {
     #[arg(long, visible_alias = "test-count", value_name = "N", default_value = "1")]
     #[arg(value_parser = value_parser!(u64).range(1..))]
     pub seeds: u64,
-    /// The real time to spend on shrinking a failing run; 0 turns shrinking off
+    /// The limit on shrinking a failing run, which may simulate 50,000 events for each of these seconds; 0 turns shrinking off
     #[arg(long, value_name = "SECONDS", default_value = "30", value_parser = parse_seconds)]
     pub shrink_time: Duration,
     /// The directory for the nodes' logs, the history and the diagrams (default: store)

@@ -5,10 +5,11 @@ use crate::child::STEP_ENDS;
 use crate::options::Options;
 use crate::run::{Pass, Run, Runner};
 use crate::server::NO_FLOOD;
-use crate::shrink::{Shrunk, shrink};
+use crate::shrink::{Limit, Shrunk, shrink};
 use crate::stats::Stats;
 use crate::{draw, jepsen, page, store};
 use serde_json::{Value, json};
+use simnet::campaign::prints;
 use simnet::page::Explained;
 use simnet::report::wall_clock;
 use simnet::text::{self, plural};
@@ -82,6 +83,8 @@ pub(crate) struct Test<'a> {
     pub(crate) runner: Runner<'a>,
     /// Whether a seed should determine its run.
     pub(crate) is_deterministic: bool,
+    /// Whether the nodes run in this process, so that their prints are in the output of a Rust test.
+    pub(crate) is_in_process: bool,
     /// Receives each part of the output as soon as it is known.
     pub(crate) print: &'a dyn Fn(&str),
 }
@@ -182,6 +185,12 @@ impl Explanation<'_> {
         self.report.text += &(text + "\n");
     }
 
+    /// Runs a failing case again, for its trace and its prints.
+    fn record(&self, case: &Case) -> Run {
+        let is_reported = self.test.is_in_process && !case.options.shrink_time.is_zero();
+        prints::mark(is_reported, || (self.test.runner)(case, Pass { record: true, ..Pass::default() }))
+    }
+
     fn explain(&mut self, case: &Case, mut run: Run) {
         match &run.verdict {
             Judgement::Broken(violation) => self.line(violation),
@@ -202,7 +211,7 @@ impl Explanation<'_> {
         let mut is_reproducible = self.test.is_deterministic;
         if is_reproducible && let Some(first) = &violation {
             // A second run records the whole trace, and shows whether the seed determines the run.
-            let again = (self.test.runner)(case, Pass { record: true, ..Pass::default() });
+            let again = self.record(case);
             is_reproducible = again.hash == run.hash;
             if again.violation().is_some_and(|second| second.rule == first.rule) {
                 run = again;
@@ -251,17 +260,24 @@ impl Explanation<'_> {
 
     /// Prints a smaller case with the same violation, if there is one, and returns its trace and description.
     fn shrink(&mut self, original: &Case, violation: &Violation) -> Option<ShrunkTrace> {
-        let Shrunk { case, runs, timed_out } = shrink(original, &violation.rule, self.test.runner);
-        let limit = if timed_out { ", until --shrink-time ran out" } else { "" };
+        let Shrunk { case, runs, stopped_by } = shrink(original, &violation.rule, self.test.runner);
+        let limit = match stopped_by {
+            Some(Limit::Events) => ", until the budget of events for --shrink-time ran out",
+            Some(Limit::WallClock) => ", until --shrink-time ran out on the wall clock",
+            None => "",
+        };
         let effort = format!("in {}{limit}", plural(runs, "run"));
         if case.size() == original.size() {
             self.line(format_args!("\nFound no smaller failing case {effort}."));
             return None;
         }
 
-        let mut run = (self.test.runner)(&case, Pass { record: true, ..Pass::default() });
+        let mut run = self.record(&case);
         // If the shrunk case does not fail again, only the original is reported.
         let shrunk_violation = run.violation()?;
+        // The values must be those of the run that is drawn.
+        self.report.text =
+            self.report.text.replacen(&violation.to_string(), &shrunk_violation.to_string(), 1);
         let summary = format!("Shrunk from {} to {} {effort}", original.size(), case.size());
         self.line(format_args!("\n{summary}:"));
         self.list_faults_and_requests(&case, &run);

@@ -49,6 +49,7 @@ pub(crate) struct Run {
     pub(crate) stats: Stats,
     pub(crate) history: Vec<Operation>,
     pub(crate) hash: TraceHash,
+    pub(crate) events: u64,
     /// The trace of the whole run.
     pub(crate) trace: Option<Trace>,
     /// The beginning of the trace, if this run gets a page but is too long to be drawn in full.
@@ -160,6 +161,7 @@ pub(crate) fn run<S: Server>(case: &Case, cluster: &Cluster<Node<S>>, pass: Pass
         stats,
         history,
         hash,
+        events: sim.events(),
         trace,
         opening,
         traffic: traffic.take(),

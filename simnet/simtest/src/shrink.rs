@@ -10,41 +10,45 @@ use std::time::Duration;
 
 const WINDOW_LENGTHS: [usize; 3] = [16, 128, 1024];
 
+/// The budget of events for each millisecond of `--shrink-time`. Nodes that are faster than this are shrunk to the same
+/// case on every machine.
+const EVENTS_PER_MILLISECOND: u128 = 50;
+
 /// The smallest failing case that was found.
 pub(crate) struct Shrunk {
     pub(crate) case: Case,
     pub(crate) runs: u64,
-    /// Whether `--shrink-time` ran out, so that a smaller case may exist.
-    pub(crate) timed_out: bool,
+    /// The limit that ended the search, so that a smaller case may exist.
+    pub(crate) stopped_by: Option<Limit>,
 }
 
-/// The error that ends the search when `--shrink-time` has run out.
-struct OutOfTime;
+/// A limit that ends the search.
+pub(crate) enum Limit {
+    Events,
+    WallClock,
+}
 
 /// Tests whether candidate cases violate `rule`.
 struct Search<'a> {
     rule: &'a str,
     runner: Runner<'a>,
     deadline: Duration,
+    events_left: u128,
     runs: u64,
-    timed_out: bool,
 }
 
 pub(crate) fn shrink(case: &Case, rule: &str, runner: Runner<'_>) -> Shrunk {
     let deadline = wall_clock() + case.options.shrink_time;
-    let mut search = Search { rule, runner, deadline, runs: 0, timed_out: false };
+    let events_left = case.options.shrink_time.as_millis() * EVENTS_PER_MILLISECOND;
+    let mut search = Search { rule, runner, deadline, events_left, runs: 0 };
     let mut case = case.clone();
-    let timed_out = match search.minimize(&mut case) {
-        // The last run may have failed after the deadline.
-        Ok(()) => search.timed_out,
-        Err(OutOfTime) => true,
-    };
-    Shrunk { case, runs: search.runs, timed_out }
+    let stopped_by = search.minimize(&mut case).err();
+    Shrunk { case, runs: search.runs, stopped_by }
 }
 
 impl Search<'_> {
     /// Replaces `case` with ever smaller cases that fail.
-    fn minimize(&mut self, case: &mut Case) -> Result<(), OutOfTime> {
+    fn minimize(&mut self, case: &mut Case) -> Result<(), Limit> {
         // Short runs are cheap, so try those before halving a long one.
         for window in windows(case) {
             if self.fails(&window)? {
@@ -65,11 +69,7 @@ impl Search<'_> {
     }
 
     /// Removes ever smaller chunks from one list of `case`, as long as it fails without them.
-    fn remove_chunks<T>(
-        &mut self,
-        case: &mut Case,
-        list: fn(&mut Case) -> &mut Vec<T>,
-    ) -> Result<(), OutOfTime> {
+    fn remove_chunks<T>(&mut self, case: &mut Case, list: fn(&mut Case) -> &mut Vec<T>) -> Result<(), Limit> {
         let original = list(case).len();
         let mut chunk = original;
         while chunk > 0 {
@@ -91,18 +91,18 @@ impl Search<'_> {
     }
 
     /// Runs `candidate`, and returns whether it violates the rule.
-    fn fails(&mut self, candidate: &Case) -> Result<bool, OutOfTime> {
-        if self.timed_out {
-            return Err(OutOfTime);
+    fn fails(&mut self, candidate: &Case) -> Result<bool, Limit> {
+        if self.events_left == 0 {
+            return Err(Limit::Events);
         }
         self.runs += 1;
         let run = (self.runner)(candidate, Pass { deadline: Some(self.deadline), ..Pass::default() });
-        self.timed_out = wall_clock() > self.deadline;
+        self.events_left = self.events_left.saturating_sub(run.events.into());
 
         let fails = run.violation().is_some_and(|violation| violation.rule == self.rule);
-        if !fails && self.timed_out {
+        if !fails && wall_clock() > self.deadline {
             // The run may have been abandoned before it could fail.
-            return Err(OutOfTime);
+            return Err(Limit::WallClock);
         }
         Ok(fails)
     }

@@ -9,6 +9,7 @@ mod faults;
 mod files;
 mod like_tokio;
 mod limits;
+mod reports;
 mod socket_faults;
 mod sockets;
 mod streams;

@@ -21,6 +21,7 @@ mod probability;
 mod random;
 mod repair;
 mod scenario;
+mod shrinking;
 mod snapshot;
 mod swarm;
 mod traces;

@@ -168,6 +168,8 @@ fn scenario_is_written_in_the_lowest_version_that_has_its_steps() {
         ("", "restart a\n"),
         ("version 2\n", "duplicate a→b Plain\n"),
         ("version 3\n", "partition a b | c\nheal\n"),
+        ("version 4\n", "clock a -5 us 100 ppm\ndisk a full\ndisk a free\n"),
+        ("version 4\n", "deliver a→b @2 Plain\n"),
     ] {
         let text = format!("{version}seed 0\n{NODES}\n{steps}");
         assert_eq!(Scenario::read(&text).unwrap().to_string(), text);
@@ -260,7 +262,11 @@ fn syntax_errors_report_their_line() {
         ("nodes a b\npartition a | a b", 2, "the node `a` twice", "each node on one side"),
         ("nodes a b\npartition a b", 2, "all nodes on one side", "at least two sides"),
         ("nodes a b\nheal a", 2, "`a` after `heal`", "the end of the line"),
-        ("version 4\nnodes a b", 1, "`version 4`", "1 to 3"),
+        ("version 5\nnodes a b", 1, "`version 5`", "1 to 4"),
+        ("nodes a b\nskip a one", 2, "`skip a one`", "the numbers of operations"),
+        ("nodes a b\nclock a 5 ms", 2, "`clock a 5 ms`", "an offset and a drift"),
+        ("nodes a b\ndisk a", 2, "`disk a`", "`full` or `free`"),
+        ("nodes a b\ndeliver a→b @0 Plain", 2, "`@0 Plain`", "a positive number"),
         ("nodes a b\nwait long", 2, "`wait long`", "whole us, ms or s"),
         ("nodes a b\nwait 99999999999999999999 s", 2, "`wait 9999", "whole us, ms or s"),
         ("nodes a b\nsyncs sometimes", 2, "`syncs sometimes`", "`syncs by hand`"),

@@ -58,7 +58,7 @@ fn a_repeated_write_is_explained_with_two_commands() {
 fn the_page_shows_the_commands_in_each_log() {
     let report = search("read-counts-earlier-acks", "300");
     let page = read(&report, "page");
-    assert!(page.contains("decided #") && (page.contains("(Put k1") || page.contains("(Append k1")));
+    assert!(page.contains("decided #") && (page.contains("(Put(key=k1") || page.contains("(Append(key=k1")));
 }
 
 #[test]

@@ -2,8 +2,8 @@
 //! the run of that one seed.
 
 use super::repeat::{Outcome, Repetition, attempt_quietly};
-use super::shrink::{Budget, shrink};
-use super::{Attempt, Campaign, Test, Trial, attempt, failures_dir, write_trace};
+use super::shrink::{Budget, Limit, ShrinkResult, shrink};
+use super::{Attempt, Campaign, Test, Trial, attempt, failures_dir, prints, write_trace};
 use crate::monitor::Violation;
 use crate::page::{self, Explained};
 use crate::scenario::Scenario;
@@ -14,12 +14,17 @@ use std::path::Path;
 /// The height of the diagram in a report.
 const MAX_DIAGRAM_LINES: usize = 60;
 
+/// A run in a fresh process takes far longer than its events do, so the budget for shrinking is divided by this.
+#[cfg(feature = "async")]
+const FRESH_PROCESS_COST: u32 = 10;
+
 /// A shrunk run, ready for the failure report.
 struct ShrunkRun {
     /// Whether the run is an improvement on the original. If not, only its scenario is of use.
     is_shorter: bool,
     /// A sentence that states how much of the original run remains.
     summary: String,
+    violation: Violation,
     trace: Trace,
     /// The run as a scenario (editable text that replays it), if an explicit list of steps reproduces the
     /// failure.
@@ -35,7 +40,9 @@ impl Campaign<'_> {
         let mut repetition = first.repeat(test);
 
         work_limit::with_timeout(self.explanation_timeout, || {
-            let recorded = attempt_quietly(test, Trial::new(seed, true));
+            // `SIMNET_KEPT=0` is meant for tools that run the tests on many solutions, and need only the verdict.
+            let has_details = !self.settings.skip_saved_seeds;
+            let recorded = prints::mark(has_details, || attempt_quietly(test, Trial::new(seed, true)));
             let comparison = first.compare(&recorded);
             if matches!(comparison, Repetition::Different(_)) {
                 repetition = comparison;
@@ -46,12 +53,31 @@ impl Campaign<'_> {
                 None => (violation, None),
             };
 
-            let mut text = format!("{violation}\n  seed: {seed}{remark}\n");
-            text.push_str(&repetition.report_lines(&self.replay_command(seed)));
-            if let Some(trace) = trace {
-                self.append_details(&trace, seed, &violation.rule, &repetition, test, &mut text);
+            let mut lines = format!("  seed: {seed}{remark}\n");
+            lines.push_str(&repetition.report_lines(&self.replay_command(seed)));
+            let Some(trace) = trace else { return format!("{violation}\n{lines}") };
+            let path = failures_dir(&self.id.lab).join(format!("{}-{seed}.jsonl", self.id.test));
+            lines.push_str(&file_line("trace", &path, write_trace(&trace, &path)));
+            if !has_details {
+                return format!("{violation}\n{lines}");
             }
-            text
+
+            let mut shrunk = None;
+            if repetition == Repetition::Same {
+                // Shrinking repeats a failed assertion hundreds of times. Suppress those panic messages, which would
+                // bury the report.
+                shrunk = panics::quietly(|| self.shrink_failure(seed, &violation.rule, test, &mut lines))
+                    .unwrap_or_else(|panic| {
+                        panic!("{violation}\n{lines}  shrinking failed: {}", panics::message(&*panic))
+                    });
+            }
+            self.append_details(&trace, seed, shrunk.as_ref(), &repetition, &mut lines);
+
+            // The values must be those of the run that is drawn.
+            match &shrunk {
+                Some(shrunk) if shrunk.is_shorter => format!("{}\n{lines}", shrunk.violation),
+                _ => format!("{violation}\n{lines}"),
+            }
         })
     }
 
@@ -65,41 +91,26 @@ impl Campaign<'_> {
         Some((violation, sim.trace(&self.id.lab)?))
     }
 
-    /// Shrinks the failing run if it repeats, writes its files, and appends their paths and a space-time diagram
-    /// to `text`.
+    /// Writes the files of the shrunk run and the page, and appends their paths and a space-time diagram to `text`.
     fn append_details(
         &self,
         original: &Trace,
         seed: u64,
-        rule: &str,
+        shrunk: Option<&ShrunkRun>,
         repetition: &Repetition,
-        test: Test<'_>,
         text: &mut String,
     ) {
         let directory = failures_dir(&self.id.lab);
         let name = format!("{}-{seed}", self.id.test);
-        let path = directory.join(format!("{name}.jsonl"));
-        text.push_str(&file_line("trace", &path, write_trace(original, &path)));
-        // `SIMNET_KEPT=0` also skips shrinking and the diagram. It is meant for tools that run the tests on
-        // many deliberately wrong solutions, and need only the verdict.
-        if self.settings.skip_saved_seeds {
-            return;
-        }
-
         let replay = self.replay_command(seed);
         let mut page = Explained::of(original).in_test(&self.id.test);
-        let mut shrunk = None;
         if *repetition == Repetition::Same {
             page = page.replayed_by(&replay);
-            // Shrinking repeats a failed assertion hundreds of times. Suppress those panic messages, which would
-            // bury the report.
-            shrunk = panics::quietly(|| self.shrink_failure(seed, rule, test))
-                .unwrap_or_else(|panic| panic!("{text}  shrinking failed: {}", panics::message(&*panic)));
         }
 
         let mut drawn = original;
         let mut caption = String::new();
-        if let Some(shrunk) = &shrunk {
+        if let Some(shrunk) = shrunk {
             if shrunk.is_shorter {
                 let path = directory.join(format!("{name}-short.jsonl"));
                 text.push_str(&file_line("shortened", &path, write_trace(&shrunk.trace, &path)));
@@ -137,11 +148,39 @@ impl Campaign<'_> {
         )
     }
 
-    /// Shrinks the run of `seed`, which violates the invariant named `rule`. Returns `None` if time runs out
-    /// first.
-    fn shrink_failure(&self, seed: u64, rule: &str, test: Test<'_>) -> Option<ShrunkRun> {
-        let short = shrink(seed, rule, Budget::shared_by(1), &|shorter| attempt(test, shorter).ok())?;
-        let recorded = attempt(test, Trial { seed, record: true, mode: short.mode.clone() });
+    fn shrinking_budget(&self) -> Budget {
+        #[cfg(feature = "async")]
+        if self.has_fresh_processes {
+            return Budget::shared_by(FRESH_PROCESS_COST);
+        }
+        Budget::shared_by(1)
+    }
+
+    /// Shrinks the run of `seed`, which violates the invariant named `rule`. If a limit ends that, appends a line to
+    /// `text` that names it. Returns `None` if time runs out before the result is recorded.
+    fn shrink_failure(&self, seed: u64, rule: &str, test: Test<'_>, text: &mut String) -> Option<ShrunkRun> {
+        let short = shrink(seed, rule, self.shrinking_budget(), &|shorter| attempt(test, shorter).ok());
+        let shrunk = short.as_ref().and_then(|short| self.record_shrunk(seed, rule, short, test));
+
+        let mut limit = short.and_then(|short| short.stopped_by);
+        if shrunk.is_none() && work_limit::has_elapsed(100) {
+            limit = Some(Limit::WallClock);
+        }
+        if let Some(limit) = limit {
+            text.push_str(&format!("  shrinking: {limit}\n"));
+        }
+        shrunk
+    }
+
+    fn record_shrunk(
+        &self,
+        seed: u64,
+        rule: &str,
+        short: &ShrinkResult,
+        test: Test<'_>,
+    ) -> Option<ShrunkRun> {
+        let trial = Trial { seed, record: true, mode: short.mode.clone() };
+        let recorded = prints::mark(short.is_shorter(), || attempt(test, trial));
         let (violation, trace) = self.failing_trace(&recorded, rule)?;
         let scenario = short.script().map(|script| Scenario {
             comments: violation.to_string().lines().map(|line| line.trim_end().to_owned()).collect(),
@@ -154,7 +193,13 @@ impl Campaign<'_> {
             ..Scenario::default()
         });
         let summary = format!("A shorter run violates the same invariant: {short}");
-        Some(ShrunkRun { is_shorter: short.is_shorter(), summary, trace, scenario })
+        Some(ShrunkRun {
+            is_shorter: short.is_shorter(),
+            summary,
+            violation: violation.clone(),
+            trace,
+            scenario,
+        })
     }
 }
 

@@ -11,6 +11,8 @@ mod files;
 #[cfg(feature = "async")]
 mod isolation;
 mod parallel;
+#[doc(hidden)]
+pub mod prints;
 mod repeat;
 mod report;
 mod requirements;
@@ -68,9 +70,9 @@ pub struct Campaign<'a> {
     progress: Option<&'a (dyn Fn(u64, u64) + Sync)>,
 }
 
-/// The time limit for recording, shrinking and drawing a failing run. The invariant and the seed are reported
-/// even if it expires.
-pub const EXPLANATION_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time limit for recording, shrinking and drawing a failing run. It is a backstop, because shrinking has a budget
+/// of events that usually takes a few seconds. The invariant and the seed are reported even if it expires.
+pub const EXPLANATION_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl<'a> Campaign<'a> {
     /// Creates a campaign of 200 seeds. [`Campaign::seeds`] and `SIMNET_SEEDS` change the number.

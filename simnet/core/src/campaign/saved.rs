@@ -41,7 +41,12 @@ impl Campaign<'_> {
             End::Deviated(deviation) => deviation.to_string(),
         };
         let diagram = trace.map(|trace| diagram::render(&trace, &diagram::Options::default()));
-        panic!("{reason}\n  scenario: {shown}\n\n{}", diagram.unwrap_or_default())
+        let trace_line = self.settings.trace.as_ref().map(|path| format!("  trace: {}\n", path.display()));
+        panic!(
+            "{reason}\n  scenario: {shown}\n{}\n{}",
+            trace_line.unwrap_or_default(),
+            diagram.unwrap_or_default()
+        )
     }
 
     /// Returns whether `scenario` was saved from this campaign, the test's `number`th.

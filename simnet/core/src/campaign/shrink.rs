@@ -6,20 +6,22 @@
 //!
 //! Steps are then removed, first in large chunks and then in small ones, as in delta debugging (Zeller and
 //! Hildebrandt, 2002). A step that has become impossible, because its message is no longer sent, is dropped
-//! as well. The passes remove crashes, then whole nodes, then messages and timers, and then pairs of steps.
+//! as well. The passes remove crashes, then whole nodes, then messages and timers, then the
+//! operations that clients [can skip](crate::Context::skips_operation), and then pairs of steps.
 //! In a long schedule, a step may also deliver a similar message instead of its own, such as one with a lower
 //! sequence number. Finally, the remaining steps are spaced 1 ms apart if the violation does not depend on timing.
 //!
 //! A finite schedule cannot violate a liveness property, which only requires that something happens
 //! eventually. For such a failure, faults and nodes are removed from the seeded run instead.
 //!
-//! Shrinking uses at most [`MAX_RUNS`] runs and [`MAX_EVENTS`] events. If its time limit expires first, it
-//! returns the shortest run found so far.
+//! Shrinking uses at most [`MAX_RUNS`] runs and [`MAX_EVENTS`] events, so its result is the same on every
+//! machine. A wall-clock limit is only a backstop for very slow events.
 
 use crate::campaign::{RunMode, Trial};
 pub use crate::deprecated::shrink::*;
+use crate::node::operations::Operation;
 use crate::node::{Name, NodeId};
-use crate::scenario::{Action, Script, Step, Syncs, Verb};
+use crate::scenario::{Action, Script, Step, Syncs, Verb, split_rank};
 use crate::sim::{Item, Results, Run, Size};
 use crate::storage::DiskOutcome;
 use crate::text::plural;
@@ -37,9 +39,29 @@ pub(crate) struct ShrinkResult {
     pub before: Size,
     /// The size of the shrunk run.
     pub after: Size,
+    /// The limit that ended shrinking before it had tried everything.
+    pub stopped_by: Option<Limit>,
     /// The number of runs that shrinking took, and their total number of events.
     #[cfg_attr(not(test), expect(dead_code, reason = "tests check that the budget is respected"))]
     pub cost: (u32, u64),
+}
+
+/// A limit that can end shrinking.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Limit {
+    Budget,
+    WallClock,
+}
+
+impl fmt::Display for Limit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Limit::Budget => "stopped by its budget of events, so a shorter run may exist",
+            Limit::WallClock => {
+                "stopped by the wall-clock limit, so a faster machine may report a shorter run"
+            }
+        })
+    }
 }
 
 impl ShrinkResult {
@@ -61,9 +83,29 @@ impl fmt::Display for ShrinkResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let before = &self.before;
         let after = &self.after;
-        write!(f, "it needs {} of {}, ", after.messages, plural(before.messages, "message"))?;
-        write!(f, "{} of {} and ", after.alarms, plural(before.alarms, "timer"))?;
-        write!(f, "{} of {}", after.faults, plural(before.faults, "fault"))?;
+        let mut counts = vec![
+            (after.messages, before.messages, "message"),
+            (after.alarms, before.alarms, "timer"),
+            (after.crashes, before.crashes, "crash"),
+        ];
+        // A schedule replaces network faults by the messages that it does not deliver, so they cannot be counted.
+        if self.script().is_none() {
+            counts.push((after.faults as u64, before.faults as u64, "other fault"));
+        }
+
+        let mut needs = Vec::new();
+        for (kept, all, noun) in counts {
+            if kept > all {
+                needs.push(plural(kept, noun));
+            } else if all > 0 {
+                needs.push(format!("{kept} of {}", plural(all, noun)));
+            }
+        }
+        match &needs[..] {
+            [] => write!(f, "it needs no message, timer or crash")?,
+            [only] => write!(f, "it needs {only}")?,
+            [others @ .., last] => write!(f, "it needs {} and {last}", others.join(", "))?,
+        }
         if let Some(script) = self.script()
             && !script.without.is_empty()
         {
@@ -76,7 +118,7 @@ impl fmt::Display for ShrinkResult {
 
 /// The maximum number of runs for shrinking one failure.
 pub const MAX_RUNS: u32 = 10_000;
-/// The maximum total number of events in those runs.
+/// The maximum total number of events in those runs. Sending a message counts as an event.
 pub const MAX_EVENTS: u64 = 1_000_000;
 /// Removing pairs of steps takes quadratic time, so it is tried only on schedules up to this length.
 const MAX_STEPS_FOR_PAIRS: usize = 60;
@@ -84,8 +126,14 @@ const MAX_STEPS_FOR_PAIRS: usize = 60;
 /// A schedule that is still longer than this is also shrunk with approximate steps.
 const MAX_STEPS_FOR_EXACT: usize = 30;
 
+/// A schedule that is longer than this is first shrunk by passes that need few runs.
+const MAX_STEPS_FOR_FINE: usize = 128;
+
 /// Shrinking stops when this percentage of the time limit for explaining a failure has elapsed.
-const SHRINK_PERCENT: u32 = 50;
+const SHRINK_PERCENT: u32 = 80;
+
+/// One part in this many of the budget is reserved for the last passes, which make a schedule easier to read.
+const RESERVE_DIVISOR: u32 = 20;
 
 /// The maximum number of runs and events for shrinking one seed.
 #[derive(Clone, Copy, Debug)]
@@ -114,10 +162,16 @@ pub(crate) fn shrink(
     let original = logged_run.results();
     let before = original.size();
 
-    let mut search =
-        Search { rule, budget, runs: 1, events: original.events, attempt: &|mode| attempt(trial(mode)) };
-    // Abort candidates that run much longer than the original, because they cannot be an improvement.
     let max_events = 2 * original.events + 1_000;
+    let mut search = Search {
+        rule,
+        budget,
+        runs: 1,
+        events: original.events,
+        max_events,
+        stopped_by: None,
+        attempt: &|mode| attempt(trial(mode)),
+    };
     let (mode, after) = work_limit::with_event_limit(max_events, || {
         // A script cannot reproduce a liveness failure, because missing a deadline is no violation there.
         if !original.liveness_failed
@@ -127,7 +181,13 @@ pub(crate) fn shrink(
         }
         search.shrink_seeded_run(&original)
     });
-    Some(ShrinkResult { mode, before, after, cost: (search.runs, search.events) })
+    Some(ShrinkResult {
+        mode,
+        before,
+        after,
+        stopped_by: search.stopped_by,
+        cost: (search.runs, search.events),
+    })
 }
 
 /// The state of shrinking one seed. `runs` and `events` count how much of the budget has been used.
@@ -136,14 +196,24 @@ struct Search<'a> {
     budget: Budget,
     runs: u32,
     events: u64,
+    /// A candidate is aborted after this many events, because it then cannot be an improvement.
+    max_events: u64,
+    stopped_by: Option<Limit>,
     attempt: &'a dyn Fn(RunMode) -> Option<Box<dyn Run>>,
 }
 
 impl Search<'_> {
-    fn is_exhausted(&self) -> bool {
-        self.runs >= self.budget.runs
-            || self.events >= self.budget.events
-            || work_limit::has_elapsed(SHRINK_PERCENT)
+    /// Returns whether a limit has been reached, and remembers which.
+    fn is_exhausted(&mut self) -> bool {
+        if self.runs >= self.budget.runs || self.events >= self.budget.events {
+            self.stopped_by.get_or_insert(Limit::Budget);
+            return true;
+        }
+        if work_limit::has_elapsed(SHRINK_PERCENT) {
+            self.stopped_by = Some(Limit::WallClock);
+            return true;
+        }
+        false
     }
 
     /// Runs a candidate, and returns the run if it violates the invariant. Returns `None` without running it
@@ -159,9 +229,18 @@ impl Search<'_> {
     /// invariant.
     fn failing_run_ignoring_budget(&mut self, mode: RunMode) -> Option<Box<dyn Run>> {
         self.runs += 1;
-        let sim = (self.attempt)(mode)?;
-        self.events += sim.results().events;
-        if sim.results().breaks(self.rule) { Some(sim) } else { None }
+        // A run that panics or is aborted reports no events, so it is charged an estimate.
+        let estimate = match &mode {
+            RunMode::Scripted(script) => script.steps.len() as u64,
+            _ => self.max_events,
+        };
+        let Some(sim) = (self.attempt)(mode) else {
+            self.events += estimate;
+            return None;
+        };
+        let results = sim.results();
+        self.events += results.events + results.tally.messages().count;
+        if results.breaks(self.rule) { Some(sim) } else { None }
     }
 
     /// Runs `script`. If it violates the invariant, returns the steps that were actually executed up to the
@@ -175,7 +254,12 @@ impl Search<'_> {
             steps.push(results.executed_step(script, *index));
             idle.push(*is_idle);
         }
-        Some(FailingSchedule { script: Script { steps, ..script.clone() }, idle, size: results.size() })
+        Some(FailingSchedule {
+            script: Script { steps, ..script.clone() },
+            idle,
+            operations: results.operations.to_vec(),
+            names: results.names.to_vec(),
+        })
     }
 
     /// Returns the shortest failing schedule found, or `None` if the logged `steps` do not reproduce the
@@ -190,38 +274,85 @@ impl Search<'_> {
             None => self.run_script(&by_hand)?,
         };
 
-        self.remove_crashes(&mut found);
-        self.remove_idle_deliveries(&mut found);
-        self.remove_steps_by_node(&mut found);
-        // Remove large chunks first, because that makes all later runs cheaper.
-        loop {
-            let previous_len = found.script.steps.len();
-            self.remove_chunks(&mut found);
-            self.shrink_approximately(&mut found);
-            self.remove_pairs(&mut found);
-            if found.script.steps.len() == previous_len || self.is_exhausted() {
-                break;
-            }
-        }
+        let whole_budget = self.budget;
+        self.budget.runs -= whole_budget.runs / RESERVE_DIVISOR;
+        self.budget.events -= whole_budget.events / u64::from(RESERVE_DIVISOR);
+        self.remove_steps(&mut found);
+        self.budget = whole_budget;
 
+        self.simplify_skips(&mut found);
         self.simplify_crashes(&mut found);
         self.simplify_syncs(&mut found);
         self.omit_unused_nodes(&mut found);
         self.normalize_timing(&mut found);
 
-        let crashes =
-            found.script.steps.iter().filter(|step| matches!(step.action, Action::Crash { .. })).count();
-        let size = Size { faults: crashes, ..found.size };
         // While shrinking, impossible steps are skipped (`lenient`). Replaying a saved scenario skips
         // nothing, so check that the result still fails without skipping.
         let script = Arc::new(Script { lenient: false, ..found.script });
-        self.failing_run_ignoring_budget(RunMode::Scripted(script.clone()))?;
-        Some((RunMode::Scripted(script), size))
+        let confirmed = self.failing_run_ignoring_budget(RunMode::Scripted(script.clone()))?;
+        Some((RunMode::Scripted(script), confirmed.results().size()))
+    }
+
+    /// Repeats the passes that remove steps, until none of them succeeds.
+    fn remove_steps(&mut self, found: &mut FailingSchedule) {
+        self.try_removing(found, &|_, step| {
+            matches!(step.action, Action::Clock { .. } | Action::Disk { .. })
+        });
+        self.remove_crashes(found);
+        self.remove_idle_deliveries(found);
+        self.remove_steps_by_node(found);
+        self.shrink_coarsely(found);
+        loop {
+            let previous_len = found.script.steps.len();
+            self.simplify_syncs(found);
+            self.remove_operations(found);
+            self.remove_chunks(found, 1);
+            self.shrink_approximately(found);
+            if found.script.steps.len() == previous_len || found.script.steps.len() <= MAX_STEPS_FOR_EXACT {
+                self.remove_pairs(found);
+            }
+            if found.script.steps.len() == previous_len || self.is_exhausted() {
+                return;
+            }
+        }
+    }
+
+    /// Removes large parts of a long schedule, because trying its steps one by one would use up the budget.
+    fn shrink_coarsely(&mut self, found: &mut FailingSchedule) {
+        for chunks in [8, 32] {
+            if found.script.steps.len() <= MAX_STEPS_FOR_FINE {
+                return;
+            }
+            self.simplify_syncs(found);
+            self.remove_steps_by_kind(found);
+            for approximate in [false, true] {
+                found.script.approximate = approximate;
+                self.remove_steps_by_node(found);
+                let min_size = (found.script.steps.len() / chunks).max(1);
+                self.remove_chunks(found, min_size);
+            }
+            found.script.approximate = false;
+        }
+    }
+
+    /// Tries to remove all duplicates, and then all messages or timers with one name, for one name at a time.
+    fn remove_steps_by_kind(&mut self, found: &mut FailingSchedule) {
+        self.try_removing(found, &|_, step| {
+            matches!(step.action, Action::Message { verb: Verb::Repeat, .. })
+        });
+        let names: BTreeSet<String> =
+            found.script.steps.iter().filter_map(name_of).map(str::to_owned).collect();
+        for name in &names {
+            self.try_removing(found, &|_, step| name_of(step) == Some(name));
+        }
     }
 
     /// Removes the steps selected by `remove`, if the schedule still fails without them. Returns whether it
     /// did.
     fn try_removing(&mut self, found: &mut FailingSchedule, remove: &dyn Fn(usize, &Step) -> bool) -> bool {
+        if self.is_exhausted() {
+            return false;
+        }
         let mut steps = Vec::new();
         for (index, step) in found.script.steps.iter().enumerate() {
             if !remove(index, step) {
@@ -265,8 +396,10 @@ impl Search<'_> {
     /// Removes deliveries that did not change the receiver's state. Most deliveries in a long run are of this
     /// kind.
     fn remove_idle_deliveries(&mut self, found: &mut FailingSchedule) {
-        let idle = found.idle.clone();
-        self.try_removing(found, &|index, _| idle[index]);
+        let script = Script { finds_idle_deliveries: true, ..found.script.clone() };
+        if let Some(FailingSchedule { idle, .. }) = self.run_script(&script) {
+            self.try_removing(found, &|index, _| idle.get(index) == Some(&true));
+        }
     }
 
     /// Tries to remove all steps that involve a node, for one node at a time.
@@ -276,11 +409,11 @@ impl Search<'_> {
         }
     }
 
-    /// Tries to remove all steps, then halves, quarters and so on, down to single steps. It works backward,
+    /// Tries to remove all steps, then halves, quarters and so on, down to `min_size` steps. It works backward,
     /// because late steps are more often irrelevant.
-    fn remove_chunks(&mut self, found: &mut FailingSchedule) {
+    fn remove_chunks(&mut self, found: &mut FailingSchedule, min_size: usize) {
         let mut size = found.script.steps.len().next_power_of_two();
-        while size >= 1 && !self.is_exhausted() {
+        while size >= min_size && !self.is_exhausted() {
             let mut end = found.script.steps.len();
             while end > 0 && !self.is_exhausted() {
                 let start = end.saturating_sub(size);
@@ -289,6 +422,22 @@ impl Search<'_> {
                 end = start.min(found.script.steps.len());
             }
             size /= 2;
+        }
+    }
+
+    /// Tries to skip each operation that its client follows with another one. A client's last operation needs no
+    /// skipping, because removing its steps is enough.
+    fn remove_operations(&mut self, found: &mut FailingSchedule) {
+        for index in (0..found.operations.len()).rev() {
+            for script in found.without_operation(index) {
+                if self.try_adopting(found, script) {
+                    found.script.approximate = false;
+                    break;
+                }
+            }
+            if self.is_exhausted() {
+                return;
+            }
         }
     }
 
@@ -302,7 +451,7 @@ impl Search<'_> {
         found.script.approximate = true;
         self.remove_steps_by_field(found);
         self.remove_steps_by_node(found);
-        self.remove_chunks(found);
+        self.remove_chunks(found, 1);
         found.script.approximate = false;
     }
 
@@ -340,6 +489,20 @@ impl Search<'_> {
         false
     }
 
+    /// Stops skipping each client's last operations, as far as the remaining steps do not depend on that.
+    fn simplify_skips(&mut self, found: &mut FailingSchedule) {
+        for (client, numbers) in found.script.skipped.clone() {
+            for first_restored in numbers {
+                let mut script = found.script.clone();
+                script.skipped.entry(client.clone()).or_default().retain(|number| *number < first_restored);
+                script.skipped.retain(|_, numbers| !numbers.is_empty());
+                if self.try_adopting(found, script) {
+                    break;
+                }
+            }
+        }
+    }
+
     /// Replaces each crash by one that only loses unsynced writes, the easiest kind to understand, if the
     /// schedule still fails.
     fn simplify_crashes(&mut self, found: &mut FailingSchedule) {
@@ -364,10 +527,8 @@ impl Search<'_> {
 
     /// Prevents nodes that appear in no step from starting, if the schedule still fails without them.
     fn omit_unused_nodes(&mut self, found: &mut FailingSchedule) {
-        let Some(sim) = self.failing_run(RunMode::Scripted(Arc::new(found.script.clone()))) else { return };
         let used = found.nodes();
-        let unused: Vec<_> =
-            sim.results().names.iter().filter(|name| !used.contains(*name)).cloned().collect();
+        let unused: Vec<_> = found.names.iter().filter(|name| !used.contains(*name)).cloned().collect();
 
         // Try to omit all of them at once, and otherwise one at a time.
         let mut without_all = found.script.clone();
@@ -431,11 +592,20 @@ fn deliver_before_repeating(steps: &mut [Step]) {
         if let Action::Message { verb: verb @ (Verb::Deliver | Verb::Repeat), from, to, words } =
             &mut step.action
         {
-            let is_first = delivered.insert((&*from, &*to, &*words));
+            let is_first = delivered.insert((&*from, &*to, split_rank(words).1));
             if is_first {
                 *verb = Verb::Deliver;
             }
         }
+    }
+}
+
+/// Returns the name of the message or the timer of `step`, without its fields.
+fn name_of(step: &Step) -> Option<&str> {
+    match &step.action {
+        Action::Message { words, .. } => split_rank(words).1.split(' ').next(),
+        Action::Alarm { timer, .. } => timer.split([' ', '(']).next(),
+        _ => None,
     }
 }
 
@@ -453,10 +623,35 @@ struct FailingSchedule {
     script: Script,
     /// For each step, whether it was a delivery that left the receiver's state unchanged.
     idle: Vec<bool>,
-    size: Size,
+    operations: Vec<Operation>,
+    /// The names of all nodes, indexed by ID.
+    names: Vec<Name>,
 }
 
 impl FailingSchedule {
+    /// Returns the candidates that skip the operation with this `index`, and lack the client's steps for it.
+    fn without_operation(&self, index: usize) -> Vec<Script> {
+        let Some([operation, later @ ..]) = self.operations.get(index..) else { return Vec::new() };
+        let Some(next) = later.iter().find(|next| next.client == operation.client) else { return Vec::new() };
+        let client = &self.names[operation.client.index()];
+
+        // The next operation either keeps the step that begins it, or takes over that of the skipped one.
+        let keeping_its_step = operation.steps.saturating_sub(1)..next.steps.saturating_sub(1);
+        let mut candidates = Vec::new();
+        for removed in [keeping_its_step, operation.steps..next.steps] {
+            let mut script = Script { steps: Vec::new(), ..self.script.clone() };
+            script.skipped.entry(client.clone()).or_default().insert(operation.number);
+            for (position, step) in self.script.steps.iter().enumerate() {
+                if !removed.contains(&position) || !step.action.nodes().contains(&client) {
+                    script.steps.push(step.clone());
+                }
+            }
+            candidates.push(script.clone());
+            candidates.push(Script { approximate: true, ..script });
+        }
+        candidates
+    }
+
     /// Returns the nodes that appear in any step.
     fn nodes(&self) -> BTreeSet<Name> {
         self.script.steps.iter().flat_map(|step| step.action.nodes()).cloned().collect()
@@ -606,14 +801,28 @@ mod tests {
     }
 
     #[test]
+    fn shrinking_says_whether_the_wall_clock_has_stopped_it() {
+        assert_eq!(shrink_count_to(12, Budget::shared_by(1)).stopped_by, None);
+        // Only the search sees the expired limit. It would abort the runs too.
+        let run = |trial: Trial| -> Option<Box<dyn Run>> {
+            Some(Box::new(work_limit::with_timeout(Duration::from_secs(3600), || count_to(12, &trial))))
+        };
+        let short = work_limit::with_timeout(Duration::ZERO, || {
+            shrink(3, "the count stays below the goal", Budget::shared_by(1), &run)
+        });
+        assert_eq!(short.expect("the run fails").stopped_by, Some(Limit::WallClock));
+    }
+
+    #[test]
     fn shrinking_respects_its_budget_when_no_step_can_be_removed() {
         for budget in [Budget { runs: 100, events: u64::MAX }, Budget { runs: u32::MAX, events: 40_000 }] {
             let short = shrink_count_to(500, budget);
             let (runs, events) = short.cost;
             assert!(runs <= budget.runs.saturating_add(1), "{runs} runs");
             // Allow 2 runs' worth of extra events: the run that exhausts the budget finishes, and the final
-            // schedule is run once more to confirm it.
-            assert!(events <= budget.events.saturating_add(2 * short.before.events), "{events} events");
+            // schedule is run once more to confirm it. Each delivery also sends a message.
+            assert!(events <= budget.events.saturating_add(4 * short.before.events), "{events} events");
+            assert_eq!(short.stopped_by, Some(Limit::Budget));
             assert!(short.after.messages >= 500, "{:?}", short.after);
         }
     }

@@ -11,6 +11,9 @@ use std::io::{self, BufRead, Write};
 /// The version of the format that this code writes, and the only one it reads.
 pub const VERSION: u32 = 1;
 
+/// The `why` of an event that concerns only the operating system of an async program. Diagrams omit such events.
+pub(crate) const INTERNAL: &str = "internal";
+
 /// The first line of a trace, which identifies the run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Header {
@@ -196,7 +199,12 @@ impl Trace {
     ///
     /// # Errors
     /// Fails if the input cannot be read, is empty, has another format version, or contains a malformed line.
-    pub fn read(from: impl BufRead) -> Result<Self, ReadError> {
+    pub fn read(mut from: impl BufRead) -> Result<Self, ReadError> {
+        Self::parse(&mut from)
+    }
+
+    /// This is not generic, so that it is optimized even if its caller is not.
+    fn parse(from: &mut dyn BufRead) -> Result<Self, ReadError> {
         let mut lines = from.lines().enumerate();
         let (_, first) = lines.next().ok_or(ReadError::Empty)?;
         let first = first?;

@@ -1,6 +1,7 @@
 //! The [`Context`] through which a process acts, and the [`Effect`]s that it records.
 
 use crate::node::NodeId;
+use crate::node::operations::Operations;
 use crate::process::Process;
 use crate::random::RandomSource;
 use crate::storage::{Contents, Storage, Write};
@@ -88,6 +89,7 @@ pub struct Context<'a, P: Process> {
     random: &'a mut dyn RandomSource,
     contents: &'a mut Contents,
     effects: &'a mut Vec<EffectOf<P>>,
+    operations: Option<&'a mut Operations>,
 }
 
 impl<'a, P: Process> Context<'a, P> {
@@ -102,13 +104,17 @@ impl<'a, P: Process> Context<'a, P> {
         contents: &'a mut Contents,
         effects: &'a mut Vec<EffectOf<P>>,
     ) -> Self {
-        Context { node, now, steady: now, random, contents, effects }
+        Context { node, now, steady: now, random, contents, effects, operations: None }
     }
 
     /// Sets the monotonic clock reading separately from `now`. The simulator needs this because a clock fault
     /// can make `now` jump.
     pub(crate) fn with_steady(self, steady: Time) -> Self {
         Context { steady, ..self }
+    }
+
+    pub(crate) fn with_operations(self, operations: Option<&'a mut Operations>) -> Self {
+        Context { operations, ..self }
     }
 
     /// Returns the id of the node that this process runs on.
@@ -219,6 +225,17 @@ impl<'a, P: Process> Context<'a, P> {
     /// Adds an annotation to the trace, for debugging. It does not affect the protocol.
     pub fn note(&mut self, note: impl Into<Box<str>>) {
         self.effects.push(Effect::Note(note.into()));
+    }
+
+    /// Returns whether this node, a client, should leave out the operation of its workload that has this `number`.
+    ///
+    /// A test's client calls this before each operation, so that shrinking can remove the operations that a failure
+    /// does not need. The result is `true` only in a [`Scenario`](crate::Scenario) with a matching `skip` line.
+    pub fn skips_operation(&mut self, number: u64) -> bool {
+        match &mut self.operations {
+            Some(operations) => operations.skips(self.node, number),
+            None => false,
+        }
     }
 
     /// Calls a handler of another process, with `contents` as its storage, and returns its effects without

@@ -61,6 +61,35 @@ pub(crate) trait Kernel<P: Process> {
 
     /// Called when the fault-free phase begins.
     fn stop_faults(&mut self);
+
+    /// Called if the run records a trace.
+    fn start_recording(&mut self);
+
+    /// Returns what an event that has just been recorded means to the application.
+    fn meaning(&mut self, event: Recorded<'_, P>) -> Meaning;
+}
+
+/// An event that a trace has recorded.
+#[cfg_attr(not(feature = "async"), allow(dead_code, reason = "only async programs have a kernel"))]
+pub(crate) enum Recorded<'a, P: Process> {
+    Send { from: NodeId, to: NodeId, message: &'a P::Message },
+    Delivery { from: NodeId, to: NodeId, message: &'a P::Message },
+    Timer(&'a P::Timer),
+    Write,
+    Sync,
+}
+
+/// What an event means to the application.
+#[cfg_attr(not(feature = "async"), allow(dead_code, reason = "only async programs have a kernel"))]
+pub(crate) enum Meaning {
+    /// The application has caused the event, or can observe it.
+    Visible,
+    /// The event concerns only the operating system, as an acknowledgment does.
+    Internal,
+    /// The write is this operation on files, such as `rename a to b`.
+    FileOperation(String),
+    /// The event is internal, and shows that the sync of the file with this path has completed.
+    Synced(NodeId, String),
 }
 
 /// What a kernel does on behalf of the killed processes of one node.

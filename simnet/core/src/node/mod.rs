@@ -8,6 +8,7 @@ pub mod hash;
 pub mod id;
 pub(crate) mod kernel;
 pub(crate) mod log_row;
+pub(crate) mod operations;
 pub mod pairs;
 pub mod parts;
 pub mod process;

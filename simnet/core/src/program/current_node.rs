@@ -23,7 +23,8 @@ use std::task::Waker;
 pub(super) enum Effect {
     Send(NodeId, Packet),
     Output(Output),
-    Write(Vec<Record>),
+    /// An entry of the storage log, and its description if the run is recorded.
+    Write(Vec<Record>, Option<String>),
     Note(String),
     Sync(u64),
     /// The program's thread was blocked for this many microseconds, which must pass before the later effects.

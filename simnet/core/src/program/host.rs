@@ -273,7 +273,12 @@ impl Program {
                 }
                 Effect::Send(to, packet) => ctx.send(to, packet),
                 Effect::Output(output) => ctx.output(output),
-                Effect::Write(records) => ctx.storage().append(&records),
+                Effect::Write(records, description) => {
+                    ctx.storage().append(&records);
+                    if let Some(meanings) = &mut *current.faults.run.meanings.borrow_mut() {
+                        meanings.writes.push_back(description);
+                    }
+                }
                 Effect::Note(note) => ctx.note(note),
                 Effect::Sync(number) => {
                     ctx.storage().sync();

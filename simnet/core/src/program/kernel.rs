@@ -4,15 +4,16 @@
 use super::faults::{FaultSet, ProgramFault};
 use super::host::Program;
 use super::kill::{self, Orphans};
+use super::meaning::Meanings;
 use super::packet::Packet;
 use super::wakeups::WokenNodes;
 use super::watchdog::Progress;
 use crate::cluster::Roster;
 use crate::node::NodeId;
-use crate::node::kernel::{Actions, Crash, Kernel};
+use crate::node::kernel::{Actions, Crash, Kernel, Meaning, Recorded};
 use crate::storage::DiskOutcome;
 use crate::time::Time;
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
@@ -28,6 +29,8 @@ pub(super) struct RunState {
     pub now: Cell<Time>,
     /// Whether the disk of the node that handles the current event is full.
     pub is_disk_full: Cell<bool>,
+    /// It is `None` unless the run records a trace.
+    pub meanings: RefCell<Option<Meanings>>,
     pub woken: Arc<WokenNodes>,
     pub progress: Arc<Progress>,
 }
@@ -71,6 +74,10 @@ impl Kernel<Program> for OperatingSystem {
     fn before_handler(&mut self, now: Time, is_disk_full: bool) {
         self.run.now.set(now);
         self.run.is_disk_full.set(is_disk_full);
+        // A crash may have prevented some writes of the previous handler.
+        if let Some(meanings) = &mut *self.run.meanings.borrow_mut() {
+            meanings.writes.clear();
+        }
     }
 
     /// Passes each fault that took effect during the handler to `count`. Returns whether an operation found the disk
@@ -152,6 +159,14 @@ impl Kernel<Program> for OperatingSystem {
     fn take_wakeups(&mut self) -> Vec<(NodeId, Packet)> {
         let Some(nodes) = self.run.woken.take() else { return Vec::new() };
         nodes.into_iter().map(|node| (node, Packet::wake())).collect()
+    }
+
+    fn start_recording(&mut self) {
+        self.run.meanings.replace(Some(Meanings::default()));
+    }
+
+    fn meaning(&mut self, event: Recorded<'_, Program>) -> Meaning {
+        self.run.meanings.borrow_mut().get_or_insert_default().of(event)
     }
 
     fn stop_faults(&mut self) {

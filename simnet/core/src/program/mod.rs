@@ -34,6 +34,7 @@ mod kernel;
 mod kill;
 #[cfg(feature = "tracing")]
 mod logging;
+mod meaning;
 pub mod net;
 mod output;
 mod pacing;

@@ -9,6 +9,7 @@ use crate::hub::Envelope;
 use crate::monitor::{MonitorEvent, Violation};
 use crate::network::{LinkEnd, StoredMessage, Verdict, apply_link_faults};
 use crate::node::NodeId;
+use crate::node::kernel::Recorded;
 use crate::process::{FITS, Message, Process, encoded_len, too_long};
 use crate::random::RandomSource;
 use crate::record::{Detail, body_of};
@@ -49,6 +50,9 @@ impl<P: Process> Sim<P> {
                 }
             }
             self.handler.applied += 1;
+        }
+        if let Some(log) = &mut self.script.log {
+            log.count_effects(id, self.handler.applied);
         }
     }
 
@@ -237,7 +241,9 @@ impl<P: Process> Sim<P> {
                 let copy = message.clone();
                 recorder.set_lazy_body(move || body_of(&copy, copy.name()));
             }
+            self.annotate(Recorded::Send { from, to, message });
         }
+        self.log_transmission(from, to, id, message);
 
         if let Some(recent) = &mut self.network.replay_buffer
             && from != to
@@ -399,6 +405,7 @@ impl<P: Process> Sim<P> {
         }
         if self.recording.recorder.is_some() {
             self.record(Kind::Write, Some(id), Detail::write::<P>(&write, self.nodes.names()));
+            self.annotate(Recorded::Write);
         }
         self.hash_event(Kind::Write, id, id);
         self.nodes[id].disk.write(write);
@@ -438,6 +445,7 @@ impl<P: Process> Sim<P> {
             node.disk.synced(point);
             self.hash_event(Kind::Sync, id, id);
             self.record(Kind::Sync, Some(id), Detail::default());
+            self.annotate(Recorded::Sync);
         }
     }
 

@@ -2,6 +2,7 @@
 
 use super::node::{Deferred, PendingCrash};
 use super::queue::Rank;
+use super::scenario::Action;
 use super::{Event, Item, NodeStatus, Sim};
 use crate::fault::{Fault, Late, Scheduled};
 use crate::monitor::{MonitorEvent, Violation};
@@ -209,8 +210,10 @@ impl<P: Process> Sim<P> {
                 let disk = &mut self.nodes[node].disk;
                 disk.full = true;
                 disk.full_by = index;
+                self.log(Action::Disk { node: self.name_of(node), is_full: true });
             }
-            Fault::Clock { .. } => {
+            Fault::Clock { ahead_us, drift_ppm, .. } => {
+                self.log(Action::Clock { node: self.name_of(node), ahead_us, drift_ppm });
                 self.record_fault(Kind::Fault, fault);
                 self.nodes[node].clock.set(self.now, fault, index);
             }
@@ -238,13 +241,15 @@ impl<P: Process> Sim<P> {
 
     /// Undoes those effects on `node` that the fault with this `index` is still responsible for.
     fn node_fault_ends(&mut self, index: usize, node: NodeId) {
+        if self.nodes[node].clock.skewed_by == Some(index) {
+            self.log_correct_clock(node);
+            self.nodes[node].clock.correct(self.now);
+        }
+        if self.nodes[node].disk.full_by == index {
+            self.log_free_disk(node);
+            self.nodes[node].disk.full = false;
+        }
         let state = &mut self.nodes[node];
-        if state.clock.skewed_by == Some(index) {
-            state.clock.correct(self.now);
-        }
-        if state.disk.full_by == index {
-            state.disk.full = false;
-        }
         if state.crash_amid.is_some_and(|crash| crash.fault == index) {
             state.crash_amid = None;
         }

@@ -5,6 +5,7 @@ use super::scenario::{End, Step};
 use super::{Results, Run};
 use crate::hash::TraceHash;
 use crate::monitor::{Coverage, Violation};
+use crate::node::operations::Operation;
 use crate::tally::{Count, Tally};
 use crate::time::Time;
 use crate::trace::{Event, Header, Name, Trace};
@@ -34,7 +35,9 @@ pub(crate) struct Finished {
     logged: Vec<Step>,
     taken: Option<Vec<(usize, bool)>>,
     adjusted: Option<BTreeMap<usize, Step>>,
+    operations: Vec<Operation>,
     alarms: u64,
+    crashes: u64,
     end: End,
     trace: Option<(Header, Vec<Event>)>,
 }
@@ -59,7 +62,9 @@ impl Finished {
             logged: results.logged.to_vec(),
             taken: results.taken.map(<[_]>::to_vec),
             adjusted: results.adjusted.cloned(),
+            operations: results.operations.to_vec(),
             alarms: results.alarms,
+            crashes: results.crashes,
             end: results.end_of_script(),
             trace: run.trace("").map(|trace| (trace.header, trace.events)),
         }
@@ -97,7 +102,9 @@ impl Run for Restored {
             logged: &run.logged,
             taken: run.taken.as_deref(),
             adjusted: run.adjusted.as_ref(),
+            operations: &run.operations,
             alarms: run.alarms,
+            crashes: run.crashes,
             playback: None,
             stored_end: Some(&run.end),
         }

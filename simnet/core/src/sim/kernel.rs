@@ -3,9 +3,11 @@
 use super::{Event, Sim};
 use crate::context::Effect;
 use crate::node::NodeId;
-use crate::node::kernel::{Actions, Kernel};
+use crate::node::kernel::{Actions, Kernel, Meaning, Recorded};
 use crate::process::Process;
+use crate::record::Detail;
 use crate::storage::DiskOutcome;
+use crate::trace::{INTERNAL, Kind};
 
 /// Returns the kernel, if there is one. Without the feature `async` there never is, so the compiler removes
 /// these checks from the event loop.
@@ -24,6 +26,23 @@ impl<P: Process> Sim<P> {
         let found_disk_full = kernel.after_handler(&mut |counter| self.recording.tally.fault(counter));
         if found_disk_full {
             self.fired(self.nodes[id].disk.full_by);
+        }
+    }
+
+    /// Adds to the newest event of the trace what it means to the application, if the run has a kernel and a trace.
+    #[inline]
+    pub(super) fn annotate(&mut self, event: Recorded<'_, P>) {
+        let Some(kernel) = present(&mut self.kernel) else { return };
+        let Some(recorder) = &mut self.recording.recorder else { return };
+        let Some(newest) = recorder.events.last_mut() else { return };
+        match kernel.meaning(event) {
+            Meaning::Visible => {}
+            Meaning::Internal => newest.why = Some(INTERNAL.to_owned()),
+            Meaning::FileOperation(text) => newest.why = Some(text),
+            Meaning::Synced(node, path) => {
+                newest.why = Some(INTERNAL.to_owned());
+                self.record(Kind::Sync, Some(node), Detail::named(&path));
+            }
         }
     }
 

@@ -45,6 +45,8 @@ impl<P: Process> Sim<P> {
 
         self.heal();
         for id in self.nodes() {
+            self.log_correct_clock(id);
+            self.log_free_disk(id);
             let node = &mut self.nodes[id];
             node.clock.correct(self.now);
             node.disk.full = false;

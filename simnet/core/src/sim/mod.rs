@@ -13,6 +13,7 @@ mod faults;
 mod finished;
 mod kernel;
 mod liveness;
+mod log;
 mod node;
 mod order;
 mod partition;
@@ -36,7 +37,7 @@ use crate::hub::Hub;
 use crate::monitor::{Coverage, Judgement, Monitor, MonitorEvent, Nodes, Violation};
 use crate::network::StoredMessage;
 use crate::node::NodeId;
-use crate::node::kernel::Kernel;
+use crate::node::kernel::{Kernel, Recorded};
 use crate::process::{Message, Observe, Process};
 use crate::random::{Purpose, Random};
 use crate::record::{Detail, Recorder};
@@ -297,6 +298,9 @@ impl<P: Process> Sim<P> {
                 if names.len() > LARGE_CLUSTER { LARGE_CLUSTER_TRACE_EVENTS } else { usize::MAX };
             let recorder = Recorder::new(names).with_limits(max_events, MAX_RECORDED_BYTES);
             self.recording.recorder = Some(Box::new(recorder));
+            if let Some(kernel) = &mut self.kernel {
+                kernel.start_recording();
+            }
             self.recording.has_observers = true;
         }
         self
@@ -687,6 +691,7 @@ impl<P: Process> Sim<P> {
     #[cold]
     fn observe_delivery(&mut self, from: NodeId, to: NodeId, id: u64, message: &P::Message) {
         self.record(Kind::Deliver, Some(to), Detail::message(from, id, message.name()));
+        self.annotate(Recorded::Delivery { from, to, message });
         self.notify_monitors(MonitorEvent::Delivered { from, to, message });
     }
 
@@ -720,6 +725,7 @@ impl<P: Process> Sim<P> {
         if self.recording.recorder.is_some() {
             let name = format!("{timer:?}");
             self.record(Kind::Timer, Some(id), Detail::named(&name));
+            self.annotate(Recorded::Timer(&timer));
         }
 
         self.handle(id, |process, ctx| process.alarm(timer, ctx));
@@ -737,9 +743,11 @@ impl<P: Process> Sim<P> {
         }
         let now = node.clock.read(self.now);
         let steady = node.clock.steady(self.now);
+        let operations = self.script.playback.as_mut().and_then(|playback| playback.operations());
         let mut ctx =
             Context::new(id, now, &mut node.random, &mut node.disk.contents, &mut self.handler.effects)
-                .with_steady(steady);
+                .with_steady(steady)
+                .with_operations(operations);
         handler(process, &mut ctx);
 
         self.count_kernel_faults(id);

@@ -5,9 +5,10 @@ use super::faults::FaultState;
 use super::scenario::{End, Script, Step};
 use super::script::Playback;
 use super::{Sim, Size};
-use crate::fault::Scheduled;
+use crate::fault::{Fault, Scheduled};
 use crate::hash::TraceHash;
 use crate::monitor::{Coverage, Violation};
+use crate::node::operations::Operation;
 use crate::process::{Observe, Process};
 use crate::record::Recorder;
 use crate::report::RunReport;
@@ -39,7 +40,10 @@ pub struct Results<'a> {
     pub taken: Option<&'a [(usize, bool)]>,
     /// For a run that follows a script, the steps that were executed differently than it has them.
     pub(super) adjusted: Option<&'a BTreeMap<usize, Step>>,
+    /// The operations that clients have begun, in a script that is being shrunk.
+    pub(crate) operations: &'a [Operation],
     pub(super) alarms: u64,
+    pub(super) crashes: u64,
     pub(super) playback: Option<&'a Playback>,
     /// The outcome of the script, for a run whose `playback` is in another thread or process.
     pub(super) stored_end: Option<&'a End>,
@@ -76,7 +80,10 @@ impl<P: Process> Sim<P> {
             unknown: self.unknown(),
             events: self.events,
             liveness_failed: self.checks.liveness_failed,
+            operations: self.script.playback.as_ref().map_or(&[], |playback| &playback.operations.begun),
             alarms: self.timers.fired,
+            // Starts and crashes alternate, and each increments the incarnation.
+            crashes: self.nodes.all.iter().map(|node| u64::from(node.incarnation / 2)).sum(),
             faults: &self.faults.all,
             playback: self.script.playback.as_deref(),
             stored_end: None,
@@ -92,8 +99,16 @@ pub(super) const UNDELIVERED: &str = "never delivered";
 
 impl<'a> Results<'a> {
     pub fn size(&self) -> Size {
-        let faults = self.faults.iter().filter(|fault| fault.fired > 0).count();
-        Size { faults, messages: self.tally.delivered, alarms: self.alarms, events: self.events }
+        let fired = self.faults.iter().filter(|fault| fault.fired > 0).map(|fault| &fault.scheduled.fault);
+        let faults =
+            fired.filter(|fault| !matches!(fault, Fault::Crash { .. } | Fault::CrashAmid { .. })).count();
+        Size {
+            faults,
+            crashes: self.crashes,
+            messages: self.tally.delivered,
+            alarms: self.alarms,
+            events: self.events,
+        }
     }
 
     /// Returns whether the run violated the invariant named `rule`.
@@ -141,6 +156,7 @@ impl<'a> Results<'a> {
         let end_us = if self.violation.is_some() { self.now.0 } else { u64::MAX };
         for event in &mut events {
             if event.kind == Kind::Send
+                && event.why.is_none()
                 && event.at < end_us
                 && let Some(id) = event.id
                 && undelivered.contains(&id)

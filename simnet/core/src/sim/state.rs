@@ -1,7 +1,8 @@
 //! The state of a [`Sim`](super::Sim), grouped by concern.
 
 use super::faults::FaultState;
-use super::script::{Item, Log, ParseMessage, Playback};
+use super::log::Log;
+use super::script::{Item, ParseMessage, Playback};
 use super::unread::UnreadViolation;
 use super::{DEFAULT_EVENT_LIMIT, DEFAULT_MAX_MESSAGE_BYTES, Sim};
 use crate::context::EffectOf;

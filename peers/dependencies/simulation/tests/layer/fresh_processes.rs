@@ -101,7 +101,7 @@ fn a_failure_is_shrunk_and_its_seed_and_scenario_replay() {
     assert!(first.contains("A shorter run"), "{first}");
 
     let seed = field(&first, "replay: SIMNET_SEED=").split(' ').next().expect("a seed");
-    let replayed = run_test(name, &[("SIMNET_SEED", seed), ("SIMNET_KEPT", "0")]).printed;
+    let replayed = run_test(name, &[("SIMNET_SEED", seed)]).printed;
     assert_eq!(field(&replayed, "got: "), field(&first, "got: "));
 
     let played = run_test(name, &[("SIMNET_SCENARIO", field(&first, "scenario: "))]).printed;

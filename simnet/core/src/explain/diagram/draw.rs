@@ -27,9 +27,10 @@ struct Drawer<'a> {
     rows: Vec<Row>,
 }
 
-/// Draws all lines below the header.
-pub(super) fn draw(timeline: &Timeline, layout: &Layout) -> Vec<Row> {
+/// Draws the lines of each step.
+pub(super) fn draw(timeline: &Timeline, layout: &Layout) -> Vec<Vec<Row>> {
     let mut drawer = Drawer { timeline, layout, statuses: timeline.initial_statuses(), rows: Vec::new() };
+    let mut steps = Vec::new();
     for step in &timeline.steps {
         let importance = step.kind.importance();
         match &step.kind {
@@ -38,8 +39,9 @@ pub(super) fn draw(timeline: &Timeline, layout: &Layout) -> Vec<Row> {
             StepKind::Band(text) => drawer.band(step.at, text),
             StepKind::Violation(violation) => drawer.violation(step.at, violation),
         }
+        steps.push(std::mem::take(&mut drawer.rows));
     }
-    drawer.rows
+    steps
 }
 
 /// Draws the node names above their columns, on as many lines as they need.
@@ -120,8 +122,18 @@ impl Drawer<'_> {
         } else {
             arrow_description(roster, arrow, label_shown, time_unit)
         };
-        line.text(self.layout.description_start, &phrase.fit(self.description_width()), style);
+        let texts = phrase.fit_lines(self.description_width(), self.layout.description_lines);
+        line.text(self.layout.description_start, &texts[0], style);
         self.push(at, line, importance);
+        self.continue_description(at, &texts[1..], style);
+    }
+
+    fn continue_description(&mut self, at: u64, texts: &[String], style: Style) {
+        for text in texts {
+            let mut line = self.line();
+            line.text(self.layout.description_start, text, style);
+            self.push(at, line, Importance::Event);
+        }
     }
 
     /// Draws the arrow between two columns, and returns how much of its label fit on it.
@@ -158,7 +170,9 @@ impl Drawer<'_> {
                 phrase.head.insert_str(0, "sends ");
             }
         }
-        for (marker, text) in pack(&prefix, &phrases, self.description_width()) {
+        for (marker, texts) in
+            pack(&prefix, &phrases, self.description_width(), self.layout.description_lines)
+        {
             let mut line = self.line();
             for column in action.nodes.iter().filter_map(|&node| self.column(Some(node))) {
                 line.put(
@@ -167,8 +181,9 @@ impl Drawer<'_> {
                     if action.style == Style::Plain { Style::Bold } else { action.style },
                 );
             }
-            line.text(self.layout.description_start, &text, action.style);
+            line.text(self.layout.description_start, &texts[0], action.style);
             self.push(at, line, importance);
+            self.continue_description(at, &texts[1..], action.style);
         }
         for &node in &action.nodes {
             self.statuses[node] = action.status.unwrap_or(self.statuses[node]);
@@ -257,21 +272,28 @@ fn arrowhead(outcome: MessageOutcome, right: bool) -> char {
 
 /// Packs the actions of `prefix` into lines of at most `width` columns, each paired with the marker of its
 /// last action. A line holds as many whole phrases as fit. A phrase that is too long for a line of its own is
-/// truncated.
-pub(super) fn pack(prefix: &str, phrases: &[(char, Phrase)], width: usize) -> Vec<(char, String)> {
+/// truncated after `max_lines` lines.
+pub(super) fn pack(
+    prefix: &str,
+    phrases: &[(char, Phrase)],
+    width: usize,
+    max_lines: usize,
+) -> Vec<(char, Vec<String>)> {
     let max_width = width.saturating_sub(label::len(prefix) + 1);
-    let mut lines: Vec<(char, String)> = Vec::new();
+    let mut packed: Vec<(char, Vec<String>)> = Vec::new();
     for (marker, phrase) in phrases {
-        match lines.last_mut() {
-            Some((last_marker, text)) if label::len(text) + 1 + phrase.len() <= max_width => {
-                *last_marker = *marker;
-                *text = format!("{text} {}", phrase.fit(max_width));
-            }
-            _ => lines.push((*marker, phrase.fit(max_width))),
+        if let Some((last_marker, lines)) = packed.last_mut()
+            && let [text] = &mut lines[..]
+            && label::len(text) + 1 + phrase.len() <= max_width
+        {
+            *last_marker = *marker;
+            *text = format!("{text} {}", phrase.fit(max_width));
+        } else {
+            packed.push((*marker, phrase.fit_lines(max_width, max_lines)));
         }
     }
-    lines
-        .into_iter()
-        .map(|(marker, text)| (marker, label::truncate(format!("{prefix} {text}").trim(), width)))
-        .collect()
+    for (_, lines) in &mut packed {
+        lines[0] = label::truncate(format!("{prefix} {}", lines[0]).trim(), width);
+    }
+    packed
 }

@@ -240,6 +240,26 @@ impl Phrase {
         len(&join(&[&self.head, &self.tail]))
     }
 
+    /// Formats the phrase in at most `max_lines` lines of `max_width` columns. Further lines are indented.
+    pub(super) fn fit_lines(&self, max_width: usize, max_lines: usize) -> Vec<String> {
+        if self.len() <= max_width || max_lines == 1 {
+            return vec![self.fit(max_width)];
+        }
+        let max_width = max_width.saturating_sub(2);
+        let essential = Phrase { extra: String::new(), ..self.clone() };
+        let mut length = max_width * max_lines;
+        let mut lines = wrap(&essential.fit(length), max_width);
+        // Lines end at spaces, so they hold less than their full width.
+        while lines.len() > max_lines {
+            length = length * 9 / 10;
+            lines = wrap(&essential.fit(length), max_width);
+        }
+        for line in &mut lines[1..] {
+            line.insert_str(0, "  ");
+        }
+        lines
+    }
+
     /// Formats the phrase in at most `max_width` columns.
     pub(super) fn fit(&self, max_width: usize) -> String {
         let all = join(&[&self.head, &self.body, &self.tail, &self.extra]);

@@ -33,6 +33,8 @@ pub(super) struct Layout {
     /// The position at which descriptions start.
     pub(super) description_start: usize,
     pub(super) width: usize,
+    /// The number of lines after which a description is truncated.
+    pub(super) description_lines: usize,
 }
 
 /// The smallest possible spacing, which fits a lifeline and an arrowhead.
@@ -54,10 +56,14 @@ const MIN_DESCRIPTION_WIDTH: usize = 20;
 const MAX_ESSENTIAL_PERCENT: usize = 55;
 /// Long node names are staggered over at most this many lines.
 const MAX_HEADER_LINES: usize = 4;
+/// In a failing run, any value may be the wrong one, so a description continues for up to this many lines.
+const FAILURE_DESCRIPTION_LINES: usize = 4;
+/// The maximum percentage of an excerpt's width that its times and lifelines take.
+const MAX_EXCERPT_COLUMNS_PERCENT: usize = 36;
 
 impl Layout {
-    /// Chooses the most detailed layout that fits in `width` columns.
-    pub(super) fn of(timeline: &Timeline, width: usize) -> Self {
+    /// Returns the layout without lifelines.
+    fn list(timeline: &Timeline, width: usize) -> Self {
         let time_unit = TimeUnit::for_run(timeline.steps.iter().map(|step| step.at).max().unwrap_or(0));
         let time = timeline
             .steps
@@ -68,16 +74,35 @@ impl Layout {
         // The time column is as wide as the longest number. The unit (`ms` or `s`) needs no space here,
         // because it is printed once in the header.
         let left = time + 2;
-        let all: Vec<Node> = (0..timeline.roster.names.len()).collect();
-        let list = Layout {
+        let has_failed = timeline.steps.iter().any(|step| matches!(step.kind, StepKind::Violation(_)));
+        Layout {
             time_unit,
             left,
-            columns: vec![None; all.len()],
+            columns: vec![None; timeline.roster.names.len()],
             spacing: 0,
             label_detail: LabelDetail::Nothing,
             description_start: left,
             width,
-        };
+            description_lines: if has_failed { FAILURE_DESCRIPTION_LINES } else { 1 },
+        }
+    }
+
+    /// Chooses the layout that leaves the most room for descriptions.
+    pub(super) fn for_excerpt(timeline: &Timeline, width: usize) -> Self {
+        let list = Layout { description_lines: FAILURE_DESCRIPTION_LINES, ..Layout::list(timeline, width) };
+        let names = &timeline.roster.names;
+        let busy: Vec<Node> = (0..names.len()).filter(|&node| is_busy(timeline, node)).collect();
+        let Some(longest) = busy.iter().map(|&node| label::len(&names[node])).max() else { return list };
+
+        let spacing = NARROW_SPACING.max(longest + 1);
+        let layout = list.with_spacing(timeline, &busy, LabelDetail::Nothing, spacing);
+        if layout.description_start * 100 <= width * MAX_EXCERPT_COLUMNS_PERCENT { layout } else { list }
+    }
+
+    /// Chooses the most detailed layout that fits in `width` columns.
+    pub(super) fn of(timeline: &Timeline, width: usize) -> Self {
+        let list = Layout::list(timeline, width);
+        let all: Vec<Node> = (0..timeline.roster.names.len()).collect();
         if let Some(layout) = list.with_columns(timeline, &all) {
             return layout;
         }
@@ -90,13 +115,23 @@ impl Layout {
     /// Returns this layout with a column for each of `nodes`, or `None` if they do not fit.
     fn with_columns(&self, timeline: &Timeline, nodes: &[Node]) -> Option<Self> {
         let (label_detail, spacing) = self.most_detailed_labels(timeline, nodes)?;
+        Some(self.with_spacing(timeline, nodes, label_detail, spacing))
+    }
+
+    fn with_spacing(
+        &self,
+        timeline: &Timeline,
+        nodes: &[Node],
+        label_detail: LabelDetail,
+        spacing: usize,
+    ) -> Self {
         let first = self.first_column(&timeline.roster, nodes, spacing);
         let mut columns = vec![None; timeline.roster.names.len()];
         for (index, &node) in nodes.iter().enumerate() {
             columns[node] = Some(first + index * spacing);
         }
         let description_start = first + (nodes.len() - 1) * spacing + 3;
-        Some(Layout { columns, spacing, label_detail, description_start, ..*self })
+        Layout { columns, spacing, label_detail, description_start, ..*self }
     }
 
     /// Returns the most detailed arrow labels that fit, and the spacing for them.
@@ -213,7 +248,7 @@ pub(super) fn arrow_description(
         LabelDetail::Nothing => {
             let head =
                 format!("{}→{} {} {outcome}", roster.name(arrow.from), roster.name(arrow.to), arrow.name);
-            Phrase { head: head.trim_end().to_owned(), body, extra, ..Phrase::default() }
+            Phrase { head: head.trim_end().to_owned(), body, tail: arrow.effects.clone(), extra }
         }
     }
 }
@@ -224,7 +259,7 @@ pub(super) fn list_description(roster: &Roster, arrow: &Arrow, time_unit: TimeUn
         return arrow_description(roster, arrow, LabelDetail::Nothing, time_unit);
     }
     let head = format!("{} receives {} {}", roster.name(arrow.to), arrow.name, arrow.outcome_text());
-    let tail = format!("← {}", roster.name(arrow.from));
+    let tail = format!("← {} {}", roster.name(arrow.from), arrow.effects).trim_end().to_owned();
     Phrase {
         head: head.trim_end().to_owned(),
         tail,

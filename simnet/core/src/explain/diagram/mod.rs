@@ -19,12 +19,16 @@
 
 mod canvas;
 mod draw;
+mod excerpt;
 pub(crate) mod label;
 mod layout;
 mod outline;
+mod relevance;
 mod timeline;
 
 pub use crate::deprecated::diagram::*;
+#[doc(hidden)]
+pub use excerpt::excerpt;
 pub use outline::{Entry, Outline, Shape};
 pub use timeline::{MessageOutcome, NodeStatus};
 
@@ -43,7 +47,7 @@ pub struct Options {
     /// Whether to add ANSI colors. Escape sequences do not count toward the width.
     pub color: bool,
     /// The approximate maximum number of lines. Lines in the middle are omitted, but the title and violations
-    /// never are.
+    /// never are. Violations count for at most half of the lines.
     pub max_lines: Option<usize>,
 }
 
@@ -96,7 +100,7 @@ pub fn render(trace: &Trace, options: &Options) -> String {
     let names = if timeline.steps.is_empty() { Vec::new() } else { draw::header(&timeline, &layout) };
     let bottom = reminder(&timeline, &layout);
 
-    let mut rows = draw::draw(&timeline, &layout);
+    let mut rows: Vec<Row> = draw::draw(&timeline, &layout).into_iter().flatten().collect();
     if let Some(max_lines) = options.max_lines {
         let overhead = top.len() + names.len() + bottom.len() + max_lines / HEADER_INTERVAL * names.len();
         rows = omit_middle(rows, max_lines.saturating_sub(overhead), &layout);
@@ -136,7 +140,10 @@ fn title(header: &Header, timeline: &Timeline, layout: &Layout) -> Vec<Line> {
 /// Returns the lines of the legend, which explains the symbols that occur in this diagram.
 fn legend(timeline: &Timeline, layout: &Layout) -> Vec<String> {
     if layout.is_list() {
-        return vec![format!("{}, listed because columns do not fit", plural(layout.columns.len(), "node"))];
+        return vec![format!(
+            "a list, because there is no room for {}",
+            plural(layout.columns.len(), "column")
+        )];
     }
 
     let mut outcomes = Vec::new();
@@ -235,7 +242,8 @@ fn rows_to_keep(importances: &[Importance], max_rows: usize) -> Vec<bool> {
     // Reserve one line for each omission marker: one in the middle, and one more for each violation.
     let boxes = kept.chunk_by(|one, other| one == other).filter(|run| run[0]).count();
     let violation_rows = kept.iter().filter(|&&kept| kept).count();
-    let remaining = max_rows.saturating_sub(violation_rows + boxes + 1);
+    // A long violation makes the diagram higher, instead of displacing its events.
+    let remaining = max_rows.saturating_sub(violation_rows.min(max_rows / 2) + boxes + 1);
 
     let events: Vec<usize> = (0..importances.len()).filter(|&row| !kept[row]).collect();
     let head = remaining / 3;

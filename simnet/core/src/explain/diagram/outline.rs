@@ -132,7 +132,7 @@ impl Entry {
     pub fn text_lines(&self, max_width: usize) -> Vec<String> {
         match &self.description {
             Description::Phrases { prefix, phrases } => {
-                pack(prefix, phrases, max_width).into_iter().map(|(_, line)| line).collect()
+                pack(prefix, phrases, max_width, 1).into_iter().flat_map(|(_, lines)| lines).collect()
             }
             Description::Violation { title, violation } => {
                 // `ViolationDetails::lines` subtracts 4 columns for the border that the terminal diagram

@@ -3,7 +3,7 @@
 use super::canvas::Style;
 use super::label::{Phrase, clean, compact, fields, format_record, len, truncate, wrap_lines};
 use crate::node::NodeId;
-use crate::trace::{Event, Kind, Name, Trace};
+use crate::trace::{Event, INTERNAL, Kind, Name, Trace};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -78,6 +78,8 @@ pub(super) struct Arrow {
     pub(super) overtaken: Option<u64>,
     /// The index of the step that sent the message, if the trace includes the send.
     pub(super) sent: Option<usize>,
+    /// What the receiver does in response, if an excerpt shows that on the same line.
+    pub(super) effects: String,
 }
 
 impl Arrow {
@@ -248,8 +250,9 @@ pub(super) fn build(trace: &Trace) -> Timeline {
     let roster = Roster::new(trace);
     let mut builder =
         Builder { roster: &roster, steps: Vec::new(), messages: BTreeMap::new(), latest: BTreeMap::new() };
-    let mut rest = &trace.events[..];
-    while let Some(first) = rest.first() {
+    let events = builder.visible_events(&trace.events);
+    let mut rest = &events[..];
+    while let Some(&first) = rest.first() {
         let consumed = match first.kind {
             Kind::Send | Kind::Write | Kind::Sync => builder.effects(rest),
             Kind::Start => builder.starts(rest),
@@ -265,6 +268,25 @@ pub(super) fn build(trace: &Trace) -> Timeline {
 }
 
 impl<'a> Builder<'a> {
+    /// Returns the events without the internal ones of async programs. An internal send is remembered, because the
+    /// delivery of a retransmission shows its payload.
+    fn visible_events(&mut self, events: &'a [Event]) -> Vec<&'a Event> {
+        let mut visible = Vec::new();
+        for event in events {
+            let is_internal = match event.kind {
+                Kind::Drop | Kind::Duplicate => event.id.is_some_and(|id| self.messages.contains_key(&id)),
+                Kind::Note | Kind::Violation => false,
+                _ => event.why.as_deref() == Some(INTERNAL),
+            };
+            if !is_internal {
+                visible.push(event);
+            } else if let (Kind::Send, Some(id)) = (event.kind, event.id) {
+                self.messages.insert(id, MessageInfo { send: Some(event), ..MessageInfo::default() });
+            }
+        }
+        visible
+    }
+
     fn push(&mut self, event: &Event, kind: StepKind) {
         self.steps.push(Step { at: event.at, kind });
     }
@@ -287,13 +309,13 @@ impl<'a> Builder<'a> {
     ///
     /// If the network drops or duplicates a message immediately, the trace has that event between two sends
     /// of a broadcast. Such events are moved after the broadcast, so that it remains one step.
-    fn effects(&mut self, events: &'a [Event]) -> usize {
-        let first = &events[0];
+    fn effects(&mut self, events: &[&'a Event]) -> usize {
+        let first = events[0];
         let mut phrases = Vec::new();
         let mut group: Vec<&Event> = Vec::new();
         let mut deferred = Vec::new();
         let mut consumed = 0;
-        for event in events.iter().take_while(|event| event.at == first.at) {
+        for &event in events.iter().take_while(|event| event.at == first.at) {
             match event.kind {
                 Kind::Send if event.node == first.node => {
                     // Remember which diagram step sent the message. That step is pushed after the loop, so
@@ -330,10 +352,10 @@ impl<'a> Builder<'a> {
     }
 
     /// Adds all nodes that start at the same time as a single step. Returns the number of events consumed.
-    fn starts(&mut self, events: &[Event]) -> usize {
+    fn starts(&mut self, events: &[&Event]) -> usize {
         let together =
             |event: &&Event| event.at == events[0].at && matches!(event.kind, Kind::Start | Kind::State);
-        let consumed = events.iter().take_while(together).count();
+        let consumed = events.iter().copied().take_while(together).count();
         let started = events[..consumed].iter().filter(|event| event.kind == Kind::Start);
         let mut nodes: Vec<Node> = started.filter_map(|event| self.roster.find(&event.node)).collect();
         nodes.sort_unstable();
@@ -345,7 +367,7 @@ impl<'a> Builder<'a> {
         };
         let phrases = vec![('┬', Phrase::of(word))];
         self.push(
-            &events[0],
+            events[0],
             StepKind::Action(Action { nodes, phrases, style: Style::Plain, status: Some(NodeStatus::Up) }),
         );
         consumed
@@ -425,7 +447,17 @@ impl<'a> Builder<'a> {
                 *latest = sent;
             }
         }
-        Arrow { from, to, name, body, outcome, why: why(event), overtaken, sent: info.step }
+        Arrow {
+            from,
+            to,
+            name,
+            body,
+            outcome,
+            why: why(event),
+            overtaken,
+            sent: info.step,
+            effects: String::new(),
+        }
     }
 
     /// Builds the action for an event that concerns a single node.
@@ -549,12 +581,15 @@ fn format_violation_value(value: &Value) -> String {
     }
 }
 
-/// Describes a storage event: `[write promised 1.0]` or `[sync]`.
+/// Describes a storage event: `[write promised 1.0]`, `[sync]`, or an async program's `[rename a to b]`.
 fn storage_action(event: &Event) -> (char, Phrase) {
     let name = name(event.name.as_ref(), "");
     let named = |word: &str| format!("[{word} {name}").trim_end().to_owned();
     if event.kind == Kind::Sync {
         return ('s', Phrase::of(named("sync") + "]"));
+    }
+    if event.why.is_some() {
+        return ('w', Phrase::of(format!("[{}]", why(event))));
     }
     // A record is shown as a single value, whereas a message is shown field by field.
     let body = event.body.as_ref().map(format_record).unwrap_or_default();

@@ -1,6 +1,7 @@
 //! A node's in-memory file system. Every change is appended to the node's simulated storage log, and a
 //! restarted program rebuilds its files from what a crash has left of that log.
 
+use super::describe;
 use super::durability::Durability;
 use super::tree::{Body, Change, Entry, EntryChange, Ino, InodeChange, START, Timestamp, Tree, UMASK};
 use crate::program::current_node::{self, Effect, NodeState};
@@ -214,7 +215,19 @@ pub(in crate::program) fn timestamp(current: &NodeState) -> Timestamp {
 pub(super) fn log_staged(current: &mut NodeState) {
     if !current.disk.unlogged.is_empty() {
         let records = std::mem::take(&mut current.disk.unlogged);
-        current.push_effect(Effect::Write(records));
+        let is_recorded = current.faults.run.meanings.borrow().is_some();
+        let description = if is_recorded { describe_entry(&current.disk.tree, &records) } else { None };
+        current.push_effect(Effect::Write(records, description));
+    }
+}
+
+/// Describes a log entry by its last record. The earlier ones only prepare it, for example by allocating an inode.
+fn describe_entry(tree: &Tree, records: &[Record]) -> Option<String> {
+    match &records.last()?.0 {
+        Event::Changed(change, _) => describe::change(tree, change),
+        Event::KeptNone => Some("all unsynced changes are lost".to_owned()),
+        Event::KeptSome(_) => Some("a random part of the unsynced changes is lost".to_owned()),
+        Event::Synced { .. } | Event::SyncFailed { .. } | Event::KeptAll => None,
     }
 }
 
@@ -272,6 +285,9 @@ pub(super) fn begin_sync(current: &mut NodeState, ino: Ino) -> Result<u64> {
     let last = durability.as_ref().map_or(0, |durability| durability.changes);
     syncs.in_flight.push_back(Sync { ino, last, waker: None });
     let number = syncs.ended + syncs.in_flight.len() as u64;
+    if let Some(meanings) = &mut *current.faults.run.meanings.borrow_mut() {
+        meanings.syncs.insert((current.stack.me, number), describe::path(&current.disk.tree, ino));
+    }
     current.push_effect(Effect::Sync(number));
     Ok(number)
 }

@@ -1,6 +1,7 @@
 //! The simulated `tokio::fs`, with the results and errors of Linux. A crash may lose unsynced changes: see
 //! [Files](super#files) in the guide.
 
+mod describe;
 mod directories;
 pub(super) mod disk;
 mod durability;

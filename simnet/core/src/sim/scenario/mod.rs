@@ -33,8 +33,12 @@
 //!   explore`. `roles` is the `[roles]` table of an experiment, as JSON.
 //! - `test NAME` means that the cluster is that of a test, and `campaign 2` selects its second campaign.
 //! - `goal TEXT` makes the scenario a puzzle, which is solved by reaching that coverage goal.
-//! - `version 3` is the version of the format. Version 2 lacks `partition` and `heal`. Version 1, the default,
-//!   also lacks `duplicate`, `protocol`, `roles`, `campaign` and `goal`.
+//! - `skip c1 1 3` makes a client [leave out](crate::Context::skips_operation) its operations 1 and 3.
+//! - `clock a1 -500 us 100 ppm` gives a node's clock an offset and a drift.
+//! - `disk a1 full` fills a node's disk, until `disk a1 free`.
+//! - `deliver a→b @2 Ack` selects the second newest of the matching messages. The default is the oldest.
+//! - `version 4` is the version of the format. Version 3 lacks `skip`, `clock`, `disk` and `@`. Version 2 also lacks
+//!   `partition` and `heal`. Version 1, the default, also lacks `duplicate`, `protocol`, `roles`, `campaign` and `goal`.
 //!
 //! To use a scenario as a test, write `Scenario::read(include_str!("overtaken.txt")).unwrap().run(&cluster,
 //! monitor).must_hold();`. A failing campaign saves the shortest scenario that it finds.
@@ -48,7 +52,7 @@ pub use crate::deprecated::scenario::*;
 pub use play::{DEVIATION_HEADER, Deviation, End, Played};
 pub(crate) use read::STEP_US;
 pub use read::{ReadError, VERSION, is_step};
-pub(crate) use step::{Action, Step, Verb, matches_pattern};
+pub(crate) use step::{Action, Step, Verb, matches_pattern, split_rank};
 
 use crate::cluster::Cluster;
 use crate::monitor::Monitor;
@@ -57,7 +61,7 @@ use crate::sim::Sim;
 use crate::trace::Name;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -77,11 +81,15 @@ pub(crate) struct Script {
     pub steps: Vec<Step>,
     /// Nodes that never start.
     pub without: BTreeSet<Name>,
+    /// The numbers of the operations that each client leaves out.
+    pub skipped: BTreeMap<Name, BTreeSet<u64>>,
     pub syncs: Syncs,
     /// Whether to skip a step that cannot be executed. Otherwise the run ends at that step.
     pub lenient: bool,
     /// Whether a step whose message does not exist delivers the most similar message instead.
     pub approximate: bool,
+    /// Whether to determine which deliveries leave their receiver unchanged. That hashes the whole process twice.
+    pub finds_idle_deliveries: bool,
     /// The duration of the `wait` lines after the last step, in microseconds.
     pub last_wait_us: Option<u64>,
 }

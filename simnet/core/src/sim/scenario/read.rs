@@ -1,6 +1,6 @@
 //! The scenario parser.
 
-use super::step::{Action, DISK_OUTCOMES, Verb};
+use super::step::{Action, DISK_OUTCOMES, Verb, split_rank};
 use super::{Scenario, Syncs};
 use crate::nearest::hint;
 use crate::random::parse_seed;
@@ -29,7 +29,7 @@ pub(crate) const STEP_US: u64 = 1_000;
 const MAX_STEPS: usize = 100_000;
 
 /// The keywords that can begin a line.
-const KEYWORDS: [&str; 25] = [
+const KEYWORDS: [&str; 28] = [
     "version",
     "lab",
     "test",
@@ -40,6 +40,7 @@ const KEYWORDS: [&str; 25] = [
     "seed",
     "nodes",
     "without",
+    "skip",
     "syncs",
     "deliver",
     "repeat",
@@ -54,13 +55,15 @@ const KEYWORDS: [&str; 25] = [
     "sync",
     "partition",
     "heal",
+    "clock",
+    "disk",
     "wait",
 ];
 /// How many of the [`KEYWORDS`] describe the cluster. The others begin steps.
-const HEADER_KEYWORDS: usize = 11;
+const HEADER_KEYWORDS: usize = 12;
 
 /// The latest version of the scenario format.
-pub const VERSION: u32 = 3;
+pub const VERSION: u32 = 4;
 
 /// Returns whether `line` is a step, an assertion or a `wait`, as opposed to a comment or a description of the
 /// cluster.
@@ -148,6 +151,9 @@ impl Parser {
             }
             "syncs" if rest == "by hand" => self.scenario.script.syncs = Syncs::ByHand,
             "syncs" => return Err(self.error(format!("`syncs {rest}`"), "`syncs by hand`")),
+            "skip" => self.skip(rest)?,
+            "clock" => self.clock(rest)?,
+            "disk" => self.disk(rest)?,
             "wait" => self.wait(rest)?,
             "send" => {
                 let MessageLine { senders, receivers, words: json } = self.message_line(word, rest)?;
@@ -258,6 +264,11 @@ impl Parser {
             return Err(self.error(format!("`{word}`"), format!("one of {}{hint}", KEYWORDS.join(", "))));
         };
         let line = self.message_line(word, rest)?;
+        if line.words.starts_with('@') && split_rank(&line.words).0.is_none() {
+            return Err(
+                self.error(format!("`{}`", line.words), "a positive number and a message, as in `@1 Ack`")
+            );
+        }
         for from in &line.senders {
             for to in &line.receivers {
                 let words = line.words.clone();
@@ -320,6 +331,37 @@ impl Parser {
             return Err(self.error("all nodes on one side", "at least two sides"));
         }
         self.push(Action::Partition { sides });
+        Ok(())
+    }
+
+    fn skip(&mut self, rest: &str) -> Result<(), ReadError> {
+        let (client, numbers) = self.node(rest)?;
+        match names(&numbers).map(str::parse).collect::<Result<Vec<u64>, _>>() {
+            Ok(numbers) if !numbers.is_empty() => {
+                self.scenario.script.skipped.entry(client).or_default().extend(numbers);
+                Ok(())
+            }
+            _ => Err(self.error(format!("`skip {rest}`"), "the numbers of operations, as in `skip c1 1 3`")),
+        }
+    }
+
+    fn clock(&mut self, rest: &str) -> Result<(), ReadError> {
+        let (node, skew) = self.node(rest)?;
+        if let [ahead, "us", drift, "ppm"] = skew.split_whitespace().collect::<Vec<_>>()[..]
+            && let (Ok(ahead_us), Ok(drift_ppm)) = (ahead.parse(), drift.parse())
+        {
+            self.push(Action::Clock { node, ahead_us, drift_ppm });
+            return Ok(());
+        }
+        Err(self.error(format!("`clock {rest}`"), "an offset and a drift, as in `clock a1 -500 us 0 ppm`"))
+    }
+
+    fn disk(&mut self, rest: &str) -> Result<(), ReadError> {
+        let (node, state) = self.node(rest)?;
+        if state != "full" && state != "free" {
+            return Err(self.error(format!("`disk {rest}`"), "`full` or `free` after the node"));
+        }
+        self.push(Action::Disk { node, is_full: state == "full" });
         Ok(())
     }
 

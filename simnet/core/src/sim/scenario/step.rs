@@ -61,6 +61,10 @@ pub enum Action {
     Partition { sides: Vec<Vec<Name>> },
     /// Ends the partition.
     Heal,
+    /// Gives the node's clock an offset and a drift. If both are 0, the clock is correct.
+    Clock { node: Name, ahead_us: i64, drift_ppm: i32 },
+    /// Fills the node's disk, or frees it again.
+    Disk { node: Name, is_full: bool },
 }
 
 impl Action {
@@ -71,6 +75,8 @@ impl Action {
             Action::Alarm { node, .. }
             | Action::Crash { node, .. }
             | Action::Restart { node }
+            | Action::Clock { node, .. }
+            | Action::Disk { node, .. }
             | Action::Sync { node } => {
                 vec![node]
             }
@@ -125,6 +131,11 @@ impl fmt::Display for Action {
                 write!(f, "partition {}", sides.join(" | "))
             }
             Action::Heal => f.write_str("heal"),
+            Action::Clock { node, ahead_us, drift_ppm } => {
+                write!(f, "clock {node} {ahead_us} us {drift_ppm} ppm")
+            }
+            Action::Disk { node, is_full: true } => write!(f, "disk {node} full"),
+            Action::Disk { node, is_full: false } => write!(f, "disk {node} free"),
         }
     }
 }
@@ -138,6 +149,17 @@ pub struct Step {
     pub action: Action,
     /// The line number in the scenario, starting at 1, or 0 for a step logged from a run.
     pub line: usize,
+}
+
+/// Splits the rank from a pattern such as `@2 Ack`, which selects the second newest of the matching messages.
+pub(crate) fn split_rank(words: &str) -> (Option<usize>, &str) {
+    if let Some(rest) = words.strip_prefix('@')
+        && let Some((rank, pattern)) = rest.split_once(' ')
+        && let Ok(rank @ 1..) = rank.parse()
+    {
+        return (Some(rank), pattern);
+    }
+    (None, words)
 }
 
 /// Returns whether `pattern` matches the message text `full`. The first words (the message names) must be

@@ -31,6 +31,9 @@ impl Scenario {
         if version_2.iter().any(|(_, value)| value.is_some()) {
             version = version.max(2);
         }
+        if !self.script.skipped.is_empty() {
+            version = version.max(4);
+        }
         if version > 1 {
             writeln!(f, "version {version}")?;
         }
@@ -45,6 +48,10 @@ impl Scenario {
             let without = self.nodes.iter().filter(|name| self.script.without.contains(*name));
             let without: Vec<&str> = without.map(|name| &**name).collect();
             writeln!(f, "without {}", without.join(" "))?;
+        }
+        for (client, numbers) in &self.script.skipped {
+            let numbers: Vec<String> = numbers.iter().map(u64::to_string).collect();
+            writeln!(f, "skip {client} {}", numbers.join(" "))?;
         }
         if self.script.syncs == Syncs::ByHand {
             f.write_str("syncs by hand\n")?;
@@ -78,7 +85,9 @@ impl Scenario {
 
 /// Returns the version of the format that introduced the kind of `step`.
 fn first_version_with(step: &Step) -> u32 {
-    match step.action {
+    match &step.action {
+        Action::Clock { .. } | Action::Disk { .. } => 4,
+        Action::Message { words, .. } if words.starts_with('@') => 4,
         Action::Partition { .. } | Action::Heal => 3,
         Action::Message { verb: Verb::Duplicate, .. } => 2,
         _ => 1,

@@ -64,6 +64,8 @@ function phraseOf(event, run) {
       return part("outputs", [name, body].filter(Boolean).join(" "), "output");
     case "write":
     case "sync":
+      // An async program's write describes its operation on files, unless it is internal.
+      if (why !== "") return part("", why === "internal" ? `${event.kind} ${because}` : why, "disk");
       return part(event.kind === "write" ? "writes" : "syncs", [name, body].filter(Boolean).join(" "), "disk");
     default:
       return part(VERBS[event.kind] ?? event.kind, [name, body, because].filter(Boolean).join(" "), "fault");

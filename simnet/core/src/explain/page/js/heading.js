@@ -4,7 +4,9 @@
 function describe(page) {
   const { run, data } = page;
   const { raw } = run;
-  const facts = [raw.lab, data.test, `seed ${raw.seed}`, `world ${raw.world}`, count(run.nodes.length, "node"), count(run.events.length, "event"), run.clock.show(run.events.at(-1)?.at ?? 0), ...(raw.commit ? [`commit ${raw.commit}`] : [])];
+  // A description such as "broadcast on 5 nodes" does not count clients and services, so a total would contradict it.
+  const nodes = /\d node/.test(raw.run) ? "" : count(run.nodes.length, "node");
+  const facts = [raw.lab, data.test, `seed ${raw.seed}`, `world ${raw.world}`, nodes, count(run.events.length, "event"), run.clock.show(run.events.at(-1)?.at ?? 0), ...(raw.commit ? [`commit ${raw.commit}`] : [])];
   byId("what").textContent = facts.filter(Boolean).map(clean).join(" · ");
   if (raw.before + raw.after > 0) byId("what").append(h("b", {}, ` · truncated: the trace file has ${count(raw.before, "earlier event")} and ${count(raw.after, "later event")}`));
   if (run.idle.size > 0) byId("what").append(` · not drawn: ${count(run.idle.size, "idle node")}`);

@@ -41,6 +41,15 @@ pub fn with_memory_limit(program: &Path, memory_mb: u64) -> Command {
 /// The output goes to files instead of pipes, because a grandchild that outlives the process would keep a
 /// pipe open, and reading it would block forever.
 pub fn run(command: &mut Command, limit: Option<Duration>) -> io::Result<Done> {
+    run_with_extension(command, limit, &|| Duration::ZERO)
+}
+
+/// Does the same as [`run`], but asks `extension` for more time once `limit` has elapsed.
+pub fn run_with_extension(
+    command: &mut Command,
+    limit: Option<Duration>,
+    extension: &dyn Fn() -> Duration,
+) -> io::Result<Done> {
     let mut stdout = tempfile::tempfile()?;
     let mut stderr = tempfile::tempfile()?;
     command.stdin(Stdio::null()).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?);
@@ -49,18 +58,23 @@ pub fn run(command: &mut Command, limit: Option<Duration>) -> io::Result<Done> {
     let (mut child, _running) = running::start(command)?;
     let status = match limit {
         None => Some(child.wait()?),
-        Some(limit) => wait(&mut child, &clock, limit)?,
+        Some(limit) => wait(&mut child, &clock, limit, extension)?,
     };
     let took = clock.elapsed();
     Ok(Done { status, stdout: read_from_start(&mut stdout)?, stderr: read_from_start(&mut stderr)?, took })
 }
 
-fn wait(child: &mut Child, clock: &Clock, limit: Duration) -> io::Result<Option<ExitStatus>> {
+fn wait(
+    child: &mut Child,
+    clock: &Clock,
+    limit: Duration,
+    extension: &dyn Fn() -> Duration,
+) -> io::Result<Option<ExitStatus>> {
     loop {
         if let Some(status) = child.try_wait()? {
             return Ok(Some(status));
         }
-        if clock.elapsed() >= limit {
+        if clock.elapsed() >= limit && clock.elapsed() >= limit + extension() {
             kill_group(child.id());
             let _ = child.kill();
             child.wait()?;

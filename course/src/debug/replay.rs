@@ -3,16 +3,18 @@
 //! Replaying a schedule after a code change has three possible outcomes: the invariant is still violated, it
 //! now holds, or the schedule no longer applies because the nodes behave differently.
 
-use crate::lab::Lab;
+use crate::lab::{Lab, Test};
 use crate::picture::Size;
+use crate::testing::failure::Failure;
 use crate::testing::graded::{Report, TestRun, Verdict};
+use crate::testing::screen::{self, Room};
 use crate::workspace::{Workspace, files};
 use crate::{lab, picture, seed, show};
 use anyhow::{Context, Result, bail};
-use simnet::Scenario;
 use simnet::page::Explained;
 use simnet::text;
-use simnet::trace::Trace;
+use simnet::trace::{Kind, Trace};
+use simnet::{Scenario, Violation};
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::BufRead;
@@ -52,6 +54,11 @@ impl Args {
 /// whether the invariant holds.
 const UNDECIDED: u8 = 3;
 
+/// Returns the command that reruns `test`, and shows all its output.
+pub fn command(lab: &Lab, test: &Test) -> String {
+    format!("cargo course replay {} --test {}", lab.short(), test.name)
+}
+
 /// Draws a trace, or reruns a test and draws the resulting trace.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let path = PathBuf::from(&args.what);
@@ -79,8 +86,30 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let trace = picture::read(&path)?;
     let command = format!("cargo course replay {}", workspace.quoted_path(&path));
     show::out(&diagram(&trace, &args.size));
-    show::out(&write_pages(args, workspace, &trace, &path, None, &command)?);
+    let files = write_pages(args, workspace, &trace, &path, None, &command)?;
+    show::out(&last_screen("", violation_in(&trace, &path).as_ref(), &files));
     Ok(0)
+}
+
+/// Formats the end of the output, so that `heading`, the failure and `footer` fit on the screen together.
+fn last_screen(heading: &str, failure: Option<&Failure>, footer: &str) -> String {
+    let Some(failure) = failure else { return format!("{footer}{heading}") };
+    let more = match failure.shortest_trace() {
+        Some(_) => "scroll up; add --lines 0 for all events, or call `ctx.note(…)` to add your own",
+        None => "the whole output is above",
+    };
+    let footer = format!("\nmore: {more}\n{footer}");
+    let room = Room::besides(&format!("{heading}\n{footer}"));
+    format!("{heading}\n{}{footer}", screen::render(failure, None, room))
+}
+
+/// Returns the first violation of the trace at `path`, as a test would report it.
+fn violation_in(trace: &Trace, path: &Path) -> Option<Failure> {
+    let event = trace.events.iter().find(|event| event.kind == Kind::Violation)?;
+    let values = event.body.as_ref()?;
+    let violation =
+        Violation::new(event.why.as_ref()?, values["expected"].as_str()?, values["got"].as_str()?);
+    Some(Failure::read(&format!("{violation}\n  trace: {}", path.display())))
 }
 
 /// Distinguishes a trace, which starts with a JSON object, from a scenario.
@@ -93,21 +122,30 @@ fn is_trace(path: &Path) -> Result<bool> {
     Ok(begins.iter().find(|byte| !byte.is_ascii_whitespace()).is_none_or(|byte| *byte == b'{'))
 }
 
+/// The result of running a test on a scenario.
+struct Played {
+    outcome: String,
+    status: u8,
+    /// The violation, if the scenario still causes one.
+    failure: Option<Failure>,
+}
+
 /// Runs a test on a scenario (a saved schedule of deliveries, timers and faults) instead of on random seeds.
-/// Returns a description of the outcome, and the exit status.
 fn try_schedule(
     workspace: &Workspace,
     lab: &Lab,
     test: &str,
     scenario: &Path,
     trace: &Path,
-) -> Result<(String, u8)> {
+) -> Result<Played> {
     let absolute =
         scenario.canonicalize().with_context(|| format!("{} does not exist", scenario.display()))?;
     let only = SingleRun { variable: "SIMNET_SCENARIO", value: absolute.display().to_string(), trace };
     match run_test(workspace, lab, test, Some(only))? {
         Verdict::Passed if trace.is_file() => {
-            Ok(("this schedule no longer violates the invariant: every step was replayed".to_owned(), 0))
+            let outcome =
+                "this schedule no longer violates the invariant: every step was replayed".to_owned();
+            Ok(Played { outcome, status: 0, failure: None })
         }
         Verdict::Passed => bail!(
             "{} was not run, because its nodes differ from those that {test} creates for this seed; next: restore the \
@@ -120,12 +158,16 @@ fn try_schedule(
             (Some(lines), _) => {
                 let outcome =
                     "this schedule no longer applies: the nodes behave differently, starting at this step";
-                Ok((format!("{outcome}\n{}", lines.join("\n")), UNDECIDED))
+                Ok(Played {
+                    outcome: format!("{outcome}\n{}", lines.join("\n")),
+                    status: UNDECIDED,
+                    failure: None,
+                })
             }
-            (None, Some(_)) => Ok((
-                format!("this schedule still violates the invariant\n\n{}", failure.rule_lines().join("\n")),
-                1,
-            )),
+            (None, Some(_)) => {
+                let outcome = "this schedule still violates the invariant".to_owned();
+                Ok(Played { outcome, status: 1, failure: Some(failure) })
+            }
             (None, None) => {
                 bail!("{test} failed without reporting a violation:\n{}", failure.rule_first(20).join("\n"))
             }
@@ -181,27 +223,23 @@ fn replay_scenario(args: &Args, workspace: &Workspace, path: &Path) -> Result<u8
     let test = named(args.test.as_deref().or(scenario.test()), "test")?;
     let name = path.file_stem().unwrap_or(path.as_os_str()).to_string_lossy().into_owned();
     let trace = trace_path(workspace, &lab, &format!("{name}-schedule"))?;
-    let (outcome, status) = try_schedule(workspace, &lab, &test, path, &trace)?;
-    show::out(&format!("\n{}: {outcome}\n", workspace.shown(path)));
+    let Played { outcome, status, failure } = try_schedule(workspace, &lab, &test, path, &trace)?;
+    let mut files = String::new();
     if trace.is_file() {
         let recorded = picture::read(&trace)?;
         show::out(&diagram(&recorded, &args.size));
         let command = format!("cargo course replay {}", workspace.quoted_path(path));
-        show::out(&write_pages(args, workspace, &recorded, &trace, Some(&test), &command)?);
+        files = write_pages(args, workspace, &recorded, &trace, Some(&test), &command)?;
     }
+    show::out(&last_screen(&format!("\n{}: {outcome}\n", workspace.shown(path)), failure.as_ref(), &files));
     Ok(status)
 }
 
-/// Formats a trace's space-time diagram, followed by its node count, event count and commit.
+/// Formats a trace's space-time diagram, followed by its event count and commit.
 fn diagram(trace: &Trace, size: &Size) -> String {
     let commit = &trace.header.commit;
     let commit = if commit.is_empty() { String::new() } else { format!(", commit {commit}") };
-    format!(
-        "\n{}\n{}, {}{commit}\n",
-        picture::draw(trace, size),
-        show::count(trace.header.nodes.len(), "node"),
-        show::count(trace.events.len(), "event"),
-    )
+    format!("\n{}\n{}{commit}\n", picture::draw(trace, size), show::count(trace.events.len(), "event"))
 }
 
 /// Writes the HTML viewer for a trace, and the SVG diagram if requested. Returns lines with their paths.
@@ -248,12 +286,15 @@ fn rerun_test(args: &Args, workspace: &Workspace, name: &str) -> Result<u8> {
     let verdict = run_test(workspace, &lab, name, only)?;
 
     let written_trace = trace.filter(|path| path.is_file());
-    let outcome = describe_verdict(name, &verdict, written_trace.is_some())?;
-    let mut page = match args.seed {
+    let outcome = describe_verdict(name, &verdict)?;
+    let mut heading = match args.seed {
         Some(seed) => format!("\n{name} with seed {seed}: {outcome}\n"),
         None => format!("\n{name}: {outcome}\n"),
     };
+    let mut failure = verdict.failure();
+    let mut page = String::new();
     if let (Some(path), Some(seed)) = (written_trace, args.seed) {
+        page.push_str(&format!("\nThe whole run of seed {seed}:\n"));
         let trace = picture::read(&path)?;
         page.push_str(&diagram(&trace, &args.size));
         page.push_str(&format!("trace: {}\n", workspace.shown(&path)));
@@ -263,6 +304,10 @@ fn rerun_test(args: &Args, workspace: &Workspace, name: &str) -> Result<u8> {
         page.push_str("\nno trace was written: this test does not use the simulator, or failed before the simulation started\n");
     }
 
+    if let Some(failure) = &failure {
+        page.push_str(&whole_output(failure, &args.size));
+    }
+
     let mut status = u8::from(verdict != Verdict::Passed);
     // The seed passes, so also replay the schedule that was saved when it failed.
     if let (Verdict::Passed, Some(seed)) = (&verdict, args.seed)
@@ -270,13 +315,19 @@ fn rerun_test(args: &Args, workspace: &Workspace, name: &str) -> Result<u8> {
         && saved.is_file()
     {
         let trace = trace_path(workspace, &lab, &format!("{name}-{seed}-schedule"))?;
-        let (outcome, schedule_status) = try_schedule(workspace, &lab, name, &saved, &trace)?;
-        page.push_str(&format!("{}, saved when this seed failed: {outcome}\n", workspace.shown(&saved)));
+        let played = try_schedule(workspace, &lab, name, &saved, &trace)?;
+        heading.push_str(&format!(
+            "{}, saved when this seed failed: {}\n",
+            workspace.shown(&saved),
+            played.outcome
+        ));
         // The seed itself passed, so fail only if the saved schedule still violates the invariant, and not if
         // the changed code no longer follows it.
-        status = u8::from(schedule_status == 1);
+        status = u8::from(played.status == 1);
+        failure = played.failure;
     }
     show::out(&page);
+    show::out(&last_screen(&heading, failure.as_ref(), ""));
     if let Some(file) = &args.save {
         show::out(&save(&verdict, file)?);
     }
@@ -284,27 +335,36 @@ fn rerun_test(args: &Args, workspace: &Workspace, name: &str) -> Result<u8> {
 }
 
 /// Describes the result of rerunning the test `name`. Fails if the test was skipped.
-fn describe_verdict(name: &str, verdict: &Verdict, has_trace: bool) -> Result<String> {
-    let failure = match verdict {
-        Verdict::Passed => return Ok("ok, no invariant is violated".to_owned()),
+fn describe_verdict(name: &str, verdict: &Verdict) -> Result<&'static str> {
+    Ok(match verdict {
+        Verdict::Passed => "ok, no invariant is violated",
         Verdict::Skipped(reason) => bail!("{name} cannot run on this platform: {reason}"),
-        Verdict::Hung | Verdict::NotRun | Verdict::Unmet(_) => return Ok("timed out".to_owned()),
-        Verdict::Failed(failure) => failure,
-    };
+        Verdict::Hung | Verdict::NotRun | Verdict::Unmet(_) => "timed out",
+        Verdict::Failed(Failure { unwritten: Some(_), .. }) => "a task is not implemented yet",
+        Verdict::Failed(Failure { rule: Some(_), .. }) => "the invariant is still violated",
+        Verdict::Failed(_) => "the test still fails",
+    })
+}
 
-    let summary = match (&failure.unwritten, &failure.rule) {
-        (Some(_), _) => "a task is not implemented yet",
-        (None, Some(_)) => "the invariant is still violated",
-        (None, None) => "the test still fails",
-    };
-    let rule = failure.rule_lines();
-    // Omit the test's own diagram, because the diagram of the whole trace follows.
-    let lines = if has_trace && !rule.is_empty() {
-        rule.join("\n")
+/// Formats all that the last screen may lack of a failure: its prints, its report, and the diagram of its shrunk run.
+fn whole_output(failure: &Failure, size: &Size) -> String {
+    let mut page = String::new();
+    for (printed, run) in failure.prints.iter().zip(["whole", "shrunk"]) {
+        if !printed.is_empty() {
+            page.push_str(&format!("\nPrinted in the {run} run:\n{printed}\n"));
+        }
+    }
+
+    let report = failure.rule_lines();
+    if let Some(path) = report.iter().find_map(|line| line.strip_prefix("  shortened: "))
+        && let Ok(trace) = picture::read(Path::new(path))
+    {
+        let summary = failure.text.lines().find(|line| line.starts_with("A shorter run")).unwrap_or_default();
+        page.push_str(&format!("\n{}\n\n{summary}\n{}", report.join("\n"), diagram(&trace, size)));
     } else {
-        failure.rule_first(usize::MAX).join("\n")
-    };
-    Ok(format!("{summary}\n\n{lines}"))
+        page.push_str(&format!("\n{}\n", failure.rule_first(usize::MAX).join("\n")));
+    }
+    page
 }
 
 /// Copies the scenario that a failing test wrote to `file`.

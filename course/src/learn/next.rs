@@ -124,10 +124,9 @@ fn next_step(lab: &Lab, results: Option<LabResults>, steps: usize) -> Result<Str
     if !started {
         page.push_str(&format!("read {}/README.md up to its first part, then write:\n\n", lab.folder.name));
     }
-    page.push_str(&view.page(steps));
-    page.push_str(&format!("\nnext: {watch}\n"));
+    let mut footer = format!("\nnext: {watch}\n");
     if steps < STEPS {
-        page.push_str(&format!("hint: cargo course next {} --hint={}\n", lab.short(), steps + 1));
+        footer.push_str(&format!("hint: cargo course next {} --hint={}\n", lab.short(), steps + 1));
     }
-    Ok(page)
+    Ok(page + &view.page(steps, &footer) + &footer)
 }

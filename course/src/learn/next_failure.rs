@@ -1,5 +1,6 @@
 //! Shows the next failing test on one screen, with its diagram, the task to look at, and hints.
 
+use crate::debug::replay;
 use crate::lab::{Lab, Part, Test};
 use crate::learn::hints::{self, Hints, STEPS, Section};
 use crate::learn::mistakes::{self, Mistake};
@@ -7,16 +8,10 @@ use crate::learn::tasks::{self, Task};
 use crate::testing::failure::Failure;
 use crate::testing::graded::Graded;
 use crate::testing::results::LabResults;
-use crate::{picture, show, table};
+use crate::testing::screen::{self, Room};
+use crate::{show, table};
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
-use std::path::Path;
-
-/// The approximate height of the space-time diagram, in lines.
-const DIAGRAM_LINES: usize = 24;
-
-/// The maximum number of output lines shown for a failure that has no diagram.
-const MAX_TEXT_LINES: usize = 12;
 
 /// A graded test that failed in its most recent run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,8 +75,9 @@ impl<'a> View<'a> {
         })
     }
 
-    /// Renders the screen, including the first `steps` steps of the hint.
-    pub fn page(&self, steps: usize) -> String {
+    /// Renders the screen, including the first `steps` steps of the hint. It leaves room for `surrounding`, the text
+    /// that the caller shows with it.
+    pub fn page(&self, steps: usize, surrounding: &str) -> String {
         let width = table::width();
         let points = match self.test.points {
             0 => "no points".to_owned(),
@@ -90,22 +86,29 @@ impl<'a> View<'a> {
         let mut page = show::wrap(&format!("This test checks: {}", self.test.proves), 0, width);
         page.push_str(&show::wrap(&format!("{} ({}, {points})", self.test.name, self.part.name()), 2, width));
         page.push('\n');
+
+        let mut advice = self.locations();
+        for (number, step) in (1..).zip(self.steps().iter().take(steps)) {
+            advice.push_str(&format!("\nhint {number} of {STEPS}\n"));
+            advice.extend(step.lines().map(|line| show::wrap(line, 2, width)));
+        }
         if let Some(failure) = self.failure
             && failure.unwritten.is_none()
         {
-            page.push_str(&format_failure(failure));
+            let room = Room::besides(&format!("{surrounding}{page}\n{advice}"));
+            page.push_str(&screen::render(failure, Some(&replay::command(self.lab, self.test)), room));
+            page.push('\n');
         }
-        page.push_str(&self.locations());
-        for (number, step) in (1..).zip(self.steps().iter().take(steps)) {
-            page.push_str(&format!("\nhint {number} of {STEPS}\n"));
-            page.extend(step.lines().map(|line| show::wrap(line, 2, width)));
-        }
-        page
+        page + &advice
     }
 
     /// Formats the locations of the task, the test and the handout section.
     fn locations(&self) -> String {
         let mut out = String::new();
+        // Nothing links the violation of a whole cluster to one task.
+        let is_guess = self.test.task.is_none()
+            && self.failure.is_some_and(|failure| failure.drawn && failure.unwritten.is_none());
+        let doubt = if is_guess { " (a guess; the cause may be elsewhere)" } else { "" };
         match (&self.task, self.failure) {
             (Some(task), _) if task.is_whole_file && task.location(self.lab).written => {
                 // Nothing is known about the functions of the student's own design.
@@ -117,13 +120,13 @@ impl<'a> View<'a> {
                 let location = task.location(self.lab);
                 let line = location.line.map(|line| format!(":{line}")).unwrap_or_default();
                 let verb = if location.written { "look at" } else { "write" };
-                out.push_str(&format!("{verb}: {}\n  {}{line}", task.short_title(), location.file));
+                out.push_str(&format!("{verb}: {}{doubt}\n  {}{line}", task.short_title(), location.file));
                 // A task in a schema is in no function.
                 if !location.function.is_empty() {
                     out.push_str(&format!(", in `{}`", location.function));
                 }
                 out.push('\n');
-                if !location.doc.is_empty() {
+                if !location.doc.is_empty() && !is_guess {
                     out.push_str(&show::wrap(&location.doc, 2, table::width()));
                 }
             }
@@ -132,7 +135,7 @@ impl<'a> View<'a> {
             }
             (None, _) => {
                 let files = self.part.files.iter().map(|file| format!("  {}/{file}\n", self.lab.folder.name));
-                out.push_str(&format!("look at:\n{}", files.collect::<String>()));
+                out.push_str(&format!("look at{doubt}:\n{}", files.collect::<String>()));
             }
         }
         out.push_str(&format!("test: {}\n", self.lab.file_of(self.test)));
@@ -243,6 +246,10 @@ impl<'a> TaskFinder<'a> {
             return Diagnosis { task: Some(task), mistakes };
         }
 
+        // The mistakes of a whole-file task are not listed, so a similar invariant alone would blame the wrong task.
+        if self.tasks.iter().any(|task| task.part == self.part.id && task.is_whole_file) {
+            mistakes.retain(|mistake| mistake.tests.contains(&self.test.name));
+        }
         let hint = hint_of_rule.or_else(|| hints.of_name(&self.test.name));
         let hinted = hint.and_then(|hint| hint.task.as_ref());
         let task = self.guess(&mistakes, hinted, results).or_else(|| self.only_written());
@@ -294,18 +301,4 @@ impl<'a> TaskFinder<'a> {
             _ => None,
         }
     }
-}
-
-/// Formats a failure: the violation, followed by a diagram of the shrunk run if there is one.
-fn format_failure(failure: &Failure) -> String {
-    let shown = |line: &str| format!("{}\n", line.trim_end());
-    let is_path = |line: &str| {
-        ["trace: ", "shortened: ", "scenario: "].iter().any(|path| line.trim_start().starts_with(path))
-    };
-    let Some(trace) = failure.shortest_trace().and_then(|path| picture::read(Path::new(path)).ok()) else {
-        return failure.rule_first(MAX_TEXT_LINES).iter().map(|line| shown(line)).collect::<String>() + "\n";
-    };
-    // The diagram repeats the invariant, but only these lines have the seed and the replay command.
-    let details: String = failure.rule_lines().into_iter().filter(|line| !is_path(line)).map(shown).collect();
-    format!("{details}\n{}\n", picture::draw(&trace, &picture::Size::lines(DIAGRAM_LINES)))
 }

@@ -381,6 +381,7 @@ impl Watch<'_> {
                     page.push_str(&practical::unmet_needs(self.lab, results));
                 }
                 page.push('\n');
+                let mut warning = compiler::first_warning(warnings);
                 match &results.red {
                     Some(red) => {
                         let view = View::of(self.lab, &red.test, Some(&red.failure), results)?;
@@ -388,11 +389,15 @@ impl Watch<'_> {
                         let same = steps.iter().zip(hint.iter()).take_while(|(new, old)| new == old).count();
                         let shown = (same + more).max(usize::from(self.args.hint)).min(STEPS);
                         *hint = steps[..shown].to_vec();
-                        page.push_str(&view.page(shown));
+                        if red.failure.unwritten.is_none() {
+                            warning = compiler::without_source(&warning);
+                        }
+                        // The progress may scroll away, because a long failure needs those lines more.
+                        page.push_str(&view.page(shown, &format!("{warning}\n{KEYS}")));
                     }
                     None => page.push_str(&self.done(results)),
                 }
-                page.push_str(&compiler::first_warning(warnings));
+                page.push_str(&warning);
             }
         }
         page.push_str(&format!("\n{KEYS}"));

@@ -29,6 +29,14 @@ pub fn first_error(output: &str) -> String {
     }
 }
 
+/// Shortens a compiler's warning to its message and its location. Any other warning is returned unchanged.
+pub fn without_source(warning: &str) -> String {
+    match warning.lines().position(|line| line.contains("--> ")) {
+        Some(location) => warning.split_inclusive('\n').take(location + 1).collect(),
+        None => warning.to_owned(),
+    }
+}
+
 /// Returns a paragraph with the first warning and a count of the others, or an empty string if there are none.
 pub fn first_warning(warnings: &[String]) -> String {
     match warnings {

@@ -12,6 +12,7 @@
 
 use crate::seed;
 use serde::{Deserialize, Serialize};
+use simnet::campaign::prints;
 use std::process::ExitStatus;
 
 /// The parsed output of a failing test. A field is `None` if the output does not contain it.
@@ -32,6 +33,10 @@ pub struct Failure {
     pub drawn: bool,
     /// The test's output, without the lines that the test harness adds.
     pub text: String,
+    /// What the run of the failing seed has printed, and then what its shrunk run has printed. If there is an entry, `text`
+    /// omits the output of all other runs.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub prints: Vec<String>,
     /// Whether a signal killed the test process, as after a stack overflow, so that no assertion failed.
     #[serde(skip)]
     pub crashed: bool,
@@ -54,7 +59,8 @@ impl Failure {
     /// Parses the captured output of a failing test.
     pub fn read(captured: &str) -> Self {
         let mut parser = Parser::default();
-        for line in captured.lines() {
+        let report = parser.read_runs(captured);
+        for line in report.lines() {
             parser.read_line(line);
         }
         parser.finish()
@@ -107,27 +113,11 @@ impl Failure {
     /// The result is truncated to `max_lines`, but the violation is never cut, because it ends with the
     /// replay command.
     pub fn rule_first(&self, max_lines: usize) -> Vec<String> {
-        let lines: Vec<&str> = self.text.lines().collect();
-        let begins = |marker: &str| lines.iter().position(|line| line.contains(marker));
-        let start = begins(RULE).or_else(|| begins(PROPTEST_MINIMAL_CASE)).unwrap_or_default();
-        // Without a named invariant or task, the panic location is the most useful first line.
-        let heading = match &self.place {
-            Some(place) if self.rule.is_none() && self.unwritten.is_none() => {
-                Some(format!("panicked at {place}"))
-            }
-            _ => None,
-        };
-
-        let mut ordered: Vec<&str> = Vec::new();
-        ordered.extend(heading.as_deref());
-        ordered.extend(&lines[start..]);
-        if start > 0 {
-            ordered.push("");
-            ordered.extend(&lines[..start]);
+        let Sections { earlier, report: mut lines } = self.sections();
+        if !earlier.is_empty() {
+            lines.push(String::new());
+            lines.extend(earlier);
         }
-        trim_trailing_blank_lines(&mut ordered);
-
-        let mut lines = without_repeats(&ordered);
         let more = lines.len().saturating_sub(max_lines.max(self.rule_lines().len()));
         if more > 0 {
             lines.truncate(lines.len() - more);
@@ -135,6 +125,29 @@ impl Failure {
         }
         lines
     }
+
+    /// Splits the output where the violation begins.
+    pub fn sections(&self) -> Sections {
+        let mut earlier: Vec<&str> = self.text.lines().collect();
+        let begins = |marker: &str| earlier.iter().position(|line| line.contains(marker));
+        let start = begins(RULE).or_else(|| begins(PROPTEST_MINIMAL_CASE)).unwrap_or_default();
+        let mut report = without_repeats(&earlier.split_off(start));
+        trim_trailing_blank_lines(&mut earlier);
+
+        // Without a named invariant or task, the panic location is the most useful first line.
+        if let (Some(place), None, None) = (&self.place, &self.rule, &self.unwritten) {
+            report.insert(0, format!("panicked at {place}"));
+        }
+        Sections { earlier: without_repeats(&earlier), report }
+    }
+}
+
+/// The lines of a failing test's output.
+pub struct Sections {
+    /// The lines before the violation.
+    pub earlier: Vec<String>,
+    /// The violation and all that follows it, or the whole output if it has no violation.
+    pub report: Vec<String>,
 }
 
 /// Builds a [`Failure`] from a test's output, one line at a time.
@@ -148,6 +161,20 @@ struct Parser<'a> {
 }
 
 impl<'a> Parser<'a> {
+    /// Reads the output of a campaign's runs, and returns the report that follows it.
+    fn read_runs(&mut self, captured: &'a str) -> &'a str {
+        let Some((runs, rest)) = captured.rsplit_once(prints::END) else { return captured };
+        for place in runs.lines().filter_map(panicked_at) {
+            self.record_panic(place);
+        }
+        for marked in runs.split(prints::BEGIN).skip(1) {
+            let printed = marked.split(prints::END).next().unwrap_or_default();
+            self.failure.prints.push(printed.trim_matches('\n').to_owned());
+        }
+        // The test's own panic comes last. Further runs may have printed before it.
+        &rest[rest.rfind("\nthread '").unwrap_or(0)..]
+    }
+
     fn read_line(&mut self, line: &'a str) {
         if line.starts_with("note: run with `RUST_BACKTRACE") {
             return;

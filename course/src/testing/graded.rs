@@ -7,9 +7,10 @@ use crate::testing::failure::{Failure, TIMEOUT_MESSAGE};
 use crate::testing::libtest::{self, Ended};
 use crate::testing::times::{self, Times};
 use crate::testing::{given, needs};
-use crate::workspace::Workspace;
+use crate::workspace::{Workspace, files};
 use crate::{running, show};
 use anyhow::{Context, Result};
+use simnet::campaign::EXPLANATION_TIMEOUT;
 use simnet::text::{self, warn};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -267,7 +268,14 @@ impl<'a> TestRun<'a> {
         let shortest_limit = [left, self.own_limit(test, state)].into_iter().flatten().min();
         let full_name =
             if state.in_modules { format!("{}::{}", test.file, test.name) } else { test.name.clone() };
-        let done = limits::run(&mut self.command(program, test, &full_name), shortest_limit)
+        // A test writes its first files before it shrinks a failure. On a busy machine, that must not become a timeout.
+        let written_before = self.last_failure_file(program, test);
+        let extension = || {
+            let is_shrinking = !self.isolated && self.last_failure_file(program, test) != written_before;
+            if is_shrinking && shortest_limit != left { EXPLANATION_TIMEOUT } else { Duration::ZERO }
+        };
+        let mut command = self.command(program, test, &full_name);
+        let done = limits::run_with_extension(&mut command, shortest_limit, &extension)
             .with_context(|| format!("could not start the test binary {}", program.display()))?;
         if done.status.is_none() {
             state.hung.store(true, Ordering::Relaxed);
@@ -282,6 +290,15 @@ impl<'a> TestRun<'a> {
             *place = format!("{}/{place}", self.lab.package_dir(test));
         }
         Ok(verdict)
+    }
+
+    /// Returns when `test` last wrote a file about a failure. `program` is in `target/<profile>/deps`.
+    #[allow(clippy::disallowed_types, reason = "the modification time of a file is a `SystemTime`")]
+    fn last_failure_file(&self, program: &Path, test: &Test) -> Option<std::time::SystemTime> {
+        let folder = program.ancestors().nth(3)?.join("failures").join(&self.lab.folder.name);
+        let names = files::list_recursive(&folder).ok()?;
+        let own = names.iter().filter(|name| name.starts_with(&test.name));
+        own.filter_map(|name| folder.join(name).metadata().ok()?.modified().ok()).max()
     }
 
     /// Returns the command that runs only `test`, which is called `full_name` in the test binary `program`.

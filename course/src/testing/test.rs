@@ -1,13 +1,15 @@
 //! `cargo course test`: runs the graded tests, and prints the score and each failure.
 
+use crate::debug::replay;
 use crate::lab::{Lab, Part, Test};
 use crate::learn::paths::route::Route;
 use crate::learn::solved::Solved;
 use crate::learn::{leftovers, practical, tasks};
 use crate::limits;
-use crate::testing::failure::{Failure, TIMEOUT_MESSAGE};
+use crate::testing::failure::Failure;
 use crate::testing::graded::{Graded, Report, TestRun, Verdict};
 use crate::testing::results::LabResults;
+use crate::testing::screen::{self, Room};
 use crate::testing::{compiler, given, needs};
 use crate::workspace::Workspace;
 use crate::{lab, show, table};
@@ -38,11 +40,8 @@ pub struct Args {
 /// The default time limit for all tests of a lab, in seconds.
 const DEFAULT_LIMIT_SECONDS: u64 = 600;
 
-/// The maximum number of lines shown for the first failure that has a diagram, including the diagram.
-const FIRST_FAILURE_LINES: usize = 100;
-
-/// The maximum number of lines shown for every other failure, so that only one diagram is printed.
-const OTHER_FAILURE_LINES: usize = 8;
+/// The indentation of a failure below its heading.
+const INDENT: &str = "  ";
 
 /// Runs the tests and prints the score. Returns exit status 1 if a test fails, and otherwise 3 if one lacks
 /// software that it needs.
@@ -86,7 +85,6 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     };
 
     let results = LabResults::update(workspace, &lab, &tests)?;
-    show::out(&page(tested, part, &Solved::read(workspace), &tests, took));
     let next = match route {
         _ if part.is_some_and(|part| {
             part.is_practical() && part.tests.iter().any(|test| results.is_open(test))
@@ -97,9 +95,15 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         Some(route) => next_on_route(workspace, &route, &lab, &results),
         None => next(&lab, &results),
     };
-    show::out(&format!("\n{}\n", next.trim_end()));
-    show::out(&compiler::first_warning(&leftovers::warnings(tested)));
-    show::out(&discarded_changes_warning(&given::lost(workspace, &lab)));
+    let mut footer = not_run_note(tested, &tests);
+    footer.push_str(&format!("\n{}\n", next.trim_end()));
+    footer.push_str(&compiler::first_warning(&leftovers::warnings(tested)));
+    footer.push_str(&discarded_changes_warning(&given::lost(workspace, &lab)));
+
+    let solved = Solved::read(workspace);
+    show::out(&page(tested, part, &solved, &tests, took));
+    show::out(&failures(tested, &tests, &untouched_parts(tested, &solved), &footer));
+    show::out(&footer);
     Ok(exit_status(&tests))
 }
 
@@ -115,7 +119,7 @@ fn exit_status(tests: &[Graded]) -> u8 {
     status
 }
 
-/// Formats the report: the score table, the unimplemented tasks and the failures.
+/// Formats the score table and the unimplemented tasks.
 fn page(lab: &Lab, part: Option<&Part>, solved: &Solved, tests: &[Graded], took: Duration) -> String {
     let parts: Vec<&Part> =
         lab.sheet.parts.iter().filter(|listed| part.is_none_or(|only| only.id == listed.id)).collect();
@@ -136,8 +140,12 @@ fn page(lab: &Lab, part: Option<&Part>, solved: &Solved, tests: &[Graded], took:
     }
     page.push_str(&solved_parts_note(lab, solved, tests));
     page.push_str(&unwritten(lab, tests));
-    page.push_str(&failures(lab, tests, &untouched));
+    page
+}
 
+/// Explains why some tests have not run, if that is so.
+fn not_run_note(lab: &Lab, tests: &[Graded]) -> String {
+    let mut page = String::new();
     let not_run = tests.iter().filter(|test| test.verdict == Verdict::NotRun).count();
     if not_run > 0 {
         let was = if not_run == 1 { "was" } else { "were" };
@@ -297,27 +305,29 @@ fn todo_location(lab: &Lab, task: &str) -> Option<String> {
     })
 }
 
-/// Formats the failures of the parts that the student has started.
-fn failures(lab: &Lab, tests: &[Graded], untouched: &BTreeSet<&str>) -> String {
+/// Formats the failures of the parts that the student has started. The last one fills the screen above `footer`.
+fn failures(lab: &Lab, tests: &[Graded], untouched: &BTreeSet<&str>, footer: &str) -> String {
     let is_started = |test: &&Graded| {
         lab.tests().any(|(part, listed)| listed.name == test.name && !untouched.contains(&*part.id))
     };
-    let started: Vec<&Graded> = tests.iter().filter(is_started).collect();
+    let mut started: Vec<&Graded> = tests.iter().filter(is_started).collect();
     let detailed = failure_to_detail(&started);
+    started.sort_by_key(|test| detailed == Some(test.name.as_str()));
 
     let mut out = String::new();
     for test in started {
-        let max_lines =
-            if detailed == Some(test.name.as_str()) { FIRST_FAILURE_LINES } else { OTHER_FAILURE_LINES };
         let Ok(graded) = lab.test(&test.name) else { continue };
-        let lines = match &test.verdict {
-            Verdict::Failed(failure) if failure.unwritten.is_none() => failure.rule_first(max_lines),
-            Verdict::Hung => TIMEOUT_MESSAGE.lines().map(str::to_owned).collect(),
-            _ => continue,
-        };
-        out.push_str(&format!("\n{}", failure_heading(lab, graded)));
-        for line in lines {
-            out.push_str(format!("  {line}").trim_end());
+        let Some(failure @ Failure { unwritten: None, .. }) = test.verdict.failure() else { continue };
+        let heading = failure_heading(lab, graded);
+        let mut room = Room::besides(&format!("{heading}{footer}"));
+        room.width = room.width.saturating_sub(INDENT.len());
+        if detailed != Some(test.name.as_str()) {
+            room.height = screen::MIN_HEIGHT;
+        }
+
+        out.push_str(&format!("\n{heading}"));
+        for line in screen::render(&failure, Some(&replay::command(lab, graded)), room).lines() {
+            out.push_str(format!("{INDENT}{line}").trim_end());
             out.push('\n');
         }
     }

@@ -326,7 +326,7 @@ fn failure_shows_the_invariant_first_and_can_be_replayed() {
             "got: 4",
             "tried 1 of 1",
             "01-counter: a test",
-            "1 node, 1 event\ntrace: ",
+            "\n1 event\ntrace: ",
             "01-counter-part_a_counts_every_step-2.jsonl\npage: ",
             "01-counter-part_a_counts_every_step-2.html\n",
         ],
@@ -337,7 +337,7 @@ fn failure_shows_the_invariant_first_and_can_be_replayed() {
 }
 
 #[test]
-fn only_the_first_failure_with_a_diagram_is_shown_in_full() {
+fn the_first_failure_with_a_diagram_fills_the_last_screen() {
     let course = Fixture::new();
     let long = |rule: &str, page: &str, lines: u32, of: &str| {
         let picture: String = (1..=lines).map(|line| format!("{of} {line}\\n")).collect();
@@ -361,16 +361,19 @@ fn only_the_first_failure_with_a_diagram_is_shown_in_full() {
         &format!("if true {{ {} }}\n    let got", long("also drawn", page, 60, "second picture")),
     );
     let result = course.course(&["test", "01"]);
-    result.expect(
-        1,
-        &[
-            "rule broken: wordy",
-            "  word 3\n  … and 27 more lines",
-            "  first picture 60\n",
-            "  second picture 1\n",
-        ],
-    );
-    assert!(!result.stdout.contains("second picture 9"), "{}", result.stdout);
+    result.expect(1, &["rule broken: wordy", "  word 30\n", "  second picture 60\n"]);
+    assert!(!result.stdout.contains("second picture 50"), "{}", result.stdout);
+    let lines: Vec<&str> = result.stdout.lines().collect();
+    let screen = lines[lines.len() - 39..].join("\n");
+    for text in [
+        "FAIL Each step",
+        "rule broken: drawn",
+        "more: cargo course replay 01",
+        "first picture 50\n",
+        "next: ",
+    ] {
+        assert!(screen.contains(text), "no {text:?} in:\n{screen}");
+    }
 }
 
 #[test]
@@ -489,7 +492,7 @@ fn installed_tool_draws_a_recorded_run_anywhere() {
         fixture::output_of(command.env_remove("COURSE_ROOT").env_remove("CARGO_MANIFEST_DIR"))
     };
     installed(&["replay", "sent by a friend.jsonl"])
-        .expect(0, &["01-counter: a run", "1 node, 1 event", "page: sent by a friend.html"]);
+        .expect(0, &["01-counter: a run", "\n1 event", "page: sent by a friend.html"]);
     installed(&["labs"]).expect_usage_error(&["is not in a checkout of the course"]);
 }
 
@@ -515,7 +518,7 @@ fn run_prints_a_summary_a_diagram_and_the_trace_path() {
     assert!(!result.stdout.contains("crash"), "a fault that never fired is not shown:\n{}", result.stdout);
     course.course(&["replay", "target/course/runs/01-counter-sim-5.jsonl"]).expect(
         0,
-        &["01-counter: a run", "seed 5", "1 node, 1 event", "page: target/course/runs/01-counter-sim-5.html"],
+        &["01-counter: a run", "seed 5", "\n1 event", "page: target/course/runs/01-counter-sim-5.html"],
     );
 
     let result = course.course(&["run", "1", "--json", "--seed", "0xFFFFFFFFFFFFFFFF"]);

@@ -1,10 +1,12 @@
-//! Detects the terminal's width and its support for ANSI escape sequences.
+//! Detects the terminal's size and its support for ANSI escape sequences.
 
 use std::env::{var, var_os};
 use std::io::{IsTerminal, stdout};
 
 /// The line width to use if stdout is not a terminal.
 const DEFAULT_WIDTH: usize = 100;
+/// The height to use if stdout is not a terminal.
+const DEFAULT_HEIGHT: usize = 40;
 
 /// Returns the width of stdout in characters. The `COLUMNS` variable overrides the size that the terminal
 /// reports.
@@ -20,6 +22,16 @@ pub fn width() -> usize {
         return usize::from(columns);
     }
     DEFAULT_WIDTH
+}
+
+/// Returns the height of stdout in lines. The `LINES` variable overrides the size that the terminal reports.
+pub fn height() -> usize {
+    if let Ok(lines) = var("LINES")
+        && let Ok(height @ 1..) = lines.parse::<usize>()
+    {
+        return height;
+    }
+    console::Term::stdout().size_checked().map_or(DEFAULT_HEIGHT, |(rows, _columns)| rows.into())
 }
 
 /// Returns whether `output` is a terminal that interprets ANSI escape sequences. A `dumb` terminal, such as

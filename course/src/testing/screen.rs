@@ -1,0 +1,284 @@
+//! Fits a failure on one screen: the violation, the command for more, the events before it, and the student's prints.
+
+use crate::testing::failure::{Failure, Sections};
+use crate::testing::notation;
+use crate::{picture, show, terminal};
+use simnet::diagram::{self, Options};
+use simnet::text;
+use std::io::stdout;
+use std::path::Path;
+
+/// A failure gets this many lines, however small the terminal is.
+pub const MIN_HEIGHT: usize = 14;
+/// A failure gets this many columns, however narrow the terminal is.
+const MIN_WIDTH: usize = 40;
+/// Prints get this many lines before the events get theirs.
+const MIN_PRINT_LINES: usize = 5;
+/// A long line of a violation keeps at least this many lines on the screen: its start and its end.
+const MIN_WRAPPED_LINES: usize = 2;
+
+/// The labels of the lines that name files, most useful first. They are shown only if there is room.
+const FILE_LABELS: [&str; 6] =
+    ["page: ", "explore: ", "scenario: ", "shortened: ", "trace: ", "logs and history: "];
+
+/// The room that a failure may take.
+#[derive(Clone, Copy)]
+pub struct Room {
+    /// The number of columns.
+    pub width: usize,
+    /// The number of lines.
+    pub height: usize,
+}
+
+impl Room {
+    /// Returns the room that the terminal has besides `text` and the line of the cursor.
+    pub fn besides(text: &str) -> Self {
+        let width = terminal::width();
+        Room { width, height: terminal::height().saturating_sub(height_of(text, width) + 1) }
+    }
+}
+
+/// Returns the number of lines that `text` takes on a terminal of `width` columns.
+fn height_of(text: &str, width: usize) -> usize {
+    text.lines().map(|line| console::measure_text_width(line).div_ceil(width).max(1)).sum()
+}
+
+/// Formats `failure` so that it fits `room`. `command` shows all of it, and is offered if lines are omitted and the
+/// failure has no replay command.
+pub fn render(failure: &Failure, command: Option<&str>, room: Room) -> String {
+    let width = room.width.max(MIN_WIDTH);
+    let height = room.height.max(MIN_HEIGHT);
+    let trace = failure.shortest_trace().and_then(|path| picture::read(Path::new(path)).ok());
+    let mut parts = Parts::of(failure, trace.is_some(), Room { width, height });
+
+    let length =
+        parts.violation.len() + height_of(&parts.details, width) + parts.rest.len() + parts.prints.len();
+    if let Some(command) = command
+        && (length >= height || parts.is_cut)
+        && !parts.details.contains("  replay: ")
+    {
+        parts.details.push_str(&format!("  more: {command}\n"));
+    }
+
+    let print_lines = if parts.prints.is_empty() { 0 } else { MIN_PRINT_LINES.min(parts.prints.len() + 1) };
+    let shared = height.saturating_sub(height_of(&parts.details, width) + print_lines);
+    // The violation may take half of the shared lines, and those that the events leave.
+    let event_lines = shared - parts.violation.len().min(shared / 2);
+    let events = match &trace {
+        Some(trace) => {
+            let color = terminal::use_color(&stdout());
+            diagram::excerpt(trace, &Options { width, color, max_lines: Some(event_lines) })
+        }
+        None => shorten(&parts.rest, event_lines),
+    };
+    let mut head = shorten(&parts.violation, shared.saturating_sub(events.lines().count())) + &parts.details;
+
+    let mut left = height.saturating_sub(height_of(&head, width) + events.lines().count());
+    let prints = format_prints(&parts.prints, trace.is_some(), left, width);
+    left = left.saturating_sub(prints.lines().count());
+    for line in &parts.files {
+        let Some(rest) = left.checked_sub(height_of(line, width)) else { break };
+        head.push_str(line);
+        left = rest;
+    }
+    head + &events + &prints
+}
+
+/// The lines of a failure, by their purpose.
+#[derive(Default)]
+struct Parts {
+    /// The invariant and its values, or the message of any other panic.
+    violation: Vec<String>,
+    /// The seed and the commands. They are not wrapped, so that they can be copied.
+    details: String,
+    files: Vec<String>,
+    /// What the test has written below its violation, such as a diagram.
+    rest: Vec<String>,
+    prints: Vec<String>,
+    /// Whether a line was too long even for wrapping.
+    is_cut: bool,
+}
+
+impl Parts {
+    fn of(failure: &Failure, has_diagram: bool, Room { width, height }: Room) -> Self {
+        let Sections { earlier, mut report } = failure.sections();
+        let mut parts = Parts::default();
+        for label in FILE_LABELS {
+            let is_file = |line: &mut String| line.strip_prefix("  ").unwrap_or(line).starts_with(label);
+            for line in report.extract_if(.., is_file) {
+                parts.files.push(format!("  {}\n", relative(line.trim_start())));
+            }
+        }
+
+        let indented = report.iter().skip(1).take_while(|line| line.starts_with(' ')).count();
+        let end = if failure.rule.is_some() { report.len().min(indented + 1) } else { report.len() };
+        let seed = report[..end].iter().position(|line| line.starts_with("  seed: ")).unwrap_or(end);
+        let mut violation = Vec::new();
+        for line in &report[..seed] {
+            let line = if has_diagram { &notation::as_in_diagrams(line) } else { line };
+            violation.push(wrap(line, width));
+        }
+        parts.is_cut = cut_longest(&mut violation, if has_diagram { height / 2 } else { height - 1 });
+        parts.violation = violation.concat();
+        for line in &report[seed..end] {
+            parts.details.push_str(&format!("{line}\n"));
+        }
+        // The box of a diagram repeats the violation.
+        for line in report[end..].iter().filter(|line| !line.is_empty() && !line.starts_with(['╔', '║', '╚']))
+        {
+            parts.rest.extend(wrap(line.trim_end_matches('═'), width));
+        }
+
+        let printed = failure.prints.last().cloned().unwrap_or_else(|| earlier.join("\n"));
+        parts.prints = printed.lines().flat_map(|line| wrap(&format!("  {line}"), width)).collect();
+        parts
+    }
+}
+
+/// Removes the middle of the longest wrapped lines, so that all have room in `height` lines if possible. Returns whether
+/// it has cut any.
+fn cut_longest(wrapped: &mut [Vec<String>], height: usize) -> bool {
+    let fits = |limit: &usize| wrapped.iter().map(|lines| lines.len().min(*limit)).sum::<usize>() <= height;
+    let limit = (MIN_WRAPPED_LINES..=height).rfind(fits).unwrap_or(MIN_WRAPPED_LINES);
+    let mut is_cut = false;
+    for lines in wrapped.iter_mut().filter(|lines| lines.len() > limit) {
+        lines.drain(limit - 1..lines.len() - 1);
+        // The marker replaces a part of the indentation.
+        lines[limit - 1].replace_range(..2, "… ");
+        is_cut = true;
+    }
+    is_cut
+}
+
+/// Makes the paths in `line` relative to the current directory.
+fn relative(line: &str) -> String {
+    match std::env::current_dir() {
+        Ok(directory) => line.replace(&format!(" {}/", directory.display()), " "),
+        Err(_) => line.to_owned(),
+    }
+}
+
+/// Formats the last of the `printed` lines below a heading, in at most `height` lines.
+fn format_prints(printed: &[String], has_diagram: bool, height: usize, width: usize) -> String {
+    let shown = printed.len().min(height.saturating_sub(1));
+    if shown == 0 {
+        return String::new();
+    }
+    let mut heading = "printed in this run".to_owned();
+    if shown < printed.len() {
+        heading.push_str(&format!(", last {shown} of {} lines", printed.len()));
+    }
+    if has_diagram {
+        heading.push_str(" (`ctx.note(…)` prints into the diagram)");
+    }
+    format!("{}:\n{}\n", text::truncate(&heading, width - 1), printed[printed.len() - shown..].join("\n"))
+}
+
+/// Breaks `line` into lines of at most `width` characters, at spaces if possible. Further lines are indented.
+fn wrap(line: &str, width: usize) -> Vec<String> {
+    let clean = text::sanitize(&console::strip_ansi_codes(line)).into_owned();
+    let mut rest = clean.trim_end();
+    let hanging = (rest.len() - rest.trim_start().len() + 2).min(width / 4);
+    let mut indent = 0;
+    let mut lines = Vec::new();
+    while let Some((limit, _)) = rest.char_indices().nth(width - indent) {
+        let end = rest[..limit].rfind(' ').filter(|space| *space > limit / 2).unwrap_or(limit);
+        lines.push(format!("{:indent$}{}", "", &rest[..end]));
+        rest = rest[end..].trim_start();
+        indent = hanging;
+    }
+    lines.push(format!("{:indent$}{rest}", ""));
+    lines
+}
+
+/// Joins `lines`, and omits some from the middle if there are more than `height`.
+fn shorten(lines: &[String], height: usize) -> String {
+    let mut kept = vec![lines.len() <= height; lines.len()];
+    if lines.len() > height {
+        let essential = (0..lines.len()).filter(|index| *index == 0 || is_essential(&lines[*index]));
+        let start = 0..height * 2 / 5;
+        let end = (lines.len() - height..lines.len()).rev();
+        for index in essential.take(height / 3 + 1).chain(start).chain(end) {
+            let was_kept = std::mem::replace(&mut kept[index], true);
+            // Each run of omitted lines needs a line for its marker.
+            if kept.chunk_by(|one, other| !one && !other).count() > height {
+                kept[index] = was_kept;
+            }
+        }
+    }
+
+    let mut text = String::new();
+    let mut index = 0;
+    for run in kept.chunk_by(|one, other| !one && !other) {
+        match run.len() {
+            1 => text.push_str(&format!("{}\n", lines[index])),
+            omitted => text.push_str(&format!("    … {} omitted …\n", show::count(omitted, "line"))),
+        }
+        index += run.len();
+    }
+    text
+}
+
+/// Returns whether `line` begins a value, marks an operation of a history, or names the columns of a diagram.
+fn is_essential(line: &str) -> bool {
+    ["expected: ", "got: ", "ms  "].iter().any(|start| line.trim_start().starts_with(start))
+        || line.contains("  <- ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use simnet::campaign::prints::{BEGIN, END};
+
+    const ROOM: Room = Room { width: 100, height: 30 };
+
+    #[test]
+    fn long_violation_keeps_its_values_its_last_steps_and_a_command() {
+        let steps: String = (1..=80).map(|step| format!("    step {step}\n")).collect();
+        let failure =
+            Failure::read(&format!("rule broken: x\n  expected: {}\n  got: y\n{steps}", "é".repeat(5_000)));
+        for width in [40, 100] {
+            for height in 20..50 {
+                let screen = render(&failure, Some("the command"), Room { width, height });
+                assert!(height_of(&screen, width) <= height, "{screen}");
+                for line in ["rule broken: x\n", "  got: y\n", "step 80\n", "  more: the command\n"] {
+                    assert!(screen.contains(line), "no {line:?} in:\n{screen}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn short_failure_is_unchanged() {
+        let text = "rule broken: x\n  expected: 1\n  got: 2\n";
+        assert_eq!(render(&Failure::read(text), Some("the command"), ROOM), text);
+    }
+
+    #[test]
+    fn only_the_prints_of_the_drawn_run_are_shown() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("run.jsonl");
+        let trace = r#"{"simnet_trace":1,"lab":"x","seed":1,"world":"sim","nodes":["a"],"run":""}
+            {"at":5,"seq":0,"kind":"timer","node":"a","name":"Retry"}"#;
+        std::fs::write(&path, trace).unwrap();
+        let failure = Failure::read(&format!(
+            "other seed\nthread 'x' panicked at a/src/b.rs:8:1:\nrule broken: of another seed\n\
+             {BEGIN}\nwhole run\n{END}\ncandidate\n{BEGIN}\n{}no newline{END}\ncandidate\n\n\
+             thread 'x' panicked at simnet/src/c.rs:1:1:\nrule broken: x\n  seed: 1\n  shortened: {}\n",
+            "shrunk run\n".repeat(99),
+            path.display()
+        ));
+        assert_eq!(failure.place.as_deref(), Some("a/src/b.rs:8"));
+
+        let screen = render(&failure, None, ROOM);
+        assert_eq!(screen.lines().count(), ROOM.height, "{screen}");
+        for shown in
+            ["rule broken: x\n", "a timer Retry", "of 100 lines (`ctx.note", "  shrunk run\n  no newline\n"]
+        {
+            assert!(screen.contains(shown), "no {shown:?} in:\n{screen}");
+        }
+        for hidden in ["other seed", "whole run", "candidate"] {
+            assert!(!screen.contains(hidden), "{hidden:?} in:\n{screen}");
+        }
+    }
+}

@@ -95,7 +95,10 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 fn last_screen(heading: &str, failure: Option<&Failure>, footer: &str) -> String {
     let Some(failure) = failure else { return format!("{footer}{heading}") };
     let more = match failure.shortest_trace() {
-        Some(_) => "scroll up; add --lines 0 for all events, or call `ctx.note(…)` to add your own",
+        Some(_) if failure.drawn => {
+            "scroll up; add --lines 0 for all events, or call `ctx.note(…)` to add your own"
+        }
+        Some(_) => "scroll up; add --lines 0 for all events",
         None => "the whole output is above",
     };
     let footer = format!("\nmore: {more}\n{footer}");

@@ -62,8 +62,8 @@ pub fn render(failure: &Failure, command: Option<&str>, room: Room) -> String {
 
     let print_lines = if parts.prints.is_empty() { 0 } else { MIN_PRINT_LINES.min(parts.prints.len() + 1) };
     let shared = height.saturating_sub(height_of(&parts.details, width) + print_lines);
-    // The violation may take half of the shared lines, and those that the events leave.
-    let event_lines = shared - parts.violation.len().min(shared / 2);
+    // The violation may take 3 of 5 shared lines, and those that the events leave.
+    let event_lines = shared - parts.violation.len().min(shared * 3 / 5);
     let events = match &trace {
         Some(trace) => {
             let color = terminal::use_color(&stdout());
@@ -74,7 +74,7 @@ pub fn render(failure: &Failure, command: Option<&str>, room: Room) -> String {
     let mut head = shorten(&parts.violation, shared.saturating_sub(events.lines().count())) + &parts.details;
 
     let mut left = height.saturating_sub(height_of(&head, width) + events.lines().count());
-    let prints = format_prints(&parts.prints, trace.is_some(), left, width);
+    let prints = format_prints(&parts.prints, failure.drawn, left, width);
     left = left.saturating_sub(prints.lines().count());
     for line in &parts.files {
         let Some(rest) = left.checked_sub(height_of(line, width)) else { break };
@@ -264,7 +264,7 @@ mod tests {
         let failure = Failure::read(&format!(
             "other seed\nthread 'x' panicked at a/src/b.rs:8:1:\nrule broken: of another seed\n\
              {BEGIN}\nwhole run\n{END}\ncandidate\n{BEGIN}\n{}no newline{END}\ncandidate\n\n\
-             thread 'x' panicked at simnet/src/c.rs:1:1:\nrule broken: x\n  seed: 1\n  shortened: {}\n",
+             thread 'x' panicked at simnet/src/c.rs:1:1:\nrule broken: x\n  seed: 1\n  shortened: {}\n  page: x.html\n",
             "shrunk run\n".repeat(99),
             path.display()
         ));

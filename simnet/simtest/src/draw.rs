@@ -89,9 +89,9 @@ pub(crate) fn remove_background(
     removed.len()
 }
 
-/// Draws a tidy trace for the terminal, with all clients in one column. If the workload has `started`, the
+/// Prepares a tidy trace for the terminal, with all clients in one column. If the workload has `started`, the
 /// setup before it is omitted.
-pub(crate) fn diagram(trace: &Trace, roster: &Roster, started: Option<Time>) -> String {
+pub(crate) fn for_terminal(trace: &Trace, roster: &Roster, started: Option<Time>) -> Trace {
     let mut trace = trace.clone();
     let coordinator = roster.name(roster.coordinator());
     trace.events.retain(|event| {
@@ -116,5 +116,9 @@ pub(crate) fn diagram(trace: &Trace, roster: &Roster, started: Option<Time>) -> 
     }
     // Services that were used get their columns from the events.
     trace.header.nodes = [&[clients], roster.servers()].concat();
-    diagram::render(&trace, &diagram::Options { max_lines: Some(MAX_DIAGRAM_LINES), ..Default::default() })
+    trace
+}
+
+pub(crate) fn diagram(trace: &Trace) -> String {
+    diagram::render(trace, &diagram::Options { max_lines: Some(MAX_DIAGRAM_LINES), ..Default::default() })
 }

@@ -267,6 +267,9 @@ impl Explanation<'_> {
             None => "",
         };
         let effort = format!("in {}{limit}", plural(runs, "run"));
+        if stopped_by.is_some() {
+            self.add_detail(&format!("shrinking: {}{limit}", plural(runs, "run")));
+        }
         if case.size() == original.size() {
             self.line(format_args!("\nFound no smaller failing case {effort}."));
             return None;
@@ -318,7 +321,21 @@ impl Explanation<'_> {
     }
 
     fn print_diagram(&mut self, case: &Case, run: &Run, trace: &Trace) {
-        self.line(format_args!("\n{}", draw::diagram(trace, &case.roster, run.started)));
+        let drawn = draw::for_terminal(trace, &case.roster, run.started);
+        self.line(format_args!("\n{}", draw::diagram(&drawn)));
+        if let Some(path) = self.directory.as_ref().map(|directory| directory.join(store::DRAWN_TRACE))
+            && store::write(&path, |to| drawn.write(to))
+        {
+            self.add_detail(&format!("trace: {}", path.display()));
+        }
+    }
+
+    /// Adds a line to those below the violation, where a campaign's report has it. The command line has printed those
+    /// already, so only a [`Report`] gets it.
+    fn add_detail(&mut self, detail: &str) {
+        if let Some(position) = self.report.text.find("  logs and history: ") {
+            self.report.text.insert_str(position, &format!("  {detail}\n"));
+        }
     }
 
     /// Prints the diagram of `trace` without repeated messages, and without those that `idle` also has.

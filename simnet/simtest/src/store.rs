@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 pub(crate) const HISTORY: &str = "history.txt";
 pub(crate) const TRACE: &str = "trace.jsonl";
+pub(crate) const DRAWN_TRACE: &str = "diagram.jsonl";
 pub(crate) const SHRUNK_TRACE: &str = "shrunk.jsonl";
 pub(crate) const EDN_HISTORY: &str = "history.edn";
 pub(crate) const PAGE: &str = "run.html";
@@ -18,11 +19,12 @@ pub(crate) const LATENCY_PLOT: &str = "latency.svg";
 pub(crate) const STABLE_LATENCY_PLOT: &str = "stable-latency.svg";
 pub(crate) const THROUGHPUT_PLOT: &str = "throughput.svg";
 pub(crate) const MESSAGES_PLOT: &str = "messages.svg";
-const FILES: [&str; 10] = [
+const FILES: [&str; 11] = [
     HISTORY,
     EDN_HISTORY,
     TRACE,
     SHRUNK_TRACE,
+    DRAWN_TRACE,
     PAGE,
     FAILURE_PAGE,
     LATENCY_PLOT,

@@ -343,7 +343,7 @@ impl Search<'_> {
         let names: BTreeSet<String> =
             found.script.steps.iter().filter_map(name_of).map(str::to_owned).collect();
         for name in &names {
-            self.try_removing(found, &|_, step| name_of(step) == Some(name));
+            self.try_removing(found, &|_, step| name_of(step) == Some(name.as_str()));
         }
     }
 

@@ -117,7 +117,7 @@ impl Drawer<'_> {
 
         let roster = &self.timeline.roster;
         let time_unit = self.layout.time_unit;
-        let phrase = if self.layout.is_list() {
+        let phrase = if self.layout.is_list() && !self.layout.is_excerpt {
             list_description(roster, arrow, time_unit)
         } else {
             arrow_description(roster, arrow, label_shown, time_unit)
@@ -164,6 +164,9 @@ impl Drawer<'_> {
     /// Draws the actions of a step, with as many on each line as fit.
     fn action(&mut self, at: u64, action: &Action, importance: Importance) {
         let prefix = action_prefix(&self.timeline.roster, action);
+        for &node in &action.nodes {
+            self.statuses[node] = action.status.unwrap_or(self.statuses[node]);
+        }
         let mut phrases = action.phrases.clone();
         if self.layout.is_list() {
             for (_, phrase) in phrases.iter_mut().filter(|(marker, _)| *marker == 'o') {
@@ -184,9 +187,6 @@ impl Drawer<'_> {
             line.text(self.layout.description_start, &texts[0], action.style);
             self.push(at, line, importance);
             self.continue_description(at, &texts[1..], action.style);
-        }
-        for &node in &action.nodes {
-            self.statuses[node] = action.status.unwrap_or(self.statuses[node]);
         }
     }
 

@@ -11,7 +11,7 @@ use crate::trace::Trace;
 /// Draws the events before the first violation of `trace`, without a title or a box, in at most `options.max_lines`
 /// lines.
 ///
-/// If the events do not fit, each handler is condensed to one step. If those do not fit either, the excerpt has the last
+/// If the events do not fit, each handler is condensed to one step. If those do not fit either, the excerpt lists the last
 /// steps, and the earlier ones that are most relevant to the violation.
 #[must_use]
 pub fn excerpt(trace: &Trace, options: &Options) -> String {
@@ -24,24 +24,32 @@ pub fn excerpt(trace: &Trace, options: &Options) -> String {
         return String::new();
     }
 
-    let layout = Layout::for_excerpt(&timeline, options.width.clamp(40, 400));
+    let width = options.width.clamp(40, 400);
+    let mut layout = Layout::for_excerpt(&timeline, width);
     let mut legend = Vec::new();
-    if timeline.steps.len() > max_rows || draw::draw(&timeline, &layout).iter().flatten().count() > max_rows {
+    if !fits(&timeline, &layout, max_rows) {
         timeline.steps = condense(std::mem::take(&mut timeline.steps));
-        legend.push("⇒ the node's reaction".to_owned());
+        legend.push("a→b delivery   ⇒ reaction   ● output".to_owned());
+    }
+    if !fits(&timeline, &layout, max_rows) {
+        layout = Layout::for_dense_excerpt(&timeline, width);
     }
     let steps = draw::draw(&timeline, &layout);
     let heights: Vec<usize> = steps.iter().map(Vec::len).collect();
     let kept = relevance::select(&timeline, &heights, &violation, max_rows);
     let omitted = kept.iter().filter(|is_kept| !**is_kept).count();
     if omitted > 0 {
-        legend.push(format!("⋮ follows a gap ({omitted} of {} steps)", kept.len()));
+        legend.push(format!("⋮ after a gap ({omitted} of {} steps omitted)", kept.len()));
     }
 
     let mut text = String::new();
     header(&timeline, &layout, &legend).print(options.color, &mut text);
     print_rows(kept_rows(steps, &kept, &layout), &[], &layout, options.color, &mut text);
     text
+}
+
+fn fits(timeline: &Timeline, layout: &Layout, max_rows: usize) -> bool {
+    timeline.steps.len() <= max_rows && draw::draw(timeline, layout).iter().flatten().count() <= max_rows
 }
 
 /// Removes the first violation and all later steps, and returns the values of that violation.

@@ -35,6 +35,8 @@ pub(super) struct Layout {
     pub(super) width: usize,
     /// The number of lines after which a description is truncated.
     pub(super) description_lines: usize,
+    /// An excerpt describes a delivery as `a→b`, also if it is a list.
+    pub(super) is_excerpt: bool,
 }
 
 /// The smallest possible spacing, which fits a lifeline and an arrowhead.
@@ -84,12 +86,22 @@ impl Layout {
             description_start: left,
             width,
             description_lines: if has_failed { FAILURE_DESCRIPTION_LINES } else { 1 },
+            is_excerpt: false,
         }
     }
 
-    /// Chooses the layout that leaves the most room for descriptions.
+    /// Returns the layout of an excerpt that gives its whole width to the descriptions.
+    pub(super) fn for_dense_excerpt(timeline: &Timeline, width: usize) -> Self {
+        Layout {
+            description_lines: FAILURE_DESCRIPTION_LINES,
+            is_excerpt: true,
+            ..Layout::list(timeline, width)
+        }
+    }
+
+    /// Chooses the layout of an excerpt, whose lifelines are as close together as their names allow.
     pub(super) fn for_excerpt(timeline: &Timeline, width: usize) -> Self {
-        let list = Layout { description_lines: FAILURE_DESCRIPTION_LINES, ..Layout::list(timeline, width) };
+        let list = Layout::for_dense_excerpt(timeline, width);
         let names = &timeline.roster.names;
         let busy: Vec<Node> = (0..names.len()).filter(|&node| is_busy(timeline, node)).collect();
         let Some(longest) = busy.iter().map(|&node| label::len(&names[node])).max() else { return list };
@@ -259,7 +271,7 @@ pub(super) fn list_description(roster: &Roster, arrow: &Arrow, time_unit: TimeUn
         return arrow_description(roster, arrow, LabelDetail::Nothing, time_unit);
     }
     let head = format!("{} receives {} {}", roster.name(arrow.to), arrow.name, arrow.outcome_text());
-    let tail = format!("← {} {}", roster.name(arrow.from), arrow.effects).trim_end().to_owned();
+    let tail = format!("← {}", roster.name(arrow.from));
     Phrase {
         head: head.trim_end().to_owned(),
         tail,

@@ -157,6 +157,7 @@ impl Worker {
             // Generate the skipped transaction, so that the later ones get the same random numbers.
             workload.next(self.progress.completed, &mut |bound| ctx.random(bound));
             self.progress.begun += 1;
+            self.progress.completed += 1;
         }
         let Some(program) = workload.next(self.progress.completed, &mut |bound| ctx.random(bound)) else {
             self.save(ctx);

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 /// The maximum number of steps of the search.
 const BUDGET: u64 = 5_000_000;
 
-/// The maximum number of operations that are drawn of a history whose values repeat.
+/// The number of latest operations that are drawn of a history whose values repeat.
 const MAX_DRAWN: usize = 8;
 
 const EXPECTED: &str = "a legal order of the operations that respects real time";
@@ -40,9 +40,14 @@ fn prefix_until(history: &[Operation], offending: Operation) -> Anomaly {
     let mut operations = history.to_vec();
     operations.retain(|other| other.key == offending.key && !ends_before(&offending, other));
     operations.sort_by_key(|operation| operation.start);
-    let omitted = operations.len().saturating_sub(MAX_DRAWN);
-    operations.drain(..omitted);
-    operations.push(offending);
+
+    // These writes explain the result, however old they are.
+    let writes = operations.iter().copied().filter(|other| other.kind == Kind::Write);
+    let source = writes.clone().rfind(|write| write.value == offending.value);
+    let latest = writes.clone().rfind(|write| ends_before(write, &offending));
+    let needed = [source, latest, Some(offending)];
+    let older = ..operations.len().saturating_sub(MAX_DRAWN);
+    let omitted = operations.extract_if(older, |other| !needed.contains(&Some(*other))).count();
 
     let mut reason =
         vec![format!("No order that respects real time explains {offending} and the earlier reads.")];

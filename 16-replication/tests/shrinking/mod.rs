@@ -1,36 +1,45 @@
 //! Shrinks a failing list of steps.
 
 use simnet::Violation;
+use simnet::campaign::prints;
+
+/// Removing several steps at once takes quadratic time, so it is tried only on lists up to this length.
+const MAX_STEPS_FOR_GROUPS: usize = 30;
 
 /// Removes steps for as long as `replay` still violates the same invariant, and returns the last violation.
 pub fn shrink<S: Clone>(
     mut steps: Vec<S>,
-    mut violation: Violation,
+    violation: Violation,
     replay: impl Fn(&[S]) -> Option<Violation>,
 ) -> Violation {
-    'shorter: loop {
-        for removed in removals(steps.len()) {
-            let mut shorter = steps.clone();
-            for index in removed.into_iter().rev() {
-                shorter.remove(index);
-            }
-            if let Some(found) = replay(&shorter)
-                && found.rule == violation.rule
+    loop {
+        let length = steps.len();
+        for removed in removals(length) {
+            let kept = steps.iter().enumerate().filter(|(index, _)| !removed.contains(index));
+            let shorter: Vec<S> = kept.map(|(_, step)| step.clone()).collect();
+            if shorter.len() < steps.len()
+                && replay(&shorter).is_some_and(|found| found.rule == violation.rule)
             {
                 steps = shorter;
-                violation = found;
-                continue 'shorter;
             }
         }
-        return violation;
+        if steps.len() == length {
+            return prints::mark(true, || replay(&steps)).unwrap_or(violation);
+        }
     }
 }
 
-/// Iterates over the ascending lists of indices to try removing: single steps, ranges, and then pairs. The steps of one
-/// operation can often be removed only together.
-fn removals(length: usize) -> impl Iterator<Item = Vec<usize>> {
-    let bounds = (0..length).flat_map(move |first| (first + 1..length).map(move |last| (first, last)));
-    let singles = (0..length).rev().map(|index| vec![index]);
-    let ranges = bounds.clone().map(|(first, last)| (first..=last).collect());
-    singles.chain(ranges).chain(bounds.map(|(first, last)| vec![first, last]))
+/// Returns the lists of indices to try removing: single steps, and then ranges and pairs. The steps of one operation can
+/// often be removed only together.
+fn removals(length: usize) -> Vec<Vec<usize>> {
+    let mut removals: Vec<Vec<usize>> = (0..length).rev().map(|index| vec![index]).collect();
+    if length <= MAX_STEPS_FOR_GROUPS {
+        for last in (0..length).rev() {
+            for first in 0..last {
+                removals.push((first..=last).collect());
+                removals.push(vec![first, last]);
+            }
+        }
+    }
+    removals
 }

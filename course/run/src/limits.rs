@@ -151,6 +151,20 @@ mod tests {
     }
 
     #[test]
+    fn extension_lets_a_process_outlast_its_limit() {
+        // The process cannot end before the extension has been requested.
+        let directory = tempfile::tempdir().unwrap();
+        let extension = || {
+            std::fs::write(directory.path().join("extended"), "").unwrap();
+            Duration::from_secs(600)
+        };
+        let mut command = Command::new("sh");
+        command.args(["-c", "until [ -e extended ]; do :; done"]).current_dir(directory.path());
+        let done = run_with_extension(&mut command, Some(Duration::ZERO), &extension).unwrap();
+        assert!(done.status.is_some_and(|status| status.success()));
+    }
+
+    #[test]
     fn durations_are_formatted_in_seconds_or_minutes() {
         assert_eq!(format_duration(Duration::from_millis(1_234)), "1.3 s");
         assert_eq!(format_duration(Duration::from_secs(125)), "2 min 5 s");

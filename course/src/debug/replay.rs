@@ -5,7 +5,7 @@
 
 use crate::lab::{Lab, Test};
 use crate::picture::Size;
-use crate::testing::failure::Failure;
+use crate::testing::failure::{Failure, Sections};
 use crate::testing::graded::{Report, TestRun, Verdict};
 use crate::testing::screen::{self, Room};
 use crate::workspace::{Workspace, files};
@@ -227,6 +227,11 @@ fn replay_scenario(args: &Args, workspace: &Workspace, path: &Path) -> Result<u8
     let name = path.file_stem().unwrap_or(path.as_os_str()).to_string_lossy().into_owned();
     let trace = trace_path(workspace, &lab, &format!("{name}-schedule"))?;
     let Played { outcome, status, failure } = try_schedule(workspace, &lab, &test, path, &trace)?;
+    if let Some(Sections { earlier, .. }) = failure.as_ref().map(Failure::sections)
+        && !earlier.is_empty()
+    {
+        show::out(&format!("\nPrinted in this run:\n{}\n", earlier.join("\n")));
+    }
     let mut files = String::new();
     if trace.is_file() {
         let recorded = picture::read(&trace)?;
@@ -307,10 +312,6 @@ fn rerun_test(args: &Args, workspace: &Workspace, name: &str) -> Result<u8> {
         page.push_str("\nno trace was written: this test does not use the simulator, or failed before the simulation started\n");
     }
 
-    if let Some(failure) = &failure {
-        page.push_str(&whole_output(failure, &args.size));
-    }
-
     let mut status = u8::from(verdict != Verdict::Passed);
     // The seed passes, so also replay the schedule that was saved when it failed.
     if let (Verdict::Passed, Some(seed)) = (&verdict, args.seed)
@@ -328,6 +329,9 @@ fn rerun_test(args: &Args, workspace: &Workspace, name: &str) -> Result<u8> {
         // the changed code no longer follows it.
         status = u8::from(played.status == 1);
         failure = played.failure;
+    }
+    if let Some(failure) = &failure {
+        page.push_str(&whole_output(failure, &args.size));
     }
     show::out(&page);
     show::out(&last_screen(&heading, failure.as_ref(), ""));

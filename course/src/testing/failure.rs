@@ -37,6 +37,9 @@ pub struct Failure {
     /// omits the output of all other runs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub prints: Vec<String>,
+    /// The number of lines of `text` before the first panic.
+    #[serde(default)]
+    pub lines_before_panic: usize,
     /// Whether a signal killed the test process, as after a stack overflow, so that no assertion failed.
     #[serde(skip)]
     pub crashed: bool,
@@ -85,6 +88,12 @@ impl Failure {
         path("shortened: ").or_else(|| path("trace: "))
     }
 
+    /// Returns what the run that the report draws has printed, if the test has marked that.
+    pub fn prints_of_drawn_run(&self) -> Option<&String> {
+        let is_shrunk = self.text.contains("\n  shortened: ") || self.text.contains("\nShrunk from ");
+        if is_shrunk { self.prints.last() } else { self.prints.first() }
+    }
+
     /// Returns the `rule broken:` line and the indented lines that follow it.
     pub fn rule_lines(&self) -> Vec<&str> {
         let mut lines = self.text.lines().skip_while(|line| !line.contains(RULE));
@@ -130,7 +139,8 @@ impl Failure {
     pub fn sections(&self) -> Sections {
         let mut earlier: Vec<&str> = self.text.lines().collect();
         let begins = |marker: &str| earlier.iter().position(|line| line.contains(marker));
-        let start = begins(RULE).or_else(|| begins(PROPTEST_MINIMAL_CASE)).unwrap_or_default();
+        let start = begins(RULE).or_else(|| begins(PROPTEST_MINIMAL_CASE));
+        let start = start.unwrap_or(self.lines_before_panic.min(earlier.len()));
         let mut report = without_repeats(&earlier.split_off(start));
         trim_trailing_blank_lines(&mut earlier);
 
@@ -146,7 +156,7 @@ impl Failure {
 pub struct Sections {
     /// The lines before the violation.
     pub earlier: Vec<String>,
-    /// The violation and all that follows it, or the whole output if it has no violation.
+    /// The violation and all that follows it, or else the output from the first panic on.
     pub report: Vec<String>,
 }
 
@@ -195,6 +205,11 @@ impl<'a> Parser<'a> {
         // Drop the blank line that Rust prints before each panic, so that repeated panics become adjacent
         // identical lines.
         self.kept.pop_if(|line| line.is_empty());
+
+        if self.failure.place.is_none() {
+            self.failure.lines_before_panic =
+                self.kept.iter().skip_while(|line| line.trim().is_empty()).count();
+        }
 
         let is_better = match &self.failure.place {
             Some(earlier) => is_in_workspace(&place) && !is_in_workspace(earlier),

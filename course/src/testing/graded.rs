@@ -297,7 +297,7 @@ impl<'a> TestRun<'a> {
     fn last_failure_file(&self, program: &Path, test: &Test) -> Option<std::time::SystemTime> {
         let folder = program.ancestors().nth(3)?.join("failures").join(&self.lab.folder.name);
         let names = files::list_recursive(&folder).ok()?;
-        let own = names.iter().filter(|name| name.starts_with(&test.name));
+        let own = names.iter().filter(|name| name.split(['-', '.', '/']).next() == Some(test.name.as_str()));
         own.filter_map(|name| folder.join(name).metadata().ok()?.modified().ok()).max()
     }
 

@@ -1,6 +1,7 @@
 //! Rewrites the values in a violation, which are formatted with `Debug`, in the notation of diagrams.
 
-/// Returns `line` with each value such as `Put { key: "x", old: None }` written as `Put(key=x old=-)`.
+/// Returns `line` with each value such as `Put { key: "x", old: None }` written as `Put(key=x old=-)`. A value
+/// without a field name or a string stays as it is.
 pub fn as_in_diagrams(line: &str) -> String {
     let mut text = String::new();
     let mut rest = line;
@@ -9,6 +10,8 @@ pub fn as_in_diagrams(line: &str) -> String {
         if first.is_uppercase()
             && (after_word.starts_with('(') || after_word.starts_with(" { "))
             && let Some((formatted, after)) = value(rest)
+            && rest[..rest.len() - after.len()].contains(['{', '"'])
+            && word != "Some"
         {
             text.push_str(&formatted);
             rest = after;
@@ -29,7 +32,9 @@ fn split_word(text: &str) -> (&str, &str) {
 fn value(text: &str) -> Option<(String, &str)> {
     if let Some(rest) = text.strip_prefix('"') {
         let (string, rest) = rest.split_once('"')?;
-        return Some((if string.is_empty() { "''" } else { string }.to_owned(), rest));
+        // Without its quotes, such a string would look like no value, or like several.
+        let needs_quotes = string.is_empty() || string.contains(' ');
+        return Some((if needs_quotes { format!("'{string}'") } else { string.to_owned() }, rest));
     }
     if let Some(rest) = text.strip_prefix('[') {
         let (items, rest) = items(rest, "]")?;
@@ -47,7 +52,7 @@ fn value(text: &str) -> Option<(String, &str)> {
         Some((format!("{name}({fields})"), rest))
     } else if let Some(rest) = rest.strip_prefix('(') {
         let (fields, rest) = items(rest, ")")?;
-        Some((if name == "Some" { fields } else { format!("{name}({fields})") }, rest))
+        Some((if name == "Some" && fields != "-" { fields } else { format!("{name}({fields})") }, rest))
     } else {
         Some((if name == "None" { "-" } else { name }.to_owned(), rest))
     }
@@ -76,9 +81,11 @@ mod tests {
             as_in_diagrams(
                 r#"got: Put { key: "x", old: None, to: [1.0, -2] } returned Value(Some("é, b")), twice"#
             ),
-            "got: Put(key=x old=- to=[1.0 -2]) returned Value(é, b), twice"
+            "got: Put(key=x old=- to=[1.0 -2]) returned Value('é, b'), twice"
         );
-        for unchanged in ["None of w(x,1), r(x)", "Put { key: ", "Put(key=x)", r#"Get("a\"b")"#] {
+        for unchanged in
+            ["None of w(x,1), r(x)", "Put { key: ", "Put(key=x)", "Ok(None)", "Some(3)", r#"Get("a\"b")"#]
+        {
             assert_eq!(as_in_diagrams(unchanged), unchanged);
         }
     }

@@ -74,7 +74,7 @@ pub fn render(failure: &Failure, command: Option<&str>, room: Room) -> String {
     let mut head = shorten(&parts.violation, shared.saturating_sub(events.lines().count())) + &parts.details;
 
     let mut left = height.saturating_sub(height_of(&head, width) + events.lines().count());
-    let prints = format_prints(&parts.prints, failure.drawn, left, width);
+    let prints = format_prints(&parts.prints, failure, left, width);
     left = left.saturating_sub(prints.lines().count());
     for line in &parts.files {
         let Some(rest) = left.checked_sub(height_of(line, width)) else { break };
@@ -113,12 +113,13 @@ impl Parts {
         let indented = report.iter().skip(1).take_while(|line| line.starts_with(' ')).count();
         let end = if failure.rule.is_some() { report.len().min(indented + 1) } else { report.len() };
         let seed = report[..end].iter().position(|line| line.starts_with("  seed: ")).unwrap_or(end);
+        parts.is_cut = cut_common_start(&mut report[..seed], width);
         let mut violation = Vec::new();
         for line in &report[..seed] {
             let line = if has_diagram { &notation::as_in_diagrams(line) } else { line };
             violation.push(wrap(line, width));
         }
-        parts.is_cut = cut_longest(&mut violation, if has_diagram { height / 2 } else { height - 1 });
+        parts.is_cut |= cut_longest(&mut violation, if has_diagram { height / 2 } else { height - 1 });
         parts.violation = violation.concat();
         for line in &report[seed..end] {
             parts.details.push_str(&format!("{line}\n"));
@@ -129,10 +130,29 @@ impl Parts {
             parts.rest.extend(wrap(line.trim_end_matches('═'), width));
         }
 
-        let printed = failure.prints.last().cloned().unwrap_or_else(|| earlier.join("\n"));
+        let printed = failure.prints_of_drawn_run().cloned().unwrap_or_else(|| earlier.join("\n"));
         parts.prints = printed.lines().flat_map(|line| wrap(&format!("  {line}"), width)).collect();
         parts
     }
+}
+
+/// Shortens what the values of `expected` and `got` have in common at their start, if that is longer than two lines.
+/// Their first difference then survives any further cut. Returns whether it has shortened them.
+fn cut_common_start(violation: &mut [String], width: usize) -> bool {
+    let [_, expected, got, ..] = violation else { return false };
+    let Some(expected_value) = expected.strip_prefix("  expected: ") else { return false };
+    let Some(got_value) = got.strip_prefix("  got: ") else { return false };
+    let common =
+        expected_value.chars().zip(got_value.chars()).take_while(|(one, other)| one == other).count();
+    if common <= 2 * width {
+        return false;
+    }
+
+    let [expected_rest, got_rest] =
+        [expected_value, got_value].map(|value| value.chars().skip(common - width / 2).collect::<String>());
+    *expected = format!("  expected: …{expected_rest}");
+    *got = format!("  got: …{got_rest}");
+    true
 }
 
 /// Removes the middle of the longest wrapped lines, so that all have room in `height` lines if possible. Returns whether
@@ -159,16 +179,18 @@ fn relative(line: &str) -> String {
 }
 
 /// Formats the last of the `printed` lines below a heading, in at most `height` lines.
-fn format_prints(printed: &[String], has_diagram: bool, height: usize, width: usize) -> String {
+fn format_prints(printed: &[String], failure: &Failure, height: usize, width: usize) -> String {
     let shown = printed.len().min(height.saturating_sub(1));
     if shown == 0 {
         return String::new();
     }
-    let mut heading = "printed in this run".to_owned();
+    let is_other_run = !failure.drawn && failure.text.contains("  not reproducible: ");
+    let mut heading =
+        format!("printed in {}", if is_other_run { "another run of this seed" } else { "this run" });
     if shown < printed.len() {
         heading.push_str(&format!(", last {shown} of {} lines", printed.len()));
     }
-    if has_diagram {
+    if failure.drawn {
         heading.push_str(" (`ctx.note(…)` prints into the diagram)");
     }
     format!("{}:\n{}\n", text::truncate(&heading, width - 1), printed[printed.len() - shown..].join("\n"))
@@ -246,6 +268,24 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn long_values_keep_their_first_difference() {
+        let same = "1, ".repeat(2_000);
+        let failure =
+            Failure::read(&format!("rule broken: x\n  expected: {same}77, {same}\n  got: {same}88, {same}"));
+        let screen = render(&failure, None, ROOM);
+        assert!(screen.contains("77") && screen.contains("88"), "{screen}");
+    }
+
+    #[test]
+    fn prints_follow_the_message_of_a_plain_panic() {
+        let failure = Failure::read("mine\n\nthread 'x' panicked at a.rs:8:1:\nout of range\n");
+        assert_eq!(
+            render(&failure, None, ROOM),
+            "panicked at a.rs:8\nout of range\nprinted in this run:\n  mine\n"
+        );
     }
 
     #[test]

@@ -349,7 +349,7 @@ fn a_failing_campaign_writes_a_minimal_scenario_with_the_same_violation() {
         .downcast_ref::<String>()
         .cloned()
         .expect("the panic payload should be a String");
-    assert!(text.contains("  scenario: ") && text.contains("and 0 of 1 fault,"), "{text}");
+    assert!(text.contains("  scenario: ") && text.contains("and 0 of 1 crash,"), "{text}");
     let written = std::fs::read_to_string(directory.join("a_failing_campaign-0.txt")).unwrap();
     assert!(
         written.starts_with("# rule broken: no forbidden number\n#   expected: another number\n"),

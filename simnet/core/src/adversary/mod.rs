@@ -230,9 +230,11 @@ impl Counterexample {
     pub fn of(target: &AnyTarget, seed: u64, rule: &str, lab: &str) -> Option<Self> {
         let attempt = |trial: Trial| panics::quietly(|| run_trial(target, &trial)).ok();
         let budget = Budget::shared_by(1);
-        let short =
-            work_limit::with_timeout(3 * EXPLANATION_TIMEOUT, || shrink(seed, rule, budget, &attempt))?;
+        let short = work_limit::with_timeout(EXPLANATION_TIMEOUT, || shrink(seed, rule, budget, &attempt))?;
         let script = (**short.script()?).clone();
+        if let Some(limit) = short.stopped_by {
+            crate::text::warn(format_args!("shrinking: {limit}"));
+        }
 
         let run = attempt(Trial { seed, record: true, mode: short.mode })?;
         let trace = run.trace(lab)?;

@@ -202,7 +202,7 @@ impl Playback {
             (Verb::Absent, Some(index)) => {
                 Err(format!("a matching message is in flight: {}", candidates[index].words))
             }
-            // A lenient script skips the step, so nobody would read the explanation.
+            // A lenient script skips the step, so it needs no explanation.
             (_, None) if self.script.lenient => Err(String::new()),
             (_, None) => Err(self.explain_missing(names, verb, link, words)),
             (Verb::Lose | Verb::Deliver | Verb::Repeat | Verb::Duplicate, index) => Ok(index),
@@ -294,7 +294,7 @@ pub(super) fn words_of(message: &impl Message) -> String {
     let text = describe_message(name, body.as_ref());
     if text.ends_with(' ') || text.contains("  ") || text.contains("# ") {
         // The parser collapses spaces, and takes "# " for the start of a comment.
-        return text.split_whitespace().collect::<Vec<_>>().join(" ").replace("# ", "#·");
+        return text.split_whitespace().collect::<Vec<_>>().join(" ").replace("# ", "#· ");
     }
     text
 }

@@ -29,10 +29,16 @@ pub(super) fn select(timeline: &Timeline, heights: &[usize], violation: &str, ma
         timeline.steps.iter().map(|step| Summary::of(step, &timeline.roster)).collect();
     let mut topics = Topics::new(&summaries, violation);
 
-    // A stalled run repeats itself, so only the last of equal steps is a candidate.
-    let last_indices: BTreeMap<&str, usize> =
-        summaries.iter().map(|summary| &*summary.text).zip(0..).collect();
-    let mut candidates: BTreeSet<usize> = last_indices.into_values().collect();
+    // A stalled run repeats itself, so only the last two of equal steps are candidates. Two still show a duplicate.
+    let mut occurrences: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut candidates: BTreeSet<usize> = BTreeSet::new();
+    for (step, summary) in summaries.iter().enumerate().rev() {
+        let count = occurrences.entry(summary.text.as_str()).or_default();
+        *count += 1;
+        if *count <= 2 {
+            candidates.insert(step);
+        }
+    }
 
     let mut kept = vec![false; heights.len()];
     let mut rows = 0;

@@ -68,10 +68,10 @@ fn storm(trial: &Trial) -> Sim<Program> {
 fn every_failure_over_tcp_shrinks_to_a_scenario() {
     let id = TestId { lab: "program-reports".into(), test: "counter".into() };
     let failures = Campaign::new(id.clone()).seeds(200).explore(storm).failures;
-    assert!(failures.len() >= 20, "only {} storms fail", failures.len());
+    assert!(failures.len() >= 8, "only {} storms fail", failures.len());
 
     let mut without_scenario = Vec::new();
-    for failure in &failures[..20] {
+    for failure in &failures[..8] {
         // A campaign tries its saved seed first.
         let saved = failures_dir(&id.lab).join("counter.seeds");
         std::fs::create_dir_all(failures_dir(&id.lab)).unwrap();

@@ -108,7 +108,7 @@ fn a_diagram_shows_payloads_and_file_operations_and_the_trace_has_the_rest() {
     ] {
         assert!(diagram.contains(shown), "no `{shown}` in\n{diagram}");
     }
-    for internal in ["SynAck", "Ack", "Resend", "Synced", "log"] {
+    for internal in ["SynAck", "Ack", "Resend", "Sleep", "Synced", "log"] {
         assert!(!diagram.contains(internal), "`{internal}` in\n{diagram}");
         assert!(trace.events.iter().any(|event| event.name.as_deref() == Some(internal)), "{internal}");
     }

@@ -121,7 +121,8 @@ pub struct Event {
     /// The content of the message, timer, output or state, as JSON.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub body: Option<serde_json::Value>,
-    /// A human-readable cause or description.
+    /// A human-readable cause or description. For an async program, it names the file operation of a write, or is
+    /// `internal` for an event that the application cannot observe.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
     /// The vector clock of `node` after the event (Fidge 1988, Mattern 1989).

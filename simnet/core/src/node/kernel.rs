@@ -74,7 +74,7 @@ pub(crate) trait Kernel<P: Process> {
 pub(crate) enum Recorded<'a, P: Process> {
     Send { from: NodeId, to: NodeId, message: &'a P::Message },
     Delivery { from: NodeId, to: NodeId, message: &'a P::Message },
-    Timer(&'a P::Timer),
+    Timer,
     Write,
     Sync,
 }

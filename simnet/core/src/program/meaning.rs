@@ -1,6 +1,6 @@
 //! Separates the application's events in a trace from those of the simulated TCP and file system.
 
-use super::host::{Alarm, Program};
+use super::host::Program;
 use super::packet::{Kind, Packet};
 use crate::node::NodeId;
 use crate::node::kernel::{Meaning, Recorded};
@@ -47,8 +47,8 @@ impl Meanings {
             }
             Recorded::Send { from, to, message } => self.sends_payload(from, to, message),
             Recorded::Delivery { from, to, message } => self.is_observable(from, to, message),
-            Recorded::Timer(alarm) => *alarm == Alarm::Sleep,
-            Recorded::Sync => false,
+            // Even most sleeps are not the application's own, because they model the latency of files.
+            Recorded::Timer | Recorded::Sync => false,
         };
         if is_visible { Meaning::Visible } else { Meaning::Internal }
     }

@@ -725,7 +725,7 @@ impl<P: Process> Sim<P> {
         if self.recording.recorder.is_some() {
             let name = format!("{timer:?}");
             self.record(Kind::Timer, Some(id), Detail::named(&name));
-            self.annotate(Recorded::Timer(&timer));
+            self.annotate(Recorded::Timer);
         }
 
         self.handle(id, |process, ctx| process.alarm(timer, ctx));

@@ -11,6 +11,9 @@ use std::io::{self, BufRead, Write};
 /// The version of the format that this code writes, and the only one it reads.
 pub const VERSION: u32 = 1;
 
+/// The `why` of an event that concerns only the operating system of an async program. Diagrams omit such events.
+pub(crate) const INTERNAL: &str = "internal";
+
 /// The first line of a trace, which identifies the run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Header {
@@ -118,7 +121,8 @@ pub struct Event {
     /// The content of the message, timer, output or state, as JSON.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub body: Option<serde_json::Value>,
-    /// A human-readable cause or description.
+    /// A human-readable cause or description. For an async program, it names the file operation of a write, or is
+    /// `internal` for an event that the application cannot observe.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
     /// The vector clock of `node` after the event (Fidge 1988, Mattern 1989).
@@ -196,7 +200,12 @@ impl Trace {
     ///
     /// # Errors
     /// Fails if the input cannot be read, is empty, has another format version, or contains a malformed line.
-    pub fn read(from: impl BufRead) -> Result<Self, ReadError> {
+    pub fn read(mut from: impl BufRead) -> Result<Self, ReadError> {
+        Self::parse(&mut from)
+    }
+
+    /// This is not generic, so that it is optimized even if its caller is not.
+    fn parse(from: &mut dyn BufRead) -> Result<Self, ReadError> {
         let mut lines = from.lines().enumerate();
         let (_, first) = lines.next().ok_or(ReadError::Empty)?;
         let first = first?;

@@ -89,6 +89,28 @@ class ReadThenWrite(OnLinKv):
         return {"offset": len(log)}
 
 
+class SkipsReserved(InMemory):
+    """Reserves an offset and then writes its message, but lets a poll skip an offset that is still empty."""
+
+    def on_send(self, request: Message) -> Task:
+        key = request.body["key"]
+        while True:
+            offset = yield from self.read(STORE, key, 0)
+            if (yield from self.cas(STORE, key, offset, offset + 1)):
+                yield from self.write(STORE, f"{key}/{offset}", request.body["msg"])
+                return {"offset": offset}
+
+    def on_poll(self, request: Message) -> Task:
+        records = defaultdict(list)
+        for key, start in request.body["offsets"].items():
+            end = yield from self.read(STORE, key, 0)
+            for offset in range(start, end):
+                message = yield from self.read(STORE, f"{key}/{offset}", None)
+                if message is not None:
+                    records[key].append((offset, message))
+        return {"msgs": records}
+
+
 class Partitioned(InMemory):
     """Gives each key to one node, and forwards requests to it. This is correct."""
 

@@ -154,7 +154,11 @@ CHALLENGES = [
         "5b",
         "kafka.py",
         f"-w kafka --node-count 2 {LOAD}",
-        [Wrong("InMemory", KAFKA_RULES), Wrong("ReadThenWrite", KAFKA_RULES)],
+        [
+            Wrong("InMemory", KAFKA_RULES),
+            Wrong("ReadThenWrite", KAFKA_RULES),
+            Wrong("SkipsReserved", "polls do not"),
+        ],
         correct="OnLinKv",
     ),
     Challenge(

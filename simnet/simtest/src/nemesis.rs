@@ -5,32 +5,57 @@ use crate::options::{LatencyDistribution, Nemesis, Options};
 use simnet::delay::Micros;
 use simnet::fault::Scheduled;
 use simnet::hub::{Copies, Envelope, Hub};
+use simnet::random::Purpose;
 use simnet::trace::Name;
 use simnet::{Chance, Delay, DiskOutcome, Fault, Plan, Random, RandomSource};
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// The delay of a message to or from a client. It is not 0, so that time advances in every exchange.
 const CLIENT_DELAY: Duration = Duration::from_micros(1);
-/// The minimum delay of other messages. It bounds how often nodes that retry without a pause can do so.
-const MIN_DELAY: Duration = Duration::from_micros(500);
+/// A delay below this one is replaced by a [`Network::base_delay`], which is about as long on average. That bounds
+/// how often nodes that retry without a pause can do so.
+const SHORT_DELAY: Duration = Duration::from_micros(500);
+const USUAL_BASE_DELAY: Range<Duration> = Duration::from_micros(200)..Duration::from_micros(600);
+/// Long enough for another request to make several round trips in the meantime.
+const LONG_BASE_DELAY: Range<Duration> = Duration::from_micros(600)..Duration::from_millis(5);
+const LONG_BASE_DELAY_CHANCE: Chance = Chance::percent(5);
 const DUPLICATION: Chance = Chance::percent(10);
 
 /// Delays messages as `--latency` specifies.
 pub(crate) struct Network {
     roster: Arc<Roster>,
+    seed: u64,
     delay: Delay,
+    /// Whether `--latency` is positive and constant, so that every message takes exactly that long.
+    is_exact: bool,
     duplicates: bool,
 }
 
 impl Network {
-    pub(crate) fn new(options: &Options, roster: Arc<Roster>) -> Self {
+    pub(crate) fn new(options: &Options, roster: Arc<Roster>, seed: u64) -> Self {
         let delay = match options.latency_dist {
             LatencyDistribution::Constant => Delay::fixed(options.latency),
             LatencyDistribution::Uniform => Delay::uniform(Duration::ZERO, options.latency * 2),
             LatencyDistribution::Exponential => Delay::exponential(options.latency),
         };
-        Network { roster, delay, duplicates: options.nemesis.contains(&Nemesis::Duplicate) }
+        let is_exact = options.latency_dist == LatencyDistribution::Constant && !options.latency.is_zero();
+        Network { roster, seed, delay, is_exact, duplicates: options.nemesis.contains(&Nemesis::Duplicate) }
+    }
+
+    /// Returns the delay of a message on a network without latency. It varies, because with equal delays, no request
+    /// could overtake another.
+    ///
+    /// It depends only on the seed, the link and the time, so that a race survives when shrinking removes other
+    /// requests. Messages that one step sends on one link therefore stay in order.
+    fn base_delay(&self, envelope: &Envelope<'_, Message>) -> Duration {
+        let mut random = Random::new(self.seed, Purpose::Network);
+        for input in [envelope.from.index() as u64, envelope.to.index() as u64, envelope.at.as_micros()] {
+            random = Random::new(random.bits() ^ input, Purpose::Network);
+        }
+        let range = if random.happens(LONG_BASE_DELAY_CHANCE) { LONG_BASE_DELAY } else { USUAL_BASE_DELAY };
+        random.duration(range)
     }
 }
 
@@ -41,10 +66,16 @@ impl Hub<Message> for Network {
             copies.deliver_after(CLIENT_DELAY);
             return;
         }
-        copies.deliver_after(self.delay.sample(random).max(MIN_DELAY));
+
+        let mut delay = self.delay.sample(random);
+        if delay < SHORT_DELAY && !self.is_exact {
+            delay = self.base_delay(envelope);
+        }
+        copies.deliver_after(delay);
+
         let between_servers = ends.iter().all(|end| end.index() < self.roster.servers().len());
         if self.duplicates && between_servers && random.happens(DUPLICATION) {
-            copies.deliver_after(self.delay.sample(random) + MIN_DELAY * 2);
+            copies.deliver_after(self.delay.sample(random) + SHORT_DELAY * 2);
         }
     }
 }

@@ -180,7 +180,7 @@ fn new_sim<S: Server>(
 ) -> Sim<Node<S>> {
     let is_recorded = pass.record || has_page;
     let mut sim = Sim::new(case.seed, cluster)
-        .with_hub(Network::new(&case.options, case.roster.clone()))
+        .with_hub(Network::new(&case.options, case.roster.clone(), case.seed))
         .with_monitor(Rules)
         .with_max_message_bytes(usize::MAX)
         .counting_bytes()

@@ -57,6 +57,7 @@ mod topology;
 
 // Checking.
 mod check;
+mod commit_order;
 mod history;
 mod jepsen;
 mod stats;

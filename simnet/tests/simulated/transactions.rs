@@ -68,6 +68,7 @@ fn each_anomaly_is_named_and_forbidden_by_the_right_models() {
         ("G2", "....xx", &["x[] y+1", "y[] x+1"]),
         ("G2", "....xx", &["x=nil y<1", "y=nil x<1"]),
         ("G0-realtime", "...x.x", &["x+1 @0-1", "x+2 @2-3", "x[2,1]"]),
+        ("G0-realtime", "...x.x", &["x<1 @0-1", "x<2 @0-1", "x=1 @2-3", "x=2 @4-5"]),
         ("G1c-realtime", "...x.x", &["x[1] @0-1", "x+1 @2-3"]),
         ("G-single-realtime", "...x.x", &["x+1 @0-1", "x[] @2-3"]),
         ("G-single-realtime", "...x.x", &["x<1 @0-1", "x<2 @2-3", "x=1 @4-5"]),

@@ -1,8 +1,15 @@
 //! `simtest check`, which checks a history that any system has recorded.
 
+#[cfg(test)]
+mod brute_force;
+mod dialect;
+mod fields;
 mod registers;
 mod store;
+mod timestamps;
 mod transactions;
+mod values;
+mod verdict;
 
 use crate::history::Outcome;
 use crate::jepsen::{self, Call, Datum, Event, LineError};
@@ -15,6 +22,8 @@ use simnet::Judgement;
 use simnet::text::{plural, print_line};
 use simnet::transactions::Model;
 use std::path::PathBuf;
+use values::Values;
+use verdict::{Finding, judge};
 
 /// The arguments of `simtest check`.
 #[derive(Args)]
@@ -30,12 +39,26 @@ pub(crate) struct CheckOptions {
     /// The value of each register before its first write, as EDN or JSON (default: nil)
     #[arg(long, value_name = "VALUE", allow_negative_numbers = true, value_parser = parse_initial)]
     initial: Option<String>,
-    /// The number of steps after which the search for a linearization gives up
+    /// The number of steps after which the search for a linearization or a commit order gives up
     #[arg(long, value_name = "N", default_value = "10000000", value_parser = value_parser!(u64).range(1..))]
     max_steps: u64,
     /// Print one JSON report instead of text
     #[arg(long)]
     json: bool,
+}
+
+impl CheckOptions {
+    fn models(&self) -> &[Model] {
+        if self.consistency_models.is_empty() {
+            &[Model::StrictSerializable]
+        } else {
+            &self.consistency_models
+        }
+    }
+
+    fn initial_value(&self) -> Datum {
+        self.initial.as_deref().unwrap_or("nil").parse().expect("clap has validated it")
+    }
 }
 
 /// Validates `--initial`. The text is kept, because clap needs a value that threads can share.
@@ -141,41 +164,74 @@ pub(crate) fn check(options: &CheckOptions) -> Result<u8, String> {
     let kind = options.workload.unwrap_or_else(|| HistoryKind::detect(&calls));
     check_flags(options, kind)?;
     let positions = Positions::choose(&calls);
-    let verdict = judge(options, kind, &calls, positions).map_err(locate)?;
+    let finding = judge(options, kind, &calls, positions).map_err(locate)?;
     drop(spinner);
 
     let counts = Counts::of(&calls);
     if options.json {
-        print_json(kind, &counts, &verdict);
+        print_json(kind, &counts, &finding.verdict);
     } else {
         let Counts { ok, failed, indeterminate } = counts;
         let operations = plural(calls.len(), "operation");
         let file = path.display();
         let workload = flag_name(&kind);
         print_line(format_args!(
-            "{file}: {workload}, with {operations} ({ok} ok, {failed} failed, {indeterminate} indeterminate)\n"
+            "{file}: {workload}, with {operations} ({ok} ok, {failed} failed, {indeterminate} indeterminate)"
         ));
-        print_line(match &verdict {
-            Judgement::Held => format!("valid: {}", rules(options, kind)),
-            Judgement::Broken(violation) => {
-                let explanation = violation.to_string();
-                let legend = positions.legend(kind);
-                let rule = &violation.rule;
-                format!(
-                    "{}\n\n{legend}\n\ninvalid: the history breaks the rule: {rule}",
-                    explanation.trim_end()
-                )
-            }
-            Judgement::Unknown(reason) => format!("unknown: {reason}"),
-        });
+        if let Some(ignored) = fields::describe_ignored(&calls) {
+            print_line(ignored);
+        }
+        print_line(format_args!("\n{}", describe(&finding, options, kind, positions)));
     }
-    Ok(exit_status(&verdict))
+    Ok(exit_status(&finding.verdict))
+}
+
+/// Returns the verdict as text, after its explanation.
+fn describe(
+    finding: &Finding<'_>,
+    options: &CheckOptions,
+    kind: HistoryKind,
+    positions: Positions,
+) -> String {
+    match (&finding.verdict, finding.undecided_model) {
+        (Judgement::Held, Some(model)) => format!(
+            "no anomaly found: the reads do not reveal the order of all writes, and the search for an order that \
+             {model} allows gave up after {}, so there may be none; raise --max-steps, or record appends to lists \
+             and end with a read of every key",
+            plural(options.max_steps, "step")
+        ),
+        (Judgement::Held, None) if finding.values.reads.is_empty() => {
+            format!("valid: {}, but no read has succeeded", rules(options, kind))
+        }
+        (Judgement::Held, None) => format!("valid: {}", rules(options, kind)),
+        (Judgement::Unknown(reason), _) => format!("unknown: {reason}"),
+        (Judgement::Broken(violation), _) => {
+            let mut text = format!("{}\n\n{}\n", violation.to_string().trim_end(), positions.legend(kind));
+            if kind == HistoryKind::TxnRwRegister
+                && let Some(initial) = &options.initial
+            {
+                text += &format!("A read of the initial value {initial} is shown as nil.\n");
+            }
+            if let Some(advice) = advice(&finding.values, options, kind) {
+                text += &format!("next: {advice}\n");
+            }
+            format!("{text}\ninvalid: the history breaks the rule: {}", violation.rule)
+        }
+    }
+}
+
+/// Returns the next step for an invalid history, if its values suggest that the system is not at fault.
+fn advice(values: &Values<'_>, options: &CheckOptions, kind: HistoryKind) -> Option<String> {
+    match values.timeout_advice() {
+        None if options.initial.is_none() && kind != HistoryKind::TxnListAppend => values.initial_advice(),
+        advice => advice,
+    }
 }
 
 /// Rejects a flag that would have no effect on this kind of history.
 fn check_flags(options: &CheckOptions, kind: HistoryKind) -> Result<(), String> {
     let workload = flag_name(&kind);
-    if kind.has_transactions() && options.initial.is_some() {
+    if kind == HistoryKind::TxnListAppend && options.initial.is_some() {
         return Err(format!("--initial does not apply to {workload}, whose keys are initially empty"));
     }
     if !kind.has_transactions() && !options.consistency_models.is_empty() {
@@ -187,54 +243,14 @@ fn check_flags(options: &CheckOptions, kind: HistoryKind) -> Result<(), String> 
     Ok(())
 }
 
-fn models(options: &CheckOptions) -> &[Model] {
-    if options.consistency_models.is_empty() {
-        &[Model::StrictSerializable]
-    } else {
-        &options.consistency_models
-    }
-}
-
 /// Returns the rules that a valid history satisfies.
 fn rules(options: &CheckOptions, kind: HistoryKind) -> String {
     if kind.has_transactions() {
-        let rules: Vec<String> = models(options).iter().map(|model| model.rule()).collect();
+        let rules: Vec<String> = options.models().iter().map(|model| model.rule()).collect();
         rules.join("; ")
     } else {
         registers::rule(kind).to_string()
     }
-}
-
-fn judge(
-    options: &CheckOptions,
-    kind: HistoryKind,
-    calls: &[Call],
-    positions: Positions,
-) -> Result<Judgement, LineError> {
-    let verdict = if kind.has_transactions() {
-        transactions::check(calls, kind, models(options), positions)?
-    } else {
-        let initial = options.initial.as_deref().unwrap_or("nil").parse().expect("clap has validated it");
-        registers::check(calls, kind, initial, options.max_steps, positions)?
-    };
-    if verdict == Judgement::Held && calls.iter().all(|call| call.outcome != Outcome::Ok) {
-        return Ok(Judgement::Unknown("no operation succeeded, so there is nothing to check".to_string()));
-    }
-    if verdict == Judgement::Held
-        && needs_real_time(options, kind)
-        && !calls.iter().any(|call| call.has_invocation)
-    {
-        let reason = "the history has no invocations, so it does not show the real-time order of its operations; \
-                      record an event of the type invoke before each operation";
-        return Ok(Judgement::Unknown(reason.to_string()));
-    }
-    Ok(verdict)
-}
-
-/// Returns whether a rule depends on which operations had completed when another was invoked.
-fn needs_real_time(options: &CheckOptions, kind: HistoryKind) -> bool {
-    let is_strict = |model| matches!(model, &Model::StrictSerializable | &Model::StrongSnapshotIsolation);
-    !kind.has_transactions() || models(options).iter().any(is_strict)
 }
 
 /// The number of operations with each outcome.

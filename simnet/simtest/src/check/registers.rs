@@ -1,14 +1,16 @@
 //! Checks the history of a register or a key-value store for linearizability.
 
+use super::dialect::Dialect;
 use super::store::{Action, Reply, Request, Store};
-use super::{HistoryKind, Positions};
+use super::values::{KeyValue, Values};
+use super::{Finding, HistoryKind, Positions, fields};
 use crate::history::Outcome;
-use crate::jepsen::{Call, Datum, Event, KEY_DOES_NOT_EXIST, LineError, PRECONDITION_FAILED};
+use crate::jepsen::{Call, Datum, Event, LineError};
 use simnet::history::History;
 use simnet::linearizability::{self, Verdict};
 use simnet::text::plural;
 use simnet::{Judgement, Violation};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The memory that the search may need even if it never backtracks. See [`check_size`].
 const MAX_SEARCH_BYTES: usize = 1 << 30;
@@ -40,30 +42,34 @@ pub(super) fn has_keys(calls: &[Call]) -> bool {
     }
 }
 
-pub(super) fn check(
-    calls: &[Call],
+pub(super) fn check<'a>(
+    calls: &'a [Call],
     kind: HistoryKind,
     initial: Datum,
     max_steps: u64,
     positions: Positions,
-) -> Result<Judgement, LineError> {
+) -> Result<Finding<'a>, LineError> {
     let has_strings =
         calls.iter().any(|call| matches!(call.invocation.function.name(), Some("get" | "append")));
     let dialect = Dialect { has_keys: kind == HistoryKind::LinKv, has_strings };
     let mut steps = Vec::new();
+    let mut values = Values::default();
     for call in calls {
         let request = dialect.request(&call.invocation)?;
         let reply = dialect.reply(call, &request)?;
+        add_values(&mut values, call, &request, reply.as_ref());
         let may_have_effect = call.outcome != Outcome::Failed && !matches!(request.action, Action::Read);
         if reply.is_some() || may_have_effect {
             steps.push(Step { call, request, reply });
         }
     }
+    check_results_are_recorded(&steps)?;
+    check_appends_are_to_strings(&steps)?;
     check_size(&steps)?;
 
     let history = history(steps, positions);
     let store = Store::new(dialect.normalize(&initial), &history);
-    Ok(match linearizability::check(&store, &history, max_steps) {
+    let verdict = match linearizability::check(&store, &history, max_steps) {
         Verdict::Linearizable { .. } => Judgement::Held,
         Verdict::NotLinearizable(counterexample) => Judgement::Broken(Violation::new(
             rule(kind),
@@ -75,103 +81,52 @@ pub(super) fn check(
              concurrent and indeterminate operations per key",
             plural(steps, "step")
         )),
-    })
+    };
+    Ok(Finding { verdict, undecided_model: None, values })
 }
 
-/// How a file writes its operations.
-struct Dialect {
-    has_keys: bool,
-    /// Whether this is a store of strings, like Porcupine's, in which a missing key holds `""`.
-    has_strings: bool,
+fn add_values<'a>(values: &mut Values<'a>, call: &'a Call, request: &Request, reply: Option<&Reply>) {
+    let key = request.key.clone().unwrap_or_default();
+    if let (_, Some(Reply::Value(value))) | (Action::Cas { from: value, .. }, Some(Reply::Ok)) =
+        (&request.action, reply)
+    {
+        values.reads.push(KeyValue { call, key: key.clone(), value: value.clone() });
+    }
+    let value = match &request.action {
+        Action::Read => return,
+        Action::Write(value) | Action::Cas { to: value, .. } => value.clone(),
+        Action::Append(suffix) => Datum::String(suffix.clone()),
+    };
+    values.writes.push(KeyValue { call, key, value });
 }
 
-impl Dialect {
-    fn request(&self, invocation: &Event) -> Result<Request, LineError> {
-        let function = invocation.function.name().unwrap_or_default();
-        if !["read", "get", "write", "put", "delete", "cas", "append"].contains(&function) {
-            return Err(invocation.reject(format!(
-                "the function is {}; expected read, write or cas for a register, also get, put, append or \
-                 delete for a key-value store, or txn for transactions",
-                invocation.function.excerpt()
+/// Rejects a history in which no successful read has the field `value`. If some have it, the others have found `nil`.
+fn check_results_are_recorded(steps: &[Step<'_>]) -> Result<(), LineError> {
+    let reads = steps.iter().filter(|step| matches!(step.request.action, Action::Read));
+    let results: Vec<&Event> = reads.filter_map(|step| step.call.success()).collect();
+    match results.first() {
+        Some(first) if !results.iter().any(|result| result.has_value) => Err(fields::missing_value(first)),
+        _ => Ok(()),
+    }
+}
+
+/// Rejects a history in which a key with appends also holds something other than a string, such as a list.
+fn check_appends_are_to_strings(steps: &[Step<'_>]) -> Result<(), LineError> {
+    let appends = steps.iter().filter(|step| matches!(step.request.action, Action::Append(_)));
+    let keys: BTreeSet<_> = appends.map(|step| &step.request.key).collect();
+    for Step { call, request, reply } in steps {
+        if let (Action::Write(value) | Action::Cas { to: value, .. }, _) | (_, Some(Reply::Value(value))) =
+            (&request.action, reply)
+            && !matches!(value, Datum::String(_) | Datum::Nil)
+            && keys.contains(&request.key)
+        {
+            return Err(call.invocation.reject(format!(
+                "append extends a string, but this operation has the value {}; record appends to a list as transactions",
+                value.excerpt()
             )));
         }
-        let (key, value) = self.split(invocation)?;
-        let action = match (function, value, value.pair()) {
-            ("read" | "get", ..) => Action::Read,
-            ("write" | "put", ..) => Action::Write(self.normalize(value)),
-            ("delete", ..) => Action::Write(Datum::Nil),
-            ("cas", _, Some((from, to))) => {
-                Action::Cas { from: self.normalize(from), to: self.normalize(to) }
-            }
-            ("append", Datum::String(suffix), _) => Action::Append(suffix.clone()),
-            _ => {
-                let expected = if function == "cas" { "[from to]" } else { "a string" };
-                return Err(invocation
-                    .reject(format!("expected {expected} for {function}, found {}", value.excerpt())));
-            }
-        };
-        Ok(Request { key: key.cloned(), action })
     }
-
-    /// Returns what the completion of `call` states about the key, if anything.
-    fn reply(&self, call: &Call, request: &Request) -> Result<Option<Reply>, LineError> {
-        let Some(completion) = &call.completion else { return Ok(None) };
-        // Maelstrom records an error as `[name text]`.
-        let error = completion.error.pair().and_then(|(name, _)| name.name());
-        Ok(match (call.outcome, &request.action, error) {
-            (Outcome::Ok, Action::Read, _) => Some(Reply::Value(self.read_value(call, completion, request)?)),
-            (Outcome::Ok, ..) => Some(Reply::Ok),
-            (Outcome::Failed, Action::Read, Some(KEY_DOES_NOT_EXIST)) => Some(Reply::Value(Datum::Nil)),
-            (Outcome::Failed, Action::Cas { .. }, Some(KEY_DOES_NOT_EXIST | PRECONDITION_FAILED)) => {
-                Some(Reply::Mismatch)
-            }
-            _ => None,
-        })
-    }
-
-    fn read_value(&self, call: &Call, completion: &Event, request: &Request) -> Result<Datum, LineError> {
-        // A completion need not repeat the `:key` field.
-        if call.invocation.key != Datum::Nil && completion.key == Datum::Nil {
-            return Ok(self.normalize(&completion.value));
-        }
-        let (key, value) = self.split(completion)?;
-        if key != request.key.as_ref() {
-            let line = call.invocation.line;
-            return Err(
-                completion.reject(format!("the read has another key than its invocation on line {line}"))
-            );
-        }
-        Ok(self.normalize(value))
-    }
-
-    /// Returns the key and the value of an event.
-    fn split<'a>(&self, event: &'a Event) -> Result<(Option<&'a Datum>, &'a Datum), LineError> {
-        if event.key != Datum::Nil {
-            if !self.has_keys {
-                return Err(
-                    event.reject("the event has a key, but the workload is a single register; use -w lin-kv")
-                );
-            }
-            return Ok((Some(&event.key), &event.value));
-        }
-        if !self.has_keys {
-            return Ok((None, &event.value));
-        }
-        match event.value.pair() {
-            Some((key, value)) => Ok((Some(key), value)),
-            None => Err(event.reject(format!(
-                "expected a key field or the value [key value], found {}; for a single register, use -w register",
-                event.value.excerpt()
-            ))),
-        }
-    }
-
-    fn normalize(&self, value: &Datum) -> Datum {
-        match value {
-            Datum::String(text) if self.has_strings && text.is_empty() => Datum::Nil,
-            _ => value.clone(),
-        }
-    }
+    Ok(())
 }
 
 /// What the search stores for each further operation on one key.

@@ -1,6 +1,8 @@
 //! Checks a history of transactions against consistency models.
 
-use super::{HistoryKind, Positions};
+use super::values::{KeyValue, Values};
+use super::{CheckOptions, Finding, HistoryKind, Positions, fields};
+use crate::commit_order::{self, Decision};
 use crate::history::Outcome;
 use crate::jepsen::{Call, Datum, Event, LineError};
 use simnet::Judgement;
@@ -19,7 +21,7 @@ pub(super) fn is_transaction(event: &Event) -> bool {
     has_accesses || event.function.name() == Some("txn")
 }
 
-/// Returns whether the transactions use lists. The first write decides that.
+/// Returns whether the transactions use lists. The first write decides that, or else the results of the reads.
 pub(super) fn has_lists(calls: &[Call]) -> bool {
     for access in calls.iter().flat_map(|call| call.invocation.value.items().unwrap_or_default()) {
         match access.items().and_then(<[Datum]>::first).and_then(Datum::name) {
@@ -28,31 +30,95 @@ pub(super) fn has_lists(calls: &[Call]) -> bool {
             _ => {}
         }
     }
-    false
+    let mut reads =
+        calls.iter().filter_map(Call::success).flat_map(|ok| ok.value.items().unwrap_or_default());
+    reads.any(|read| matches!(read.items(), Some([_, _, Datum::List(_)])))
 }
 
-pub(super) fn check(
-    calls: &[Call],
+pub(super) fn check<'a>(
+    calls: &'a [Call],
     kind: HistoryKind,
-    models: &[Model],
+    options: &CheckOptions,
     positions: Positions,
-) -> Result<Judgement, LineError> {
+) -> Result<Finding<'a>, LineError> {
+    let initial = options.initial_value();
     let mut history = Vec::new();
+    let mut values = Values::default();
     for call in calls {
-        history.push(transaction(call, kind == HistoryKind::TxnListAppend, positions)?);
+        let mut transaction = transaction(call, kind == HistoryKind::TxnListAppend, positions)?;
+        if initial != Datum::Nil {
+            replace_initial(call, &mut transaction.accesses, &initial)?;
+        }
+        add_values(&mut values, call, &transaction.accesses);
+        history.push(transaction);
     }
     check_size(calls, &history)?;
 
-    for model in models {
-        let Err(anomaly) = transactions::check(&history, *model) else { continue };
-        if anomaly.kind == AnomalyKind::DuplicateWrite {
-            // This is a limit of the checker, and not a fault of the system.
-            let last = anomaly.transactions.last().expect("a duplicate write has a writer");
-            return Err(calls[*last].invocation.reject(anomaly.to_string()));
+    let mut undecided_model = None;
+    for &model in options.models() {
+        match decide(calls, &history, model, options.max_steps)? {
+            Decision::Allowed => {}
+            Decision::Undecided => undecided_model = Some(model),
+            Decision::Forbidden(violation) => {
+                return Ok(Finding { verdict: Judgement::Broken(violation), undecided_model: None, values });
+            }
         }
-        return Ok(Judgement::Broken(anomaly.into()));
     }
-    Ok(Judgement::Held)
+    Ok(Finding { verdict: Judgement::Held, undecided_model, values })
+}
+
+fn decide(
+    calls: &[Call],
+    history: &[Transaction<Datum, Datum>],
+    model: Model,
+    max_steps: u64,
+) -> Result<Decision, LineError> {
+    match transactions::check(history, model) {
+        Ok(()) => Ok(commit_order::decide(history, model, max_steps)),
+        // This is a limit of the checker, and not a fault of the system.
+        Err(anomaly) if anomaly.kind == AnomalyKind::DuplicateWrite => {
+            let last = anomaly.transactions.last().expect("a duplicate write has a writer");
+            Err(calls[*last].invocation.reject(anomaly.to_string()))
+        }
+        Err(anomaly) => Ok(Decision::Forbidden(anomaly.into())),
+    }
+}
+
+/// Makes `initial` stand for the initial state of a register, and `nil` for a value that no transaction has written.
+fn replace_initial(call: &Call, accesses: &mut Accesses, initial: &Datum) -> Result<(), LineError> {
+    for access in accesses {
+        match access {
+            Access::Read { value, .. } if value.is_none() => *value = Some(Datum::Nil),
+            Access::Read { value, .. } if value.as_ref() == Some(initial) => *value = None,
+            Access::Write { value, .. } if value == initial => {
+                let message =
+                    format!("the transaction writes the initial value {initial}; values must be unique");
+                return Err(call.invocation.reject(message));
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+fn add_values<'a>(values: &mut Values<'a>, call: &'a Call, accesses: &Accesses) {
+    for access in accesses {
+        let (list, value) = match access {
+            Access::Write { value, .. } | Access::Append { value, .. } => (&mut values.writes, Some(value)),
+            _ if call.outcome != Outcome::Ok => continue,
+            Access::Read { value, .. } => (&mut values.reads, value.as_ref()),
+            Access::ReadList { values: elements, .. } => (&mut values.reads, elements.last()),
+        };
+        list.push(KeyValue { call, key: key(access).clone(), value: value.cloned().unwrap_or_default() });
+    }
+}
+
+fn key(access: &Access<Datum, Datum>) -> &Datum {
+    let (Access::Append { key, .. }
+    | Access::Write { key, .. }
+    | Access::ReadList { key, .. }
+    | Access::Read { key, .. }) = access;
+    key
 }
 
 fn transaction(
@@ -72,6 +138,14 @@ fn transaction(
             return Err(completion
                 .reject(format!("the transaction has other writes than its invocation on line {line}")));
         }
+        // A completion may add reads, because a client need not know them all in advance.
+        let mut executed_keys = executed.iter().map(key);
+        if !accesses.iter().all(|access| executed_keys.any(|executed| executed == key(access))) {
+            let line = call.invocation.line;
+            return Err(completion.reject(format!(
+                "the transaction lacks a read of its invocation on line {line}; list all reads and writes in their order"
+            )));
+        }
         accesses = executed;
         outcome = transactions::Outcome::Committed { at: completion.index };
     }
@@ -86,6 +160,13 @@ fn writes(accesses: &Accesses) -> impl Iterator<Item = &Access<Datum, Datum>> {
 }
 
 fn parse_accesses(event: &Event, has_lists: bool) -> Result<Accesses, LineError> {
+    if !event.has_value {
+        return Err(fields::missing_value(event));
+    }
+    if event.key != Datum::Nil {
+        return Err(event
+            .reject("the field key of a transaction would be ignored; name the key in each read and write"));
+    }
     let Some(items) = event.value.items() else {
         let found = event.value.excerpt();
         return Err(event.reject(format!("expected a list of reads and writes as the value, found {found}")));
@@ -139,10 +220,7 @@ fn check_size(calls: &[Call], history: &[Transaction<Datum, Datum>]) -> Result<(
     let mut total = 0;
     for (call, transaction) in calls.iter().zip(history) {
         for access in &transaction.accesses {
-            let (Access::Append { key, .. }
-            | Access::Write { key, .. }
-            | Access::ReadList { key, .. }
-            | Access::Read { key, .. }) = access;
+            let key = key(access);
             let load = loads.entry(key).or_default();
             total -= load.dependencies;
             load.add(access, call.outcome);

@@ -10,7 +10,9 @@ mod read;
 mod write;
 
 pub(crate) use datum::Datum;
-pub(crate) use read::{Call, Event, read};
+#[cfg(test)]
+pub(crate) use read::parse;
+pub(crate) use read::{Call, Event, STORE_FUNCTIONS, read};
 pub(crate) use write::write;
 
 /// The names that Maelstrom's histories have for the errors which state something about a key.

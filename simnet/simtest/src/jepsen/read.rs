@@ -12,6 +12,11 @@ const MAX_FILE_BYTES: usize = 128 << 20;
 const EXAMPLE: &str = "{:type :invoke, :process 0, :f :write, :value 1}";
 /// What precedes an event on a line of Jepsen's log.
 const LOG_PREFIX: &str = "jepsen.util - ";
+/// The fields that are read, and those that Jepsen adds without changing the meaning of an event.
+const KNOWN_FIELDS: [&str; 11] =
+    ["type", "process", "f", "key", "value", "error", "time", "timestamp", "index", "node", "final?"];
+/// The functions of a register or a key-value store.
+pub(crate) const STORE_FUNCTIONS: [&str; 7] = ["read", "get", "write", "put", "delete", "cas", "append"];
 
 /// An invocation or a completion. Its missing fields are `nil`.
 #[derive(Clone, Debug)]
@@ -22,7 +27,13 @@ pub(crate) struct Event {
     pub(crate) function: Datum,
     pub(crate) key: Datum,
     pub(crate) value: Datum,
+    /// Whether the field `value` is present, even if it is `nil`.
+    pub(crate) has_value: bool,
     pub(crate) error: Datum,
+    /// The first that is present of the fields `time`, `timestamp` and `index`.
+    pub(crate) time: Datum,
+    /// The names and values of the fields that no checker uses.
+    pub(crate) unknown_fields: Box<[(Datum, Datum)]>,
 }
 
 impl Event {
@@ -32,7 +43,7 @@ impl Event {
 }
 
 /// An operation of a history.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Call {
     pub(crate) process: Datum,
     /// If the file has only completions, this is a copy of the completion that precedes all of them.
@@ -44,6 +55,11 @@ pub(crate) struct Call {
 }
 
 impl Call {
+    /// Returns the invocation, and the completion if there is one.
+    pub(crate) fn events(&self) -> impl Iterator<Item = &Event> {
+        std::iter::once(&self.invocation).chain(&self.completion)
+    }
+
     /// Returns the completion, if the operation has succeeded.
     pub(crate) fn success(&self) -> Option<&Event> {
         match self.outcome {
@@ -80,7 +96,7 @@ fn line_at(bytes: &[u8], offset: usize) -> usize {
     1 + bytes[..offset].iter().filter(|byte| **byte == b'\n').count()
 }
 
-fn parse(text: &str) -> Result<Vec<Call>, LineError> {
+pub(crate) fn parse(text: &str) -> Result<Vec<Call>, LineError> {
     let mut matcher = Matcher::default();
     let first_line = text.lines().find(|line| !line.trim().is_empty()).unwrap_or_default();
     let second_word = without_log_prefix(first_line).split_whitespace().nth(1);
@@ -133,7 +149,14 @@ fn parse_columns(text: &str, matcher: &mut Matcher) -> Result<(), LineError> {
             }
             fields.push((Datum::keyword(name), parser.value()?));
         }
-        matcher.add(number, &Datum::map(fields))?;
+        let event = Datum::map(fields);
+        // After the value of the other types, Jepsen logs an error as free text.
+        if event.get("type") == Some(&Datum::keyword("invoke")) && parser.peek()?.is_some() {
+            return Err(
+                parser.error("expected the end of the line after the value; put several values in brackets")
+            );
+        }
+        matcher.add(number, &event)?;
     }
     Ok(())
 }
@@ -143,6 +166,12 @@ fn without_log_prefix(line: &str) -> &str {
         Some((_, event)) => event,
         None => line,
     }
+}
+
+fn unknown_fields(map: &Datum) -> Box<[(Datum, Datum)]> {
+    let Datum::Map(entries) = map else { return Box::default() };
+    let unknown = entries.iter().filter(|(name, _)| !KNOWN_FIELDS.contains(&name.name().unwrap_or_default()));
+    unknown.cloned().collect()
 }
 
 /// Collects events into operations.
@@ -167,6 +196,13 @@ impl Matcher {
             key: field("key"),
             value: field("value"),
             error: field("error"),
+            has_value: map.get("value").is_some(),
+            time: ["time", "timestamp", "index"]
+                .iter()
+                .find_map(|name| map.get(name))
+                .cloned()
+                .unwrap_or_default(),
+            unknown_fields: unknown_fields(map),
         };
         self.events += 1;
 
@@ -236,8 +272,11 @@ impl Matcher {
 
     /// Elle also accepts a history that has only completions. Its operations are all concurrent.
     fn complete_without_invocation(&mut self, process: &Datum, event: Event, outcome: Outcome) {
-        // Processes that are not numbered are not clients, and record their actions as `:info`.
-        if outcome == Outcome::Indeterminate && !matches!(process, Datum::Integer(_)) {
+        // Processes that are not clients have names, and record their actions as `:info`.
+        let function = event.function.name().unwrap_or_default();
+        let is_client =
+            matches!(process, Datum::Integer(_)) || function == "txn" || STORE_FUNCTIONS.contains(&function);
+        if outcome == Outcome::Indeterminate && !is_client {
             return;
         }
         if self.unmatched.is_none() {

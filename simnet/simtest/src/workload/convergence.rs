@@ -1,9 +1,11 @@
 //! The checker of `--convergence`. No weak consistency model requires a write to become visible, so without this
 //! check, nodes that never replicate would pass `txn-rw-register`.
 
-use super::final_order;
 use super::txn::register_accesses;
+use super::{Workload, final_order};
+use crate::commit_order::respects_real_time;
 use crate::history::{Operation, Outcome};
+use crate::options::Options;
 use simnet::Violation;
 use simnet::transactions::{Access, Model};
 use std::collections::BTreeMap;
@@ -38,6 +40,20 @@ pub(super) fn check(history: &[Operation], models: &[Model]) -> Result<(), Viola
         }
     }
     final_order::check(&earlier, &agreed, models)
+}
+
+/// Returns the warning for a test without `--convergence`, if its models let nodes keep their writes to themselves.
+pub(super) fn warning_if_unchecked(options: &Options) -> Option<String> {
+    let models = &options.consistency_models;
+    let requires_fresh_reads = models.iter().copied().any(respects_real_time);
+    if options.workload != Workload::TxnRwRegister || options.node_names().len() == 1 || requires_fresh_reads
+    {
+        return None;
+    }
+    let model = models.last()?;
+    Some(format!(
+        "{model} does not require that a write reaches the other nodes; add --convergence to check that"
+    ))
 }
 
 /// A value of a key. `None` is the initial state.

@@ -144,12 +144,14 @@ pub(crate) fn check(
         Workload::GCounter | Workload::PnCounter => counter::check(history)?,
         Workload::LinKv => unknown = lin_kv::check(history)?,
         Workload::Kafka => kafka::check(history)?,
-        Workload::TxnRwRegister => unknown = txn::check(history, false, &options.consistency_models)?,
-        Workload::TxnListAppend => unknown = txn::check(history, true, &options.consistency_models)?,
+        Workload::TxnRwRegister => unknown = txn::check(history, false, &options.consistency_models, stats)?,
+        Workload::TxnListAppend => unknown = txn::check(history, true, &options.consistency_models, stats)?,
     }
     availability::check(options, history)?;
     if options.convergence {
         convergence::check(history, &options.consistency_models)?;
+    } else if let Some(warning) = convergence::warning_if_unchecked(options) {
+        stats.warnings.push(warning);
     }
 
     if options.rate.millionths == 0 {

@@ -2,14 +2,19 @@
 //! [`simnet::transactions`].
 
 use super::keys::{Keys, Write};
+use crate::commit_order::{self, Decision};
 use crate::history::{Operation, Outcome};
 use crate::message::Message;
 use crate::options::Options;
+use crate::stats::Stats;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use simnet::transactions::{self, Access, Model, Transaction};
 use simnet::{Random, RandomSource, Violation};
 use std::collections::BTreeSet;
+
+/// The budget of the search for a commit order. Shrinking repeats that search for every run.
+const MAX_SEARCH_STEPS: u64 = 2_000_000;
 
 /// A read or a write within a transaction: function, key and value.
 type MicroOp = (String, i64, Value);
@@ -47,6 +52,7 @@ pub(super) fn check(
     history: &[Operation],
     has_lists: bool,
     models: &[Model],
+    stats: &mut Stats,
 ) -> Result<Option<String>, Violation> {
     let mut transactions = Vec::new();
     for (index, operation) in history.iter().enumerate() {
@@ -61,6 +67,14 @@ pub(super) fn check(
     }
     for model in models {
         transactions::check(&transactions, *model)?;
+        match commit_order::decide(&transactions, *model, MAX_SEARCH_STEPS) {
+            Decision::Allowed => {}
+            Decision::Forbidden(violation) => return Err(violation),
+            Decision::Undecided => stats.warnings.push(format!(
+                "no anomaly found under {model}, but the search for a commit order gave up; `simtest check` \
+                 searches the stored history for longer"
+            )),
+        }
     }
 
     // The weaker models allow a store that keeps nothing.

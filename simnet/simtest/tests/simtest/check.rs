@@ -185,3 +185,108 @@ fn an_oversized_file_is_reported_with_its_line() {
     }
     check(edn(&events), "").expect(254, &["line 6325: ", "the key 1 has 3162 writes"]);
 }
+
+/// Returns the events of operations such as `write 1`, which one process performs in turn.
+fn in_turn(operations: &[&str]) -> String {
+    operations.iter().map(|operation| edn(&format!("9 invoke {operation}\n9 ok {operation}"))).collect()
+}
+
+#[test]
+fn reads_must_agree_on_the_order_of_concurrent_writes() {
+    let writes =
+        edn("1 invoke txn [[:w :x 1]]\n2 invoke txn [[:w :x 2]]\n1 ok txn [[:w :x 1]]\n2 ok txn [[:w :x 2]]");
+    let flipping = writes.clone() + &in_turn(&["txn [[:r :x 1]]", "txn [[:r :x 2]]"]);
+    check(&flipping, "")
+        .expect(1, &["T8 was invoked after T3 had committed, and read the 2 that T4 wrote to :x"]);
+    check(&flipping, "-c serializable").expect(0, &["\nvalid: "]);
+    check(writes + &in_turn(&["txn [[:r :x 1]]"; 2]), "").expect(0, &["\nvalid: "]);
+}
+
+#[test]
+fn an_anomaly_among_blind_writes_is_found_or_left_open() {
+    let fractured = in_turn(&[
+        "txn [[:w :x 1] [:w :y 1]]",
+        "txn [[:w :z 1]]",
+        "txn [[:w :x 2] [:w :y 2]]",
+        "txn [[:r :x 1] [:r :y 2]]",
+    ]);
+    check(&fractured, "-c serializable")
+        .expect(1, &["no order of these 3 transactions", "T8  read :x=1  read :y=2"]);
+    check(&fractured, "-c serializable --max-steps 1")
+        .expect(0, &["\nno anomaly found: ", "raise --max-steps"]);
+    assert_eq!(check(&fractured, "-c serializable --max-steps 1 --json").json()["valid"], true);
+}
+
+#[test]
+fn a_file_that_would_be_misunderstood_is_refused() {
+    let unread = "{:type :invoke :f :read}\n{:type :ok :f :read}";
+    for (history, message) in [
+        (edn(STALE_READ).replace(":value", ":val"), "the field :val would be ignored"),
+        (in_turn(&["write 1"]) + unread, "line 4: the event has no field called value"),
+        (in_turn(&["write 1", "read nil :result 1"]), "the field :result would be ignored"),
+        (in_turn(&["write 1 :k :x", "read 1 :k :y"]), "the field :k seems to name a key"),
+        (in_turn(&["write [:x 1]", "read nil"]), "the value [:x 1] seems to name a key"),
+        (in_turn(&["write 5 :key 1", "read nil :key \"1\""]), "differ only in their types"),
+        (in_turn(&["write 1 :error :timeout"]), "the type ok, but also the error :timeout"),
+        (in_turn(&["cas [nil 1] :success false"]), "the type ok, but also :success false"),
+        (in_turn(&["append \"a\"", "read [\"a\"]"]), "append extends a string"),
+        (in_turn(&["txn [[:w :x 1]] :key 1"]), "the field key of a transaction"),
+        (edn("0 invoke cas [nil 1]\n0 ok cas false"), "completes with the value false"),
+        (edn("0 invoke write nil\n0 ok write 1"), "was invoked with nil on line 1"),
+        (edn("0 invoke put 1 :key :x\n0 ok put 1 :key :y"), "another key"),
+        (edn("0 invoke txn [[:r :x nil] [:w :y 1]]\n0 ok txn [[:w :y 1]]"), "lacks a read"),
+        ("0 :invoke :write x 1\n0 :ok :write x 1".to_string(), "put several values in brackets"),
+    ] {
+        check(history, "").expect(254, &[message]);
+    }
+}
+
+#[test]
+fn harmless_variations_are_accepted() {
+    for result in ["nil", "true", "\"OK\"", "1 :error \"\""] {
+        check(edn(&format!("0 invoke write 1\n0 ok write {result}")), "")
+            .expect(0, &["but no read has succeeded"]);
+    }
+    check(in_turn(&["write 1 :k :x", "read 1 :k :y"]), "-w register").expect(0, &["ignored fields: :k"]);
+    check(in_turn(&["read nil :error :not-found"]), "").expect(0, &[]);
+    check(in_turn(&["txn [[:r :x []]]"]), "").expect(0, &["txn-list-append"]);
+    check(edn(":a info txn [[:w :x 1]]\n:b ok txn [[:r :x 1]]"), "-c serializable").expect(0, &[]);
+}
+
+#[test]
+fn values_that_were_probably_recorded_wrongly_leave_the_verdict_unknown() {
+    check(in_turn(&["write nil", "read nil"]), "").expect(2, &["every value is nil"]);
+    check(in_turn(&["txn []"]), "").expect(2, &["no operation reads or writes"]);
+    check(in_turn(&["write 1", "read \"1\""]), "").expect(2, &["line 4 reads \"1\", but 1 was written"]);
+    let without_results = in_turn(&["txn [[:w :x 1]]"]) + &in_turn(&["txn [[:r :x nil]]"; 10]);
+    check(without_results, "-c serializable").expect(2, &["no read returned a value"]);
+}
+
+#[test]
+fn timestamps_that_give_another_verdict_make_it_unknown() {
+    for [early, late] in [["9", "10"], ["9.25", "9.3"], ["\"12:00:01Z\"", "\"12:00:01.5Z\""]] {
+        let write = format!("write 1 :time {early}");
+        for value in ["nil", "1"] {
+            let history = in_turn(&[&format!("read {value} :time {late}"), &write]);
+            check(history, "").expect(2, &["goes back on line 3"]);
+        }
+        check(in_turn(&[&format!("write 2 :time {late}"), &write]), "").expect(0, &[]);
+    }
+}
+
+#[test]
+fn an_invalid_history_names_the_likely_cause_outside_the_system() {
+    for operations in
+        [["read 0", "write 0"], ["cas [0 1]", "read 1"], ["txn [[:r :x 0] [:w :x 1]]", "txn [[:r :x 1]]"]]
+    {
+        check(in_turn(&operations), "").expect(1, &["next: line 2 finds 0", "pass --initial 0"]);
+        check(in_turn(&operations), "--initial 0").expect(0, &[]);
+    }
+    check(in_turn(&["txn [[:w :x 1]]", "txn [[:r :x 0]]"]), "--initial 0").expect(1, &["stale read"]);
+    check(in_turn(&["txn [[:w :x 0]]"]), "--initial 0").expect(254, &["values must be unique"]);
+    // No advice comes between the legend and the verdict.
+    check(in_turn(&["write 1", "read 0"]), "").expect(1, &["its completion.\n\ninvalid"]);
+
+    let timed_out = edn("0 invoke write 1\n0 fail write 1 :error :timeout") + &in_turn(&["read 1"]);
+    check(timed_out, "").expect(1, &["next: line 2 records a timeout as fail"]);
+}

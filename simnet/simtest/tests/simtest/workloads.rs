@@ -188,3 +188,29 @@ fn nodes_start_at_different_times_and_receive_init_first() {
     assert!(duration(0) < 12_001_000);
     assert!(duration(60) > 22_000_000);
 }
+
+#[test]
+fn delays_vary_unless_the_latency_is_positive_and_constant() {
+    // Most requests are forwarded once. The messages from and to the client take 1 µs each.
+    let flags = "echo --node-count 5 --time-limit 5 --rate 100";
+    let varied = test(Strategy::Primary, flags).stats.latency.unwrap();
+    assert!(varied.median < Duration::from_micros(500) && varied.max > 6 * varied.median, "{varied:?}");
+
+    for (latency, micros) in [("0.1", 102), ("0.5", 502), ("2", 2_002)] {
+        let exact = test(Strategy::Primary, &format!("{flags} --latency {latency}")).stats.latency.unwrap();
+        assert_eq!([exact.median, exact.max], [Duration::from_micros(micros); 2]);
+    }
+}
+
+#[test]
+fn a_model_that_needs_no_replication_suggests_the_check_of_convergence() {
+    let flags = "txn-rw-register --node-count 2 --time-limit 2 --rate 50 --consistency-models read-committed";
+    let report = test(Strategy::Alone, flags);
+    report.assert_valid();
+    assert!(report.to_string().contains("add --convergence"), "{report}");
+
+    for other in ["--convergence", "--node-count 1", "--consistency-models strict-serializable"] {
+        let report = test(Strategy::Primary, &format!("{flags} {other}"));
+        assert!(report.stats.warnings.is_empty(), "{report}");
+    }
+}

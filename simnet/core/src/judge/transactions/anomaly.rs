@@ -155,6 +155,12 @@ fn explain<K: Display, V: Display>(history: &[Transaction<K, V>], edge: &Edge) -
         Dependency::UnorderedWrites => {
             format!("ww: both {wrote} to {key} after the same read (if {to} was first, swap their roles)")
         }
+        Dependency::Overwritten { reader } => {
+            let reader = &history[reader].name;
+            format!(
+                "ww: {reader} was invoked after {from} had committed, and read the {value} that {to} wrote to {key}"
+            )
+        }
         _ => format!("ww: {to} {wrote} {value} to {key} after {from} {wrote} to it"),
     }
 }

@@ -5,6 +5,9 @@ use super::reads::{Key, WriteId};
 use super::{Model, Transaction};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// Bounds the edges that [`add_concurrent_writes`] adds for one version, so that the graph stays linear in size.
+const MAX_CONCURRENT_WRITES: usize = 64;
+
 /// Builds the graph of the transactions that took effect: those that committed, and those with an unknown
 /// outcome whose writes were read.
 pub(super) fn infer<K, V>(history: &[Transaction<K, V>], keys: &[Key], model: Model) -> Graph {
@@ -27,6 +30,7 @@ pub(super) fn infer<K, V>(history: &[Transaction<K, V>], keys: &[Key], model: Mo
             add_register(&mut graph, key, &versions, model);
             if model.respects_real_time() {
                 add_stale_register_reads(&mut graph, key, &versions, &intervals);
+                add_concurrent_writes(&mut graph, key, &intervals);
             }
         }
         for read in &key.reads {
@@ -129,6 +133,43 @@ fn add_stale_register_reads(graph: &mut Graph, key: &Key, versions: &[WriteId], 
             graph.add(Edge { real_time: true, ..edge(read.reader, Dependency::ReadWrite, next) });
             if let Some(next_committed) = next_committed {
                 earliest_commit = earliest_commit.min(next_committed.max(next_invoked));
+            }
+        }
+    }
+}
+
+/// Orders concurrent writes to a register: a version follows every write that had committed when one of its
+/// readers was invoked.
+fn add_concurrent_writes(graph: &mut Graph, key: &Key, intervals: &[Interval]) {
+    let mut last_readers = BTreeMap::new();
+    for read in &key.reads {
+        let Some(&version) = read.writes.last() else { continue };
+        let last = last_readers.entry(version).or_insert(read.reader);
+        if intervals[read.reader].invoked > intervals[*last].invoked {
+            *last = read.reader;
+        }
+    }
+
+    let mut commits = BTreeSet::new();
+    for &writer in key.writes.keys() {
+        if let Interval { invoked, committed: Some(committed) } = intervals[writer] {
+            commits.insert((committed.max(invoked), writer));
+        }
+    }
+
+    for (version, reader) in last_readers {
+        let written = intervals[version.transaction];
+        for &(committed, other) in commits.range((written.invoked, 0)..).take(MAX_CONCURRENT_WRITES) {
+            if committed >= intervals[reader].invoked {
+                break;
+            }
+            // A later write makes the read stale, which `add_stale_register_reads` explains better.
+            let is_concurrent = written.committed.is_none_or(|end| intervals[other].invoked <= end);
+            if is_concurrent {
+                graph.add(Edge {
+                    real_time: true,
+                    ..edge(other, Dependency::Overwritten { reader }, version)
+                });
             }
         }
     }

@@ -19,6 +19,10 @@ pub(super) enum Dependency {
     WriteWrite,
     /// A `ww` edge whose direction is unknown. It appears only in [`Graph::lost_update`].
     UnorderedWrites,
+    /// A `ww` edge to a version that `reader` has read, although it was invoked after the other write had committed.
+    Overwritten {
+        reader: usize,
+    },
     WriteRead,
     ReadWrite,
     RealTime,

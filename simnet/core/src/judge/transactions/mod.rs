@@ -46,8 +46,9 @@
 //!
 //! A write to a register destroys the previous value, which makes the exact problem NP-complete. The checker
 //! orders two versions of a register only if one is the initial state, if the writer of one had read the
-//! other, or (in the real-time models) if one was committed before the writer of the other was invoked. Every
-//! reported anomaly is real, but an anomaly among blind writes can be missed.
+//! other, or (in the real-time models) if one was committed before the writer or a reader of the other was invoked.
+//! Every reported anomaly is real, but under snapshot isolation and serializability, an anomaly among blind writes
+//! can be missed. `simtest` therefore also searches for an order of the commits.
 //!
 //! # Cost
 //!
@@ -201,7 +202,8 @@ impl<K: Display, V: Display> Display for Transaction<K, V> {
     }
 }
 
-/// Checks that `model` allows `history`. The transactions may be in any order.
+/// Looks for an anomaly that `model` forbids in `history`. The transactions may be in any order. [Lists and
+/// registers](self#lists-and-registers) states when `Ok` proves that the model allows the history.
 ///
 /// # Errors
 /// Returns the first anomaly that the model forbids. Anomalies of single reads come first. Cycles follow in

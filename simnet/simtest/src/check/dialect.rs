@@ -120,7 +120,8 @@ fn check_acknowledgment(call: &Call, completion: &Event, request: &Request) -> R
             completion.reject(format!("the event has another key than its invocation on line {line}"))
         );
     }
-    if completion.value == call.invocation.value {
+    // A delete leaves the key empty, whatever it returns.
+    if completion.value == call.invocation.value || call.invocation.function.name() == Some("delete") {
         return Ok(());
     }
 

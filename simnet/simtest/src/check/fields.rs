@@ -4,16 +4,18 @@ use crate::jepsen::{Call, Datum, Event, LineError};
 use simnet::text::truncate;
 use std::collections::BTreeSet;
 
-/// What recorders call a value, a key and a successful outcome, other than Jepsen's names.
+/// What recorders call a value, a key, an error and a successful outcome, other than Jepsen's names.
 const VALUE_NAMES: [&str; 11] =
     ["value", "val", "v", "result", "res", "ret", "return", "output", "response", "reply", "data"];
 const KEY_NAMES: [&str; 8] = ["key", "k", "register", "reg", "object", "obj", "var", "path"];
+const ERROR_NAMES: [&str; 3] = ["error", "err", "exception"];
 const SUCCESS_NAMES: [&str; 6] = ["ok", "success", "succeeded", "swapped", "applied", "committed"];
 
 /// Returns an unknown field of `event` that has one of these `names`, in any case, and that is not `nil`.
 fn find<'a>(event: &'a Event, names: &[&str]) -> Option<&'a (Datum, Datum)> {
     event.unknown_fields.iter().find(|(name, value)| {
-        *value != Datum::Nil && names.contains(&name.name().unwrap_or_default().to_lowercase().as_str())
+        let name = name.name().unwrap_or_default().to_lowercase();
+        *value != Datum::Nil && names.contains(&name.trim_end_matches('?'))
     })
 }
 
@@ -57,13 +59,19 @@ pub(super) fn reject_hidden_keys(calls: &[Call]) -> Result<(), LineError> {
 pub(super) fn reject_failed_successes(calls: &[Call]) -> Result<(), LineError> {
     for call in calls {
         let Some(completion) = call.success() else { continue };
-        // An error such as `not-found` is the result of a read.
-        let is_read = matches!(call.invocation.function.name(), Some("read" | "get"));
-        let evidence = if has_error(completion) && (!is_read || is_timeout(&completion.error)) {
-            format!("the error {}", completion.error.excerpt())
+        let function = call.invocation.function.name();
+        let may_find_nothing = matches!(function, Some("read" | "get" | "delete"));
+        let error = match find(completion, &ERROR_NAMES) {
+            Some((_, error)) => error,
+            None => &completion.error,
+        };
+        let is_result =
+            may_find_nothing && mentions(error, &["found", "exist", "such", "nokey", "no-key", "missing"]);
+        let evidence = if is_error(error) && !is_result {
+            format!("the error {}", error.excerpt())
         } else if let Some((name, value)) =
             find(completion, &SUCCESS_NAMES).or(find(completion, &VALUE_NAMES))
-            && !is_read
+            && !may_find_nothing
             && is_false(value)
         {
             format!("{name} false")
@@ -78,9 +86,9 @@ pub(super) fn reject_failed_successes(calls: &[Call]) -> Result<(), LineError> {
     Ok(())
 }
 
-fn has_error(event: &Event) -> bool {
-    let error = &event.error;
-    !matches!(error, Datum::Nil | Datum::Integer(0)) && error.name() != Some("") && !is_false(error)
+fn is_error(error: &Datum) -> bool {
+    let means_success = matches!(error.name(), Some("" | "ok" | "OK"));
+    !matches!(error, Datum::Nil | Datum::Integer(0)) && !means_success && !is_false(error)
 }
 
 fn is_false(value: &Datum) -> bool {
@@ -88,8 +96,12 @@ fn is_false(value: &Datum) -> bool {
 }
 
 pub(super) fn is_timeout(error: &Datum) -> bool {
+    mentions(error, &["timeout", "timed-out", "timed out", "deadline"])
+}
+
+fn mentions(error: &Datum, words: &[&str]) -> bool {
     let text = error.to_string().to_lowercase();
-    ["timeout", "timed-out", "timed out", "deadline"].iter().any(|word| text.contains(word))
+    words.iter().any(|word| text.contains(word))
 }
 
 /// Lists the fields that have no effect on the verdict, other than Jepsen's own.

@@ -210,7 +210,9 @@ fn describe(
             if kind == HistoryKind::TxnRwRegister
                 && let Some(initial) = &options.initial
             {
-                text += &format!("A read of the initial value {initial} is shown as nil.\n");
+                text += &format!(
+                    "A read of the initial value {initial} is shown as nil, and a read of nil as null.\n"
+                );
             }
             if let Some(advice) = advice(&finding.values, options, kind) {
                 text += &format!("next: {advice}\n");
@@ -223,7 +225,9 @@ fn describe(
 /// Returns the next step for an invalid history, if its values suggest that the system is not at fault.
 fn advice(values: &Values<'_>, options: &CheckOptions, kind: HistoryKind) -> Option<String> {
     match values.timeout_advice() {
-        None if options.initial.is_none() && kind != HistoryKind::TxnListAppend => values.initial_advice(),
+        None if options.initial.is_none() && kind != HistoryKind::TxnListAppend => {
+            values.initial_advice(kind)
+        }
         advice => advice,
     }
 }

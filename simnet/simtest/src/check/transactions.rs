@@ -46,10 +46,10 @@ pub(super) fn check<'a>(
     let mut values = Values::default();
     for call in calls {
         let mut transaction = transaction(call, kind == HistoryKind::TxnListAppend, positions)?;
+        add_values(&mut values, call, &transaction.accesses);
         if initial != Datum::Nil {
             replace_initial(call, &mut transaction.accesses, &initial)?;
         }
-        add_values(&mut values, call, &transaction.accesses);
         history.push(transaction);
     }
     check_size(calls, &history)?;
@@ -88,7 +88,7 @@ fn decide(
 fn replace_initial(call: &Call, accesses: &mut Accesses, initial: &Datum) -> Result<(), LineError> {
     for access in accesses {
         match access {
-            Access::Read { value, .. } if value.is_none() => *value = Some(Datum::Nil),
+            Access::Read { value, .. } if value.is_none() => *value = Some(Datum::Literal("null".into())),
             Access::Read { value, .. } if value.as_ref() == Some(initial) => *value = None,
             Access::Write { value, .. } if value == initial => {
                 let message =

@@ -1,6 +1,6 @@
 //! Compares what a history reads with what it writes, to tell a mistake of the recorder from one of the system.
 
-use super::fields;
+use super::{HistoryKind, fields};
 use crate::history::Outcome;
 use crate::jepsen::{Call, Datum, Event, LineError};
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,6 +18,10 @@ pub(super) struct KeyValue<'a> {
 }
 
 impl KeyValue<'_> {
+    fn is_from(&self, function: &str) -> bool {
+        self.call.invocation.function.name() == Some(function)
+    }
+
     fn last_event(&self) -> &Event {
         self.call.completion.as_ref().unwrap_or(&self.call.invocation)
     }
@@ -44,8 +48,8 @@ fn without_type(value: &Datum) -> String {
 impl Values<'_> {
     /// Rejects a history whose results are in an unknown field, or which spells a key in two ways.
     pub(super) fn reject_misspellings(&self) -> Result<(), LineError> {
-        if self.has_only_empty_reads() {
-            let mut events = self.reads.iter().map(KeyValue::last_event);
+        if self.results().all(|read| read.value == Datum::Nil) {
+            let mut events = self.results().map(KeyValue::last_event);
             if let Some(event) = events.find(|event| fields::misnamed_value(event).is_some()) {
                 return Err(fields::missing_value(event));
             }
@@ -67,25 +71,29 @@ impl Values<'_> {
         Ok(())
     }
 
-    fn has_only_empty_reads(&self) -> bool {
-        self.reads.iter().all(|read| read.value == Datum::Nil)
+    /// Returns the reads whose values come from the system. A `cas` only confirms a value of the client.
+    fn results(&self) -> impl Iterator<Item = &KeyValue<'_>> + Clone {
+        self.reads.iter().filter(|read| !read.is_from("cas"))
     }
 
     /// Returns why a history without a violation shows nothing, if that is so.
     pub(super) fn missing_evidence(&self) -> Option<String> {
-        if !self.has_only_empty_reads() {
+        if self.reads.iter().any(|read| read.value != Datum::Nil) {
             return None;
         }
         if self.reads.is_empty() && self.writes.is_empty() {
             return Some("no operation reads or writes a value, so there is nothing to check".to_string());
         }
-        if !self.writes.is_empty() && self.writes.iter().all(|write| write.value == Datum::Nil) {
+        if !self.writes.is_empty()
+            && self.writes.iter().all(|write| write.value == Datum::Nil && !write.is_from("delete"))
+        {
             return Some(
                 "every value is nil, so no read can be wrong; record what is written and read".to_string(),
             );
         }
         let late_reads = self.reads.len() - self.early_reads().len();
-        if late_reads >= MAX_EMPTY_READS {
+        let has_deletes = self.writes.iter().any(|write| write.value == Datum::Nil);
+        if late_reads >= MAX_EMPTY_READS && !has_deletes {
             return Some(format!(
                 "no read returned a value, although {late_reads} reads follow a write to their key; record the \
                  results in the events of the type ok"
@@ -109,10 +117,10 @@ impl Values<'_> {
             .collect()
     }
 
-    /// Returns the first attempt to write each value to each key, among those that may have had an effect.
+    /// Returns the first attempt to write each value to each key.
     fn first_attempts(&self) -> BTreeMap<(&Datum, &Datum), &Call> {
         let mut attempts = BTreeMap::new();
-        for write in self.writes.iter().filter(|write| write.call.outcome != Outcome::Failed) {
+        for write in &self.writes {
             attempts.entry((&write.key, &write.value)).or_insert(write.call);
         }
         attempts
@@ -121,7 +129,7 @@ impl Values<'_> {
     /// Describes the problem if reads never return a written value, but do return one with another type.
     pub(super) fn type_mismatch(&self) -> Option<String> {
         let written: BTreeSet<&Datum> = self.writes.iter().map(|write| &write.value).collect();
-        let mut results = self.reads.iter().filter(|read| read.value != Datum::Nil);
+        let mut results = self.results().filter(|read| read.value != Datum::Nil);
         if results.clone().any(|read| written.contains(&read.value)) {
             return None;
         }
@@ -139,7 +147,7 @@ impl Values<'_> {
     }
 
     /// Suggests `--initial` if the registers seem to start with another value than `nil`.
-    pub(super) fn initial_advice(&self) -> Option<String> {
+    pub(super) fn initial_advice(&self, kind: HistoryKind) -> Option<String> {
         let early_reads = self.early_reads();
         if early_reads.iter().any(|read| read.value == Datum::Nil) {
             return None;
@@ -149,6 +157,10 @@ impl Values<'_> {
             let writer = attempts.get(&(&read.key, &read.value));
             writer.is_none_or(|writer| writer.invocation.index > read.last_event().index)
         })?;
+        // Transactions must not write the initial value.
+        if kind.has_transactions() && self.writes.iter().any(|write| write.value == read.value) {
+            return None;
+        }
         Some(format!(
             "line {} finds {} before any operation has written it; if registers start with that value, pass --initial {}",
             read.last_event().line,

@@ -223,11 +223,12 @@ fn a_file_that_would_be_misunderstood_is_refused() {
     for (history, message) in [
         (edn(STALE_READ).replace(":value", ":val"), "the field :val would be ignored"),
         (in_turn(&["write 1"]) + unread, "line 4: the event has no field called value"),
-        (in_turn(&["write 1", "read nil :result 1"]), "the field :result would be ignored"),
+        (in_turn(&["cas [nil 1]", "cas [1 2]", "read nil :result 2"]), "the field :result would be ignored"),
         (in_turn(&["write 1 :k :x", "read 1 :k :y"]), "the field :k seems to name a key"),
         (in_turn(&["write [:x 1]", "read nil"]), "the value [:x 1] seems to name a key"),
         (in_turn(&["write 5 :key 1", "read nil :key \"1\""]), "differ only in their types"),
         (in_turn(&["write 1 :error :timeout"]), "the type ok, but also the error :timeout"),
+        (in_turn(&["read nil :err :refused"]), "the type ok, but also the error :refused"),
         (in_turn(&["cas [nil 1] :success false"]), "the type ok, but also :success false"),
         (in_turn(&["append \"a\"", "read [\"a\"]"]), "append extends a string"),
         (in_turn(&["txn [[:w :x 1]] :key 1"]), "the field key of a transaction"),
@@ -249,6 +250,8 @@ fn harmless_variations_are_accepted() {
     }
     check(in_turn(&["write 1 :k :x", "read 1 :k :y"]), "-w register").expect(0, &["ignored fields: :k"]);
     check(in_turn(&["read nil :error :not-found"]), "").expect(0, &[]);
+    let deleted = in_turn(&["put 1"]) + &edn("0 invoke delete nil\n0 ok delete 1");
+    check(deleted + &in_turn(&["get nil"; 10]), "").expect(0, &[]);
     check(in_turn(&["txn [[:r :x []]]"]), "").expect(0, &["txn-list-append"]);
     check(edn(":a info txn [[:w :x 1]]\n:b ok txn [[:r :x 1]]"), "-c serializable").expect(0, &[]);
 }
@@ -257,7 +260,8 @@ fn harmless_variations_are_accepted() {
 fn values_that_were_probably_recorded_wrongly_leave_the_verdict_unknown() {
     check(in_turn(&["write nil", "read nil"]), "").expect(2, &["every value is nil"]);
     check(in_turn(&["txn []"]), "").expect(2, &["no operation reads or writes"]);
-    check(in_turn(&["write 1", "read \"1\""]), "").expect(2, &["line 4 reads \"1\", but 1 was written"]);
+    check(in_turn(&["write 1", "read \"1\"", "cas [1 2]"]), "")
+        .expect(2, &["line 4 reads \"1\", but 1 was written"]);
     let without_results = in_turn(&["txn [[:w :x 1]]"]) + &in_turn(&["txn [[:r :x nil]]"; 10]);
     check(without_results, "-c serializable").expect(2, &["no read returned a value"]);
 }

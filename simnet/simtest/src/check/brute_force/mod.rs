@@ -35,8 +35,8 @@ impl Timing {
     }
 }
 
-/// Writes a file with one process per operation. `fields` gives the rest of both events of an operation.
-fn to_edn(timings: &[Timing], fields: impl Fn(usize) -> String) -> String {
+/// Writes a file with one process per operation. `fields` gives the rest of an event, from its operation and its type.
+fn to_edn(timings: &[Timing], fields: impl Fn(usize, &str) -> String) -> String {
     let mut events = Vec::new();
     for (process, timing) in timings.iter().enumerate() {
         let end = match timing.outcome {
@@ -45,7 +45,10 @@ fn to_edn(timings: &[Timing], fields: impl Fn(usize) -> String) -> String {
             Outcome::Indeterminate => "info",
         };
         for (position, kind) in [(2 * timing.invoked, "invoke"), (2 * timing.completed + 1, end)] {
-            events.push((position, format!("{{:process {process}, :type :{kind}, {}}}\n", fields(process))));
+            events.push((
+                position,
+                format!("{{:process {process}, :type :{kind}, {}}}\n", fields(process, kind)),
+            ));
         }
     }
     events.sort();

@@ -44,8 +44,9 @@ fn generate(keys: u64, random: &mut Random) -> Vec<Operation> {
     history
 }
 
-fn fields(operation: Operation, kind: HistoryKind) -> String {
+fn fields(operation: Operation, event_type: &str, kind: HistoryKind) -> String {
     let action = match operation.action {
+        Action::Get(_) if event_type != "ok" => ":f :get, :value nil".to_string(),
         Action::Get(value) => format!(":f :get, :value {value:?}"),
         Action::Put(value) => format!(":f :put, :value {value:?}"),
         Action::Append(value) => format!(":f :append, :value {value:?}"),
@@ -83,7 +84,7 @@ fn linearizability_agrees_with_brute_force() {
         for seed in 0..SEEDS {
             let history = generate(keys, &mut Random::new(seed, Purpose::Workload));
             let timings: Vec<Timing> = history.iter().map(|operation| operation.timing).collect();
-            let text = to_edn(&timings, |index| fields(history[index], kind));
+            let text = to_edn(&timings, |index, event_type| fields(history[index], event_type, kind));
             let is_allowed = is_linearizable(&history, &Default::default());
             assert_verdict(&text, kind, None, is_allowed);
             valid += u64::from(is_allowed);

@@ -85,13 +85,14 @@ fn generate(kind: HistoryKind, random: &mut Random) -> Vec<Transaction> {
     history
 }
 
-fn fields(transaction: &Transaction, kind: HistoryKind) -> String {
+fn fields(transaction: &Transaction, event_type: &str, kind: HistoryKind) -> String {
     let has_lists = kind == HistoryKind::TxnListAppend;
     let mut text = String::new();
     for access in &transaction.accesses {
         text += &match access {
             Access::Write { key, value } if has_lists => format!("[:append {key} {value}]"),
             Access::Write { key, value } => format!("[:w {key} {value}]"),
+            Access::Read { key, .. } if event_type != "ok" => format!("[:r {key} nil]"),
             Access::Read { key, values } if has_lists => format!("[:r {key} {values:?}]"),
             Access::Read { key, values } if values.is_empty() => format!("[:r {key} nil]"),
             Access::Read { key, values } => format!("[:r {key} {}]", values[0]),
@@ -208,7 +209,7 @@ fn compare(kind: HistoryKind) -> BTreeSet<String> {
             valid += u64::from(is_allowed);
 
             let timings: Vec<Timing> = history.iter().map(|transaction| transaction.timing).collect();
-            let text = to_edn(&timings, |index| fields(&history[index], kind));
+            let text = to_edn(&timings, |index, event_type| fields(&history[index], event_type, kind));
             if let Some(explanation) = assert_verdict(&text, kind, Some(model), is_allowed)
                 && explanation.starts_with("no order")
             {

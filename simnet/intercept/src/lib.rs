@@ -41,6 +41,11 @@ pub trait Handler: Sync {
         false
     }
 
+    /// Returns whether the thread sees a single core, instead of those of the real machine.
+    fn has_one_core(&self) -> bool {
+        false
+    }
+
     /// Looks up a host name.
     fn resolve(&self, _host: &str) -> Resolution {
         Resolution::Real

@@ -176,7 +176,8 @@ impl<'a> Campaign<'a> {
     }
 
     /// Runs the seeds until one violates an invariant. Seeds that failed in earlier invocations of the test
-    /// are tried first.
+    /// are tried first. With the interception layer, a failing seed is confirmed in a new process, which executes
+    /// the test function again up to this campaign.
     ///
     /// # Panics
     /// Panics if an invariant is violated, if a run is undecided, or if a required coverage goal or fault

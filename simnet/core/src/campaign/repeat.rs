@@ -31,6 +31,12 @@ pub(super) enum Repetition {
     Same,
     /// The text says what the further run did.
     Different(String),
+    /// A fresh process violates the same invariant, but with other events or values.
+    #[cfg(feature = "async")]
+    SameRule,
+    /// The run repeats in this process, but could not be tried in a fresh one. The text says why.
+    #[cfg(feature = "async")]
+    Unconfirmed(String),
     TimedOut,
 }
 
@@ -52,9 +58,14 @@ impl Outcome {
 
     /// Runs the seed again, and compares the two runs.
     pub fn repeat(&self, test: Test<'_>) -> Repetition {
-        work_limit::with_timeout(EXPLANATION_TIMEOUT, || {
+        let repetition = work_limit::with_timeout(EXPLANATION_TIMEOUT, || {
             self.compare(&attempt_quietly(test, Trial::new(self.seed, false)))
-        })
+        });
+        #[cfg(feature = "async")]
+        if repetition == Repetition::Same {
+            return super::isolation::confirmation::confirm(self);
+        }
+        repetition
     }
 
     /// Compares this run with `again`, which has just ended or was aborted at the time limit.
@@ -87,6 +98,17 @@ impl Repetition {
                 "  not reproducible: another run of this seed {difference}, so the seed may not repeat this failure\n  \
                  next: look for `HashMap` iteration, the system clock, threads, randomness that does not come from \
                  the seed, or state that outlives a run{ASYNC_ADVICE}\n"
+            ),
+            #[cfg(feature = "async")]
+            Repetition::SameRule => format!(
+                "  replay: {command}\n  not shrunk: in a new process, this seed violated the same invariant with \
+                 other events or values{ASYNC_ADVICE}\n"
+            ),
+            #[cfg(feature = "async")]
+            Repetition::Unconfirmed(reason) => format!(
+                "  may not repeat: a new process did not reach this campaign; to try it: {command}\n  \
+                 not shrunk: {}\n",
+                reason.replace('\n', "\n    | ")
             ),
             Repetition::TimedOut => format!(
                 "  may not repeat: a second run of this seed was stopped after {} s; to try it: {command}\n",

@@ -67,6 +67,12 @@ pub(crate) fn take_message() -> Option<String> {
     MESSAGE.take()
 }
 
+/// Returns whether the source location of this thread's last panic contains `path`.
+#[cfg(feature = "async")]
+pub(crate) fn was_in(path: &str) -> bool {
+    LOCATION.with_borrow(|location| location.as_ref().is_some_and(|location| location.contains(path)))
+}
+
 /// Extracts the message from a panic payload.
 pub(crate) fn message(panic: &(dyn Any + Send)) -> String {
     if let Some(text) = panic.downcast_ref::<&str>() {

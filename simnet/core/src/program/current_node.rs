@@ -122,7 +122,10 @@ pub(super) fn enter(current: Box<NodeState>) {
     // Unlike `set`, this ends the borrow before it drops a node that a panic has left behind.
     drop(CURRENT.replace(Some(current)));
     #[cfg(feature = "intercept")]
-    with(|current| current.interception.enter());
+    with(|current| {
+        super::system_calls::update_thread_clock(current);
+        current.interception.enter();
+    });
 }
 
 /// Removes and returns the current node of this thread.

@@ -422,6 +422,13 @@ fn with_advice(text: String) -> String {
                 block it; use the async version, even inside `spawn_blocking`"
             .to_owned();
     }
+    // tokio waits for a child through its I/O driver, or on some systems through its signal driver.
+    let needs_driver = text.contains("IO is disabled") || text.contains("no signal driver");
+    if needs_driver && panics::was_in("/src/process/unix/") {
+        return "a simulated program starts no process: `tokio::process` is not simulated; run that program \
+                as a node, or replace it in the test"
+            .to_owned();
+    }
     if text.contains("IO is disabled") {
         return "a simulated program uses simulated sockets: a socket of the real tokio was created; \
                 use `simnet::tokio::net`"

@@ -1,6 +1,7 @@
 //! The simulated `tokio::time::Instant`.
 
 use super::current_node;
+use crate::sim::IN_CAMPAIGN;
 use crate::time::Time;
 use std::fmt;
 use std::ops::{Add, AddAssign, Sub, SubAssign};
@@ -36,9 +37,14 @@ pub struct Instant {
 impl Instant {
     const START: Instant = Instant { nanos: 0 };
 
-    /// Returns the current time. Panics outside a simulated program.
+    /// Returns the current time. As in tokio, this needs no runtime: outside a simulated program, it reads the
+    /// standard clock. The test's own code in a campaign must repeat, and so gets the start of the run instead.
     pub fn now() -> Self {
-        Instant { nanos: 1_000 * i128::from(current_node::with(|current| current.now)) }
+        match current_node::try_with(|current| current.now) {
+            Some(micros) => Instant { nanos: 1_000 * i128::from(micros) },
+            None if IN_CAMPAIGN.get() => Instant::START,
+            None => Instant::from_std(StdInstant::now()),
+        }
     }
 
     /// Converts a standard instant. Without the [interception layer](super#the-interception-layer), the result

@@ -47,6 +47,8 @@ mod stream_map;
 mod system_calls;
 pub mod task;
 mod tcp;
+#[cfg(feature = "intercept")]
+mod thread_clock;
 pub mod time;
 pub mod tokio;
 #[cfg(feature = "stand-in")]

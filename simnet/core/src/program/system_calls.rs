@@ -3,10 +3,12 @@
 
 use super::current_node::{self, NodeState};
 use super::fs::disk;
+use super::thread_clock::{Reading, ThreadClock};
 use crate::random::{Purpose, Random};
 use crate::time::micros;
 use crate::{intercept, warnings};
 use simnet_intercept::{Clock, Handler, Resolution, Resource, set_handler};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
 
@@ -30,11 +32,18 @@ pub(super) struct Interception {
     clock_reads: u32,
     /// The handler that the thread had before this node became current.
     previous: Option<&'static dyn Handler>,
+    /// The clocks of the node's real threads, once it has started one.
+    thread_clock: Option<Arc<ThreadClock>>,
 }
 
 impl Interception {
     pub fn new(seed: u64) -> Self {
-        Interception { entropy: Random::new(seed, Purpose::Workload), clock_reads: 0, previous: None }
+        Interception {
+            entropy: Random::new(seed, Purpose::Workload),
+            clock_reads: 0,
+            previous: None,
+            thread_clock: None,
+        }
     }
 
     /// Makes the current node answer this thread's calls, until [`leave`](Self::leave).
@@ -82,6 +91,32 @@ fn name(current: &NodeState) -> String {
     current.faults.run.progress.name(current.stack.me).to_owned()
 }
 
+fn read_clocks(current: &NodeState) -> Reading {
+    Reading {
+        monotonic: UPTIME + Duration::from_micros(current.now),
+        wall: Duration::from_micros((disk::timestamp(current).max(0) / 1_000) as u64),
+    }
+}
+
+/// Keeps the clocks of the node's real threads from falling behind its own.
+pub(super) fn update_thread_clock(current: &NodeState) {
+    if let Some(clock) = &current.interception.thread_clock {
+        clock.catch_up(read_clocks(current));
+    }
+}
+
+/// Returns the clocks for a new thread: those of the node's running threads, or else new ones.
+fn clock_for_new_thread(current: &mut NodeState) -> Arc<ThreadClock> {
+    if let Some(clock) = &current.interception.thread_clock
+        && clock.threads.load(SeqCst) > 0
+    {
+        return clock.clone();
+    }
+    let clock = Arc::new(ThreadClock::starting_at(read_clocks(current)));
+    current.interception.thread_clock = Some(clock.clone());
+    clock
+}
+
 /// Moves the node's clocks ahead, as if its thread had been blocked for at least `duration`. The program continues at
 /// once, but its later effects wait until that time has passed for the other nodes too.
 fn advance_clocks(current: &mut NodeState, duration: Duration) {
@@ -107,10 +142,9 @@ impl Handler for CurrentNode {
             } else {
                 advance_clocks(current, BUSY_READ_TIME);
             }
-            match clock {
-                Clock::Wall => Duration::from_micros((disk::timestamp(current).max(0) / 1_000) as u64),
-                _ => UPTIME + Duration::from_micros(current.now),
-            }
+            // The program may pass this reading to one of its threads.
+            update_thread_clock(current);
+            read_clocks(current).of(clock)
         })
     }
 
@@ -155,13 +189,29 @@ impl Handler for CurrentNode {
 
     fn before_new_thread(&self) -> Option<&'static dyn Handler> {
         let node = current_node::unless_busy(|current| name(current))?;
-        Some(RealThread::started_by(node))
+        let clock = current_node::unless_busy(clock_for_new_thread)?;
+        Some(RealThread::started_by(node, clock))
     }
+
+    fn has_one_core(&self) -> bool {
+        true
+    }
+}
+
+/// Returns whether `available_parallelism` or `num_cpus` uses `path` to find the CPU quota. A quota cannot lower
+/// their result below the one core that a node has.
+fn is_for_cpu_quota(path: &str) -> bool {
+    let Some(group) = path.strip_prefix("/sys/fs/cgroup") else {
+        return matches!(path, "/proc/self/cgroup" | "/proc/self/mountinfo");
+    };
+    // Version 1 of cgroups has a directory for each controller.
+    group.starts_with("/cpu") || group.ends_with("/cpu.max") || group.ends_with("/cgroup.controllers")
 }
 
 fn warn_of_use(node: &str, resource: Resource<'_>) {
     let (topic, text) = match resource {
         Resource::File("/dev/null") => return,
+        Resource::File(path) if is_for_cpu_quota(path) => return,
         Resource::File(path) => {
             // Group the paths by their first directory, so that those in `/proc` do not hide the others.
             let directory = path.trim_start_matches('/').split_once('/').unwrap_or_default().0;
@@ -186,21 +236,23 @@ fn warn_of_use(node: &str, resource: Resource<'_>) {
     warnings::warn(&format!("{node} {topic}"), &format!("node {node} {text}"));
 }
 
-/// The handler of a real thread that a program has started. Its clocks and random bytes are real.
+/// The handler of a real thread that a program has started. Its random bytes are real.
 struct RealThread {
     node: String,
+    clock: Arc<ThreadClock>,
 }
 
 impl RealThread {
-    fn started_by(node: String) -> &'static dyn Handler {
+    fn started_by(node: String, clock: Arc<ThreadClock>) -> &'static dyn Handler {
         let text = format!(
             "node {node} starts a real thread, which the seed does not control, and for which simulated time \
              does not wait\n  next: use `tokio::spawn` or `tokio::task::spawn_blocking`"
         );
         warnings::warn(&format!("{node} thread"), &text);
         REAL_THREADS.fetch_add(1, SeqCst);
+        clock.threads.fetch_add(1, SeqCst);
         // The thread may outlive the run.
-        Box::leak(Box::new(RealThread { node }))
+        Box::leak(Box::new(RealThread { node, clock }))
     }
 
     fn warn_of_refusal(&self, what: &str) {
@@ -213,6 +265,14 @@ impl RealThread {
 }
 
 impl Handler for RealThread {
+    fn now(&self, clock: Clock) -> Option<Duration> {
+        Some(self.clock.now(clock))
+    }
+
+    fn has_one_core(&self) -> bool {
+        true
+    }
+
     fn resolve(&self, host: &str) -> Resolution {
         match super::address::Hosts::default().find(host) {
             Ok(address) => Resolution::Found(address),
@@ -235,10 +295,11 @@ impl Handler for RealThread {
     }
 
     fn before_new_thread(&self) -> Option<&'static dyn Handler> {
-        Some(RealThread::started_by(self.node.clone()))
+        Some(RealThread::started_by(self.node.clone(), self.clock.clone()))
     }
 
     fn after_thread(&self) {
+        self.clock.threads.fetch_sub(1, SeqCst);
         REAL_THREADS.fetch_sub(1, SeqCst);
     }
 }

@@ -5,6 +5,7 @@ use super::{Ends, Program, Programs, current_node, locked, output, system_calls,
 use crate::campaign::{Campaign, TestId, Trial};
 use crate::monitor::Violation;
 use crate::panics;
+use crate::report::wall_clock;
 use crate::sim::Sim;
 use serde::Serialize;
 use std::future::poll_fn;
@@ -24,6 +25,7 @@ const TIMEOUT: Duration = Duration::from_secs(10 * 365 * 86_400);
 const MAX_EVENTS: u64 = 2_000_000;
 /// For how many milliseconds simulated time follows real time while a real thread is running.
 const MAX_REAL_MS: u32 = 10_000;
+const MILLISECOND: Duration = Duration::from_millis(1);
 
 /// The output of a test function that has returned.
 #[derive(Clone, Debug, Serialize)]
@@ -102,11 +104,18 @@ fn has_returned(sim: &Sim<Program>) -> bool {
 #[allow(clippy::disallowed_methods, reason = "a real thread needs real time")]
 fn run_to_end(sim: &mut Sim<Program>) {
     let mut real_ms = 0;
+    // The real time that has been slept, but not yet simulated. A sleep takes longer than requested.
+    let mut slept = Duration::ZERO;
     while sim.violation().is_none() && !has_returned(sim) {
         if system_calls::has_real_threads() && real_ms < MAX_REAL_MS {
             // Let simulated time follow real time, so that the real thread can keep up.
-            std::thread::sleep(Duration::from_millis(1));
-            sim.run_until(Duration::from_millis(1), has_returned);
+            if slept < MILLISECOND {
+                let before = wall_clock();
+                std::thread::sleep(MILLISECOND);
+                slept += wall_clock() - before;
+            }
+            sim.run_until(MILLISECOND, has_returned);
+            slept = slept.saturating_sub(MILLISECOND);
             real_ms += 1;
             continue;
         }

@@ -1,8 +1,8 @@
-//! The functions that start a thread or a process.
+//! The functions that start a thread or a process, and the one that counts the cores for them.
 
 use super::ask;
 use crate::{Handler, Resource, set_handler};
-use libc::{c_char, c_int, c_void, pid_t, pthread_attr_t, pthread_t};
+use libc::{c_char, c_int, c_void, cpu_set_t, pid_t, pthread_attr_t, pthread_t, size_t};
 
 /// The function of a thread. It may unwind, because `pthread_exit` does.
 type Main = unsafe extern "C-unwind" fn(*mut c_void) -> *mut c_void;
@@ -61,6 +61,17 @@ fn report_process() {
 }
 
 replace! {
+    fn sched_getaffinity(thread: pid_t, length: size_t, cores: *mut cpu_set_t) -> c_int {
+        if length > 0 && !cores.is_null() && ask(|handler| handler.has_one_core()) == Some(true) {
+            // SAFETY: By the contract, the set has `length` writable bytes.
+            unsafe {
+                cores.cast::<u8>().write_bytes(0, length);
+                cores.cast::<u8>().write(1);
+            }
+            return 0;
+        }
+    }
+
     fn fork() -> pid_t {
         report_process();
     }

@@ -78,10 +78,22 @@ replace! {
         if let Some(time) = unsafe { duration(time) } && let Some(now) = now(id) {
             let is_deadline = flags & libc::TIMER_ABSTIME != 0;
             let length = if is_deadline { time.saturating_sub(now) } else { time };
-            // A deadline on the handler's clock has no meaning for the real one.
-            if skip_sleep(length) || is_deadline {
+            if skip_sleep(length) {
                 return 0;
+            }
+            // A deadline on the handler's clock has no meaning for the real one.
+            if is_deadline {
+                return sleep_in_real_time(id, length);
             }
         }
     }
+}
+
+/// Sleeps on the real clock `id`, and returns the result of `clock_nanosleep`.
+fn sleep_in_real_time(id: clockid_t, length: Duration) -> c_int {
+    type Real = unsafe extern "C" fn(clockid_t, c_int, *const timespec, *mut timespec) -> c_int;
+
+    let length = to_timespec(length);
+    // SAFETY: The signature is that of the C function, `length` is valid, and the last argument may be null.
+    unsafe { call_real!(clock_nanosleep(id, 0, &raw const length, std::ptr::null_mut()) as Real) }
 }

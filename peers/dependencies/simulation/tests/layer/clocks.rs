@@ -1,8 +1,8 @@
 //! `std::time` is the node's clock.
 
-use crate::{outputs, run_alone};
+use crate::{outputs, run_alone, run_test};
 use simnet::program::{Programs, output};
-use simnet::{Fault, Sim, Trial};
+use simnet::{Campaign, Fault, Sim, Trial, this_test};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tokio::time::{sleep, timeout_at};
 
@@ -94,4 +94,52 @@ fn the_test_keeps_the_real_clock() {
     assert_eq!(sim.violation(), None);
     assert!(SystemTime::now() > UNIX_EPOCH + START + 1_000 * SECOND);
     assert!(before > UNIX_EPOCH + START + 1_000 * SECOND);
+}
+
+#[test]
+fn the_instant_of_tokio_needs_no_program() {
+    let before = Instant::now();
+    let now = tokio::time::Instant::now().into_std();
+    assert!(before <= now && now <= Instant::now());
+
+    Campaign::new(this_test!()).seeds(1).run(|trial| {
+        let created = tokio::time::Instant::now();
+        run_alone(trial, move || async move {
+            sleep(SECOND).await;
+            assert_eq!(created.elapsed(), SECOND);
+        })
+    });
+}
+
+#[test]
+#[ignore = "another test runs it, so that its warning is not shown"]
+fn compares_clocks_with_a_thread() {
+    const DAY: Duration = Duration::from_secs(86_400);
+    const WAIT: Duration = Duration::from_millis(5);
+    let mut programs = Programs::new();
+    programs.node("alone", async || {
+        let (sender, receiver) = std::sync::mpsc::channel::<(Instant, SystemTime)>();
+        let thread = std::thread::spawn(move || {
+            let (sent, sent_on_wall) = receiver.recv().expect("the task's time");
+            let received = Instant::now();
+            assert!(sent <= received && received < sent + DAY);
+            assert!(sent_on_wall.elapsed().expect("a time in the past") < DAY);
+
+            std::thread::sleep(WAIT);
+            assert!(receiver.recv_timeout(WAIT).is_err());
+            assert!(received.elapsed() >= 2 * WAIT);
+        });
+        sleep(2 * DAY).await;
+        sender.send((Instant::now(), SystemTime::now())).expect("a running thread");
+        output(thread.join().is_ok());
+    });
+    let mut sim = Sim::new(1, programs.cluster());
+    sim.run_for(3 * DAY);
+    assert_eq!(outputs::<bool>(&sim), [true]);
+}
+
+#[test]
+fn a_real_thread_follows_the_clocks_of_its_node() {
+    let run = run_test("clocks::compares_clocks_with_a_thread", &[]);
+    assert!(run.has_passed, "{}", run.printed);
 }

@@ -203,3 +203,33 @@ fn a_program_that_stays_in_the_simulation_causes_no_warning() {
     let run = run_test("clocks::standard_clocks_agree_with_those_of_tokio", &[]);
     assert!(run.has_passed && !run.printed.contains("warning"), "{}", run.printed);
 }
+
+#[tokio::test]
+async fn a_node_has_one_core() {
+    assert_eq!(std::thread::available_parallelism().expect("a number of cores").get(), 1);
+}
+
+#[test]
+fn counting_the_cores_causes_no_warning() {
+    let run = run_test("escapes::a_node_has_one_core", &[("SIMNET_SEEDS", "1")]);
+    assert!(run.has_passed && !run.printed.contains("warning"), "{}", run.printed);
+}
+
+#[test]
+#[ignore = "another test runs it, so that its warning is not shown"]
+fn starts_processes_with_tokio() {
+    use tokio::process::Command;
+    let trial = Trial::new(1, false);
+    let without_pipes = run_alone(&trial, async || Command::new("true").status().await.map(drop));
+    let with_pipes = run_alone(&trial, async || Command::new("true").output().await.map(drop));
+    for sim in [without_pipes, with_pipes] {
+        let violation = sim.violation().expect("a violation");
+        assert_eq!(violation.rule, "a simulated program starts no process", "{violation}");
+    }
+}
+
+#[test]
+fn a_process_of_tokio_is_reported_as_a_process() {
+    let run = run_test("escapes::starts_processes_with_tokio", &[]);
+    assert!(run.has_passed, "{}", run.printed);
+}

@@ -6,6 +6,7 @@ mod entropy;
 mod escapes;
 mod fresh_processes;
 mod real_tokio;
+mod replay;
 mod tokio_tests;
 mod wakers;
 

@@ -36,6 +36,8 @@ pub(super) struct Request {
 pub(super) enum EarlierCampaign {
     Returned(StoredReport),
     Panicked(String),
+    /// The fresh process runs the campaign itself, as a replay command does.
+    RunsAgain,
 }
 
 /// The fields of a [`Report`].
@@ -72,13 +74,14 @@ impl EarlierCampaign {
         })
     }
 
-    /// Returns or panics as the campaign did.
-    fn repeat(self) -> Report {
+    /// Returns or panics as the campaign did. Returns `None` if it is to run again.
+    fn repeat(self) -> Option<Report> {
         let stored = match self {
             EarlierCampaign::Returned(stored) => stored,
             EarlierCampaign::Panicked(message) => resume_unwind(Box::new(message)),
+            EarlierCampaign::RunsAgain => return None,
         };
-        Report {
+        Some(Report {
             seeds: stored.seeds,
             failures: stored
                 .failures
@@ -91,7 +94,7 @@ impl EarlierCampaign {
             messages: stored.messages,
             events: stored.events,
             virtual_us: stored.virtual_us,
-        }
+        })
     }
 }
 
@@ -130,7 +133,7 @@ pub(super) fn replace_campaign(test: Test<'_>) -> Option<Report> {
     }
     if let Some(campaign) = request.earlier.pop_front() {
         drop(pending);
-        return Some(campaign.repeat());
+        return campaign.repeat();
     }
     let job = pending.take()?.job;
     drop(pending);

@@ -4,6 +4,7 @@
 //! [`Campaign::in_fresh_processes`], it has a new process, which also resets every `static`.
 
 mod child;
+pub(super) mod confirmation;
 mod job;
 mod parent;
 
@@ -104,6 +105,7 @@ impl Campaign<'_> {
                 let program = TestProgram::of_this_thread(EARLIER.with_borrow(Vec::clone));
                 campaign(&|trial| program.run(Job::new(trial)).into_run())
             } else if cfg!(feature = "intercept") {
+                let _confirmed = ScopedSetting::new(&confirmation::IS_NEEDED, true);
                 campaign(&|trial| Job::new(trial).run(test).into_run())
             } else {
                 campaign(test)

@@ -11,16 +11,24 @@ use crate::work_limit::HANG_TIMEOUT_VARIABLE;
 use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Write};
 use std::process::{Command, ExitStatus, Stdio};
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
+use std::time::Duration;
 
 /// The number of lines of output that are shown for a process that has ended without an outcome.
 const MAX_LAST_LINES: usize = 10;
+/// The time after which a trial replay is killed. The test's setup may be waiting for a lock that its parent holds.
+const REPLAY_TIMEOUT: Duration = Duration::from_secs(60);
+/// The invariant that is violated if a process ends before its run starts.
+pub(super) const REACHES_CAMPAIGN: &str = "a fresh process reaches the campaign";
 
 /// How to start the test's program so that it reaches the current campaign.
 pub(super) struct TestProgram {
     /// The name of the test's thread. The test harness names it after the test.
     thread: String,
     earlier: Vec<EarlierCampaign>,
+    /// The seed whose replay command the process imitates, if it does.
+    replayed_seed: Option<u64>,
 }
 
 /// What a fresh process has printed.
@@ -40,7 +48,12 @@ impl TestProgram {
             "`in_fresh_processes` cannot identify the test from a thread without a name; \
              start the campaign on the test's own thread",
         );
-        TestProgram { thread, earlier }
+        TestProgram { thread, earlier, replayed_seed: None }
+    }
+
+    /// Makes the process imitate the replay command of `seed`, for at most [`REPLAY_TIMEOUT`].
+    pub fn replaying(self, seed: u64) -> Self {
+        TestProgram { replayed_seed: Some(seed), ..self }
     }
 
     /// Runs `job` in a new process.
@@ -48,9 +61,10 @@ impl TestProgram {
     /// # Panics
     /// Panics if the process cannot be started, or ends without an outcome.
     pub fn run(&self, job: Job) -> Outcome {
-        let (printed, status) = self
-            .communicate(job)
-            .unwrap_or_else(|error| panic!("could not run the test in a new process: {error}"));
+        let (printed, status) = self.communicate(job).unwrap_or_else(|error| {
+            let got = format!("could not run the test in a new process: {error}");
+            panic!("{}", Violation::new(REACHES_CAMPAIGN, "the test's program starts", got))
+        });
         match &printed.outcome {
             Some(json) => serde_json::from_str(json)
                 .unwrap_or_else(|error| panic!("could not read the outcome of the new process: {error}")),
@@ -67,6 +81,9 @@ impl TestProgram {
             command.args([&self.thread, "--exact", "--include-ignored", "--nocapture", "--test-threads=1"]);
         }
         command.env(child::VARIABLE, "1");
+        if let Some(seed) = self.replayed_seed {
+            command.env("SIMNET_SEED", seed.to_string()).env("SIMNET_KEPT", "0").env_remove("SIMNET_TRACE");
+        }
         // A task that never yields must not outlast the time limit for explaining a failure.
         if let Some(remaining) = job.limits.remaining
             && std::env::var_os(HANG_TIMEOUT_VARIABLE).is_none()
@@ -89,6 +106,15 @@ impl TestProgram {
         let printed = thread::scope(|scope| {
             // The write fails if the process has ended early, which its output explains.
             scope.spawn(|| input.write_all(line.as_bytes()));
+            let (_reading, finished) = mpsc::channel::<()>();
+            if self.replayed_seed.is_some() {
+                let process = &mut process;
+                scope.spawn(move || {
+                    if finished.recv_timeout(REPLAY_TIMEOUT) == Err(RecvTimeoutError::Timeout) {
+                        _ = process.kill();
+                    }
+                });
+            }
             read_output(BufReader::new(output))
         });
         let status = process.wait()?;
@@ -97,12 +123,12 @@ impl TestProgram {
 
     fn explain_exit(&self, printed: Printed, status: ExitStatus) -> Violation {
         let lines = Vec::from(printed.last_lines).join("\n");
-        let got = format!("it ended with {status}, and its last output was:\n{lines}");
+        let got = format!("the process ended with {status}, and its last output was:\n{lines}");
         if printed.has_started {
             return Violation::new("a run does not end its process", "the run returns to the campaign", got);
         }
         let expected = format!("the test `{}` starts the same campaigns whenever it runs", self.thread);
-        Violation::new("a fresh process reaches the campaign", expected, got)
+        Violation::new(REACHES_CAMPAIGN, expected, got)
     }
 }
 

@@ -55,7 +55,7 @@ fn starter_replaces_solutions_with_todos() {
         1,
         &[
             "to do",
-            "Tasks to implement next, with the number of tests that each one blocks:\n  Part A: count a step\n      01-counter/src/counter.rs:15   2 tests\n",
+            "Tasks to implement next, with the number of tests that each one blocks:\n  Part A: count a step\n      01-counter/src/counter.rs:16   2 tests\n",
             "1/6",
             "next: Part A (Counting), open 01-counter/src/counter.rs; then: cargo course test 01 --part a",
         ],
@@ -227,6 +227,34 @@ fn update_of_a_starter_that_allowed_all_warnings_keeps_a_finished_task_as_it_is(
 
     let expected: String = current.split_inclusive('\n').filter(|line| !line.contains("&ballot")).collect();
     assert_eq!(fs::read_to_string(out.join(file)).unwrap(), expected.replace(todo, "self.steps + 1"));
+}
+
+#[test]
+fn fix_to_the_doc_comment_of_a_finished_task_merges_without_a_conflict() {
+    let file = "01-counter/src/counter.rs";
+    let signature = "    pub fn undo(";
+    // Earlier starters have this attribute between the comment and the function.
+    for attribute in ["", "    #[allow(unreachable_code)] // Delete this line when you write the task.\n"] {
+        let course = Fixture::new();
+        let directory = tempfile::tempdir().unwrap();
+        let out = directory.path().join("my-labs");
+        course.course(&["starter", out.to_str().unwrap()]).expect(0, &[]);
+        let given = fs::read_to_string(out.join(file))
+            .unwrap()
+            .replace(signature, &format!("{attribute}{signature}"));
+        fs::write(out.join(".given").join(file), &given).unwrap();
+        let own: String =
+            given.split_inclusive('\n').filter(|line| !line.contains("// Delete this line")).collect();
+        let own = own.replace("todo!(\"Part B: take a step back\")", "self.steps -= 1");
+        fs::write(out.join(file), &own).unwrap();
+
+        let fixed = format!("    /// It never goes below 0.\n{signature}");
+        course.replace(file, signature, &fixed);
+        course
+            .course(&["starter", out.to_str().unwrap(), "--update"])
+            .expect(0, &["merged with your changes"]);
+        assert_eq!(fs::read_to_string(out.join(file)).unwrap(), own.replace(signature, &fixed));
+    }
 }
 
 #[test]

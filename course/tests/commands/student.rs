@@ -50,7 +50,7 @@ fn next_command_shows_the_next_task_and_hints_on_request() {
             &[
                 "Lab 01: A counter\n[....................] 0/6 points   A 0/2  B 0/1\nnot started: 1 lab\n",
                 "read 01-counter/README.md up to its first part, then write:\n\nThis test checks: Each step counts once",
-                "write: count a step\n  01-counter/src/counter.rs:15, in `step`\n",
+                "write: count a step\n  01-counter/src/counter.rs:16, in `step`\n",
                 "next: cargo course watch 01\nhint: cargo course next 01 --hint=1\n",
             ],
         )
@@ -137,7 +137,7 @@ fn failing_test_points_to_its_own_task() {
     let student = Starter::of(&course);
     student.replace(COUNTER, COUNT, "self.steps += 2; self.steps");
     student.course(&["test", "01"]).expect(1, &["rule broken: a step counts once"]);
-    let own = "look at: count a step\n  01-counter/src/counter.rs:14, in `step`\n";
+    let own = "look at: count a step\n  01-counter/src/counter.rs:15, in `step`\n";
     student.course(&["next", "--hint"]).expect(0, &[own, "hint 1 of 3\n  A step is one more.\n"]);
     // Even without `task` in `lab.toml`, an unimplemented task is not blamed.
     student.replace("01-counter/lab.toml", &task, proves);
@@ -154,14 +154,14 @@ fn panic_points_to_the_task_that_contains_it() {
     let (above, _) = text.rsplit_once('}').unwrap();
     std::fs::write(student.root.join(COUNTER), format!("{above}{other}")).unwrap();
     student.replace(COUNTER, COUNT, "let steps: Vec<u64> = Vec::new(); steps[self.steps as usize]");
-    let result = "panicked at 01-counter/src/counter.rs:15\n";
+    let result = "panicked at 01-counter/src/counter.rs:16\n";
     student.course(&["test", "01"]).expect(1, &[result]);
     student.course(&["next"]).expect(
         0,
         &[
             result,
             "index out of bounds: the len is 0 but the index is 0\n",
-            "look at: count a step\n  01-counter/src/counter.rs:14, in `step`\n  Counts a step and gives the sum.\n",
+            "look at: count a step\n  01-counter/src/counter.rs:15, in `step`\n  Counts a step and gives the sum.\n",
         ],
     );
 }

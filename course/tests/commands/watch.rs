@@ -83,7 +83,7 @@ fn fixing_a_test_advances_to_the_next_failure() {
     for text in [
         "Lab 01: A counter\n[###.................] 1/6 points   A 1/2  B 0/1\n",
         "This test checks: Each step counts once, whatever the seed.\n  part_a_counts_every_step (Part A, 2 points)\n",
-        "write: count a step\n  01-counter/src/counter.rs:15, in `step`\n  Counts a step and gives the sum.\n",
+        "write: count a step\n  01-counter/src/counter.rs:16, in `step`\n  Counts a step and gives the sum.\n",
         "test: 01-counter/tests/part_a_counting.rs\nread: 01-counter/README.md:6, \"Part A\"\n",
     ] {
         assert!(screen.contains(text), "no {text:?} in:\n{screen}");
@@ -101,7 +101,7 @@ fn fixing_a_test_advances_to_the_next_failure() {
     let screen = student.wait_for("h: hint");
     for text in [
         "rule broken: a step counts once\n  expected: 1\n  got: 2\n  seed: 1 (tried 2 of 20)\n",
-        "look at: count a step\n  01-counter/src/counter.rs:14, in `step`\n",
+        "look at: count a step\n  01-counter/src/counter.rs:15, in `step`\n",
         "hint 1 of 3\n  A step is one more.\n",
     ] {
         assert!(screen.contains(text), "no {text:?} in:\n{screen}");

@@ -10,7 +10,7 @@ mod readme;
 pub mod regions;
 pub mod subset;
 pub mod unfinished;
-mod update;
+pub mod update;
 pub mod whole_file;
 
 use crate::cargo;

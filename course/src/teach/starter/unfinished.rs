@@ -4,13 +4,15 @@
 //! crate would also hide a student's unused `ballot`. Instead, each task gets lines that the student deletes:
 //!
 //! ```text
-//! #[allow(unreachable_code)] // Delete this line when you write the task.
 //! fn prepare(&mut self, from: NodeId, ballot: Ballot) {
 //!     let _ = (&from, &ballot); // Delete this line when you write the task.
 //!     todo!("Part A: answer a Prepare");
 //!     self.assert_invariants();
 //! }
 //! ```
+//!
+//! Unreachable code is allowed by the file's first line. An attribute on the function would touch its doc comment, so
+//! that git would report a conflict between the student's deletion and any fix to the comment's end.
 
 use crate::learn::leftovers::NOTE;
 use crate::syntax::tokens;
@@ -18,11 +20,21 @@ use std::collections::BTreeMap;
 use syn::spanned::Spanned;
 use syn::visit::{self, Visit};
 
+/// The first line of a file in which code follows a `todo!`.
+const ALLOW_UNREACHABLE: &str =
+    "#![allow(unreachable_code)] // Delete this line when you have written all tasks in this file.\n";
+
+/// Removes the `#[allow(unreachable_code)]` that an earlier starter has put before a task's function.
+pub fn without_function_attributes(text: &str) -> String {
+    let attribute = format!("#[allow(unreachable_code)] {NOTE}");
+    text.split_inclusive('\n').filter(|line| line.trim() != attribute).collect()
+}
+
 /// Inserts the lines that keep the unimplemented tasks in a Rust file free of warnings.
 ///
 /// A file that has such lines already, or is not valid Rust, is returned unchanged.
 pub fn silence_warnings(text: &str) -> String {
-    if text.contains(NOTE) {
+    if text.contains(NOTE) || text.contains(ALLOW_UNREACHABLE) {
         return text.to_owned();
     }
     let Ok(file) = syn::parse_file(text) else { return text.to_owned() };
@@ -30,11 +42,15 @@ pub fn silence_warnings(text: &str) -> String {
         lines: text.lines().collect(),
         variables: Vec::new(),
         first_todo: None,
+        has_unreachable_code: false,
         insertions: BTreeMap::new(),
     };
     scanner.visit_file(&file);
 
     let mut out = String::new();
+    if scanner.has_unreachable_code {
+        out.push_str(ALLOW_UNREACHABLE);
+    }
     for (number, line) in (1..).zip(text.split_inclusive('\n')) {
         if let Some(inserted) = scanner.insertions.get(&number) {
             out.push_str(&format!("{inserted} {NOTE}\n"));
@@ -59,6 +75,8 @@ struct Scanner<'a> {
     variables: Vec<Variable>,
     /// The 1-based line of the first `todo!` in the current function.
     first_todo: Option<usize>,
+    /// Whether code follows a `todo!` in any function.
+    has_unreachable_code: bool,
     /// The indented code to insert before each 1-based line.
     insertions: BTreeMap<usize, String>,
 }
@@ -74,10 +92,7 @@ impl Scanner<'_> {
         let opening_line = body.brace_token.span.open().start().line;
         let closing_line = body.brace_token.span.close().start().line;
         if let Some(todo) = self.first_todo {
-            if self.has_code_between(todo, closing_line) {
-                let attribute = format!("{}#[allow(unreachable_code)]", self.indent(first_line));
-                self.insertions.insert(first_line, attribute);
-            }
+            self.has_unreachable_code |= self.has_code_between(todo, closing_line);
         } else if opening_line < closing_line {
             // A stub's constructor and a task's placeholder have no `todo!`, but may ignore their parameters.
             self.variables.retain(|variable| !variable.is_used);
@@ -262,7 +277,8 @@ mod tests {
     fn assert_inserted(expected: &str) {
         let original: String =
             expected.split_inclusive('\n').filter(|line| !line.ends_with("// +\n")).collect();
-        let expected = expected.replace("// +", NOTE);
+        let expected =
+            expected.replace("#![allow(unreachable_code)] // +\n", ALLOW_UNREACHABLE).replace("// +", NOTE);
         assert_eq!(silence_warnings(&original), expected);
         assert_eq!(silence_warnings(&expected), expected);
     }
@@ -271,7 +287,7 @@ mod tests {
     fn only_unused_or_mutable_variables_in_scope_are_borrowed() {
         assert_inserted(
             "\
-#[allow(unreachable_code)] // +
+#![allow(unreachable_code)] // +
 fn f(moved: String, ballot: u8, shown: u8, _ignored: u8) {
     let mut count = consume(moved);
     assert!(self.ballot > 0, \"{shown}\");

@@ -408,7 +408,8 @@ fn with_current_titles(file: &File, lab: Option<&Lab>) -> File {
 /// Adds the lines that [silence the warnings of tasks](unfinished) to a file from a starter that lacks them.
 ///
 /// The student's version, `own`, gets them only where its neighboring lines are unchanged. Otherwise, each of them
-/// would conflict with the solution that has replaced the `todo!`.
+/// would conflict with the solution that has replaced the `todo!`. Both versions lose the lines that starters no
+/// longer have.
 fn silence_warnings(own: &mut File, base: &mut File) -> Result<()> {
     let Some(text) = base.text() else { return Ok(()) };
     let silenced = File::from(unfinished::silence_warnings(text));
@@ -416,12 +417,18 @@ fn silence_warnings(own: &mut File, base: &mut File) -> Result<()> {
         own.bytes = bytes;
         base.bytes = silenced.bytes;
     }
+
+    for file in [own, base] {
+        if let Some(text) = file.text() {
+            file.bytes = unfinished::without_function_attributes(text).into_bytes();
+        }
+    }
     Ok(())
 }
 
 /// Runs a three-way merge with `git merge-file` and its `flags`. Returns `None` if there is a conflict or git is
 /// not installed.
-fn merge_file(local: &File, base: &File, new: &File, flags: &[&str]) -> Result<Option<Vec<u8>>> {
+pub fn merge_file(local: &File, base: &File, new: &File, flags: &[&str]) -> Result<Option<Vec<u8>>> {
     let folder = tempfile::tempdir()?;
     for (name, file) in [("own", local), ("kept", base), ("new", new)] {
         fs::write(folder.path().join(name), &file.bytes)?;

@@ -97,8 +97,8 @@ pub struct Invariants {
     incarnations: BTreeMap<NodeId, u32>,
     /// The value that was proposed in each ballot.
     proposed: BTreeMap<Ballot, Value>,
-    /// For each ballot, the acceptors that have accepted it.
-    votes: BTreeMap<Ballot, BTreeSet<NodeId>>,
+    /// For each proposal, the acceptors that have accepted it.
+    votes: BTreeMap<(Ballot, Value), BTreeSet<NodeId>>,
     chosen: Option<Decision>,
 }
 
@@ -243,9 +243,8 @@ impl Invariants {
         Ok(())
     }
 
-    /// Records the vote when `from` sends an `Accepted`. Checks invariants 4 (an acceptor keeps its promises)
-    /// and 6 (a ballot has at most one value), and also 1 (validity) and 2 (agreement) once the ballot has a
-    /// majority.
+    /// Records the vote when `from` sends an `Accepted`. Once the proposal has a majority, checks invariants
+    /// 1 (validity) and 2 (agreement).
     fn accepted(
         &mut self,
         from: NodeId,
@@ -253,6 +252,24 @@ impl Invariants {
         name: &str,
         coverage: &mut Coverage,
     ) -> Result<(), Violation> {
+        // If the run continues after an illegal vote, that vote counts towards a majority like any other.
+        if let Err(violation) = self.check_vote(from, proposal, name)
+            && !violation.is_ignored()
+        {
+            return Err(violation);
+        }
+
+        let votes = self.votes.entry((proposal.ballot, proposal.value.clone())).or_default();
+        votes.insert(from);
+        if votes.len() >= self.majority() {
+            self.choose(proposal, coverage)?;
+        }
+        Ok(())
+    }
+
+    /// Checks invariants 4 (an acceptor keeps its promises) and 6 (a ballot has at most one value) when `from`
+    /// sends an `Accepted`.
+    fn check_vote(&mut self, from: NodeId, proposal: &Proposal, name: &str) -> Result<(), Violation> {
         let commitment = self.commitments.entry(from).or_default();
         // Repeating the latest vote is harmless, even after a higher promise, because it accepts nothing new.
         let is_new = commitment.accepted.as_ref() != Some(proposal);
@@ -274,12 +291,6 @@ impl Invariants {
         {
             let expected = format!("ballot {} has only the value {value}", proposal.ballot);
             return Err(Violation::new(ONE_VALUE, expected, format!("{name} has accepted {proposal}")));
-        }
-
-        let votes = self.votes.entry(proposal.ballot).or_default();
-        votes.insert(from);
-        if votes.len() >= self.majority() {
-            self.choose(proposal, coverage)?;
         }
         Ok(())
     }

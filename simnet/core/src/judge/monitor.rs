@@ -7,6 +7,16 @@ use crate::time::Time;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::LazyLock;
+
+/// The numbers in `SIMNET_INVARIANTS`, or `None` if all invariants are checked.
+static SELECTED_INVARIANTS: LazyLock<Option<Vec<u32>>> = LazyLock::new(|| {
+    let text = std::env::var("SIMNET_INVARIANTS").ok()?;
+    match text.split(',').map(|number| number.trim().parse()).collect() {
+        Ok(numbers) => Some(numbers),
+        Err(_) => panic!("SIMNET_INVARIANTS is `{text}`; expected numbers of invariants, such as `1,2`"),
+    }
+});
 
 /// A violation of an invariant, with the expected and the observed state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +33,22 @@ impl Violation {
     /// Creates a violation of the invariant `rule`.
     pub fn new(rule: impl Into<String>, expected: impl Into<String>, got: impl Into<String>) -> Self {
         Violation { rule: rule.into(), expected: expected.into(), got: got.into() }
+    }
+
+    /// Returns whether a simulation continues after a monitor has reported this violation.
+    ///
+    /// It does only if the rule starts with a number such as `(4)`, and the environment variable `SIMNET_INVARIANTS`
+    /// lists other numbers, as in `1,2`. The run then shows what the violation leads to. A monitor needs this method
+    /// only if returning early would leave its own state incomplete.
+    ///
+    /// # Panics
+    /// Panics if the variable is not a list of numbers.
+    pub fn is_ignored(&self) -> bool {
+        let Some(selected) = &*SELECTED_INVARIANTS else { return false };
+        let Some((number, _)) = self.rule.strip_prefix('(').and_then(|rest| rest.split_once(')')) else {
+            return false;
+        };
+        number.parse().is_ok_and(|number| !selected.contains(&number))
     }
 
     /// Parses the text that `Display` and the assertions in [`rule`](crate::rule) produce.

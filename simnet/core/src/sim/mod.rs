@@ -759,7 +759,9 @@ impl<P: Process> Sim<P> {
         for index in 0..self.checks.monitors.len() {
             let checked =
                 self.checks.monitors[index].check(self.now, &event, &self.nodes, &mut self.checks.coverage);
-            if let Err(violation) = checked {
+            if let Err(violation) = checked
+                && !violation.is_ignored()
+            {
                 self.violate(violation);
                 return;
             }

@@ -18,6 +18,8 @@ pub struct Done {
     /// The wall-clock running time.
     #[allow(dead_code, reason = "only the instructor commands use it")]
     pub took: Duration,
+    /// The highest resident memory that was observed. It is 0 without a time limit, and on systems other than Linux.
+    pub peak_mb: u64,
 }
 
 /// The default memory limit of each test process in MB, enforced only on Linux. It stops a runaway allocation
@@ -47,18 +49,33 @@ pub fn run(command: &mut Command, limit: Option<Duration>) -> io::Result<Done> {
     let clock = Clock::start();
     // The child gets its own process group, so that its descendants can be killed with it.
     let (mut child, _running) = running::start(command)?;
+    let mut peak_mb = 0;
     let status = match limit {
         None => Some(child.wait()?),
-        Some(limit) => wait(&mut child, &clock, limit)?,
+        Some(limit) => wait(&mut child, &clock, limit, &mut peak_mb)?,
     };
     let took = clock.elapsed();
-    Ok(Done { status, stdout: read_from_start(&mut stdout)?, stderr: read_from_start(&mut stderr)?, took })
+    Ok(Done {
+        status,
+        stdout: read_from_start(&mut stdout)?,
+        stderr: read_from_start(&mut stderr)?,
+        took,
+        peak_mb,
+    })
 }
 
-fn wait(child: &mut Child, clock: &Clock, limit: Duration) -> io::Result<Option<ExitStatus>> {
+fn wait(
+    child: &mut Child,
+    clock: &Clock,
+    limit: Duration,
+    peak_mb: &mut u64,
+) -> io::Result<Option<ExitStatus>> {
     loop {
         if let Some(status) = child.try_wait()? {
             return Ok(Some(status));
+        }
+        if let Some(observed) = peak_resident_mb(child.id()) {
+            *peak_mb = observed;
         }
         if clock.elapsed() >= limit {
             kill_group(child.id());
@@ -69,6 +86,14 @@ fn wait(child: &mut Child, clock: &Clock, limit: Duration) -> io::Result<Option<
         #[allow(clippy::disallowed_methods, reason = "other programs run in real time")]
         std::thread::sleep(Duration::from_millis(10));
     }
+}
+
+/// Returns the highest resident memory of a running process so far, if the system reports it.
+fn peak_resident_mb(process: u32) -> Option<u64> {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status")).ok()?;
+    let line = status.lines().find(|line| line.starts_with("VmHWM:"))?;
+    let kilobytes: u64 = line.split_whitespace().nth(1)?.parse().ok()?;
+    Some(kilobytes >> 10)
 }
 
 /// Sends SIGKILL to every process in the process group `group`.

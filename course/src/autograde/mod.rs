@@ -7,9 +7,11 @@
 
 pub mod partial_build;
 mod stub_function;
+pub mod unsafe_code;
 
 use crate::lab::Lab;
 use crate::learn::selection::Selection;
+use crate::limits::Clock;
 use crate::testing::given;
 use crate::testing::graded::{Graded, Report, TestRun, Verdict};
 use crate::testing::results::LabResults;
@@ -21,7 +23,7 @@ use anyhow::{Context, Result, bail};
 use partial_build::{Compile, CompileError, Files};
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
@@ -34,6 +36,9 @@ pub struct Args {
     /// The time limit for each test [default: 20 times the reference solution's]
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=86_400))]
     limit: Option<u64>,
+    /// The time for building the lab and running all tests; the tests that it cuts off earn no points
+    #[arg(long, value_name = "SECONDS", default_value_t = 720, value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    total: u64,
 }
 
 /// The reference solution's assumed time for a test that `times.json` does not list.
@@ -52,16 +57,38 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     // Load the lab again, because the student may have edited `lab.toml`.
     let lab = Selection::parse(workspace, &args.lab)?.lab;
     let checkout = Checkout::read(workspace, &lab)?;
-    let tests = build_and_test(&checkout, args.limit.map(Duration::from_secs));
+    let tests = build_and_test(&checkout, args);
     checkout.write(&checkout.submitted)?;
     LabResults::update(workspace, &lab, &tests?)?;
     Ok(0)
 }
 
-fn build_and_test(checkout: &Checkout, limit: Option<Duration>) -> Result<Vec<Graded>> {
+/// The time by which the results must be complete.
+struct Deadline {
+    clock: Clock,
+    total: Duration,
+}
+
+impl Deadline {
+    fn time_left(&self) -> Duration {
+        self.total.saturating_sub(self.clock.elapsed())
+    }
+}
+
+fn build_and_test(checkout: &Checkout, args: &Args) -> Result<Vec<Graded>> {
+    let deadline = Deadline { clock: Clock::start(), total: Duration::from_secs(args.total) };
+    let limit = args.limit.map(Duration::from_secs);
     let Checkout { workspace, lab, submitted, .. } = checkout;
-    for broken in partial_build::build(lab, submitted.clone(), checkout.forbids_unsafe()?, checkout)? {
+    for broken in
+        partial_build::build(lab, submitted.clone(), unsafe_code::is_forbidden(workspace, lab)?, checkout)?
+    {
         show::out(&format!("{}:\n{}\n\n", broken.describe_fallback(), broken.error));
+    }
+    if deadline.time_left().is_zero() {
+        bail!(
+            "the build used up all {} s, so nothing was graded; next: run the job again, or on a faster runner",
+            args.total
+        );
     }
 
     let times = times::read(lab);
@@ -84,7 +111,7 @@ fn build_and_test(checkout: &Checkout, limit: Option<Duration>) -> Result<Vec<Gr
         };
         run.variables.push((PROPTEST_SEED.0, PROPTEST_SEED.1.to_owned()));
 
-        let tests = run_with_retry(&run, has_hung)?;
+        let tests = run_with_retry(&run, has_hung, &deadline)?;
         if tests.iter().any(was_killed) {
             bail!(
                 "{} was killed twice from outside, so nothing was graded; next: run the job again",
@@ -100,21 +127,39 @@ fn build_and_test(checkout: &Checkout, limit: Option<Duration>) -> Result<Vec<Gr
         }
         results.extend(tests);
     }
+
+    let not_run = results.iter().filter(|result| result.verdict == Verdict::NotRun).count();
+    if not_run > 0 {
+        show::out(&format!(
+            "warning: the job's {} s were used up, so {} did not run and earned no points here\n",
+            args.total,
+            show::count(not_run, "test")
+        ));
+    }
     Ok(results)
 }
 
 /// Runs a test, and repeats it once if the runner may have been short of memory or busy. `has_hung` states whether
 /// an earlier test has timed out, after which further timeouts are expected.
-fn run_with_retry(run: &TestRun, has_hung: bool) -> Result<Vec<Graded>> {
-    let tests = run_once(run)?;
+fn run_with_retry(run: &TestRun, has_hung: bool, deadline: &Deadline) -> Result<Vec<Graded>> {
+    let tests = run_once(run, deadline)?;
     let is_first_timeout = !has_hung && tests.iter().any(|result| result.verdict == Verdict::Hung);
-    if is_first_timeout || tests.iter().any(was_killed) {
-        return run_once(run);
+    if (is_first_timeout && !deadline.time_left().is_zero()) || tests.iter().any(was_killed) {
+        return run_once(run, deadline);
     }
     Ok(tests)
 }
 
-fn run_once(run: &TestRun) -> Result<Vec<Graded>> {
+fn run_once(run: &TestRun, deadline: &Deadline) -> Result<Vec<Graded>> {
+    let left = deadline.time_left();
+    if left.is_zero() {
+        let names = run.selected().map(|test| test.name.clone());
+        return Ok(names
+            .map(|name| Graded { name, verdict: Verdict::NotRun, took: Duration::ZERO })
+            .collect());
+    }
+
+    let run = TestRun { limit: run.limit.min(Some(left)), ..run.clone() };
     match run.run()? {
         Report::Ran { tests, .. } => Ok(tests),
         Report::NotBuilt(errors) => bail!("{} no longer compiles:\n{errors}", run.lab.folder.name),
@@ -181,27 +226,6 @@ impl<'a> Checkout<'a> {
         }
         Ok(())
     }
-
-    /// Returns whether the lints in the lab's manifest forbid unsafe code.
-    fn forbids_unsafe(&self) -> Result<bool> {
-        let lab = read_manifest(&self.lab.folder.path)?;
-        let root = read_manifest(&self.workspace.root)?;
-        Ok(unsafe_code_level(&lab, &root) == Some("forbid"))
-    }
-}
-
-fn read_manifest(dir: &Path) -> Result<toml::Value> {
-    let text = files::read(&dir.join("Cargo.toml"))?;
-    Ok(toml::Value::Table(text.parse()?))
-}
-
-/// Returns the level of the lint `unsafe_code` in the manifest `lab`, which may inherit it from `root`.
-fn unsafe_code_level<'a>(lab: &'a toml::Value, root: &'a toml::Value) -> Option<&'a str> {
-    let mut lints = lab.get("lints")?;
-    if lints.get("workspace").is_some() {
-        lints = root.get("workspace")?.get("lints")?;
-    }
-    lints.get("rust")?.get("unsafe_code")?.as_str()
 }
 
 impl Compile for Checkout<'_> {

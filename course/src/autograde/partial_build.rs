@@ -2,7 +2,7 @@
 //!
 //! `cargo course grade` and the hosted autograders share this module, and so award the same points.
 
-use super::stub_function;
+use super::{stub_function, unsafe_code};
 use crate::lab::Lab;
 use crate::testing::compiler::is_error_summary;
 use anyhow::{Result, bail};
@@ -75,13 +75,12 @@ pub fn build(
     Ok(all)
 }
 
-/// Removes the files that contain the word `unsafe`, and records them in `broken`.
+/// Removes the files that contain unsafe code, and records them in `broken`.
 fn remove_unsafe_files(files: &mut Files, broken: &mut BTreeMap<String, BrokenFile>) {
-    let word = b"unsafe";
     for (file, bytes) in std::mem::take(files) {
-        if bytes.windows(word.len()).any(|window| window == word) {
-            let error = "error: the file contains `unsafe`, but only safe code is accepted";
-            broken.insert(file.clone(), BrokenFile::replaced_by_starter(&file, error));
+        if let Some(line) = unsafe_code::first_line(&String::from_utf8_lossy(&bytes)) {
+            let error = format!("error: line {line} uses `unsafe`, but only safe code is accepted");
+            broken.insert(file.clone(), BrokenFile::replaced_by_starter(&file, &error));
         } else {
             files.insert(file, bytes);
         }

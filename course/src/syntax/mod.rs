@@ -1,5 +1,6 @@
 //! Finds the code, tokens and functions in a Rust file that may not compile.
 
+pub mod exact;
 pub mod functions;
 pub mod tokens;
 

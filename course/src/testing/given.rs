@@ -4,10 +4,12 @@
 //! reverts every other change, because the provided code checks the student's code. The grader and
 //! `cargo course test` both use this module, so local results match graded results.
 
+pub mod additions;
+
 use crate::lab::Lab;
 use crate::workspace::{Workspace, files};
 use anyhow::{Result, bail};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::Path;
 
@@ -23,7 +25,7 @@ const MAX_DIFF_TABLE_ENTRIES: usize = 16_000_000;
 pub struct Merged {
     /// The provided text plus the allowed additions.
     pub text: String,
-    /// The number of lines that were added, or that import an additional name.
+    /// The number of additions.
     pub added: usize,
     /// The 1-based line in the student's file of the first change that was discarded.
     pub lost: Option<usize>,
@@ -39,6 +41,17 @@ pub struct Hunk {
 
 /// Applies the allowed additions in the student's text `own` to the provided text `given`.
 pub fn merge(given: &str, own: &str) -> Merged {
+    let merged = merge_lines(given, own);
+    if merged.lost.is_some()
+        && let Some(added) = additions::count(given, own)
+    {
+        return Merged { text: own.to_owned(), added, lost: None };
+    }
+    merged
+}
+
+/// Keeps the additions that are on lines of their own, and discards all other changes.
+fn merge_lines(given: &str, own: &str) -> Merged {
     let old: Vec<&str> = given.lines().collect();
     let new: Vec<&str> = own.lines().collect();
     let mut lines: Vec<&str> = Vec::new();
@@ -289,7 +302,61 @@ pub fn lost(workspace: &Workspace, lab: &Lab) -> Vec<String> {
         };
         places.push(format!("{}:{line}", lab.file(&file)));
     }
+    places.extend(changed_framework_files(workspace));
+    places.extend(needed_files_outside_submission(workspace, lab));
     places
+}
+
+/// Returns the source files of simnet whose code the student has changed.
+fn changed_framework_files(workspace: &Workspace) -> Vec<String> {
+    let originals = workspace.root.join(FOLDER);
+    let mut changed = Vec::new();
+    for file in files::list_recursive(&originals.join("simnet")).unwrap_or_default() {
+        let path = format!("simnet/{file}");
+        if file.ends_with(".rs")
+            && let Ok(given) = files::read(&originals.join(&path))
+            && let Ok(own) = files::read(&workspace.root.join(&path))
+            && given != own
+            && additions::count(&given, &own) != Some(0)
+        {
+            changed.push(path);
+        }
+    }
+    changed
+}
+
+/// Returns the new files that the student's build seems to use, but that grading does not take.
+fn needed_files_outside_submission(workspace: &Workspace, lab: &Lab) -> Vec<String> {
+    let sources = own_sources(workspace, lab);
+    let mut needed = Vec::new();
+    for file in new_files(workspace, lab) {
+        let name = file.rsplit('/').next().unwrap_or(&file);
+        let is_named = sources.values().any(|text| text.contains(&format!("{name}\"")));
+        if !sources.contains_key(&file) && (is_named || file == "build.rs") {
+            needed.push(lab.file(&file));
+        }
+    }
+    needed
+}
+
+/// Returns the text of the student files and of the new Rust files in `src/`, by their path within the lab.
+pub fn own_sources(workspace: &Workspace, lab: &Lab) -> BTreeMap<String, String> {
+    let mut own = new_files(workspace, lab);
+    own.retain(|file| file.starts_with("src/") && file.ends_with(".rs"));
+    own.extend(lab.sheet.student_files.iter().cloned());
+    own.into_iter().filter_map(|file| lab.read(&file).map(|text| (file, text))).collect()
+}
+
+/// Returns the files that the student has added to `lab`, or none if the workspace has no copy of the original files.
+fn new_files(workspace: &Workspace, lab: &Lab) -> Vec<String> {
+    let originals = workspace.root.join(FOLDER).join(&lab.folder.name);
+    if !originals.is_dir() {
+        return Vec::new();
+    }
+    let mut all: Vec<String> =
+        files::list_recursive(&lab.folder.path).unwrap_or_default().into_iter().collect();
+    all.retain(|file| !originals.join(file).exists() && !lab.is_in_practical(file));
+    all
 }
 
 /// Returns whether `file`, relative to the lab's directory, differs from the version that was handed out.

@@ -1,5 +1,6 @@
 //! Runs the graded tests of a lab, and reports the result of each.
 
+use crate::autograde::MEMORY_LIMIT_MB;
 use crate::cargo::{Build, Built};
 use crate::lab::{Lab, Test};
 use crate::limits::{self, Clock, Done};
@@ -118,8 +119,15 @@ pub enum Report {
 type TestFiles<'a> = BTreeMap<&'a str, Vec<&'a Test>>;
 
 /// The environment variables that control which seeds and schedules the tests run.
-const VARIABLES: [&str; 6] =
-    ["SIMNET_EXPLORE", "SIMNET_SEEDS", "SIMNET_SEED", "SIMNET_TRACE", "SIMNET_SCENARIO", "SIMNET_KEPT"];
+const VARIABLES: [&str; 7] = [
+    "SIMNET_EXPLORE",
+    "SIMNET_SEEDS",
+    "SIMNET_SEED",
+    "SIMNET_TRACE",
+    "SIMNET_SCENARIO",
+    "SIMNET_KEPT",
+    "SIMNET_INVARIANTS",
+];
 
 /// Stops proptest from saving failing cases. Otherwise it prints a warning about its regression file in the
 /// middle of a failure report.
@@ -274,6 +282,14 @@ impl<'a> TestRun<'a> {
         }
 
         let mut verdict = verdict(test, &full_name, &done, || self.may_be_skipped(test));
+        let has_limits_of_grading = self.limit_each_test && test.package.is_none();
+        if has_limits_of_grading && verdict == Verdict::Passed && done.peak_mb > MEMORY_LIMIT_MB {
+            let text = format!(
+                "the test used {} MB of memory, but grading allows only {MEMORY_LIMIT_MB} MB",
+                done.peak_mb
+            );
+            verdict = Verdict::Failed(Failure::read(&text));
+        }
         // The compiler names the files of a practical relative to its package.
         if test.package.is_some()
             && let Verdict::Failed(Failure { place: Some(place), .. }) = &mut verdict

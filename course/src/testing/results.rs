@@ -114,7 +114,13 @@ impl LabResults {
             results.code = code;
             results.current = BTreeSet::new();
         }
-        for graded in ran.iter().filter(|graded| graded.verdict != Verdict::NotRun) {
+        for graded in ran {
+            // The test has earned no points in this run, so an earlier pass must not count either.
+            if graded.verdict == Verdict::NotRun {
+                results.tests.remove(&graded.name);
+                results.current.remove(&graded.name);
+                continue;
+            }
             if let Verdict::Unmet(needs) = &graded.verdict {
                 results.unmet.insert(graded.name.clone(), needs.clone());
                 results.tests.remove(&graded.name);

@@ -1,5 +1,6 @@
 //! `cargo course test`: runs the graded tests, and prints the score and each failure.
 
+use crate::autograde::unsafe_code;
 use crate::lab::{Lab, Part, Test};
 use crate::learn::paths::route::Route;
 use crate::learn::solved::Solved;
@@ -54,6 +55,12 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let route = Route::of(workspace)?;
     if args.given {
         given::restore(workspace, &lab)?;
+    }
+    if let Some(place) = unsafe_code::find(workspace, &lab) {
+        show::out(&format!(
+            "error: {place} uses `unsafe`, so no test ran\nGrading replaces such a file with the starter's; next: write it in safe Rust\n"
+        ));
+        return Ok(1);
     }
     let mut test_run = TestRun::with_commit(workspace, tested);
     if let Some(part) = part {
@@ -250,7 +257,7 @@ pub fn discarded_changes_warning(places: &[String]) -> String {
     }
     let listed: String = places.iter().map(|place| format!("  {place}\n")).collect();
     let warning = "warning: you have changed provided files. Grading restores them, so your graded score may differ from this one. \
-     Grading keeps your new files, and any fields, `mod` lines and `use` lines that you add to provided files. \
+     Grading keeps your new Rust files in src/, and any fields, `mod` lines and `use` lines that you add to provided files. \
      Move these other changes into the files that the handout names:";
     format!("\n{}{listed}", show::wrap(warning, 0, table::width()))
 }

@@ -5,6 +5,8 @@
 
 mod faults;
 mod manual;
+mod rules;
+mod standard;
 
 use crate::fixture;
 use crate::fixture::{CommandOutput, Fixture};
@@ -364,7 +366,7 @@ fn correct_solution_gets_full_points_however_it_is_uploaded() {
     class.submit(&format!("twice (1)/{FILE}"), &right);
     // The student changes a provided file, and grading discards the change.
     class.submit(&format!("changes/{FILE}"), &right);
-    class.submit("changes/01-counter/src/lib.rs", &lib.replace("//! A counter.", "//! My counter."));
+    class.submit("changes/01-counter/src/lib.rs", &format!("#![no_std]\n{lib}"));
     fs::write(class.path("seeds.txt"), "4000\n").unwrap();
     let seeds = class.path("seeds.txt");
     class.grade(&["--lab", "1", "--seeds", &seeds]).expect(0, &["5 submissions"]);

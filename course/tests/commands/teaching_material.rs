@@ -239,7 +239,7 @@ fn autograder_gives_partial_credit_after_a_compile_error_or_a_hang() {
     assert_eq!(score("01", "points-01-counter.py", &type_error), "3/6");
     assert_eq!(score("01:a", "points-01-counter-a-a.py", &format!("{right}\nfn f( {{\n")), "1/3");
     assert!(std::fs::read_to_string(&summary).unwrap().contains("## 01-counter: 3 of 6 points"));
-    // `cargo course test` allows this much memory, but `grade` does not.
+    // This exceeds the memory limit of `grade`.
     let allocates =
         right.replace("self.steps += 1;", "std::hint::black_box(vec![1_u8; 1_200 << 20]); self.steps += 1;");
     assert_eq!(score("01:a", "points-01-counter-a-a.py", &allocates), "1/3");
@@ -253,6 +253,6 @@ fn autograder_gives_partial_credit_after_a_compile_error_or_a_hang() {
     assert_eq!(score("01", "points-01-counter.py", &hangs), "5/6");
 
     let workflow = std::fs::read_to_string(out.join(".github/workflows/points-01-counter.yml")).unwrap();
-    let save = "- if: always() && steps.cache.outputs.cache-hit != 'true'\n        uses: actions/cache/save@";
+    let save = "- if: steps.cache.outputs.cache-hit != 'true'\n        uses: actions/cache/save@";
     assert!(workflow.contains(save) && !workflow.contains("grading-reporter"), "{workflow}");
 }

@@ -21,7 +21,7 @@ pub enum Platform {
     Canvas,
     /// The ID is a participant ID, which is valid for only one assignment.
     Moodle,
-    /// The ID, which may be empty, comes from the instructor's own list of students.
+    /// The ID, which may be empty, comes from Gradescope or from the instructor's own list of students.
     Other,
 }
 
@@ -36,6 +36,20 @@ pub struct Account {
     pub name: String,
     /// Whether Canvas marked the submission as late.
     pub late: bool,
+    /// The students to whom Gradescope or Classroom 50 attributes the upload.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub submitters: Vec<Submitter>,
+}
+
+/// A student, as the index of a download describes them. Any field may be empty.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Submitter {
+    /// The full name.
+    pub name: String,
+    /// The student number in Gradescope, or the GitHub username.
+    pub id: String,
+    /// The email address.
+    pub email: String,
 }
 
 impl Account {
@@ -69,7 +83,20 @@ pub struct DownloadName {
 
 /// Parses a name from a Canvas or Moodle download. Returns `None` for any other name.
 pub fn parse(name: &str) -> Option<DownloadName> {
+    if is_class_export(name) {
+        return None;
+    }
     moodle(name).or_else(|| canvas(name))
+}
+
+/// Whether Gradescope or Classroom 50 gives this name to the download of a class, as in `assignment_4711_export` and
+/// `cs-paxos_submissions_2026_10_30_T_14_32_05`.
+pub fn is_class_export(name: &str) -> bool {
+    match name.split('_').collect::<Vec<_>>().as_slice() {
+        ["assignment", id, rest] => is_id(id) && rest.starts_with("export"),
+        [_, "submissions", time @ ..] => is_date(time),
+        _ => false,
+    }
 }
 
 /// Whether `text` is a database ID. A number with a leading zero, as in `lab_07`, is not.
@@ -105,6 +132,7 @@ fn moodle(file: &str) -> Option<DownloadName> {
             id: id.to_owned(),
             name: name.to_owned(),
             late: false,
+            submitters: Vec::new(),
         },
         file_id: None,
         original: original.to_owned(),
@@ -128,7 +156,8 @@ fn canvas(file: &str) -> Option<DownloadName> {
     let file_id: Option<u64> = parts[id_at + 1].parse().ok();
     let original_at = if file_id.is_some() { id_at + 2 } else { id_at + 1 };
     let original = parts[original_at..].join("_");
-    Some(DownloadName { account: Account { platform: Platform::Canvas, id, name, late }, file_id, original })
+    let account = Account { platform: Platform::Canvas, id, name, late, submitters: Vec::new() };
+    Some(DownloadName { account, file_id, original })
 }
 
 /// Returns the position of the student's ID among the parts of a Canvas file name.

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 /// Arguments of `cargo course grade`.
 #[derive(clap::Args)]
 pub struct Args {
-    /// A download from Canvas or Moodle (zipped or extracted), or a directory with one subdirectory, .zip or
-    /// .tar.gz per student; omit it to apply only --manual or --roster to earlier results
+    /// A download from Canvas, Moodle, Gradescope or Classroom 50 (zipped or extracted), or a directory with one
+    /// subdirectory, .zip or .tar.gz per student; omit it to apply only --manual or --roster to earlier results
     #[arg(required_unless_present_any = ["package", "manual", "roster"])]
     pub(super) submissions: Option<PathBuf>,
     /// The directory for the results; earlier results of the same lab are kept, so you can resume or regrade some students

@@ -5,6 +5,7 @@ use super::grader::Grader;
 use super::not_graded::NotGraded;
 use super::score::SubmissionScore;
 use super::slot::Slot;
+use super::standard::Standard;
 use super::uploads::Upload;
 use super::{digest, fault, submissions, timestamp, write};
 use crate::learn::selection::Selection;
@@ -29,6 +30,8 @@ pub struct Batch<'a> {
     pub given: &'a Tree,
     /// The first seed of the simulated tests, if `--seeds` set one.
     pub first_seed: Option<u64>,
+    /// The standard that each new result records.
+    pub standard: &'a Standard,
     /// The directory for the results.
     pub out: &'a Path,
     /// A hash of the grading setup. It is part of every submission's cache key, so that changing the setup
@@ -104,6 +107,7 @@ impl Batch<'_> {
         let mut score = self.grader.grade(&submission, slot)?;
         score.design = design;
         score.digest = digest;
+        score.standard = Some(self.standard.clone());
         score.first_seed = self.first_seed;
         score.account = upload.account.clone();
         score.datetime = timestamp::now();

@@ -8,6 +8,7 @@ pub mod class;
 pub mod compile;
 pub mod confine;
 mod design;
+mod earlier_starters;
 pub mod fault;
 mod gradebook;
 pub mod grader;
@@ -28,11 +29,13 @@ mod roster;
 #[cfg(target_os = "linux")]
 mod sandbox;
 mod score;
-mod seeds;
+pub mod seeds;
 pub mod setup;
 pub mod slot;
 mod sources;
+mod standard;
 pub mod submissions;
+mod submitters;
 mod time_limits;
 mod timestamp;
 pub mod uploads;
@@ -54,6 +57,7 @@ pub use reference::solved_files;
 use roster::Roster;
 use setup::Setup;
 use simnet::text::warn;
+use standard::Standard;
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::Path;
@@ -109,7 +113,8 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     gradebook::restore_accounts(&args.out, &mut download.uploads);
     let selection = choose_selection(args, workspace, &download.uploads)?;
     let first_seed = args.seeds.as_deref().map(seeds::read).transpose()?;
-    let book = open_gradebook(args, &selection, std::mem::take(&mut download.uploads), roster)?;
+    let standard = Standard::current(workspace, &selection, args, first_seed)?;
+    let book = open_gradebook(args, &selection, &standard, std::mem::take(&mut download.uploads), roster)?;
 
     files::create_dir(&args.out)?;
     let setup = Setup::new(workspace, &selection.lab, args.in_container.as_deref(), &args.private_paths())?;
@@ -130,14 +135,12 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         selection: &selection,
         given: &setup.given,
         first_seed,
+        standard: &standard,
         out: &args.out,
-        setup_digest: &digest(&(&setup_digest, args.limit, args.total, args.memory)),
+        setup_digest: &digest(&(&setup_digest, &standard)),
     };
     let book = batch.grade(&setup.base, args.jobs(), book)?;
 
-    if let Some(warning) = gradebook::warnings::other_seeds(&book.rows(), first_seed) {
-        warn(format_args!("warning: {warning}"));
-    }
     let summary = format!(
         "{} of lab {} graded in {}, each test isolated by {}",
         show::count(book.graded_uploads(), "submission"),
@@ -182,7 +185,12 @@ fn update_results(args: &Args, workspace: &Workspace) -> Result<u8> {
     }
 
     let roster = args.roster.as_deref().map(Roster::read).transpose()?;
-    let book = open_gradebook(args, &selection, Vec::new(), roster)?;
+    let mut standard = Standard::current(workspace, &selection, args, None)?;
+    // This run adds no result, so only a change to the lab itself makes those of the last run outdated.
+    if let Some(last) = gradebook::stored_standard(&args.out) {
+        standard = Standard { lab: standard.lab, ..last };
+    }
+    let book = open_gradebook(args, &selection, &standard, Vec::new(), roster)?;
     book.prepare_results()?;
     write::class(&args.out, &book, &book.rows())?;
     finish(&args.out, &book, &format!("the results of lab {stored} were updated without grading"))
@@ -192,11 +200,13 @@ fn update_results(args: &Args, workspace: &Workspace) -> Result<u8> {
 fn open_gradebook<'a>(
     args: &'a Args,
     selection: &'a Selection,
+    standard: &Standard,
     uploads: Vec<Upload>,
     roster: Option<Roster>,
 ) -> Result<Gradebook<'a>> {
     let mut book = Gradebook::open(&args.out, selection, uploads, roster, args.assignment.clone())?;
     book.overwrite = args.overwrite;
+    book.standard = standard.clone();
     book.load_manual_points(args.manual.as_deref())?;
     Ok(book)
 }
@@ -211,15 +221,11 @@ fn finish(out: &Path, book: &Gradebook, summary: &str) -> Result<u8> {
     let table = write::table::text(&book.selection.lab, &rows.iter().collect::<Vec<_>>());
     show::out(&format!("{table}\n{summary}\nresults: {}\n", out.display()));
 
-    let not_graded: Vec<&str> =
-        rows.iter().filter(|row| row.not_graded.is_some()).map(|row| &*row.student).collect();
-    let Some(problem) = gradebook::warnings::naming(&not_graded, "not graded, and so not exported") else {
-        return Ok(0);
-    };
-    warn(format_args!(
-        "error: {problem}; next: remove the cause in the remark, and grade these submissions again"
-    ));
-    Ok(NOT_GRADED_STATUS)
+    let errors = gradebook::warnings::missing_scores(&rows);
+    for error in &errors {
+        warn(format_args!("error: {error}"));
+    }
+    Ok(if errors.is_empty() { 0 } else { NOT_GRADED_STATUS })
 }
 
 /// Returns what the course alone reveals about a class's uploads.

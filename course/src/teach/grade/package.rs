@@ -56,7 +56,7 @@ pub fn write(args: &Args, workspace: &Workspace) -> Result<u8> {
         Some(Autograder::Classroom50) => {
             let mut files = starter_files(workspace, lab)?;
             files.insert("autograder.py".to_owned(), from_template(SCORE_SCRIPT));
-            let next = "commit it as CLASSROOM/autograders/ASSIGNMENT in your classroom50 repository, and add \"rust\": \"stable\" to the assignment's runtime";
+            let next = "commit it as CLASSROOM/autograders/ASSIGNMENT in your classroom50 repository, add \"rust\": \"stable\" to the assignment's runtime, and give the assignment --submission-mode tag, because every graded push builds the course from scratch";
             (files, next)
         }
         Some(Autograder::Github) => {
@@ -116,7 +116,7 @@ fn gradescope(args: &Args, workspace: &Workspace, selection: &Selection) -> Resu
     }
     class::zip(&args.out, &files).with_context(|| format!("cannot write {}", args.out.display()))?;
     show::out(&format!(
-        "wrote {} for lab {}\n\nnext: upload it to Gradescope, under \"Configure Autograder\" in a programming assignment\n",
+        "wrote {} for lab {}\n\nnext: upload it to Gradescope, under \"Configure Autograder\" in a programming assignment, and raise the autograder's timeout to 20 minutes\n",
         args.out.display(),
         selection.argument()
     ));

@@ -5,14 +5,15 @@
 use super::account::{self, Account, StudentKey};
 use super::manual::ManualScore;
 use super::points::Points;
+use super::standard::Standard;
 use crate::autograde::partial_build::BrokenFile;
 use crate::experiment::spreadsheet;
 use crate::lab::{Part, Test};
 use serde::{Deserialize, Serialize};
 
 /// The version of the rules by which a score was produced. Results without a version may contain faults of the
-/// machine.
-pub const FORMAT: u32 = 2;
+/// machine, and those before version 3 have no standard.
+pub const FORMAT: u32 = 3;
 
 /// The result of grading one submission.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,6 +48,9 @@ pub struct SubmissionScore {
     /// The [`FORMAT`] of a graded submission, or 0.
     #[serde(default)]
     pub format: u32,
+    /// The version of the lab and the settings that produced the score.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub standard: Option<Standard>,
     /// The text of the student's `DESIGN.md`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub design: Option<String>,
@@ -183,7 +187,7 @@ impl SubmissionScore {
     /// Whether this is a result without a version in which the compiler or a test was killed, the compiler timed out,
     /// or the disk was full.
     pub fn shows_machine_fault(&self) -> bool {
-        if self.format >= FORMAT {
+        if self.format > 0 {
             return false;
         }
         let compiler_faults = [
@@ -195,6 +199,11 @@ impl SubmissionScore {
         let has_fault = |error: &str| compiler_faults.iter().any(|fault| error.contains(fault));
         self.broken.iter().any(|broken| has_fault(&broken.error))
             || self.tests.iter().any(|test| test.summary.starts_with("killed by "))
+    }
+
+    /// Whether a test was stopped or not run because of a limit.
+    pub fn has_exceeded_limit(&self) -> bool {
+        self.tests.iter().any(|test| matches!(test.verdict, Verdict::Stopped | Verdict::NotRun))
     }
 
     /// Whether one of the remarks ends with `note`.

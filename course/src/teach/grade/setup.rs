@@ -57,7 +57,8 @@ impl Setup {
         let lock = bugs::lock(&folder, "grade")?;
 
         let base = folder.join(&lab.folder.name);
-        let (given, with_solved_imports) = starters(workspace, lab)?;
+        let given = derive_starter(workspace, lab, &[])?;
+        let with_solved_imports = starter_with_solved_imports(workspace, lab)?;
         let uses_program = !bugs::uses_program(&given, lab).is_empty();
         tree::write(&base.join("starter"), &with_solved_imports)?;
         if isolation == Isolation::Container {
@@ -129,20 +130,20 @@ impl Setup {
     }
 }
 
-/// Returns two starters (student workspaces) of `lab`: one without any solution, and one in which the labs that
-/// it depends on are solved.
+/// Returns the starter (student workspace) of `lab` in which the labs that it depends on are solved.
 ///
-/// The dependencies are compiled from the second. The sandbox contains only the first, so that neither a
-/// compile error nor `include_str!` can put a solution into a student's report.
-fn starters(workspace: &Workspace, lab: &Lab) -> Result<(Tree, Tree)> {
-    let requested = std::slice::from_ref(&lab.folder);
-    let imports = lab::with_imports(workspace, requested)?.into_iter();
+/// The dependencies are compiled from it. The sandbox contains only a starter without any solution, so that neither
+/// a compile error nor `include_str!` can put a solution into a student's report.
+pub fn starter_with_solved_imports(workspace: &Workspace, lab: &Lab) -> Result<Tree> {
+    let imports = lab::with_imports(workspace, std::slice::from_ref(&lab.folder))?.into_iter();
     let imports: Vec<String> =
         imports.filter(|folder| *folder != lab.folder).map(|folder| folder.name).collect();
-    let derive = |solved: &[String]| {
-        let (_, mut tree) = starter::derive(workspace, requested, &starter::solved(workspace, solved)?)?;
-        manifest::edit(&mut tree, "Cargo.toml", manifest::disable_debug_info)?;
-        anyhow::Ok(tree)
-    };
-    Ok((derive(&[])?, derive(&imports)?))
+    derive_starter(workspace, lab, &imports)
+}
+
+fn derive_starter(workspace: &Workspace, lab: &Lab, solved_labs: &[String]) -> Result<Tree> {
+    let solved = starter::solved(workspace, solved_labs)?;
+    let (_, mut tree) = starter::derive(workspace, std::slice::from_ref(&lab.folder), &solved)?;
+    manifest::edit(&mut tree, "Cargo.toml", manifest::disable_debug_info)?;
+    Ok(tree)
 }

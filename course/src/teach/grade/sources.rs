@@ -174,7 +174,7 @@ fn is_wanted(path: &str) -> bool {
     };
     (path.ends_with(".rs") || is_external(path) || design::is_document(path))
         && !parts.iter().any(|part| IGNORED_DIRS.contains(part))
-        && !inside.iter().any(|part| ["simnet", "tests"].contains(part))
+        && !inside.iter().take_while(|part| **part != "src").any(|part| ["simnet", "tests"].contains(part))
 }
 
 /// Whether `path` is in a directory of external programs, of any lab, and is not hidden there.

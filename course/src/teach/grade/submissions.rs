@@ -1,8 +1,8 @@
 //! Extracts the files that count for grading from whatever a student has uploaded.
 
-use super::design;
 use super::sources::{self, Contents, Kind, Source};
 use super::uploads::{Upload, numbered};
+use super::{design, earlier_starters};
 use crate::autograde::partial_build::Files;
 use crate::lab::{Folder, Lab};
 use crate::learn::selection::Selection;
@@ -280,17 +280,8 @@ fn accepted(chosen: &Versions, lab: &Lab, starter: &Tree, notes: &mut Vec<String
                 taken.insert(file, bytes);
                 continue;
             };
-            let merged = given::merge(given, &String::from_utf8_lossy(&bytes));
-            if let Some(line) = merged.lost {
-                let consequence = if merged.added > 0 {
-                    "only its new fields, modules and imports were used"
-                } else {
-                    "the change was ignored"
-                };
-                notes.push(format!("{file} is provided code and was changed at line {line}: {consequence}"));
-            }
-            if merged.added > 0 {
-                taken.insert(file, merged.text.into_bytes());
+            if let Some(text) = with_additions(lab, &file, given, &String::from_utf8_lossy(&bytes), notes) {
+                taken.insert(file, text.into_bytes());
             }
         }
     }
@@ -301,6 +292,26 @@ fn accepted(chosen: &Versions, lab: &Lab, starter: &Tree, notes: &mut Vec<String
         taken.clear();
     }
     taken
+}
+
+/// Returns the `given` text of a provided file with the permitted additions from `own`, if there are any. Any other
+/// change gets a remark.
+fn with_additions(lab: &Lab, file: &str, given: &str, own: &str, notes: &mut Vec<String>) -> Option<String> {
+    let updated = earlier_starters::updated(lab, file, own, given);
+    let merged = given::merge(given, updated.as_deref().unwrap_or(own));
+    if let Some(line) = merged.lost {
+        let consequence = if merged.added > 0 {
+            "only its new fields, modules and imports were used"
+        } else {
+            "the change was ignored"
+        };
+        let mut note = format!("{file} is provided code and was changed at line {line}: {consequence}");
+        if !earlier_starters::are_known(lab, file) {
+            note.push_str(" (it may be the course's own change, if the starter is older)");
+        }
+        notes.push(note);
+    }
+    if merged.added > 0 { Some(merged.text) } else { None }
 }
 
 /// Returns the files of the student's external programs, or nothing if the student has selected none.

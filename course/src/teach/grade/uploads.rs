@@ -1,10 +1,11 @@
 //! Groups the files of a class by student. The input is a directory or a `.zip`, either in the layout of a
-//! Canvas or Moodle download, or with one directory or archive per student.
+//! platform's download, or with one directory or archive per student.
 
 use super::account::{self, Account, DownloadName, Platform, StudentKey};
 use super::archive;
 use super::identify::{KnownClass, platform_names};
 use super::sources::is_os_metadata;
+use super::submitters;
 use crate::lab::Folder;
 use anyhow::{Context, Result, bail};
 use simnet::text::warn;
@@ -91,7 +92,7 @@ pub fn all(path: &Path, known: &KnownClass) -> Result<Download> {
     }
     listings.push(others);
 
-    let uploads = grouped(listings, known);
+    let uploads = grouped(listings, known)?;
     if uploads.is_empty() {
         bail!(
             "{} contains no submissions; expected one directory, .zip or .tar.gz per student",
@@ -161,7 +162,10 @@ fn open(path: &Path, known: &KnownClass, extracted: &mut Vec<TempDir>) -> Result
     while let [only] = possible_uploads(&entries)[..]
         && only.is_dir()
         && !only.is_symlink()
-        && (is_zip || name_of(only).eq_ignore_ascii_case("submissions"))
+        && !entries.iter().any(|entry| entry.ends_with(submitters::GRADESCOPE_INDEX))
+        && (is_zip
+            || name_of(only).eq_ignore_ascii_case("submissions")
+            || account::is_class_export(&name_of(only)))
     {
         let inside = list(only)?;
         let is_student = is_student_dir(only, &inside, known);
@@ -203,6 +207,12 @@ fn is_download(path: &Path) -> bool {
     } else {
         archive::top_level_names(path).into_iter().filter(|name| !is_os_metadata(name)).collect()
     };
+    let wraps_export =
+        name.starts_with("submissions") && names.iter().any(|name| account::is_class_export(name));
+    if wraps_export || (account::is_class_export(&name) && !names.is_empty()) {
+        return true;
+    }
+
     let parsed: Vec<DownloadName> = names.iter().filter_map(|name| account::parse(name)).collect();
     let students: BTreeSet<&str> = parsed.iter().map(|name| &*name.account.id).collect();
     if 2 * parsed.len() <= names.len() || names.iter().any(|name| is_source_dir(Path::new(name))) {
@@ -230,12 +240,16 @@ struct PlatformFile {
 }
 
 /// Groups the entries of several downloads, oldest first, by student.
-fn grouped(listings: Vec<Vec<PathBuf>>, known: &KnownClass) -> Vec<Upload> {
+fn grouped(listings: Vec<Vec<PathBuf>>, known: &KnownClass) -> Result<Vec<Upload>> {
     // A download may be present both zipped and extracted, so an entry replaces an earlier one of the same name.
     let mut entries: BTreeMap<String, (usize, PathBuf)> = BTreeMap::new();
     let mut parsed = BTreeMap::new();
     let mut known = known.clone();
-    for (download, paths) in listings.into_iter().enumerate() {
+    let mut indexed = BTreeMap::new();
+    for (download, mut paths) in listings.into_iter().enumerate() {
+        for upload in submitters::take_uploads(&mut paths)? {
+            indexed.insert(upload.key(), upload);
+        }
         let names = platform_names(&paths, &known);
         known.accounts.extend(names.values().map(|name| name.account.clone()));
         parsed.extend(names);
@@ -260,6 +274,7 @@ fn grouped(listings: Vec<Vec<PathBuf>>, known: &KnownClass) -> Vec<Upload> {
     }
 
     let mut uploads = grouped_by_account(from_platform);
+    uploads.extend(indexed.into_values());
     for (student, paths) in with_repeated_uploads_merged(named) {
         let upload = upload_without_account(student, paths);
         // An instructor may add a directory with a student's label, for files that arrived in another way.
@@ -269,7 +284,7 @@ fn grouped(listings: Vec<Vec<PathBuf>>, known: &KnownClass) -> Vec<Upload> {
         }
     }
     uploads.sort_by(|one, other| one.student.cmp(&other.student));
-    uploads
+    Ok(uploads)
 }
 
 /// Returns one upload per student, with the name and the account of the student's newest file.

@@ -90,6 +90,7 @@ A failing test prints the invariant that was violated, and the command that repl
 
 You may add source files, and you may add fields, `mod` and `use` lines to provided files. Grading
 ignores other changes to provided files, and `cargo course test` warns about them.
+[Grading rules](docs/commands.md#grading-rules) lists everything that can cost points.
 "
     )
 }

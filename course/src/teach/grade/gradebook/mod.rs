@@ -12,6 +12,7 @@ use super::not_graded::{self, NotGraded};
 use super::points::Points;
 use super::roster::{Member, Roster, Worksheet, is_named_after, simplified};
 use super::score::SubmissionScore;
+use super::standard::Standard;
 use super::uploads::{Upload, UploadedFile};
 use super::write;
 use crate::learn::selection::Selection;
@@ -24,10 +25,13 @@ use simnet::text::warn;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-pub use stored::{restore_accounts, stored_selection};
+pub use stored::{restore_accounts, stored_selection, stored_standard};
 
 /// Why a submission has no score while it waits to be graded. It remains visible if the run is interrupted.
 const WAITING: &str = "the run ended before this submission was graded";
+
+/// The start of the reason why a result of another standard has no score.
+const OUTDATED: &str = "outdated";
 
 /// The remark for a student on the roster who has no submission.
 const NOT_SUBMITTED: &str = "nothing was submitted";
@@ -53,6 +57,8 @@ pub struct Gradebook<'a> {
     saved_dir: PathBuf,
     /// Whether the files for import replace the grades that the instructor has entered on the platform.
     pub overwrite: bool,
+    /// The standard that a result must have in order to count.
+    pub standard: Standard,
     /// Whether the roster's grades were given in this run, and so are assumed to be the platform's current ones.
     has_new_grades: bool,
     /// The scores that earlier runs exported.
@@ -94,13 +100,18 @@ impl<'a> Gradebook<'a> {
         let has_new_grades = roster
             .as_ref()
             .is_some_and(|roster| roster.worksheet.is_some() || !roster.assignments.is_empty());
-        let roster = saved::read_roster(&saved_dir, roster)?;
+        let mut scores = stored::scores(out, selection, &earlier);
+        let mut roster = saved::read_roster(&saved_dir, roster)?;
+        if let Some(roster) = &mut roster {
+            let keys = scores.keys().cloned().chain(uploads.iter().map(Upload::key));
+            let without_id = keys.filter(|(platform, _)| platform.is_none());
+            roster.find_common_prefix(&without_id.map(|(_, name)| name).collect());
+        }
         let uploads = match &roster {
             Some(roster) => merged_by_owner(uploads, roster),
             None => uploads,
         };
 
-        let mut scores = stored::scores(out, selection, &earlier);
         for upload in &uploads {
             let waiting = NotGraded::new(upload, selection, WAITING.to_owned());
             scores.entry(upload.key()).or_insert(waiting.into_row(selection));
@@ -113,6 +124,7 @@ impl<'a> Gradebook<'a> {
             assignment: assignment.or(saved_assignment),
             replaced: replaced.map(str::to_owned),
             overwrite: false,
+            standard: Standard::default(),
             has_new_grades,
             history: if earlier_lab.is_some() { History::read(&saved_dir) } else { History::default() },
             saved_dir,
@@ -251,10 +263,28 @@ impl<'a> Gradebook<'a> {
             None => self.scores.values().cloned().collect(),
         };
         for row in &mut rows {
+            if let Some(difference) = self.other_standard(row) {
+                row.not_graded = Some(format!("{OUTDATED}, because it was graded with {difference}"));
+                row.possible = self.selection.lab.points();
+            }
             row.manual = self.manual.score_of(row);
         }
         rows.sort_by_cached_key(|row| row.student.to_lowercase());
         rows
+    }
+
+    /// Completes the phrase "graded with …" if the score in `row` is outdated.
+    fn other_standard(&self, row: &SubmissionScore) -> Option<&'static str> {
+        if row.tests.is_empty() || row.not_graded.is_some() {
+            return None;
+        }
+        match &row.standard {
+            Some(standard) => standard.difference(&self.standard, row.has_exceeded_limit()),
+            None if self.scores.values().any(|score| score.standard.is_some()) => {
+                Some("an earlier release of the course")
+            }
+            None => None,
+        }
     }
 
     fn joined_with(&self, roster: &Roster) -> Vec<SubmissionScore> {
@@ -271,7 +301,7 @@ impl<'a> Gradebook<'a> {
                 rows.push(row);
             }
             for member in owners {
-                by_member.entry(index(member)).or_default().push(row_of(member, score));
+                by_member.entry(index(member)).or_default().push(row_of(member, score, roster));
             }
         }
 
@@ -379,13 +409,22 @@ fn merged_by_owner(mut uploads: Vec<Upload>, roster: &Roster) -> Vec<Upload> {
 }
 
 /// Returns the row of `member`, who has submitted the upload that earned `score`, alone or in a group.
-fn row_of(member: &Member, score: &SubmissionScore) -> SubmissionScore {
+fn row_of(member: &Member, score: &SubmissionScore, roster: &Roster) -> SubmissionScore {
     let mut row = score.clone();
     let name = match &score.account {
         Some(account) => simplified(&account.name),
         None => simplified(&score.student),
     };
-    let is_group = !member.group.is_empty() && simplified(&member.group) == name;
+    let submitters = score.account.as_ref().map(|account| &account.submitters[..]).unwrap_or_default();
+    for submitter in submitters {
+        if submitters.len() > 1 && roster.find_submitter(submitter).is_none() {
+            row.notes.insert(0, format!("{} is {NOT_ON_ROSTER}", submitter.name));
+        }
+    }
+
+    let group = simplified(&member.group);
+    let is_named_after_group = group == name || group == simplified(roster.without_prefix(&score.student));
+    let is_group = submitters.len() > 1 || (!group.is_empty() && is_named_after_group);
     if is_group {
         row.student = member.account.label();
         row.notes.insert(0, format!("submitted as {}", score.student));
@@ -396,7 +435,8 @@ fn row_of(member: &Member, score: &SubmissionScore) -> SubmissionScore {
         row.notes.insert(0, format!("the upload is not named after {}; {GROUP_HINT}", member.account.name));
     }
     // An instructor's own list does not replace the ID that a platform needs for the import.
-    if is_group || score.account.is_none() || member.account.platform != Platform::Other {
+    let has_platform_id = score.account.as_ref().is_some_and(|account| account.platform != Platform::Other);
+    if is_group || !has_platform_id || member.account.platform != Platform::Other {
         let late = score.account.as_ref().is_some_and(|account| account.late);
         row.account = Some(Account { late, ..member.account.clone() });
     }

@@ -4,6 +4,7 @@ use super::super::account::StudentKey;
 use super::super::identify::{KnownClass, platform_names};
 use super::super::not_graded::{self, NotGraded};
 use super::super::score::SubmissionScore;
+use super::super::standard::Standard;
 use super::super::uploads::{Upload, name_of};
 use super::super::write;
 use crate::learn::selection::Selection;
@@ -17,6 +18,12 @@ use std::path::Path;
 /// Returns the lab or the parts that `out` holds the results of, in the form that `--lab` accepts.
 pub fn stored_selection(out: &Path) -> Option<String> {
     selection_in(&files::read_json(&out.join("results.json"))?).map(str::to_owned)
+}
+
+/// Returns the standard of the last run that wrote to `out`, if it has recorded one.
+pub fn stored_standard(out: &Path) -> Option<Standard> {
+    let mut results: Value = files::read_json(&out.join("results.json"))?;
+    serde_json::from_value(results.get_mut("standard")?.take()).ok()
 }
 
 /// Like [`stored_selection`], but takes the contents of `results.json`.
@@ -74,9 +81,11 @@ pub fn scores(out: &Path, selection: &Selection, results: &Value) -> BTreeMap<St
         if score.shows_machine_fault() {
             score.not_graded = Some("the stored result was caused by a fault of the machine".to_owned());
         }
-        if score.lab == lab.folder.name
-            && score.tests.iter().map(|test| &*test.part).collect::<BTreeSet<_>>() == parts
-        {
+        let has_same_parts = score.tests.iter().map(|test| &*test.part).collect::<BTreeSet<_>>() == parts;
+        // If the lab has gained or lost a part, the result is outdated, but the student has still submitted.
+        let has_same_selection =
+            score.standard.as_ref().is_some_and(|standard| standard.selection == selection.argument());
+        if score.lab == lab.folder.name && (has_same_parts || has_same_selection) {
             scores.push(score);
         }
     }

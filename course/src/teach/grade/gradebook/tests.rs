@@ -1,6 +1,7 @@
 //! Tests regrading, rosters and the files for import, with scores that are made up instead of earned.
 
 mod exports;
+mod hosted;
 mod manual;
 
 use super::super::account;
@@ -148,6 +149,23 @@ fn stored_results_without_accounts_are_matched_by_the_name_of_their_upload() {
         "{}",
         results.read("canvas.csv")
     );
+}
+
+#[test]
+fn results_without_a_standard_are_exported_until_a_newer_result_joins_them() {
+    let results = Results::new();
+    results.grade(&[("ada_1001_5_a.zip", 1), ("ben_1002_6_a.zip", 2)], None, None).unwrap();
+    results.grade(&[], None, None).unwrap();
+    assert!(results.read("canvas.csv").ends_with("ada,1001,,1\nben,1002,,2\n"));
+
+    let newer = SubmissionScore {
+        standard: Some(Standard::default()),
+        ..results.score(&upload("ada_1001_5_a.zip"), 6)
+    };
+    write::json(&results.folder.path().join("students/ada_1001/marks.json"), &newer).unwrap();
+    results.grade(&[], None, None).unwrap();
+    assert!(results.read("canvas.csv").ends_with("Possible,,,6\nada,1001,,6\n"));
+    assert!(results.read("grades.csv").contains("ben_1002,01-x,,6,,\"not graded: outdated"));
 }
 
 #[test]

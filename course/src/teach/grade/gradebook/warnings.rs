@@ -4,7 +4,7 @@ use super::super::account::Platform;
 use super::super::manual::ManualScore;
 use super::super::score::SubmissionScore;
 use super::export::LeftOut;
-use super::{GROUP_HINT, Gradebook, NOT_ON_ROSTER};
+use super::{GROUP_HINT, Gradebook, NOT_ON_ROSTER, OUTDATED};
 use crate::show;
 use anyhow::Result;
 
@@ -35,6 +35,10 @@ impl Gradebook<'_> {
         warnings.extend(about(
             rows.iter().filter(|row| row.total() > row.total_possible()),
             "the total exceeds the maximum, which only a heading such as `design/20` raises",
+        ));
+        warnings.extend(about(
+            rows.iter().filter(|row| self.had_other_limits(row)),
+            "kept from a run with another --limit, --total or --memory, which no test exceeded",
         ));
         warnings.extend(self.export_warnings(rows, Platform::Canvas, "canvas.csv")?);
         warnings.extend(self.export_warnings(rows, Platform::Moodle, "moodle.csv")?);
@@ -69,15 +73,41 @@ impl Gradebook<'_> {
         Ok(warnings)
     }
 
+    fn had_other_limits(&self, row: &SubmissionScore) -> bool {
+        let Some(standard) = &row.standard else { return false };
+        row.not_graded.is_none() && standard.limits != self.standard.limits
+    }
+
     fn has_platform_id(&self, row: &SubmissionScore) -> bool {
         self.importable(row, Platform::Canvas).is_some() || self.importable(row, Platform::Moodle).is_some()
     }
 }
 
-/// Returns a warning if some of `rows` were graded with another first seed than `first_seed`.
-pub fn other_seeds(rows: &[SubmissionScore], first_seed: Option<u64>) -> Option<String> {
-    let affected = rows.iter().filter(|row| !row.tests.is_empty() && row.first_seed != first_seed);
-    about(affected, "kept from a run with other seeds")
+/// Returns the errors about those of `rows` that have no valid score.
+pub fn missing_scores(rows: &[SubmissionScore]) -> Vec<String> {
+    let mut failed = Vec::new();
+    let mut outdated = Vec::new();
+    for row in rows {
+        match &row.not_graded {
+            Some(reason) if reason.starts_with(OUTDATED) => outdated.push((reason, &*row.student)),
+            Some(_) => failed.push(&*row.student),
+            None => {}
+        }
+    }
+
+    let mut errors = Vec::new();
+    if let Some(problem) = naming(&failed, "not graded, and so not exported") {
+        errors.push(format!(
+            "{problem}; next: remove the cause in the remark, and grade these submissions again"
+        ));
+    }
+    for (reason, students) in show::grouped(outdated.into_iter()) {
+        errors.push(format!(
+            "{reason}, and so not exported: {}; next: before you import, grade these submissions again, with the same flags as the others",
+            students.join(", ")
+        ));
+    }
+    errors
 }
 
 /// Describes a problem that `rows` have. Returns `None` if there are no such rows.

@@ -1,5 +1,6 @@
 //! **Manual points**: the points and comments that an instructor adds to the results of the tests.
 
+mod headings;
 mod parse;
 
 use super::account::StudentKey;
@@ -9,6 +10,7 @@ use super::score::SubmissionScore;
 use anyhow::{Context, Result, bail, ensure};
 use parse::Sheet;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::path::Path;
 
 /// The column that may be filled in several rows of one student, which are then added up.
@@ -110,7 +112,53 @@ impl ManualPoints {
             }
         }
         ensure!(problems.is_empty(), "{}:\n{}", context(), problems.join("\n"));
+        manual.ensure_plausible_totals(class).with_context(context)?;
+        manual.ensure_tests_count_once(class).with_context(context)?;
         Ok(manual)
+    }
+
+    /// Fails if a student's total is more than twice the maximum. A submission that has no score yet counts with all
+    /// points of the tests, so that the file is rejected before anything is graded.
+    fn ensure_plausible_totals(&self, class: &[SubmissionScore]) -> Result<()> {
+        for row in class {
+            let Some(score) = self.score_of(row) else { continue };
+            let tests = if row.not_graded.is_some() { row.possible } else { row.points };
+            let total = Points::from(tests) + score.points().unwrap_or(Points::ZERO);
+            let possible = Points::from(row.possible) + score.possible();
+            let bonuses = score.items.iter().filter(|item| item.possible.is_none());
+            if total > possible + possible
+                && let Some(Item { name, .. }) = bonuses.max_by_key(|item| item.points)
+            {
+                bail!(
+                    "with the column `{name}`, {} would get up to {total} of {possible} points, which is more than twice the maximum; next: name the column `{name}/MAX` if it holds points out of MAX, `id` if it identifies the student, or `comment` if it is a note",
+                    row.student
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails if a column without a maximum has exactly the points of the tests, and too many values for a coincidence.
+    fn ensure_tests_count_once(&self, class: &[SubmissionScore]) -> Result<()> {
+        for (column, item) in self.items.iter().enumerate() {
+            let mut values = BTreeSet::new();
+            let mut is_copy = item.possible.is_none();
+            for row in class {
+                if let Some(index) = self.index_of(row)
+                    && let Some(points) = self.students[index].score.items[column].points
+                {
+                    values.insert(points);
+                    is_copy &= points == Points::from(row.points);
+                }
+            }
+            values.remove(&Points::ZERO);
+            ensure!(
+                !is_copy || values.len() < 2,
+                "the column `{0}` repeats every student's points from the tests, which would count twice; next: delete it, or name it `{0}/MAX` if it holds other points",
+                item.name
+            );
+        }
+        Ok(())
     }
 
     fn add(&mut self, row: &parse::Row, class: &[SubmissionScore], roster: Option<&Roster>) -> Result<()> {

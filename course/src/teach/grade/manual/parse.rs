@@ -8,7 +8,7 @@
 use super::super::points::Points;
 use super::super::roster::parse::{self as roster, EMAIL_COLUMNS, ID_COLUMNS, NAME_COLUMNS};
 use super::super::roster::{read_text, simplified};
-use super::Item;
+use super::{Item, headings};
 use anyhow::{Context, Result, bail, ensure};
 use std::path::Path;
 
@@ -17,7 +17,8 @@ const COMMENT_COLUMNS: [&str; 8] =
     ["comment", "comments", "feedback", "note", "notes", "reason", "remark", "remarks"];
 
 /// The simplified headings of columns that would be counted twice or wrongly if they were added to a score.
-const DERIVED_COLUMNS: [&str; 7] = ["total", "sum", "max", "maximum", "possible", "section", "group"];
+const DERIVED_COLUMNS: [&str; 8] =
+    ["total", "totalmax", "sum", "max", "maximum", "possible", "section", "group"];
 
 /// The contents of a file of manual points.
 pub struct Sheet {
@@ -59,6 +60,7 @@ impl Sheet {
             "no header was recognized; expected a column `student`, `id`, `name` or `email`, and columns such as `design/20`, `late` and `comment`",
         )?;
         let header = &table[0];
+        headings::ensure_not_from_grades(&header.cells)?;
         let columns: Vec<Column> = header.cells.iter().map(|cell| column(cell)).collect::<Result<_>>()?;
 
         let mut items: Vec<Item> = Vec::new();
@@ -118,7 +120,10 @@ fn column(heading: &str) -> Result<Column> {
             })?;
             (name.trim(), Some(max))
         }
-        None => (heading, None),
+        None => {
+            headings::ensure_no_informal_maximum(heading)?;
+            (heading, None)
+        }
     };
     ensure!(
         !DERIVED_COLUMNS.contains(&&*simplified(name)),
@@ -132,7 +137,7 @@ fn parse_row(cells: &roster::Row, columns: &[Column]) -> Result<Row> {
     for index in 0..columns.len().max(cells.cells.len()) {
         let cell = cells.get(index);
         match columns.get(index).unwrap_or(&Column::Unnamed) {
-            Column::Points(item) => row.points.push(parse_points(cell, &item.name)?),
+            Column::Points(item) => row.points.push(parse_points(cell, item)?),
             _ if cell.is_empty() => {}
             Column::Student => row.names.push(cell.to_owned()),
             Column::Comment => row.comments.push(cell.to_owned()),
@@ -147,18 +152,17 @@ fn parse_row(cells: &roster::Row, columns: &[Column]) -> Result<Row> {
     Ok(row)
 }
 
-fn parse_points(cell: &str, column: &str) -> Result<Option<Points>> {
+fn parse_points(cell: &str, item: &Item) -> Result<Option<Points>> {
+    let column = &item.name;
     if cell.is_empty() {
         return Ok(None);
     }
     let points = Points::parse_signed(cell).with_context(|| {
         format!("`{cell}` in the column `{column}` is not a number of points; expected a number such as 17.5 or -5, and text in a column `comment`")
     })?;
-    let mut words = column.split(|character: char| !character.is_alphabetic());
-    let is_penalty = words.any(|word| ["late", "penalty", "deduction"].contains(&&*word.to_lowercase()));
     ensure!(
-        !is_penalty || points <= Points::ZERO,
-        "`{cell}` in the column `{column}` would raise the score; next: write a penalty as -{points}"
+        !headings::is_penalty(column, item.possible) || points <= Points::ZERO,
+        "`{cell}` in the column `{column}` would raise the score; next: write a penalty as -{points}, or name the column `bonus` or `NAME/MAX` if it adds points"
     );
     Ok(Some(points))
 }
@@ -182,6 +186,12 @@ mod tests {
     }
 
     #[test]
+    fn other_headings_count_as_points() {
+        let text = "student,points,Question 2,Q3 points,demo (week 3),latency,Deductions,remark\nanna,1,1,1,1,1,-1,\n";
+        assert_eq!(Sheet::parse(text).unwrap().items.len(), 6);
+    }
+
+    #[test]
     fn doubtful_files_are_rejected_with_the_cause() {
         for (text, cause) in [
             ("", "no header"),
@@ -191,6 +201,14 @@ mod tests {
             ("student,late\nanna,-10%\n", "`-10%`"),
             ("student,late penalty\nanna,5\n", "write a penalty as -5"),
             ("student,design,total\nanna,5,5\n", "the column `total`"),
+            ("student,Deductions\nanna,5\n", "write a penalty as -5"),
+            ("student,Points off\nanna,5\n", "write a penalty as -5"),
+            ("student,Design (20)\n", "name it `Design/20`"),
+            ("student,Design [max. 7.5]\n", "name it `Design/7.5`"),
+            ("student,Design (0-20)\n", "name it `Design/20`"),
+            ("student,Q1 out of 20\n", "name it `Q1/20`"),
+            ("student,Design 20pts\n", "name it `Design/20`"),
+            ("student,points,part_a,design/20\n", "the tests would count twice"),
             ("student,design/x\n", "no valid maximum"),
             ("student,design,design\n", "two columns"),
             ("student,design\n,5\n", "names no student"),

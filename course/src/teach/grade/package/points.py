@@ -9,6 +9,7 @@ import os
 import shutil
 import subprocess
 import sys
+import time
 import tomllib
 from dataclasses import dataclass
 from pathlib import Path
@@ -20,6 +21,9 @@ PACKAGE = Path(__file__).resolve().parent
 # The files as they were handed out.
 GIVEN = Path(".given")
 TOOL = os.environ.get("COURSE", "cargo course").split()
+# The time for building and testing. A job ends after 15 minutes, which include its setup and
+# the upload of its results.
+TOTAL_SECONDS = 12 * 60
 
 
 @dataclass(frozen=True)
@@ -58,11 +62,23 @@ def restore_provided_files() -> None:
             shutil.copy(file, path)
 
 
+def build_tool() -> int:
+    """Builds `cargo course`, and returns the seconds that are left for the lab."""
+    start = time.monotonic()
+    if subprocess.run([*TOOL, "--help"], stdout=subprocess.DEVNULL, check=False).returncode != 0:
+        sys.exit("the tool could not be built, so there is no score; see the error above")
+    return max(1, TOTAL_SECONDS - int(time.monotonic() - start))
+
+
 def run_tests() -> list[TestResult]:
     """Runs the graded tests. The script's arguments are passed to `cargo course autograde`."""
     results_file = Path("target/course", f"{LAB}.json")
     results_file.unlink(missing_ok=True)
-    command = [*TOOL, "autograde", f"{LAB}:{PARTS[0]}-{PARTS[-1]}", *sys.argv[1:]]
+    # Incremental compilation would slow the first build and enlarge the cache.
+    os.environ["CARGO_INCREMENTAL"] = "0"
+    seconds_left = build_tool()
+    selection = f"{LAB}:{PARTS[0]}-{PARTS[-1]}"
+    command = [*TOOL, "autograde", selection, "--total", str(seconds_left), *sys.argv[1:]]
     if subprocess.run(command, check=False).returncode != 0:
         sys.exit("the tests could not be run, so there is no score; see the error above")
     passed: dict[str, bool] = json.loads(results_file.read_text(encoding="utf-8"))["tests"]
@@ -119,7 +135,7 @@ def report_to_classroom50(tests: list[TestResult]) -> None:
 
 
 def report_to_github(tests: list[TestResult]) -> None:
-    """Writes the job summary, the annotations that GitHub Classroom reads, and the step outputs.
+    """Writes the job summary, the annotations with the score, and the step outputs.
 
     The output `result` has the format of autograding-grading-reporter. The workflow does not use
     that action, because it also shows a second total in which all tests weigh the same.

@@ -1,5 +1,6 @@
 //! The **roster**: the list of all students of a class, and how submissions are matched to it.
 
+mod hosted;
 pub mod parse;
 
 use super::account::{Account, Platform};
@@ -26,6 +27,8 @@ pub struct Roster {
     pub modified: Option<std::time::SystemTime>,
     /// The contents of the earlier export from which the groups or the grades were taken.
     pub supplement: Option<String>,
+    /// The text with which the names of the class's uploads start, such as `cs-paxos-`. It may be empty.
+    prefix: String,
 }
 
 /// One student on a roster.
@@ -49,6 +52,11 @@ impl Member {
     /// Returns the student's cell in the column with this heading, or `None` if the roster has no such column.
     pub fn cell(&self, heading: &str) -> Option<&str> {
         self.cells.get(&heading.to_lowercase()).map(String::as_str)
+    }
+
+    /// Whether a cell of the student's row equals `text`, apart from its case.
+    fn has_cell(&self, text: &str) -> bool {
+        self.cells.values().any(|cell| cell.eq_ignore_ascii_case(text))
     }
 
     /// Whether the [`simplified`] `name` refers to this student or to the student's group.
@@ -174,6 +182,22 @@ impl Roster {
 
     /// Returns the students who get the score of an upload: one student, all members of a group, or nobody.
     pub fn owners(&self, student: &str, account: Option<&Account>) -> Vec<&Member> {
+        if let Some(account) = account
+            && !account.submitters.is_empty()
+        {
+            let found: Vec<&Member> =
+                account.submitters.iter().filter_map(|submitter| self.find_submitter(submitter)).collect();
+            return if found.is_empty() { self.owners(student, None) } else { found };
+        }
+
+        let found = self.owners_by_name_or_id(student, account);
+        if found.is_empty() && account.is_none() {
+            return self.owners_by_name_or_id(self.without_prefix(student), None);
+        }
+        found
+    }
+
+    fn owners_by_name_or_id(&self, student: &str, account: Option<&Account>) -> Vec<&Member> {
         let name = match account {
             Some(account) => simplified(&account.name),
             None => simplified(student),
@@ -206,8 +230,9 @@ impl Roster {
             found = self.members_where(|member| member.aliases.contains(&name));
         }
         // "Anna Lee" and "Lee Anna" have the same aliases, but only one of them has exactly this name.
+        // The same holds for the logins `ann-a` and `anna`.
         if found.len() > 1 && account.is_none() {
-            found.retain(|member| simplified(&member.account.name) == name);
+            found.retain(|member| simplified(&member.account.name) == name || member.has_cell(student));
         }
         // Never guess between students of the same name.
         if found.len() == 1 { found } else { Vec::new() }

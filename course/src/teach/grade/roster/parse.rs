@@ -19,7 +19,7 @@ pub const NAME_COLUMNS: [&str; 4] = ["student", "fullname", "name", "studentname
 /// The simplified names of the columns that hold an email address.
 pub const EMAIL_COLUMNS: [&str; 2] = ["email", "emailaddress"];
 /// The simplified names of the columns that hold an ID or a login.
-pub const ID_COLUMNS: [&str; 11] = [
+pub const ID_COLUMNS: [&str; 12] = [
     "id",
     "studentid",
     "idnumber",
@@ -31,6 +31,7 @@ pub const ID_COLUMNS: [&str; 11] = [
     "sisuserid",
     "sisloginid",
     "githubusername",
+    "sid",
 ];
 
 /// A row of the file that is not blank.
@@ -355,6 +356,12 @@ impl<'a> Table<'a> {
             return Ok(None);
         }
 
+        // The rosters of Classroom 50 and Gradescope include the staff.
+        let role = simplified(row.get(self.column(&["role"])));
+        if matches!(role.as_str(), "teacher" | "instructor" | "hta" | "ta") {
+            return Ok(None);
+        }
+
         let identifier = row.get(columns.id);
         let id = match columns.platform {
             Platform::Canvas => canvas_id(identifier),
@@ -383,7 +390,8 @@ impl<'a> Table<'a> {
             .find(|cell| cell.contains('@') && !cell.contains(' '))
             .cloned()
             .unwrap_or_default();
-        let mut account = Account { platform: columns.platform, id, name, late: false };
+        let mut account =
+            Account { platform: columns.platform, id, name, late: false, submitters: Vec::new() };
         let aliases = self.aliases(row, &account, &email);
         if aliases.is_empty() {
             return Ok(None);

@@ -1,13 +1,25 @@
 //! Generates Gradescope's `results.json`.
 
+use super::super::harness;
 use super::super::score::SubmissionScore;
 use serde_json::{Value, json};
+
+/// What a student sees in place of a failure's output, which names the seed.
+const WITHHELD: &str = "The tests use secret seeds, so the output appears once the grades are published. \
+To find the failure yourself, try more seeds, as in `cargo course test LAB --seeds 20000`.";
 
 /// Returns the object that `run_autograder` writes to `/autograder/results/results.json`.
 pub fn value(score: &SubmissionScore) -> Value {
     let mut tests = Vec::new();
+    let mut withheld = Vec::new();
     for (number, part) in (1..).zip(score.tests.chunk_by(|previous, next| previous.part == next.part)) {
         for (position, test) in (1..).zip(part) {
+            let mut output = super::test_message(test);
+            if score.first_seed.is_some() && !test.passed() {
+                withheld.push(format!("{}\n{output}", test.test));
+                output =
+                    format!("This test checks: {}\n\n{}", test.proves, WITHHELD.replace("LAB", &score.lab));
+            }
             tests.push(json!({
                 "score": test.points,
                 "max_score": test.possible,
@@ -15,12 +27,23 @@ pub fn value(score: &SubmissionScore) -> Value {
                 "name": test.test,
                 "name_format": "text",
                 "number": format!("{number}.{position}"),
-                "output": super::test_message(test),
+                "output": output,
                 "output_format": "text",
                 "tags": [format!("part {}", test.part)],
                 "visibility": "visible",
             }));
         }
+    }
+    if !withheld.is_empty() {
+        // The due date would be too early, because other students may have an extension.
+        tests.push(json!({
+            "name": "Output of the failed tests",
+            "score": 0,
+            "max_score": 0,
+            "status": "failed",
+            "output": withheld.join("\n\n"),
+            "visibility": "after_published",
+        }));
     }
     for item in score.manual.iter().flat_map(|manual| &manual.items) {
         let Some(points) = item.points else { continue };
@@ -48,7 +71,12 @@ pub fn value(score: &SubmissionScore) -> Value {
 fn overview(score: &SubmissionScore) -> String {
     let mut lines = vec![format!("{}: {} of {} points", score.lab, score.total(), score.total_possible())];
     lines.extend(score.comment().lines().map(str::to_owned));
-    lines.extend(score.notes.iter().cloned());
+    for note in &score.notes {
+        // The remark about a skipped test quotes its output.
+        if score.first_seed.is_none() || !note.contains(harness::SKIPPED) {
+            lines.push(note.clone());
+        }
+    }
     for broken in &score.broken {
         lines.push(format!("{}:\n{}", broken.describe_fallback(), broken.error));
     }

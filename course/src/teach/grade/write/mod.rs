@@ -49,6 +49,7 @@ pub fn class(out: &Path, book: &Gradebook, rows: &[SubmissionScore]) -> Result<(
         "possible": lab.points(),
         "selection": book.selection.argument(),
         "assignment": book.assignment,
+        "standard": book.standard,
         "students": graded.iter().copied().map(graded_row).collect::<Vec<_>>(),
         "not_graded": not_graded.iter().copied().map(not_graded_row).collect::<Vec<_>>(),
     });

@@ -97,3 +97,17 @@ fn manual_points_apply_again_after_other_results_have_replaced_theirs() {
         assert!(results.read("canvas.csv").ends_with(scores), "{}", results.read("canvas.csv"));
     }
 }
+
+#[test]
+fn columns_that_are_probably_not_points_are_rejected() {
+    let results = Results::new();
+    results.run(&[(ANNA, 4), ("boben_1003_6_a.zip", 5)], with_manual("id,bonus\n1001,6\n")).unwrap();
+    for (manual, cause) in [
+        ("id,bonus,Student Number\n1001,1,20260001\n", "name the column `Student Number/MAX`"),
+        ("id,bonus\n1001,8.5\n", "more than twice the maximum"),
+        ("id,points\n1001,4\n1003,5\n", "would count twice"),
+    ] {
+        let error = format!("{:#}", results.run(&[], with_manual(manual)).unwrap_err());
+        assert!(error.contains(cause), "{error}");
+    }
+}

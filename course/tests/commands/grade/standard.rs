@@ -1,0 +1,65 @@
+//! Tests that the scores of an export come from one version of the lab and from the same seeds.
+
+use super::{Class, FILE, require_sandbox};
+use std::fs;
+
+#[test]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
+fn results_are_left_out_after_a_test_a_weight_or_the_seeds_change() {
+    require_sandbox();
+    let class = Class::new();
+    let wrong = class.changed("self.steps = secret_of_the_solution;", "self.steps = 7;");
+    class.submit("ada_1001_51_counter.rs", &wrong);
+    class.submit("ben_1002_52_counter.rs", &wrong);
+    class.grade(&["--lab", "1"]).expect(0, &[]);
+    let [ada, results, seeds, manual] =
+        ["class/ada_1001_51_counter.rs", "results", "seeds.txt", "manual.csv"].map(|name| class.path(name));
+    let regrade_ada = ["grade", &ada, "--lab", "1", "--out", &results];
+
+    let test = "01-counter/tests/part_b_undo.rs";
+    class.course.replace("01-counter/README.md", "## Questions", "Read this.\n\n## Questions");
+    class.course.replace(test, "#[test]", "// A comment changes no score.\n#[test]");
+    class.course.course(&regrade_ada).expect(0, &[]);
+
+    class.course.replace(test, "got == 0", "got <= 7");
+    let regraded = class.course.course(&regrade_ada);
+    assert!(
+        regraded.expect(3, &["outdated"]).stderr.contains("not exported: ben_1002;"),
+        "{}",
+        regraded.stderr
+    );
+    assert!(class.result("canvas.csv").ends_with("Possible,,,6\nada,1001,,6\n"));
+    class.grade(&["--lab", "1"]).expect(0, &[]);
+    assert!(class.result("canvas.csv").ends_with("ada,1001,,6\nben,1002,,6\n"));
+
+    fs::write(&seeds, "4000\n").unwrap();
+    class.course.course(&[&regrade_ada[..], &["--seeds", &seeds]].concat()).expect(3, &["--seeds"]);
+    class.grade(&["--lab", "1", "--seeds", &seeds]).expect(0, &[]);
+    fs::write(&manual, "student,late\nada,-1\n").unwrap();
+    let update = ["grade", "--manual", &manual, "--out", &results];
+    class.course.course(&update).expect(0, &[]);
+
+    class.course.replace("01-counter/lab.toml", "points = 3", "points = 4");
+    class.course.course(&update).expect(3, &["outdated"]);
+    assert!(class.result("canvas.csv").ends_with("Possible,,,7\n"));
+}
+
+#[test]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
+fn gradescope_shows_the_secret_seed_only_after_the_grades_are_published() {
+    require_sandbox();
+    let class = Class::new();
+    class.submit(
+        &format!("ada/{FILE}"),
+        &class.solution_with_body("panic!(\"{:?}\", std::env::var(\"SIMNET_FIRST_SEED\"))"),
+    );
+    fs::write(class.path("seeds.txt"), "918273\n").unwrap();
+    class.grade(&["--seeds", &class.path("seeds.txt")]).expect(0, &[]);
+
+    let mut result: serde_json::Value =
+        serde_json::from_str(&class.result("students/ada/gradescope.json")).unwrap();
+    let withheld = result["tests"].as_array_mut().unwrap().pop().unwrap();
+    assert_eq!(withheld["visibility"], "after_published");
+    assert!(withheld.to_string().contains("918273"), "{withheld}");
+    assert!(!result.to_string().contains("918273"), "{result}");
+}

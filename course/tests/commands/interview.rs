@@ -74,6 +74,12 @@ fn questions_are_about_removals_that_violate_an_invariant() {
     assert_eq!(answers.matches("**Violated invariant:** a step counts once").count(), 3, "{answers}");
     assert_eq!(answers.matches("the run of seed 1").count(), 3, "{answers}");
 
+    let wrong = course.read("out/sheets/wrong/questions.md");
+    assert!(wrong.contains("Your code fails `part_a_counts_every_step`"), "{wrong}");
+    assert!(
+        course.read("out/sheets/wrong/answers.md").contains("**Violated invariant:** a step counts once")
+    );
+
     // A second run keeps the sheets that may already have been printed.
     let again = interview(&course, &["--lab", "01"]);
     assert!(!again.expect(0, &["2 of 4"]).stderr.contains("Preparing"), "{}", again.stderr);

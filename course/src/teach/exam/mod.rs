@@ -48,9 +48,11 @@ pub struct Args {
 }
 
 /// The contents of an `exam.toml`.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Questions {
+    #[serde(default)]
+    top_level_invariants: Vec<u32>,
     #[serde(rename = "question", default)]
     questions: Vec<Question>,
 }
@@ -87,13 +89,21 @@ pub struct Question {
 
 /// Reads the questions of `lab`. A lab without an `exam.toml` has none.
 pub fn questions(lab: &Lab) -> Result<Vec<Question>> {
+    Ok(read(lab)?.questions)
+}
+
+/// Returns the numbers of the invariants that state what the lab's protocol guarantees to its users.
+pub fn top_level_invariants(lab: &Lab) -> Result<Vec<u32>> {
+    Ok(read(lab)?.top_level_invariants)
+}
+
+fn read(lab: &Lab) -> Result<Questions> {
     let path = lab.folder.path.join(FILE);
     if !path.exists() {
-        return Ok(Vec::new());
+        return Ok(Questions::default());
     }
-    let read: Questions = toml::from_str(&files::read(&path)?)
-        .map_err(|error| anyhow!("{}: {}", lab.file(FILE), error.to_string().trim_end()))?;
-    Ok(read.questions)
+    toml::from_str(&files::read(&path)?)
+        .map_err(|error| anyhow!("{}: {}", lab.file(FILE), error.to_string().trim_end()))
 }
 
 /// Prints an exam or, with `--verify`, checks the runs that the questions quote.

@@ -5,19 +5,24 @@
 //!
 //! 1. [`candidates`] finds the mutants of the code that the student wrote.
 //! 2. [`sandboxed`] compiles a sample of them into one build, and runs single tests of it.
-//! 3. [`search`] finds mutants that violate different invariants.
-//! 4. [`sheet`] stores the questions, and [`mod@print`] lays them out.
+//! 3. [`search`] finds mutants that violate different invariants, and [`variety`] steers it away from the classmates'.
+//! 4. [`consequence`] follows each of them to a top-level invariant.
+//! 5. [`sheet`] stores the questions, and [`mod@print`] lays them out.
 
 mod candidates;
+mod consequence;
 mod print;
 mod sandboxed;
 mod search;
 mod sheet;
+mod variety;
 mod violation;
 
 use crate::autograde::MEMORY_LIMIT_MB;
 use crate::autograde::partial_build::Files;
+use crate::lab::Lab;
 use crate::learn::selection::Selection;
+use crate::teach::exam;
 use crate::teach::grade::grader::Grader;
 use crate::teach::grade::setup::Setup;
 use crate::teach::grade::slot::{self, Slot};
@@ -29,12 +34,13 @@ use crate::testing::external;
 use crate::workspace::{Workspace, files};
 use crate::{running, show, table};
 use anyhow::{Result, ensure};
-use search::{MIN_QUESTIONS, Search};
-use sheet::{Question, Sheet};
+use search::{MAX_QUESTIONS, MIN_QUESTIONS, Search};
+use sheet::{FailingTest, Question, Sheet};
 use simnet::random::{Purpose, Random};
 use simnet::text::warn;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use variety::{ClassTopics, Classmates};
 
 /// The maximum number of samples of a student's mutants that are compiled. Usually, the first is enough.
 const MAX_SAMPLES: usize = 3;
@@ -42,7 +48,7 @@ const MAX_SAMPLES: usize = 3;
 /// Arguments of `cargo course interview`.
 #[derive(clap::Args)]
 pub struct Args {
-    /// A download from Canvas or Moodle, or a directory with one subdirectory, .zip or .tar.gz per student
+    /// A download from a learning platform, or a directory with one subdirectory, .zip or .tar.gz per student
     submissions: PathBuf,
     /// The directory for the sheets; earlier sheets are kept unless the submission has changed
     #[arg(long, value_name = "SHEETS")]
@@ -75,13 +81,16 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let download = uploads::all(&args.submissions, &known_class(workspace)?)?;
     let selection = choose_lab(workspace, args.lab.as_deref(), &download.uploads)?;
     sheet::ensure_same_lab(&args.out, &selection)?;
+    let top_level = exam::top_level_invariants(&selection.lab)?;
     files::create_dir(&args.out)?;
 
     let private_paths: [&Path; 2] = [&args.submissions, &args.out];
     let setup = Setup::new(workspace, &selection.lab, args.in_container.as_deref(), &private_paths)?;
     let grader = setup.grader(&selection.lab, MEMORY_LIMIT_MB, None);
     setup.warm_up(&grader)?;
-    let interviewer = Interviewer { args, selection: &selection, grader: &grader, given: &setup.given };
+    let topics = ClassTopics::of(&sheet::read_all(&args.out));
+    let interviewer =
+        Interviewer { args, selection: &selection, grader: &grader, given: &setup.given, top_level, topics };
 
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let jobs = args.jobs.unwrap_or(slot::MAX_SLOTS.min(cores as u32));
@@ -103,6 +112,9 @@ struct Interviewer<'a> {
     grader: &'a Grader<'a>,
     /// The starter's files, as they were handed out.
     given: &'a Tree,
+    /// The numbers of the lab's top-level invariants.
+    top_level: Vec<u32>,
+    topics: ClassTopics,
 }
 
 impl Interviewer<'_> {
@@ -122,10 +134,12 @@ impl Interviewer<'_> {
         sheet::remove(out, &upload.student)?;
         warn(format_args!("{:>12} {}", "Preparing", upload.student));
         let mut sheet = Sheet {
+            format: sheet::FORMAT,
             student: upload.student.clone(),
             lab: self.selection.argument(),
             digest,
             questions: Vec::new(),
+            failing_test: None,
             remarks: Vec::new(),
         };
         self.fill(&mut sheet, submission, slot)?;
@@ -170,7 +184,7 @@ impl Interviewer<'_> {
 
         let (files, broken) = sandboxed::compiling_part(self.grader, slot, files)?;
         sheet.remarks.extend(broken.iter().map(|broken| format!("does not compile: {}", broken.file)));
-        let shortage = self.add_questions(sheet, &files, slot)?;
+        let shortage = self.add_questions(sheet, &files, has_external_program, slot)?;
         if let Some(shortage) = shortage
             && (!has_external_program || !sheet.questions.is_empty())
         {
@@ -180,21 +194,33 @@ impl Interviewer<'_> {
     }
 
     /// Searches the mutants of `files` for questions. If it finds too few, it returns the reason.
-    fn add_questions(&self, sheet: &mut Sheet, files: &Files, slot: &Slot) -> Result<Option<String>> {
+    fn add_questions(
+        &self,
+        sheet: &mut Sheet,
+        files: &Files,
+        has_external_program: bool,
+        slot: &Slot,
+    ) -> Result<Option<String>> {
         let own = candidates::find(files, self.selection, self.given)?;
         sheet.remarks.extend(own.skipped.iter().cloned());
-        if own.mutants.is_empty() {
-            return Ok(Some(
-                "the student's own Rust code has no statement or condition to remove".to_owned(),
-            ));
-        }
 
         let student_seed = u64::from_str_radix(&digest(&(self.args.seed, &sheet.student)), 16)?;
         let mut random = Random::new(student_seed, Purpose::Workload);
         let budget = Duration::from_secs(self.args.budget);
-        let mut search = Search::new(self.selection.lab.graded().collect(), budget);
-        for sample in own.samples(&mut random).into_iter().take(MAX_SAMPLES) {
+        let lab = &self.selection.lab;
+        let classmates = Classmates { class: &self.topics, student: &sheet.student, own: &own };
+        let mut search = Search::new(lab.graded().collect(), &self.top_level, classmates, budget);
+        for (index, sample) in own.samples(&mut random).into_iter().take(MAX_SAMPLES).enumerate() {
             let build = sandboxed::Build::new(self.grader, slot, &own.files, &sample)?;
+            // The build lacks the external program, so its failures would not be the student's.
+            if index == 0 && !has_external_program {
+                sheet.failing_test = failing_test(lab, &build, &mut search)?;
+            }
+            if sample.is_empty() {
+                return Ok(Some(
+                    "the student's own Rust code has no statement or condition to remove".to_owned(),
+                ));
+            }
             search.try_mutants(&build, &sample, &mut random)?;
             if search.is_finished() {
                 break;
@@ -202,11 +228,32 @@ impl Interviewer<'_> {
         }
 
         let shortage = search.shortage();
-        for found in search.into_found() {
+        let room = MAX_QUESTIONS - sheet.question_count();
+        for found in search.into_found().into_iter().take(room) {
             sheet.questions.push(Question::new(&found, own.text(&found.mutant)));
         }
         Ok(shortage)
     }
+}
+
+/// Returns the first test that the student's code fails or, if there is none, the first that reaches a `todo!`. The
+/// results are also recorded in `search`.
+fn failing_test<'a>(
+    lab: &'a Lab,
+    build: &sandboxed::Build,
+    search: &mut Search<'a>,
+) -> Result<Option<FailingTest>> {
+    let mut first_unwritten = None;
+    for test in lab.graded() {
+        let failure = build.own_failure(test)?;
+        search.record_result(test, failure.is_none());
+        match failure {
+            Some(failure) if failure.unwritten.is_none() => return Ok(Some(failure)),
+            Some(failure) if first_unwritten.is_none() => first_unwritten = Some(failure),
+            _ => {}
+        }
+    }
+    Ok(first_unwritten)
 }
 
 /// Returns a table with each student's number of questions, followed by the errors and the files to print.
@@ -218,10 +265,10 @@ fn summary(uploads: &[Upload], results: &[Result<Sheet>], out: &Path) -> String 
         let student = upload.student.clone();
         match result {
             Ok(sheet) => {
-                if sheet.questions.len() >= MIN_QUESTIONS {
+                if sheet.question_count() >= MIN_QUESTIONS {
                     complete += 1;
                 }
-                table.add_row([student, sheet.questions.len().to_string(), sheet.remarks.join("; ")]);
+                table.add_row([student, sheet.question_count().to_string(), sheet.remarks.join("; ")]);
             }
             Err(error) => {
                 errors += &format!("{student} has no sheet: {}\n", fault::reason(error));

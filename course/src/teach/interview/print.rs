@@ -2,7 +2,8 @@
 //!
 //! Names, code and test output all come from students, so every such text is escaped.
 
-use super::sheet::{self, Question, Sheet};
+use super::sheet::{self, FailingTest, Question, Sheet};
+use super::violation::Violation;
 use crate::learn::selection::Selection;
 use crate::teach::exam;
 use crate::workspace::files;
@@ -14,11 +15,11 @@ use std::path::Path;
 const STYLE: &str =
     "article + article { break-before: page; margin-top: 4rem; }\npre { --listing: 7.5pt; }\n";
 
-const INSTRUCTIONS: &str = "Each question makes one change to the code that you submitted. The marked lines \
+const INSTRUCTIONS: &str = "A question with a listing makes one change to your code. The marked lines \
 are shown without their comments. Name an invariant that the changed code violates, and describe a run in which \
 that happens: the nodes, the messages, and any faults.";
 
-const ADVICE: &str = "The graded test of each answer passes with the submitted code, and fails with the change. \
+const ADVICE: &str = "The graded test that catches a change passes with the submitted code. \
 A change can violate several invariants, so accept any answer whose run is possible.";
 
 /// Who a copy of a sheet is for.
@@ -35,10 +36,10 @@ const COPIES: [(Reader, &str); 2] = [(Reader::Student, "questions"), (Reader::Ex
 pub fn student(out: &Path, selection: &Selection, sheet: &Sheet) -> Result<()> {
     for (reader, name) in COPIES {
         let mut text = header(selection, sheet, reader);
-        for (number, question) in (1..).zip(&sheet.questions) {
-            text += &ask(number, question);
+        for section in sections(sheet) {
+            text += &section.question;
             if reader == Reader::Examiner {
-                text += &answer(question);
+                text += &section.answer;
             }
         }
         files::write(&sheet::folder(out, &sheet.student).join(format!("{name}.md")), text)?;
@@ -55,7 +56,7 @@ pub fn class(out: &Path, selection: &Selection, sheets: &[Sheet]) -> Result<()> 
             exam::STYLE
         );
         for sheet in sheets {
-            if reader == Reader::Examiner || !sheet.questions.is_empty() {
+            if reader == Reader::Examiner || sheet.question_count() > 0 {
                 page += &article(selection, sheet, reader);
             }
         }
@@ -66,10 +67,10 @@ pub fn class(out: &Path, selection: &Selection, sheets: &[Sheet]) -> Result<()> 
 
 fn article(selection: &Selection, sheet: &Sheet, reader: Reader) -> String {
     let mut text = format!("<article>\n{}", html(&header(selection, sheet, reader)));
-    for (number, question) in (1..).zip(&sheet.questions) {
-        text += &format!("<section>\n<div class=\"question\">\n{}</div>\n", html(&ask(number, question)));
+    for section in sections(sheet) {
+        text += &format!("<section>\n<div class=\"question\">\n{}</div>\n", html(&section.question));
         if reader == Reader::Examiner {
-            text += &html(&answer(question));
+            text += &html(&section.answer);
         }
         text += "</section>\n";
     }
@@ -88,8 +89,11 @@ fn header(selection: &Selection, sheet: &Sheet, reader: Reader) -> String {
         Reader::Examiner => ("Examiner's copy", ADVICE),
     };
     let mut text = format!("# {title}: {}\n\n{}\n\n", escaped(&sheet.student), selection.title());
-    text +=
-        if sheet.questions.is_empty() { "There are no questions for this submission." } else { introduction };
+    text += if sheet.question_count() == 0 {
+        "There are no questions for this submission."
+    } else {
+        introduction
+    };
     text += "\n";
     if reader == Reader::Examiner {
         for remark in &sheet.remarks {
@@ -97,6 +101,37 @@ fn header(selection: &Selection, sheet: &Sheet, reader: Reader) -> String {
         }
     }
     text
+}
+
+/// A question and its answer, in Markdown.
+struct Section {
+    question: String,
+    answer: String,
+}
+
+fn sections(sheet: &Sheet) -> Vec<Section> {
+    let mut sections: Vec<Section> = sheet.failing_test.iter().map(about_failing_test).collect();
+    for question in &sheet.questions {
+        sections.push(Section { question: ask(sections.len() + 1, question), answer: answer(question) });
+    }
+    sections
+}
+
+fn about_failing_test(failing: &FailingTest) -> Section {
+    let request = match &failing.unwritten {
+        Some(task) => format!("It reaches the missing code {}. What would that code have to do?", code(task)),
+        None => "What does your code do instead, and how would you fix it?".to_owned(),
+    };
+    let question = format!(
+        "\n## 1. A failing test\n\nYour code fails {}, which checks: {}\n\n{request}\n",
+        code(&failing.test),
+        failing.proves
+    );
+    let answer = match &failing.violation {
+        Some(violation) => with_evidence("Violated invariant", violation),
+        None => format!("\n**Failure:** {}\n", escaped(&failing.summary)),
+    };
+    Section { question, answer }
 }
 
 fn ask(number: usize, question: &Question) -> String {
@@ -114,13 +149,25 @@ fn ask(number: usize, question: &Question) -> String {
     )
 }
 
-fn answer(question: &Question) -> String {
-    let violation = &question.violation;
-    let mut text = format!("\n**Violated invariant:** {}\n", escaped(&violation.rule));
+/// Returns the invariant of `violation` after `label`, followed by its run or its values.
+fn with_evidence(label: &str, violation: &Violation) -> String {
+    let mut text = format!("\n**{label}:** {}\n", escaped(&violation.rule));
     // A diagram ends with the values of the shrunk run, which differ from those of the original run.
     let evidence = if violation.run.is_empty() { &violation.values } else { &violation.run };
     if !evidence.is_empty() {
         text += &block(evidence);
+    }
+    text
+}
+
+fn answer(question: &Question) -> String {
+    let violation = question.consequence.as_ref().unwrap_or(&question.violation);
+    let mut text = with_evidence("Violated invariant", violation);
+    if question.consequence.is_some() {
+        text += &format!(
+            "\n**Internal invariant at which the tests stop:** {}\n",
+            escaped(&question.violation.rule)
+        );
     }
     text += &format!("\nThe test {} catches the change.\n", code(&question.test));
     if let Some(replay) = &violation.replay {

@@ -4,17 +4,21 @@
 //! of a mutant.
 
 use super::search::{Ending, Mode, Runner};
+use super::sheet::FailingTest;
 use super::violation::Violation;
 use crate::autograde::partial_build::{self, BrokenFile, Compile, CompileError, Files};
 use crate::lab::Test;
+use crate::teach::exam;
 use crate::teach::generated::mutant::Mutant;
 use crate::teach::generated::switch;
 use crate::teach::grade::compile::Compiler;
 use crate::teach::grade::confine::{Limits, Outcome, Termination};
-use crate::teach::grade::fault;
 use crate::teach::grade::grader::{self, Grader, System};
 use crate::teach::grade::slot::Slot;
+use crate::teach::grade::{fault, seeds};
 use crate::teach::tree::Tree;
+use crate::testing::failure::Failure;
+use crate::testing::times::{self, Allowance};
 use anyhow::{Context, Result, bail};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -25,6 +29,12 @@ const SEEDS: &str = "SIMNET_SEEDS";
 
 /// The environment variable that turns shrinking and drawing off if it is `0`.
 const KEPT: &str = "SIMNET_KEPT";
+
+/// The environment variable that lists the only numbered invariants that the monitors check.
+const INVARIANTS: &str = "SIMNET_INVARIANTS";
+
+/// The number of seeds in [`Mode::ScreenTopLevel`]. The time limit usually ends the run sooner.
+const TOP_LEVEL_SEEDS: u64 = 20_000;
 
 /// The CPU time limit of a run in [`Mode::Screen`].
 const SCREEN_CPU_MS: u64 = 3_000;
@@ -77,6 +87,8 @@ pub struct Build<'a> {
     system: System,
     /// The tests that run seeded simulations.
     simulated: BTreeSet<&'a str>,
+    /// The numbers of the lab's top-level invariants, as a value of [`INVARIANTS`].
+    top_level: String,
 }
 
 impl<'a> Build<'a> {
@@ -105,13 +117,63 @@ impl<'a> Build<'a> {
 
         let system = System::Libraries(grader.libraries(slot)?);
         slot.seal()?;
-        let mut build = Build { grader, slot, system, simulated: BTreeSet::new() };
+        let top_level: Vec<String> =
+            exam::top_level_invariants(grader.lab)?.iter().map(u32::to_string).collect();
+        let mut build =
+            Build { grader, slot, system, simulated: BTreeSet::new(), top_level: top_level.join(",") };
         for test in grader.lab.graded() {
             if build.reads_seed_count(test)? {
                 build.simulated.insert(&test.name);
             }
         }
         Ok(build)
+    }
+
+    /// Runs a graded test without a mutant, and returns its failure, if any.
+    pub fn own_failure(&self, test: &Test) -> Result<Option<FailingTest>> {
+        let reference =
+            times::reference(times::read(self.grader.lab).as_ref(), &test.name).unwrap_or_default();
+        let cpu_ms = CONFIRM_CPU_MS.max(times::cpu_limit(reference, Allowance::Full).as_millis() as u64);
+        let (_, has_passed) = self.execute(test, &[(KEPT, "0".to_owned())], cpu_ms)?;
+        if has_passed {
+            return Ok(None);
+        }
+
+        // The second run draws the failure, and shows that it repeats.
+        let (outcome, has_passed) = self.execute(test, &[], cpu_ms)?;
+        if has_passed {
+            return Ok(None);
+        }
+        let output = String::from_utf8_lossy(&outcome.output);
+        let failure = Failure::read(&output);
+        let summary = match outcome.end {
+            Termination::Exited(TEST_FAILED) => failure.headline().to_owned(),
+            end => end.describe(&self.limits(cpu_ms)),
+        };
+        Ok(Some(FailingTest {
+            test: test.name.clone(),
+            proves: test.proves.clone(),
+            summary,
+            unwritten: failure.unwritten,
+            violation: Violation::read(&output),
+        }))
+    }
+
+    fn limits(&self, cpu_ms: u64) -> Limits {
+        let defaults = self.grader.limits;
+        // A failing test writes the trace of its whole run, which may be large.
+        Limits { cpu_ms, wall_ms: WALL_FACTOR * cpu_ms, file_mb: defaults.scratch_mb, ..defaults }
+    }
+
+    /// Parses a failed test's output. In a run of only the top-level invariants, the replay command selects them too.
+    fn failed_ending(&self, output: &str, mode: Mode) -> Ending {
+        let Some(mut violation) = Violation::read(output) else {
+            return Ending::Failed(Failure::read(output).seed);
+        };
+        if let (Mode::ConfirmTopLevel { .. }, Some(replay)) = (mode, &mut violation.replay) {
+            *replay = format!("{INVARIANTS}={} {replay}", self.top_level);
+        }
+        Ending::Violated(violation)
     }
 
     /// Returns whether a test starts a campaign, which at once rejects an invalid number of seeds by name.
@@ -122,11 +184,7 @@ impl<'a> Build<'a> {
 
     /// Runs a test with additional environment variables. Also returns whether it passed.
     fn execute(&self, test: &Test, variables: &[(&str, String)], cpu_ms: u64) -> Result<(Outcome, bool)> {
-        let defaults = self.grader.limits;
-        // A failing test writes the trace of its whole run, which may be large.
-        let limits =
-            Limits { cpu_ms, wall_ms: WALL_FACTOR * cpu_ms, file_mb: defaults.scratch_mb, ..defaults };
-        let mut confined = self.grader.confined(test, self.slot, &self.system, limits);
+        let mut confined = self.grader.confined(test, self.slot, &self.system, self.limits(cpu_ms));
         confined.variables.retain(|(name, _)| name != KEPT);
         confined.variables.extend(variables.iter().map(|(name, value)| ((*name).to_owned(), value.clone())));
 
@@ -154,23 +212,32 @@ impl Runner for Build<'_> {
             Some(index) => (switch::ACTIVE, index.to_string()),
             None => (switch::REACHED, String::new()),
         }];
-        if let Mode::Screen(seeds) = mode {
-            variables.push((SEEDS, seeds.to_string()));
+        match mode {
+            Mode::Screen(seeds) => variables.push((SEEDS, seeds.to_string())),
+            Mode::Confirm => {}
+            Mode::ScreenTopLevel { first_seed } => variables.extend([
+                (INVARIANTS, self.top_level.clone()),
+                (seeds::VARIABLE, first_seed.to_string()),
+                (SEEDS, TOP_LEVEL_SEEDS.to_string()),
+            ]),
+            Mode::ConfirmTopLevel { seed } => variables.extend([
+                (INVARIANTS, self.top_level.clone()),
+                (seeds::VARIABLE, seed.to_string()),
+                (SEEDS, "1".to_owned()),
+            ]),
         }
-        if mode != Mode::Confirm || mutant.is_none() {
+        let is_confirming = matches!(mode, Mode::Confirm | Mode::ConfirmTopLevel { .. });
+        if !is_confirming || mutant.is_none() {
             variables.push((KEPT, "0".to_owned()));
         }
-        let cpu_ms = if mode == Mode::Confirm { CONFIRM_CPU_MS } else { SCREEN_CPU_MS };
+        let cpu_ms = if is_confirming { CONFIRM_CPU_MS } else { SCREEN_CPU_MS };
         let (outcome, has_passed) = self.execute(test, &variables, cpu_ms)?;
 
         let output = String::from_utf8_lossy(&outcome.output);
         let ending = match outcome.end {
             _ if has_passed => Ending::Passed(reached_mutants(&output)),
-            Termination::Exited(TEST_FAILED) => match Violation::read(&output) {
-                Some(violation) => Ending::Violated(violation),
-                None => Ending::Failed,
-            },
-            _ => Ending::Failed,
+            Termination::Exited(TEST_FAILED) => self.failed_ending(&output, mode),
+            _ => Ending::Failed(None),
         };
         // Charge for waiting too, so that the search ends if the tests block or use real sockets.
         let has_waited = outcome.end == Termination::OutOfTime || self.grader.lab.sheet.longest_wait > 0;

@@ -4,6 +4,8 @@
 //! varied of the caught mutants, and runs the graded test as it is. A mutant becomes a question only if that test
 //! passes without the mutant, and violates the same invariant again with it.
 
+use super::consequence;
+use super::variety::Classmates;
 use super::violation::Violation;
 use crate::lab::Test;
 use crate::teach::generated::mutant::Mutant;
@@ -16,7 +18,7 @@ use std::time::Duration;
 pub const MIN_QUESTIONS: usize = 3;
 
 /// The number of questions that a sheet has at most.
-const MAX_QUESTIONS: usize = 5;
+pub const MAX_QUESTIONS: usize = 5;
 
 /// The number of seeds that screening runs per mutant, over all tests, in its first and its second pass.
 const SCREENING_SEEDS: [usize; 2] = [120, 1_000];
@@ -34,6 +36,10 @@ pub enum Mode {
     Screen(usize),
     /// The test runs as in grading.
     Confirm,
+    /// The test checks only the top-level invariants, starts at this seed, and does not shrink a failure.
+    ScreenTopLevel { first_seed: u64 },
+    /// The test checks only the top-level invariants, and runs this seed.
+    ConfirmTopLevel { seed: u64 },
 }
 
 /// How a test ended.
@@ -42,8 +48,8 @@ pub enum Ending {
     Passed(BTreeSet<usize>),
     /// The test found an invariant violated.
     Violated(Violation),
-    /// The test failed in another way, such as a panic or an exceeded limit.
-    Failed,
+    /// The test failed in another way, such as a panic or an exceeded limit, with this seed if it names one.
+    Failed(Option<u64>),
 }
 
 /// A build of a submission that contains mutants.
@@ -58,11 +64,15 @@ pub trait Runner {
 
 /// A mutant, and the violation that a test finds with it.
 pub struct Catch<'a> {
+    /// The number of builds that preceded the one with the mutant.
+    build: usize,
     /// The index of the mutant in its build.
     index: usize,
     pub mutant: Mutant,
     pub test: &'a Test,
     pub violation: Violation,
+    /// The violation of a top-level invariant that the mutant leads to, if `violation` is of an internal one.
+    pub consequence: Option<Violation>,
 }
 
 /// A test that passes without a mutant.
@@ -88,6 +98,13 @@ struct Pass<'p, 'a> {
 /// The state of the search for one student's questions.
 pub struct Search<'a> {
     tests: Vec<&'a Test>,
+    /// The numbers of the lab's top-level invariants.
+    top_level: &'a [u32],
+    classmates: Classmates<'a>,
+    /// The number of builds that have been searched completely.
+    builds: usize,
+    /// The mutants of the current build that each screened test reaches.
+    reached: BTreeMap<&'a str, BTreeSet<usize>>,
     budget: Duration,
     spent: Duration,
     /// The confirmed catches.
@@ -100,8 +117,17 @@ pub struct Search<'a> {
 
 impl<'a> Search<'a> {
     /// Starts a search with the graded `tests`. It may take twice the `budget` to reach [`MIN_QUESTIONS`].
-    pub fn new(tests: Vec<&'a Test>, budget: Duration) -> Self {
+    pub fn new(
+        tests: Vec<&'a Test>,
+        top_level: &'a [u32],
+        classmates: Classmates<'a>,
+        budget: Duration,
+    ) -> Self {
         Search {
+            top_level,
+            classmates,
+            builds: 0,
+            reached: BTreeMap::new(),
             tests,
             budget,
             spent: Duration::ZERO,
@@ -109,6 +135,11 @@ impl<'a> Search<'a> {
             passes: BTreeMap::new(),
             has_reached_mutant: false,
         }
+    }
+
+    /// Records whether the submission passes `test` without a mutant, so that the search need not run it.
+    pub fn record_result(&mut self, test: &'a Test, passes: bool) {
+        self.passes.insert(&test.name, passes);
     }
 
     /// Looks for questions among `mutants`, which `runner` contains.
@@ -122,9 +153,12 @@ impl<'a> Search<'a> {
             self.tests.iter().partition(|test| runner.is_simulated(test));
         let mut order: Vec<usize> = (0..mutants.len()).collect();
         random.shuffle(&mut order);
+        order.sort_by_cached_key(|index| self.classmates.times_asked(&mutants[*index]));
+        self.reached.clear();
 
         for seeds in SCREENING_SEEDS {
-            if self.found.len() < MAX_QUESTIONS && self.spent < self.budget {
+            let unique = self.found.iter().filter(|catch| self.classmates.times_asked(&catch.mutant) == 0);
+            if unique.count() < MAX_QUESTIONS && self.spent < self.budget {
                 let mode = Mode::Screen(seeds.div_ceil(simulated.len().max(1)));
                 self.run_pass(&Pass {
                     runner,
@@ -147,6 +181,31 @@ impl<'a> Search<'a> {
                 mode,
                 needs_run: false,
             })?;
+        }
+
+        self.keep_best();
+        self.add_consequences(runner, &simulated)?;
+        self.builds += 1;
+        Ok(())
+    }
+
+    /// Looks for the consequence of each catch of the current build. This may take the budget once more.
+    fn add_consequences(&mut self, runner: &dyn Runner, simulated: &[&'a Test]) -> Result<()> {
+        for catch in &mut self.found {
+            let is_internal = !catch.violation.is_one_of(self.top_level) && !catch.violation.is_liveness();
+            if catch.build != self.builds || self.top_level.is_empty() || !is_internal {
+                continue;
+            }
+            let mut tests = simulated.to_vec();
+            tests.retain(|test| {
+                self.reached.get(&*test.name).is_some_and(|reached| reached.contains(&catch.index))
+            });
+            // The tests of later parts have more kinds of faults.
+            tests.reverse();
+            tests.sort_by_key(|test| test.name != catch.test.name);
+
+            let budget = self.budget / MAX_QUESTIONS as u32;
+            catch.consequence = consequence::find(runner, &tests, catch.index, self.top_level, budget)?;
         }
         Ok(())
     }
@@ -171,19 +230,31 @@ impl<'a> Search<'a> {
         Some(reason.to_owned())
     }
 
-    /// Returns the best catches, which have complete diagrams and differ from each other. The best comes first.
-    pub fn into_found(mut self) -> Vec<Catch<'a>> {
+    /// Returns the catches to ask about. The best comes first.
+    pub fn into_found(self) -> Vec<Catch<'a>> {
+        self.found
+    }
+
+    /// Keeps the best catches, which have complete diagrams, and differ from each other and from the classmates'.
+    fn keep_best(&mut self) {
         let mut chosen = Vec::new();
         while chosen.len() < MAX_QUESTIONS {
             let best = self.found.iter().enumerate().min_by_key(|(_, catch)| {
                 let violation = &catch.violation;
                 let flaws = usize::from(violation.omitted_lines > 0) + usize::from(violation.is_long());
-                (violation.run.is_empty(), flaws + catch.repetitions(&chosen), violation.omitted_lines)
+                let times_asked = self.classmates.times_asked(&catch.mutant);
+                (
+                    violation.run.is_empty(),
+                    times_asked,
+                    flaws + catch.repetitions(&chosen),
+                    violation.omitted_lines,
+                )
             });
             let Some((position, _)) = best else { break };
             chosen.push(self.found.remove(position));
         }
-        chosen
+        self.found = chosen;
+        self.classmates.record(self.found.iter().map(|catch| &catch.mutant));
     }
 
     fn must_stop(&self) -> bool {
@@ -198,6 +269,14 @@ impl<'a> Search<'a> {
         } else {
             self.found.len() >= MIN_QUESTIONS
         }
+    }
+
+    /// Whether fewer classmates have a question like `catch` than like one that would otherwise be on the sheet.
+    fn would_replace_shared_question(&self, catch: &Catch) -> bool {
+        let times_asked = self.classmates.times_asked(&catch.mutant);
+        let as_rare =
+            self.found.iter().filter(|found| self.classmates.times_asked(&found.mutant) <= times_asked);
+        as_rare.count() < MAX_QUESTIONS
     }
 
     fn run_pass(&mut self, pass: &Pass<'_, 'a>) -> Result<()> {
@@ -217,9 +296,11 @@ impl<'a> Search<'a> {
             }
         }
 
-        while !self.has_enough(pass) && !self.must_stop() {
+        while !self.must_stop() {
             let Some(catch) = self.take_best(&mut catches) else { break };
-            if self.found.len() >= MAX_QUESTIONS && self.has_long_run(&catch) {
+            let is_needless =
+                self.has_enough(pass) || (self.found.len() >= MAX_QUESTIONS && self.has_long_run(&catch));
+            if is_needless && !(pass.needs_run && self.would_replace_shared_question(&catch)) {
                 break;
             }
             if self.passes_without_mutant(pass.runner, catch.test)? {
@@ -242,6 +323,7 @@ impl<'a> Search<'a> {
                 break;
             }
             if let Some(baseline) = self.run_without_mutant(pass.runner, test, pass.mode)? {
+                self.reached.entry(&test.name).or_default().extend(&baseline.reached);
                 baselines.push(baseline);
             }
         }
@@ -272,7 +354,7 @@ impl<'a> Search<'a> {
         self.spent += took;
         match ending {
             Ending::Passed(reached) => Ok(Some(Baseline { test, took, reached })),
-            Ending::Violated(_) | Ending::Failed => Ok(None),
+            Ending::Violated(_) | Ending::Failed(_) => Ok(None),
         }
     }
 
@@ -303,9 +385,17 @@ impl<'a> Search<'a> {
             match self.run_mutant(pass.runner, test, index, pass.mode)? {
                 Ending::Passed(_) => {}
                 Ending::Violated(violation) => {
-                    return Ok(Some(Catch { index, mutant: mutant.clone(), test, violation }));
+                    let mutant = mutant.clone();
+                    return Ok(Some(Catch {
+                        build: self.builds,
+                        index,
+                        mutant,
+                        test,
+                        violation,
+                        consequence: None,
+                    }));
                 }
-                Ending::Failed => break,
+                Ending::Failed(_) => break,
             }
         }
         Ok(None)
@@ -318,6 +408,7 @@ impl<'a> Search<'a> {
             && !(pass.needs_run && violation.run.is_empty())
         {
             self.found.push(Catch { violation, ..catch });
+            self.classmates.record(self.found.iter().map(|catch| &catch.mutant));
         }
         Ok(())
     }
@@ -336,13 +427,19 @@ impl<'a> Search<'a> {
         catch.violation.is_liveness() || long.any(|other| other.violation.rule == catch.violation.rule)
     }
 
-    /// Removes and returns the most promising catch: one with a short run, whose invariant and function have the
-    /// fewest questions so far. Rare invariants win ties.
+    /// Removes and returns the most promising catch: one that few classmates have, with a short run, and whose
+    /// invariant and function have the fewest questions so far. Rare invariants win ties.
     fn take_best(&self, catches: &mut Vec<Catch<'a>>) -> Option<Catch<'a>> {
         catches.retain(|catch| !self.is_asked(&catch.mutant));
         let best = (0..catches.len()).min_by_key(|&position| {
             let catch = &catches[position];
-            (self.has_long_run(catch), catch.repetitions(&self.found), catch.same_rule_in(catches))
+            let times_asked = self.classmates.times_asked(&catch.mutant);
+            (
+                times_asked,
+                self.has_long_run(catch),
+                catch.repetitions(&self.found),
+                catch.same_rule_in(catches),
+            )
         })?;
         Some(catches.remove(best))
     }
@@ -365,6 +462,8 @@ impl Catch<'_> {
 
 #[cfg(test)]
 mod tests {
+    use super::super::candidates::OwnCode;
+    use super::super::variety::ClassTopics;
     use super::*;
     use crate::teach::generated::mutant;
     use simnet::random::Purpose;
@@ -392,6 +491,15 @@ mod tests {
 
     /// Returns the test and the invariant of each question, sorted.
     fn answers(script: fn(&str, Option<usize>, Mode) -> Ending) -> Result<Vec<String>> {
+        answers_in_class(&ClassTopics::default(), "ada", script)
+    }
+
+    /// Like [`answers`], for one student of `class`. A consequence takes the place of the first violation.
+    fn answers_in_class(
+        class: &ClassTopics,
+        student: &str,
+        script: fn(&str, Option<usize>, Mode) -> Ending,
+    ) -> Result<Vec<String>> {
         let tests: Vec<Test> = ["first", "second", "directed"]
             .map(|name| format!("name = '{name}'\nfile = ''\npoints = 1\nproves = ''\nstarter = 'red'"))
             .iter()
@@ -400,13 +508,48 @@ mod tests {
         let code: String = (0..12).map(|number| format!("fn f{number}() {{ x = 1; }}\n")).collect();
         let mutants = mutant::in_files(&[("a.rs", &code)])?;
 
-        let mut search = Search::new(tests.iter().collect(), Duration::from_secs(60));
+        let files = [("src/a.rs".to_owned(), code.into_bytes())].into();
+        let own = OwnCode { files, mutants: Vec::new(), skipped: Vec::new() };
+        let classmates = Classmates { class, student, own: &own };
+        let mut search = Search::new(tests.iter().collect(), &[2], classmates, Duration::from_secs(60));
         search.try_mutants(&Scripted(script), &mutants, &mut Random::new(0, Purpose::Workload))?;
-        let found = search.into_found();
-        let mut answers: Vec<String> =
-            found.iter().map(|catch| format!("{}: {}", catch.test.name, catch.violation.rule)).collect();
+        let mut answers = Vec::new();
+        for catch in search.into_found() {
+            answers.push(format!(
+                "{}: {}",
+                catch.test.name,
+                catch.consequence.unwrap_or(catch.violation).rule
+            ));
+        }
         answers.sort();
         Ok(answers)
+    }
+
+    #[test]
+    fn students_with_the_same_code_share_a_question_only_once_all_are_used() {
+        let class = ClassTopics::default();
+        let mut asked = BTreeSet::new();
+        for (student, different_so_far) in [("ada", 5), ("ben", 10), ("cy", 12)] {
+            let found = answers_in_class(&class, student, |_, mutant, _| match mutant {
+                Some(index) => violated(&index.to_string(), "run"),
+                None => passed(),
+            });
+            asked.extend(found.unwrap());
+            assert_eq!(asked.len(), different_so_far, "{asked:?}");
+        }
+    }
+
+    #[test]
+    fn answer_continues_to_a_top_level_invariant_unless_the_students_own_bug_violates_it() {
+        let found = answers(|test, mutant, mode| match (test, mutant, mode) {
+            (_, Some(0..3), Mode::Screen(_) | Mode::Confirm) => violated("(4) promise", "run"),
+            ("second", Some(0), Mode::ScreenTopLevel { first_seed: 0 }) => Ending::Failed(Some(7)),
+            ("second", Some(0 | 1), _) | (_, None, Mode::ConfirmTopLevel { seed: 0 }) => {
+                violated("(2) agreement", "run")
+            }
+            _ => passed(),
+        });
+        assert_eq!(found.unwrap(), ["first: (2) agreement", "first: (4) promise", "first: (4) promise"]);
     }
 
     #[test]

@@ -24,9 +24,15 @@ const FILE: &str = "sheet.json";
 /// The maximum number of lines that a listing shows before the removed code, and after it.
 const CONTEXT_LINES: usize = 22;
 
+/// The version of the stored sheet. One without a version has neither consequences nor a failing test.
+pub const FORMAT: u32 = 2;
+
 /// The questions for one student.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Sheet {
+    /// The [`FORMAT`], or 0.
+    #[serde(default)]
+    pub format: u32,
     /// The student's name, which is unique in the class.
     pub student: String,
     /// The lab and its parts, such as `07:a-c`.
@@ -34,8 +40,31 @@ pub struct Sheet {
     /// A hash of the submission and the flags. A stored sheet is reused if its digest matches.
     pub digest: String,
     pub questions: Vec<Question>,
+    /// A test that the submission fails, about which the sheet asks first.
+    pub failing_test: Option<FailingTest>,
     /// What the examiner should know about the submission, such as why questions are missing.
     pub remarks: Vec<String>,
+}
+
+/// A graded test that fails with the code as it was submitted.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct FailingTest {
+    pub test: String,
+    /// What passing the test would demonstrate, from `lab.toml`.
+    pub proves: String,
+    /// How the test fails, in one line.
+    pub summary: String,
+    /// The task whose `todo!` the test reaches.
+    pub unwritten: Option<String>,
+    /// The violated invariant, unless the test panics or exceeds a limit.
+    pub violation: Option<Violation>,
+}
+
+impl Sheet {
+    /// Returns the number of questions, including the one about a failing test.
+    pub fn question_count(&self) -> usize {
+        self.questions.len() + usize::from(self.failing_test.is_some())
+    }
 }
 
 /// One question and its answer.
@@ -59,6 +88,8 @@ pub struct Question {
     /// What passing that test demonstrates, from `lab.toml`.
     pub proves: String,
     pub violation: Violation,
+    /// The violation of a top-level invariant that the removal leads to, if `violation` is of an internal one.
+    pub consequence: Option<Violation>,
 }
 
 impl Question {
@@ -81,6 +112,7 @@ impl Question {
             test: catch.test.name.clone(),
             proves: catch.test.proves.clone(),
             violation: catch.violation.clone(),
+            consequence: catch.consequence.clone(),
         }
     }
 }

@@ -76,6 +76,11 @@ impl Violation {
         })
     }
 
+    /// Returns whether the invariant has one of these numbers.
+    pub fn is_one_of(&self, numbers: &[u32]) -> bool {
+        numbers.iter().any(|number| self.rule.starts_with(&format!("({number})")))
+    }
+
     /// Returns whether the diagram shows only a small part of the run.
     pub fn is_long(&self) -> bool {
         self.omitted_lines > LONG_RUN_LINES

@@ -160,7 +160,11 @@ impl Rules {
         }
         if now.commit > self.committed {
             // The first replica to commit an operation is the primary of its view.
-            self.check_quorum(node, name, before.view, now.commit)?;
+            if let Err(violation) = self.check_quorum(node, name, before.view, now.commit)
+                && !violation.is_ignored()
+            {
+                return Err(violation);
+            }
             self.committed = now.commit;
             self.committed_in.insert(before.view, now.commit);
         }

@@ -24,6 +24,7 @@ pub fn find(workspace: &Workspace, lab: &Lab) -> Option<String> {
     for (file, text) in given::own_sources(workspace, lab) {
         if let Some(line) = first_line(&text)
             && exact::tokens(&text).is_some()
+            && !lab.is_in_practical(&file)
         {
             return Some(format!("{}:{line}", lab.file(&file)));
         }

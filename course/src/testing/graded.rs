@@ -1,6 +1,6 @@
 //! Runs the graded tests of a lab, and reports the result of each.
 
-use crate::autograde::MEMORY_LIMIT_MB;
+use crate::autograde::{MEMORY_LIMIT_MB, unsafe_code};
 use crate::cargo::{Build, Built};
 use crate::lab::{Lab, Test};
 use crate::limits::{self, Clock, Done};
@@ -165,6 +165,18 @@ impl<'a> TestRun<'a> {
 
     /// Builds the selected tests and runs them.
     pub fn run(&self) -> Result<Report> {
+        if !self.isolated
+            && let Some(place) = unsafe_code::find(&Workspace::at(self.root)?, self.lab)
+        {
+            let error = format!(
+                "error: the file uses `unsafe`, so grading would replace it with the unsolved one\n --> {place}\n"
+            );
+            if self.verbose {
+                show::out(&error);
+            }
+            return Ok(Report::NotBuilt(error));
+        }
+
         let unmet = needs::unmet(self.root, self.lab, self.selected());
         let mut tests = Vec::new();
         let mut packages: BTreeMap<Option<&str>, TestFiles> = BTreeMap::new();
@@ -322,6 +334,10 @@ impl<'a> TestRun<'a> {
             }
             // Do not retry previously failing seeds first, so that results do not depend on earlier runs.
             command.env("SIMNET_KEPT", "0");
+        }
+        // Only a replay may skip invariants, because it earns no points.
+        if !self.variables.iter().any(|(name, _)| matches!(*name, "SIMNET_SEED" | "SIMNET_SCENARIO")) {
+            command.env_remove("SIMNET_INVARIANTS");
         }
         command.envs(self.variables.iter().map(|(name, value)| (name, value)));
         command

@@ -1,6 +1,5 @@
 //! `cargo course test`: runs the graded tests, and prints the score and each failure.
 
-use crate::autograde::unsafe_code;
 use crate::lab::{Lab, Part, Test};
 use crate::learn::paths::route::Route;
 use crate::learn::solved::Solved;
@@ -55,12 +54,6 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let route = Route::of(workspace)?;
     if args.given {
         given::restore(workspace, &lab)?;
-    }
-    if let Some(place) = unsafe_code::find(workspace, &lab) {
-        show::out(&format!(
-            "error: {place} uses `unsafe`, so no test ran\nGrading replaces such a file with the starter's; next: write it in safe Rust\n"
-        ));
-        return Ok(1);
     }
     let mut test_run = TestRun::with_commit(workspace, tested);
     if let Some(part) = part {

@@ -5,7 +5,7 @@
 use super::{Args, setup};
 use crate::lab::{Folder, Lab};
 use crate::learn::selection::Selection;
-use crate::teach::tree::File;
+use crate::teach::tree::{self, File, Tree};
 use crate::workspace::Workspace;
 use anyhow::Result;
 use serde::{Deserialize, Serialize};
@@ -53,9 +53,11 @@ impl Standard {
         own.write_u64(lab.sheet.external_limit.unwrap_or(0));
 
         let mut dependencies = TraceHash::default();
-        for (path, file) in &setup::starter_with_solved_imports(workspace, lab)? {
+        let starter = setup::starter_with_solved_imports(workspace, lab)?;
+        let code = compiled_code(lab, &starter);
+        for (path, file) in &starter {
             match path.strip_prefix(&lab.file("")) {
-                Some(in_lab) if affects_scores(lab, in_lab) => hash_file(&mut own, path, file),
+                Some(in_lab) if affects_scores(lab, in_lab, &code) => hash_file(&mut own, path, file),
                 None if is_dependency(path) => hash_file(&mut dependencies, path, file),
                 _ => {}
             }
@@ -71,15 +73,15 @@ impl Standard {
     }
 
     /// Completes the phrase "graded with …" for a result of this standard, unless it is valid by the `current` one.
-    /// Other limits invalidate only a result that `has_exceeded_limit`.
-    pub fn difference(&self, current: &Standard, has_exceeded_limit: bool) -> Option<&'static str> {
+    /// Other limits invalidate it only if they `have_cost_points`.
+    pub fn difference(&self, current: &Standard, have_cost_points: bool) -> Option<&'static str> {
         if self.lab != current.lab {
             Some("another version of the lab")
         } else if self.dependencies != current.dependencies {
             Some("another version of the lab's dependencies")
         } else if self.first_seed != current.first_seed {
             Some("other --seeds")
-        } else if self.limits != current.limits && has_exceeded_limit {
+        } else if self.limits != current.limits && have_cost_points {
             Some("another --limit, --total or --memory")
         } else {
             None
@@ -87,21 +89,39 @@ impl Standard {
     }
 }
 
-/// Whether the selected tests of `lab` may compile or read `file`, which is relative to the lab's directory.
-fn affects_scores(lab: &Lab, file: &str) -> bool {
+/// Returns the lines of the Rust files that the selected tests of `lab` are built from.
+fn compiled_code(lab: &Lab, starter: &Tree) -> String {
+    let mut code = String::new();
+    for (path, text) in tree::sources(starter) {
+        if let Some(file) = path.strip_prefix(&lab.file(""))
+            && affects_scores(lab, file, "")
+        {
+            code.extend(code_lines(text));
+        }
+    }
+    code
+}
+
+/// Whether the selected tests of `lab` may compile or read `file`, which is relative to the lab's directory. Other
+/// test files, and directories such as `experiments/`, count only if `code` refers to them.
+fn affects_scores(lab: &Lab, file: &str, code: &str) -> bool {
     if lab.is_in_practical(file) || file.ends_with(".md") || file.ends_with(".svg") {
         return false;
     }
     match file.split_once('/') {
         None => file == "Cargo.toml" || file.ends_with(".rs"),
-        Some(("tests", name)) if name.starts_with("part_") && !name.contains('/') => {
-            match name.strip_suffix(".rs") {
-                Some(test_file) => lab.test_files().contains(test_file),
-                None => true,
-            }
+        Some(("tests", name)) if name.ends_with(".rs") && !name.contains('/') => {
+            let module = name.trim_end_matches(".rs");
+            lab.test_files().contains(module) || code.contains(&format!("mod {module};"))
         }
-        Some(_) => true,
+        Some(("src" | "tests", _)) => true,
+        Some((dir, _)) => code.contains(&format!("{dir}/")) || code.contains(&format!("\"{dir}\"")),
     }
+}
+
+/// Returns the trimmed lines of a Rust file, except those that are blank or have only a comment.
+fn code_lines(text: &str) -> impl Iterator<Item = &str> {
+    text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with("//"))
 }
 
 /// Whether `path` is a source file of simnet or of a lab.
@@ -111,15 +131,12 @@ fn is_dependency(path: &str) -> bool {
     is_library && path.contains("/src/") && path.ends_with(".rs")
 }
 
-/// Adds a file to `hash`. In Rust, blank lines and lines with only a comment are left out.
 fn hash_file(hash: &mut TraceHash, path: &str, file: &File) {
     hash.write(path.as_bytes());
     match file.text() {
         Some(text) if path.ends_with(".rs") => {
-            for line in text.lines().map(str::trim) {
-                if !line.is_empty() && !line.starts_with("//") {
-                    hash.write(line.as_bytes());
-                }
+            for line in code_lines(text) {
+                hash.write(line.as_bytes());
             }
         }
         _ => hash.write(&file.bytes),

@@ -34,7 +34,11 @@ pub fn find(
             let seed = match ending {
                 Ending::Violated(violation) if violation.is_one_of(top_level) => {
                     let seed = violation.seed.unwrap_or(first_seed);
-                    return confirm(runner, test, mutant, top_level, seed);
+                    if let Some(confirmed) = confirm(runner, test, mutant, top_level, seed)? {
+                        return Ok(Some(confirmed));
+                    }
+                    // Confirming is slow, so continue with another test instead of another seed.
+                    break;
                 }
                 Ending::Violated(Violation { seed: Some(seed), .. }) | Ending::Failed(Some(seed)) => seed,
                 _ => break,

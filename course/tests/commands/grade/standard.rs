@@ -18,6 +18,7 @@ fn results_are_left_out_after_a_test_a_weight_or_the_seeds_change() {
 
     let test = "01-counter/tests/part_b_undo.rs";
     class.course.replace("01-counter/README.md", "## Questions", "Read this.\n\n## Questions");
+    class.course.write("01-counter/puzzles/new.toml", "");
     class.course.replace(test, "#[test]", "// A comment changes no score.\n#[test]");
     class.course.course(&regrade_ada).expect(0, &[]);
 
@@ -29,6 +30,7 @@ fn results_are_left_out_after_a_test_a_weight_or_the_seeds_change() {
         regraded.stderr
     );
     assert!(class.result("canvas.csv").ends_with("Possible,,,6\nada,1001,,6\n"));
+    assert!(!fs::exists(class.path("results/students/ben_1002/gradescope.json")).unwrap());
     class.grade(&["--lab", "1"]).expect(0, &[]);
     assert!(class.result("canvas.csv").ends_with("ada,1001,,6\nben,1002,,6\n"));
 

@@ -113,6 +113,12 @@ impl<'a> Gradebook<'a> {
         };
 
         for upload in &uploads {
+            // A Gradescope submission that was graded without its index has a row that is named after its directory.
+            for file in upload.files.iter().filter(|file| file.name.starts_with("submission_")) {
+                if let Some(earlier) = scores.remove(&(None, file.name.clone())) {
+                    scores.entry(upload.key()).or_insert(earlier);
+                }
+            }
             let waiting = NotGraded::new(upload, selection, WAITING.to_owned());
             scores.entry(upload.key()).or_insert(waiting.into_row(selection));
         }
@@ -239,6 +245,12 @@ impl<'a> Gradebook<'a> {
         self.scores.values().find(|score| score.student == name)
     }
 
+    /// Returns the names of the uploads whose stored results are outdated.
+    pub fn outdated_uploads(&self) -> Vec<&str> {
+        let outdated = self.scores.values().filter(|score| self.other_standard(score).is_some());
+        outdated.map(|score| &*score.student).collect()
+    }
+
     /// Returns the properties of the Moodle worksheet that is the roster, or else those of an English one.
     pub fn worksheet(&self) -> Worksheet {
         self.roster.as_ref().and_then(|roster| roster.worksheet.clone()).unwrap_or_default()
@@ -279,12 +291,21 @@ impl<'a> Gradebook<'a> {
             return None;
         }
         match &row.standard {
-            Some(standard) => standard.difference(&self.standard, row.has_exceeded_limit()),
+            Some(standard) => {
+                standard.difference(&self.standard, row.has_exceeded_limit() || self.were_limits_exceeded())
+            }
             None if self.scores.values().any(|score| score.standard.is_some()) => {
                 Some("an earlier release of the course")
             }
             None => None,
         }
+    }
+
+    /// Whether a submission has exceeded the current limits. One that passed under other limits might exceed them too.
+    fn were_limits_exceeded(&self) -> bool {
+        self.scores
+            .values()
+            .any(|score| score.standard.as_ref() == Some(&self.standard) && score.has_exceeded_limit())
     }
 
     fn joined_with(&self, roster: &Roster) -> Vec<SubmissionScore> {

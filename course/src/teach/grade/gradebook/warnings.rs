@@ -103,7 +103,7 @@ pub fn missing_scores(rows: &[SubmissionScore]) -> Vec<String> {
     }
     for (reason, students) in show::grouped(outdated.into_iter()) {
         errors.push(format!(
-            "{reason}, and so not exported: {}; next: before you import, grade these submissions again, with the same flags as the others",
+            "{reason}, and so not exported: {}; next: before you import, grade the whole class with one set of flags, which include any earlier --seeds, or delete students/NAME/ to drop a row",
             students.join(", ")
         ));
     }

@@ -142,7 +142,7 @@ impl ManualPoints {
     fn ensure_tests_count_once(&self, class: &[SubmissionScore]) -> Result<()> {
         for (column, item) in self.items.iter().enumerate() {
             let mut values = BTreeSet::new();
-            let mut is_copy = item.possible.is_none();
+            let mut is_copy = item.possible.is_none() && !item.name.eq_ignore_ascii_case("bonus");
             for row in class {
                 if let Some(index) = self.index_of(row)
                     && let Some(points) = self.students[index].score.items[column].points

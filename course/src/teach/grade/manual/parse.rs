@@ -137,7 +137,7 @@ fn parse_row(cells: &roster::Row, columns: &[Column]) -> Result<Row> {
     for index in 0..columns.len().max(cells.cells.len()) {
         let cell = cells.get(index);
         match columns.get(index).unwrap_or(&Column::Unnamed) {
-            Column::Points(item) => row.points.push(parse_points(cell, item)?),
+            Column::Points(item) => row.points.push(parse_points(cell, &item.name)?),
             _ if cell.is_empty() => {}
             Column::Student => row.names.push(cell.to_owned()),
             Column::Comment => row.comments.push(cell.to_owned()),
@@ -152,8 +152,7 @@ fn parse_row(cells: &roster::Row, columns: &[Column]) -> Result<Row> {
     Ok(row)
 }
 
-fn parse_points(cell: &str, item: &Item) -> Result<Option<Points>> {
-    let column = &item.name;
+fn parse_points(cell: &str, column: &str) -> Result<Option<Points>> {
     if cell.is_empty() {
         return Ok(None);
     }
@@ -161,8 +160,8 @@ fn parse_points(cell: &str, item: &Item) -> Result<Option<Points>> {
         format!("`{cell}` in the column `{column}` is not a number of points; expected a number such as 17.5 or -5, and text in a column `comment`")
     })?;
     ensure!(
-        !headings::is_penalty(column, item.possible) || points <= Points::ZERO,
-        "`{cell}` in the column `{column}` would raise the score; next: write a penalty as -{points}, or name the column `bonus` or `NAME/MAX` if it adds points"
+        !headings::is_penalty(column) || points <= Points::ZERO,
+        "`{cell}` in the column `{column}` would raise the score; next: write a penalty as -{points}, or name the column `bonus` if it adds points"
     );
     Ok(Some(points))
 }
@@ -209,6 +208,8 @@ mod tests {
             ("student,Q1 out of 20\n", "name it `Q1/20`"),
             ("student,Design 20pts\n", "name it `Design/20`"),
             ("student,points,part_a,design/20\n", "the tests would count twice"),
+            ("student,Late (10%)\n", "name it `Late`,"),
+            ("student,points,remark,id,name,late\n", "the tests would count twice"),
             ("student,design/x\n", "no valid maximum"),
             ("student,design,design\n", "two columns"),
             ("student,design\n,5\n", "names no student"),

@@ -1,10 +1,10 @@
 //! Matches the uploads from Classroom 50 and Gradescope, which do not have the roster's IDs.
 
-use super::super::account::Submitter;
+use super::super::account::{Platform, Submitter};
 use super::{Member, Roster, simplified};
 use std::collections::BTreeSet;
 
-/// The length from which an ID is looked up in all columns. A shorter one could equal a grade.
+/// The length from which a student number is looked up in all columns. A shorter one could equal a grade.
 const MIN_DISTINCTIVE_ID_LENGTH: usize = 4;
 
 impl Roster {
@@ -49,21 +49,31 @@ impl Roster {
     }
 }
 
-/// Counts the properties that `member` and `submitter` share. A whole email address counts twice, because the login in
-/// it matches too.
+/// Counts the properties that `member` and `submitter` share. A student number and a whole email address count twice.
+///
+/// Two people can have the same name or login, so one such property does not count if the numbers or addresses differ.
 fn agreement(member: &Member, submitter: &Submitter) -> usize {
     let Submitter { name, id, email } = submitter;
     let login = email.split('@').next().unwrap_or_default();
-    let has_id = member.aliases.contains(&simplified(id))
-        || (id.len() >= MIN_DISTINCTIVE_ID_LENGTH && member.has_cell(id));
-    let addresses = [email, login].into_iter().filter(|text| member.aliases.contains(&simplified(text)));
-    let identifiers = usize::from(has_id) + addresses.count();
+    let is_number = id.parse::<u64>().is_ok();
+    // A platform's own IDs are unrelated to student numbers.
+    let is_platform_id = member.account.platform != Platform::Other && member.account.id == *id;
+    let has_number =
+        is_number && !is_platform_id && id.len() >= MIN_DISTINCTIVE_ID_LENGTH && member.has_cell(id);
 
-    // A student of the same name who has another student number is another student.
-    let have_numbers =
-        id.parse::<u64>().is_ok() && member.cell("SIS User ID").is_some_and(|cell| !cell.is_empty());
-    if identifiers == 0 && have_numbers {
-        return 0;
+    let mut shared = [name.as_str(), email.as_str(), login]
+        .into_iter()
+        .filter(|text| member.aliases.contains(&simplified(text)))
+        .count();
+    if has_number {
+        shared += 2;
+    } else if member.aliases.contains(&simplified(id)) {
+        shared += 1;
     }
-    identifiers + usize::from(member.aliases.contains(&simplified(name)))
+
+    let has_other_number =
+        is_number && member.cell("SIS User ID").is_some_and(|cell| !cell.is_empty() && cell != id);
+    let has_other_address =
+        !email.is_empty() && !member.email.is_empty() && !member.email.eq_ignore_ascii_case(email);
+    if shared == 1 && (has_other_number || has_other_address) { 0 } else { shared }
 }

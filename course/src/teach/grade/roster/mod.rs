@@ -187,7 +187,7 @@ impl Roster {
         {
             let found: Vec<&Member> =
                 account.submitters.iter().filter_map(|submitter| self.find_submitter(submitter)).collect();
-            return if found.is_empty() { self.owners(student, None) } else { found };
+            return if found.is_empty() { self.owners_by_name_or_id(student, None) } else { found };
         }
 
         let found = self.owners_by_name_or_id(student, account);

@@ -1,12 +1,8 @@
 //! Generates Gradescope's `results.json`.
 
 use super::super::harness;
-use super::super::score::SubmissionScore;
+use super::super::score::{SubmissionScore, TestScore, Verdict};
 use serde_json::{Value, json};
-
-/// What a student sees in place of a failure's output, which names the seed.
-const WITHHELD: &str = "The tests use secret seeds, so the output appears once the grades are published. \
-To find the failure yourself, try more seeds, as in `cargo course test LAB --seeds 20000`.";
 
 /// Returns the object that `run_autograder` writes to `/autograder/results/results.json`.
 pub fn value(score: &SubmissionScore) -> Value {
@@ -17,8 +13,7 @@ pub fn value(score: &SubmissionScore) -> Value {
             let mut output = super::test_message(test);
             if score.first_seed.is_some() && !test.passed() {
                 withheld.push(format!("{}\n{output}", test.test));
-                output =
-                    format!("This test checks: {}\n\n{}", test.proves, WITHHELD.replace("LAB", &score.lab));
+                output = without_output(test);
             }
             tests.push(json!({
                 "score": test.points,
@@ -65,6 +60,22 @@ pub fn value(score: &SubmissionScore) -> Value {
         "stdout_visibility": "hidden",
         "tests": tests,
     })
+}
+
+/// Describes a failed test without its output, which may name the secret seed.
+fn without_output(test: &TestScore) -> String {
+    let cause = match test.verdict {
+        Verdict::Unwritten => "It reached a `todo!`.",
+        Verdict::Stopped => "It exceeded a time or memory limit.",
+        Verdict::NotRun => "It was not run, because the time for all tests was used up.",
+        Verdict::Failed | Verdict::Passed => {
+            "If it passes on your machine, try more seeds with the flag --seeds."
+        }
+    };
+    format!(
+        "This test checks: {}\n\n{cause} The seeds are secret, so the output appears once the grades are published.",
+        test.proves
+    )
 }
 
 /// Returns the text above the list of tests: the score, remarks and compile errors.

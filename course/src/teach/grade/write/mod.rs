@@ -87,11 +87,17 @@ fn not_graded_row(row: &SubmissionScore) -> Value {
     json!({ "student": row.student, "account": row.account, "reason": row.not_graded, "datetime": row.datetime })
 }
 
-/// Rewrites the students' reports with their manual points.
+/// Rewrites the students' reports with their manual points, and removes the outdated ones.
 ///
 /// A member of a group and a student who submitted nothing have no upload of their own. They get a report only if the
 /// instructor has entered something for them.
 pub fn reports(out: &Path, book: &Gradebook, rows: &[SubmissionScore]) -> Result<()> {
+    for student in book.outdated_uploads() {
+        for file in STUDENT_FILES.into_iter().filter(|file| *file != "marks.json") {
+            remove(&student_dir(out, student).join(file))?;
+        }
+    }
+
     for row in rows.iter().filter(|row| row.not_graded.is_none()) {
         if let Some(score) = book.score_of_upload(&row.student) {
             let score = SubmissionScore { manual: row.manual.clone(), ..score.clone() };

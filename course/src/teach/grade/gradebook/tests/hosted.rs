@@ -83,3 +83,14 @@ submission_12:
     assert_eq!(matched("assignment_5_export", index, &dirs, CANVAS), ["1001: 1", "1002: 1", "9: 2"]);
     assert_eq!(matched("assignment_5_export", index, &dirs[..1], CANVAS), ["1001: 1", "1002: 1"]);
 }
+
+#[test]
+fn stranger_with_the_login_of_a_student_is_not_matched_and_neither_is_the_staff() {
+    let roster =
+        "Name,SID,Email,Role\nAnna Lee,20261,alee@example.org,Student\nTom Ta,20262,tom@example.org,TA\n";
+    let metadata = "submission_1:\n  :submitters:\n  - :name: Alan Lee\n    :email: alee@example.com\n\
+        submission_2:\n  :submitters:\n  - :email: tom@example.org\n";
+    let index = ("submission_metadata.yml", metadata);
+    let rows = matched("assignment_5_export", index, &["submission_1", "submission_2"], roster);
+    assert_eq!(rows, ["alee@example.com: 1", "tom@example.org: 2"]);
+}

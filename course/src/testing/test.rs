@@ -258,7 +258,7 @@ pub fn discarded_changes_warning(places: &[String]) -> String {
     }
     let listed: String = places.iter().map(|place| format!("  {place}\n")).collect();
     let warning = "warning: you have changed provided files. Grading restores them, so your graded score may differ from this one. \
-     Grading keeps your new files, and any fields, `mod` lines and `use` lines that you add to provided files. \
+     Grading keeps your new Rust files in src/, and any fields, `mod` lines and `use` lines that you add to provided files. \
      Move these other changes into the files that the handout names:";
     format!("\n{}{listed}", show::wrap(warning, 0, table::width()))
 }

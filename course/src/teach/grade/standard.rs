@@ -1,0 +1,144 @@
+//! The **standard** of a result: everything apart from the submission that determines its score.
+//!
+//! Two scores are comparable only if they have the same standard, so the gradebook exports no others together.
+
+use super::{Args, setup};
+use crate::lab::{Folder, Lab};
+use crate::learn::selection::Selection;
+use crate::teach::tree::{self, File, Tree};
+use crate::workspace::Workspace;
+use anyhow::Result;
+use serde::{Deserialize, Serialize};
+use simnet::TraceHash;
+use std::hash::Hasher;
+use std::path::Path;
+
+/// The versions and settings with which a submission was graded. It is stored in `marks.json`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Standard {
+    /// The lab or the parts, in the form that `--lab` accepts.
+    pub selection: String,
+    /// A hash of the selected tests, their points, and the lab's provided code.
+    pub lab: String,
+    /// A hash of the code of simnet and of the labs that this lab depends on.
+    pub dependencies: String,
+    /// The first seed of the simulated tests.
+    pub first_seed: u64,
+    /// The flags that set limits.
+    pub limits: LimitFlags,
+}
+
+/// The values of `--limit`, `--total` and `--memory`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct LimitFlags {
+    limit: Option<u64>,
+    total: Option<u64>,
+    memory: u64,
+}
+
+impl Standard {
+    /// Returns the standard by which the course in `workspace` grades now.
+    pub fn current(
+        workspace: &Workspace,
+        selection: &Selection,
+        args: &Args,
+        first_seed: Option<u64>,
+    ) -> Result<Self> {
+        let lab = &selection.lab;
+        let mut own = TraceHash::default();
+        for (part, test) in lab.tests() {
+            own.write(format!("{} {} {}\n", part.id, test.name, test.points).as_bytes());
+        }
+        own.write(lab.sheet.student_files.join("\n").as_bytes());
+        own.write_u64(lab.sheet.external_limit.unwrap_or(0));
+
+        let mut dependencies = TraceHash::default();
+        let starter = setup::starter_with_solved_imports(workspace, lab)?;
+        let code = compiled_code(lab, &starter);
+        for (path, file) in &starter {
+            match path.strip_prefix(&lab.file("")) {
+                Some(in_lab) if affects_scores(lab, in_lab, &code) => hash_file(&mut own, path, file),
+                None if is_dependency(path) => hash_file(&mut dependencies, path, file),
+                _ => {}
+            }
+        }
+
+        Ok(Standard {
+            selection: selection.argument(),
+            lab: format!("{:016x}", own.finish()),
+            dependencies: format!("{:016x}", dependencies.finish()),
+            first_seed: first_seed.unwrap_or(0),
+            limits: LimitFlags { limit: args.limit, total: args.total, memory: args.memory },
+        })
+    }
+
+    /// Completes the phrase "graded with …" for a result of this standard, unless it is valid by the `current` one.
+    /// Other limits invalidate it only if they `have_cost_points`.
+    pub fn difference(&self, current: &Standard, have_cost_points: bool) -> Option<&'static str> {
+        if self.lab != current.lab {
+            Some("another version of the lab")
+        } else if self.dependencies != current.dependencies {
+            Some("another version of the lab's dependencies")
+        } else if self.first_seed != current.first_seed {
+            Some("other --seeds")
+        } else if self.limits != current.limits && have_cost_points {
+            Some("another --limit, --total or --memory")
+        } else {
+            None
+        }
+    }
+}
+
+/// Returns the lines of the Rust files that the selected tests of `lab` are built from.
+fn compiled_code(lab: &Lab, starter: &Tree) -> String {
+    let mut code = String::new();
+    for (path, text) in tree::sources(starter) {
+        if let Some(file) = path.strip_prefix(&lab.file(""))
+            && affects_scores(lab, file, "")
+        {
+            code.extend(code_lines(text));
+        }
+    }
+    code
+}
+
+/// Whether the selected tests of `lab` may compile or read `file`, which is relative to the lab's directory. Other
+/// test files, and directories such as `experiments/`, count only if `code` refers to them.
+fn affects_scores(lab: &Lab, file: &str, code: &str) -> bool {
+    if lab.is_in_practical(file) || file.ends_with(".md") || file.ends_with(".svg") {
+        return false;
+    }
+    match file.split_once('/') {
+        None => file == "Cargo.toml" || file.ends_with(".rs"),
+        Some(("tests", name)) if name.ends_with(".rs") && !name.contains('/') => {
+            let module = name.trim_end_matches(".rs");
+            lab.test_files().contains(module) || code.contains(&format!("mod {module};"))
+        }
+        Some(("src" | "tests", _)) => true,
+        Some((dir, _)) => code.contains(&format!("{dir}/")) || code.contains(&format!("\"{dir}\"")),
+    }
+}
+
+/// Returns the trimmed lines of a Rust file, except those that are blank or have only a comment.
+fn code_lines(text: &str) -> impl Iterator<Item = &str> {
+    text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with("//"))
+}
+
+/// Whether `path` is a source file of simnet or of a lab.
+fn is_dependency(path: &str) -> bool {
+    let package = path.split('/').next().unwrap_or_default();
+    let is_library = package == "simnet" || Folder::read(Path::new(package)).is_some();
+    is_library && path.contains("/src/") && path.ends_with(".rs")
+}
+
+fn hash_file(hash: &mut TraceHash, path: &str, file: &File) {
+    hash.write(path.as_bytes());
+    match file.text() {
+        Some(text) if path.ends_with(".rs") => {
+            for line in code_lines(text) {
+                hash.write(line.as_bytes());
+            }
+        }
+        _ => hash.write(&file.bytes),
+    }
+}

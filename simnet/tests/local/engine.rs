@@ -319,6 +319,26 @@ fn recorded() -> Trace {
     merge(&incarnations, &[]).unwrap()
 }
 
+/// Records an incarnation of the client, which sends one random number.
+fn client_with_seed(life: u64, seed: u64) -> Trace {
+    let identity = Identity { run: 1, me: NodeId(1), nodes: 2, life };
+    let mut client = Engine::new(Store::default(), identity, names(), seed, Contents::default());
+    client.start(0, life).unwrap();
+    client.wake(life + 199).unwrap();
+    Trace { header: header("test", seed, &names(), "one engine"), events: client.take_events() }
+}
+
+#[test]
+fn each_incarnation_is_replayed_with_its_own_seed() {
+    for second_seed in [SEED, u64::MAX] {
+        let trace = merge(&[client_with_seed(1, SEED), client_with_seed(1_000, second_seed)], &[]).unwrap();
+        let sends: Vec<_> = trace.events.iter().filter(|event| event.kind == Kind::Send).collect();
+        assert_eq!(sends.len(), 2);
+        assert_eq!(sends[0].body == sends[1].body, second_seed == SEED);
+        assert_eq!(Replay::run(&trace, &cluster(), vec![]).unwrap().violation(), None);
+    }
+}
+
 #[test]
 fn replay_reproduces_the_recorded_state() {
     let replay = Replay::run(&recorded(), &cluster(), vec![]).unwrap();

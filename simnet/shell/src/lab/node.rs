@@ -75,9 +75,14 @@ pub struct NodeArgs {
     /// The directory to write the trace to
     #[arg(long, value_name = "DIR")]
     pub trace: Option<PathBuf>,
-    /// The seed for the node's random number generator
-    #[arg(long, value_parser = parse_seed, default_value = "7", allow_hyphen_values = true)]
+    /// The seed for the node's random number generator. A node that restarts with the same number repeats its choices
+    #[arg(long, value_parser = parse_node_seed, default_value = "random", allow_hyphen_values = true)]
     pub seed: u64,
+}
+
+/// Parses a number, or `random` for a seed that differs with every start.
+fn parse_node_seed(text: &str) -> Result<u64, String> {
+    if text == "random" { Ok(super::fresh_seed()) } else { parse_seed(text) }
 }
 
 /// Runs one node until it exits.

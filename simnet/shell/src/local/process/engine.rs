@@ -78,8 +78,10 @@ pub struct Engine<P: Process> {
 impl<P: Process> Engine<P> {
     /// Creates an engine for `process`, whose storage holds `contents`.
     ///
-    /// Random choices depend only on `seed` and the node ID, so every incarnation of a node draws the same
-    /// sequence, and a recorded run can be replayed. Message IDs and the node's own vector clock entry are
+    /// Random choices depend only on `seed` and the node ID, so that a recorded run can be replayed. Each
+    /// incarnation of a node needs another seed, or it draws the same numbers again.
+    ///
+    /// Message IDs and the node's own vector clock entry are
     /// derived from the incarnation's start time, so they exceed those of all earlier incarnations.
     ///
     /// # Panics

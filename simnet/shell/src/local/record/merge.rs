@@ -16,14 +16,21 @@ use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
 ///
 /// Every incarnation after a node's first is preceded by a `crash` event and begins with a `restart`. The
 /// nodes in `dead` were killed and not restarted, so their last event is a `crash`. Message IDs and vector
-/// clocks are renumbered from 0. Returns `None` if there are no traces.
+/// clocks are renumbered from 0. If an incarnation's seed differs from that of the first trace, the body of its
+/// `start` or `restart` has it as `seed`. Returns `None` if there are no traces.
 pub fn merge(incarnations: &[Trace], dead: &[Name]) -> Option<Trace> {
     merge_owned(incarnations.to_vec(), dead)
 }
 
 /// Like [`merge`], but does not copy the events.
-pub(super) fn merge_owned(incarnations: Vec<Trace>, dead: &[Name]) -> Option<Trace> {
+pub(super) fn merge_owned(mut incarnations: Vec<Trace>, dead: &[Name]) -> Option<Trace> {
     let header = incarnations.first()?.header.clone();
+    for incarnation in &mut incarnations {
+        if incarnation.header.seed != header.seed {
+            copy_seed_to_start(incarnation);
+        }
+    }
+
     let node_ids: BTreeMap<Name, NodeId> = header.nodes.iter().cloned().zip((0..).map(NodeId)).collect();
     let mut order = CausalOrder::new(streams(incarnations, &node_ids, dead));
     let mut recorder = Recorder::new(&header.nodes);
@@ -42,6 +49,15 @@ pub(super) fn merge_owned(incarnations: Vec<Trace>, dead: &[Name]) -> Option<Tra
         recorder.event(event.at, event.kind, Some(me), detail);
     }
     Some(Trace { header, events: recorder.events })
+}
+
+/// Keeps the seed of an incarnation for its replay, because the merged trace has only one header.
+fn copy_seed_to_start(incarnation: &mut Trace) {
+    if let Some(start) = incarnation.events.iter_mut().find(|event| event.kind == Kind::Start)
+        && let Some(serde_json::Value::Object(body)) = &mut start.body
+    {
+        body.insert("seed".to_string(), incarnation.header.seed.into());
+    }
 }
 
 /// Identifies an event by its node, and its index among that node's events.

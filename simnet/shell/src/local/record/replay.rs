@@ -215,7 +215,8 @@ impl Replayer<'_> {
         for write in node.writes.iter().cloned() {
             node.contents.apply(write);
         }
-        node.random = Random::new(self.seed, Purpose::Node(id.0));
+        let own_seed = event.body.as_ref().and_then(|body| body["seed"].as_u64());
+        node.random = Random::new(own_seed.unwrap_or(self.seed), Purpose::Node(id.0));
         let at = Time(event.at);
         self.handle(id, at, Cause::Start)?;
         if event.kind == Kind::Restart {

@@ -389,6 +389,9 @@ impl<'a> Driver<'a> {
             Some(trigger) if !is_restart && trigger.nodes.contains(&node) => Some(trigger.after.clone()),
             _ => None,
         };
+        // As in the simulation, a restarted node must not draw the numbers of an earlier incarnation. Only the upper
+        // bits change, because a study gives consecutive seeds to its runs.
+        let seed = if is_restart { description.seed ^ (self.kills << 40) } else { description.seed };
 
         let options = Options {
             lab: description.lab.to_string(),
@@ -396,7 +399,7 @@ impl<'a> Driver<'a> {
             run: self.run,
             transport: description.transport,
             wire: if description.transport.has_datagrams() { description.wire } else { WireFaults::NONE },
-            seed: description.seed,
+            seed,
             names: description.roster.names.clone(),
             me: node,
             // A placeholder: `Launch` sends the real start time once all nodes are listening.

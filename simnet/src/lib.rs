@@ -18,7 +18,7 @@
 //! | to | use |
 //! |---|---|
 //! | test an async program | `program`, `tokio` (feature `async`) |
-//! | write a protocol | [`Process`], [`Message`], [`Context`], [`Storage`]; [`parts`] for large messages |
+//! | write a protocol | [`Process`], [`Message`], [`Context`], [`Storage`]; [`parts`] for large messages, [`admission`] for overload |
 //! | write a replicated service | [`StateMachine`] |
 //! | define a cluster | [`Cluster`], [`NodeId`], [`Names`] |
 //! | state invariants | [`Monitor`], [`MonitorEvent`], [`Nodes`], [`Coverage`], [`Violation`] |
@@ -132,9 +132,9 @@ pub use simnet_core::{
     Campaign, Chance, Cluster, Context, Count, Coverage, Delay, DiskOutcome, Effect, EffectOf, Fault,
     Judgement, LogCell, LogRow, Message, Monitor, MonitorEvent, Names, NetworkConditions, NodeId, Nodes,
     Observe, Plan, Process, Random, RandomSource, Scenario, Sim, Solo, StateMachine, Storage, Storm, Swarm,
-    Tally, Time, TraceHash, Trial, Violation, adversary, buffer, campaign, delay, diagram, experiment, fault,
-    history, hub, linearizability, monitor, page, parts, random, report, rule, sim, solo, storage, swarm,
-    text, this_test, topology, trace, transactions,
+    Tally, Time, TraceHash, Trial, Violation, admission, adversary, buffer, campaign, delay, diagram,
+    experiment, fault, history, hub, linearizability, monitor, page, parts, random, report, rule, sim, solo,
+    storage, swarm, text, this_test, topology, trace, transactions,
 };
 #[cfg(feature = "checked")]
 #[doc(inline)]

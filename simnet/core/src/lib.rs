@@ -44,8 +44,8 @@ pub use node::log_row::{LogCell, LogRow};
 #[doc(hidden)]
 pub use node::{Name, checksum, cluster, context, process, time};
 pub use node::{Names, NodeId};
+pub use node::{admission, parts, random, storage};
 pub(crate) use node::{hash, pairs, state_machine};
-pub use node::{parts, random, storage};
 pub use process::{Message, Observe, Process};
 #[cfg(feature = "async")]
 #[doc(no_inline)]

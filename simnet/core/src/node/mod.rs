@@ -1,5 +1,6 @@
 //! The interface that a protocol is written against: the process, its context, storage and randomness.
 
+pub mod admission;
 mod background_checkpoint;
 pub mod checksum;
 pub mod cluster;

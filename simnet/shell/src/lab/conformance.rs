@@ -385,8 +385,8 @@ impl Subject<'_> {
         let mut members = Vec::new();
         for (node, name) in self.nodes.iter().enumerate().rev() {
             let data = self.dir.join(format!("data-{node}"));
-            let mut command =
-                self.command(&format!("node {name} --peers {peers} --seed 7 --timeout {}", TIMEOUT.as_secs()));
+            let mut command = self
+                .command(&format!("node {name} --peers {peers} --seed 7 --timeout {}", TIMEOUT.as_secs()));
             members.push(Program::start_with(command.arg("--data").arg(data), Stdio::null(), Stdio::piped()));
         }
         members.reverse();

@@ -37,7 +37,7 @@
 //! | [`first_start`] | detecting a lost disk | |
 //! | [`checkpoint`] | log compaction | §5.1 |
 //! | `reconfiguration` | changing the group | §7 |
-//! | `pacing` | large messages on slow links | |
+//! | `pacing`, `overload` | large messages, and too many requests, on slow links | |
 //! | [`client`] | the client | §4 |
 //! | [`store`] | the replicated service, a key-value store | |
 //! | [`front`] | the interface for external clients | |
@@ -58,6 +58,7 @@ pub mod message;
 mod nemesis;
 pub mod node;
 mod normal;
+mod overload;
 mod pacing;
 mod reconfiguration;
 mod recovery;

@@ -9,6 +9,7 @@ use crate::node::{Ctx, Output, Timer};
 use crate::pacing::{Pacing, is_announcement};
 use crate::view::{Configuration, View};
 use crate::waiting::Waiting;
+use simnet::admission::Window;
 use simnet::parts::{Part, Parts};
 use simnet::{NodeId, StateMachine};
 use std::collections::{BTreeMap, BTreeSet};
@@ -139,6 +140,8 @@ pub struct Replica<S: StateMachine> {
     logs: Parts,
     /// The large messages in transit. Only a server of the store tracks them; see [`Replica::paced`].
     pub(crate) pacing: Option<Pacing>,
+    /// The limit on `waiting` under [overload](crate::overload). Only a server of the store has one.
+    pub(crate) window: Option<Window>,
     /// All replicas, including non-members. It is empty unless [`Replica::careful`] has enabled the detection
     /// of lost disks.
     pub(crate) listed: Vec<NodeId>,
@@ -178,6 +181,7 @@ impl<S: StateMachine> Replica<S> {
             states: Parts::default(),
             logs: Parts::default(),
             pacing: None,
+            window: None,
             listed: Vec::new(),
             incarnations: BTreeMap::new(),
             first_epoch: 0,
@@ -193,9 +197,10 @@ impl<S: StateMachine> Replica<S> {
         self
     }
 
-    /// Enables the [pacing](crate::pacing) of large messages.
+    /// Enables the [pacing](crate::pacing) of large messages, and the protection against [overload](crate::overload).
     pub(crate) fn paced(mut self) -> Self {
         self.pacing = Some(Pacing::default());
+        self.window = Some(crate::overload::new_window());
         self
     }
 
@@ -250,6 +255,9 @@ impl<S: StateMachine> Replica<S> {
     /// Calls the handler of a message.
     fn dispatch(&mut self, from: NodeId, message: Message<S>, ctx: &mut Ctx<'_, S>) {
         match message {
+            Message::Request { request, .. } if self.is_too_busy_for(&request, ctx) => {
+                ctx.note("ignored a request, because too many are waiting");
+            }
             Message::Request { epoch, request } => {
                 self.announce_cached_reply(&request, ctx);
                 self.request(from, epoch, request, ctx);
@@ -257,7 +265,11 @@ impl<S: StateMachine> Replica<S> {
             Message::Prepare { view, op, requests, commit } => {
                 self.prepare(from, view, op, requests, commit, ctx);
             }
-            Message::PrepareOk { view, op } => self.prepare_ok(from, view, op, ctx),
+            Message::PrepareOk { view, op } => {
+                let bytes_before = self.waiting.bytes();
+                self.prepare_ok(from, view, op, ctx);
+                self.record_throughput(bytes_before, ctx);
+            }
             Message::Commit { view, commit } => self.commit(from, view, commit, ctx),
             Message::StartViewChange { view } => self.start_view_change(from, view, ctx),
             Message::DoViewChange { view, last_normal, log, commit } => {

@@ -46,6 +46,11 @@ impl<S: StateMachine> Waiting<S> {
         self.bytes < MAX_BYTES
     }
 
+    /// Returns the total serialized size of the requests.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Drops all queued requests.
     pub fn clear(&mut self) {
         *self = Waiting::default();

@@ -19,7 +19,7 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use vsr::front::gateway::MAX_LINE_BYTES;
-use vsr::front::session::{PROBE_TIMEOUT, Session, Step};
+use vsr::front::session::{Session, Step, probe_timeout};
 use vsr::setup::Roles;
 use vsr::store::{Command, MAX_BYTES, Store};
 use vsr::{Answer, ClientId, Configuration, Message, Operation};
@@ -382,6 +382,7 @@ impl Cluster {
         if let Step::Send(_, request) = &step {
             check_length(request)?;
         }
+        let start = tokio::time::Instant::now();
         loop {
             // A server's queue is full if it has been unreachable for a while. Dropping the message is safe then,
             // because the session recovers from any loss.
@@ -398,7 +399,7 @@ impl Cluster {
                 Step::Done(answer) => return Ok(answer),
             }
 
-            step = match tokio::time::timeout(PROBE_TIMEOUT, self.replies.recv()).await {
+            step = match tokio::time::timeout(probe_timeout(start.elapsed()), self.replies.recv()).await {
                 Ok(Some((server, reply))) => self.receive(server, &reply),
                 Ok(None) => return Err(RequestError::TimedOut),
                 Err(_) => self.session.probe(),

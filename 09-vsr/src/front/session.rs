@@ -9,8 +9,16 @@ use crate::message::{Answer, ClientId, Message, Operation, Request};
 use crate::store::{Command, Store};
 use std::time::Duration;
 
-/// How long a client waits for a message before it sends a probe.
+/// How long a client waits for a message before it sends its first probe.
 pub const PROBE_TIMEOUT: Duration = Duration::from_millis(400);
+/// The longest pause between two probes.
+const MAX_PROBE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Returns how long to wait for a message before the next probe, if the request began `waited` ago. The pause grows,
+/// so that waiting clients do not add to the load of a busy group.
+pub fn probe_timeout(waited: Duration) -> Duration {
+    (waited / 2).clamp(PROBE_TIMEOUT, MAX_PROBE_TIMEOUT)
+}
 
 /// What the client must do next. A server is identified by its index in the list of members.
 #[derive(Debug)]
@@ -54,7 +62,7 @@ impl Session {
         self.send_request()
     }
 
-    /// Returns the step to take when no message has arrived for [`PROBE_TIMEOUT`].
+    /// Returns the step to take when no message has arrived for [`probe_timeout`].
     pub fn probe(&self) -> Step {
         let operation = Operation::Command(Command::Get { key: String::new() });
         let request = Request { client: self.probe_id(), number: self.probe_number, operation };

@@ -8,5 +8,6 @@ mod deprecated;
 mod disks;
 mod epochs;
 mod limits;
+mod overload;
 mod program;
 mod service;

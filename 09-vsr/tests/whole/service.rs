@@ -13,7 +13,7 @@ use simnet::{
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
-use vsr::front::session::{PROBE_TIMEOUT, Session, Step};
+use vsr::front::session::{Session, Step, probe_timeout};
 use vsr::setup::{Node, Output, Roles};
 use vsr::store::{Command, Store};
 use vsr::{Answer, ClientId, Configuration, Message, Operation};
@@ -74,7 +74,8 @@ impl Service {
 
     /// Runs one request, which must be answered with `expected` within `within`.
     fn request(&mut self, operation: Operation<Store>, expected: Answer<Store>, within: Duration) {
-        let deadline = self.sim.now() + within;
+        let start = self.sim.now();
+        let deadline = start + within;
         let mut step = self.session.begin(operation);
         while self.sim.violation().is_none() {
             match step {
@@ -95,13 +96,13 @@ impl Service {
                 let report = self.sim.stall_report();
                 return self.fail("every request is answered", format!("a reply within {within:?}"), report);
             }
-            step = self.next_step();
+            step = self.next_step(probe_timeout(self.sim.now() - start));
         }
     }
 
     /// Passes the next message to the session, or lets it send a probe if none arrives in time.
-    fn next_step(&mut self) -> Step {
-        if !self.sim.run_until(PROBE_TIMEOUT, |sim| sim.mailbox(self.client).len() > self.handled) {
+    fn next_step(&mut self, timeout: Duration) -> Step {
+        if !self.sim.run_until(timeout, |sim| sim.mailbox(self.client).len() > self.handled) {
             return self.session.probe();
         }
         let (server, message) = self.sim.mailbox(self.client)[self.handled].clone();

@@ -36,6 +36,7 @@
 //! | `stale_disk`, `disk_full` | a disk that was restored from a backup, or is full |
 //! | [`sessions`] | client sessions, which filter duplicate commands |
 //! | `at_least_once` | idempotent commands, which need no client session |
+//! | `overload` | admission control for writes |
 //! | [`snapshot`] | log compaction and InstallSnapshot |
 //! | `compaction` | writing a snapshot in the background |
 //! | [`reads`] | ReadIndex and lease reads |
@@ -68,6 +69,7 @@ pub mod membership;
 pub mod message;
 pub mod nemesis;
 pub mod node;
+mod overload;
 pub mod progress;
 pub mod reads;
 pub mod rejoin;

@@ -11,6 +11,7 @@ use crate::disk_full::DiskSpace;
 use crate::log::{Entry, Log, Payload, Position};
 use crate::message::{Appended, Ask, Message, Poll, Refusal, Reply, Status};
 use crate::node::{Ctx, Notice, Output, Timer};
+use crate::overload::Backlog;
 use crate::progress::Leadership;
 use crate::reads::Reading;
 use crate::rejoin::{Joining, UNKNOWN_END};
@@ -133,6 +134,8 @@ pub struct Member<S: StateMachine> {
     pub(crate) disk_space: DiskSpace<S>,
     /// The session that this member last opened as leader, for commands that have none.
     pub(crate) own_session: Option<LeaderSession>,
+    /// The uncommitted writes, if the member has [admission control](Self::with_admission_control).
+    pub(crate) backlog: Option<Box<Backlog<S>>>,
 }
 
 impl<S: StateMachine> Member<S> {
@@ -162,6 +165,7 @@ impl<S: StateMachine> Member<S> {
             incoming: None,
             disk_space: DiskSpace::default(),
             own_session: None,
+            backlog: None,
         }
     }
 
@@ -234,6 +238,11 @@ impl<S: StateMachine> Member<S> {
     /// Dispatches a message to its handler.
     pub fn receive(&mut self, from: NodeId, message: Message<S>, ctx: &mut Ctx<'_, S>) {
         let Some(message) = self.filter_while_joining(from, message, ctx) else { return };
+        self.dispatch_message(from, message, ctx);
+        self.admit_writes(ctx);
+    }
+
+    fn dispatch_message(&mut self, from: NodeId, message: Message<S>, ctx: &mut Ctx<'_, S>) {
         match message {
             Message::Request { tag, ask } => self.request(Caller { node: from, tag }, ask, ctx),
             // This candidate may lack entries that the member acknowledged before its disk lost them.
@@ -289,6 +298,7 @@ impl<S: StateMachine> Member<S> {
             Timer::Heartbeat => self.heartbeat_is_due(ctx),
             Timer::Retry => {}
         }
+        self.admit_writes(ctx);
     }
 
     /// Handles a client's request.
@@ -321,10 +331,15 @@ impl<S: StateMachine> Member<S> {
             caller.reply(Reply::TooLong { bytes, most }, ctx);
             return;
         }
-        if let Some(full) = self.blocking_disks(ctx.me(), ctx.now())
-            && !self.needs_no_space(&command)
+        if let Some(refusal) = self.lack_of_space(&command, ctx) {
+            caller.reply(Reply::Refused(refusal), ctx);
+            return;
+        }
+        if let Some(backlog) = &mut self.backlog
+            && let Some(serial) = serial
+            && !S::is_read(&command)
         {
-            caller.reply(Reply::Refused(Refusal::DiskFull(full)), ctx);
+            backlog.push(caller, serial, command, ctx.steady());
             return;
         }
 
@@ -338,6 +353,12 @@ impl<S: StateMachine> Member<S> {
             };
             self.propose(Payload::Command { serial, command }, Some(caller), ctx);
         }
+    }
+
+    /// Returns the refusal for a command that needs space, if the disks are too full for it.
+    pub(crate) fn lack_of_space(&self, command: &S::Command, ctx: &Ctx<'_, S>) -> Option<Refusal> {
+        let full = self.blocking_disks(ctx.me(), ctx.now())?;
+        if self.needs_no_space(command) { None } else { Some(Refusal::DiskFull(full)) }
     }
 
     /// Returns the index of the last entry that the member has applied to its [state machine](Self::service).

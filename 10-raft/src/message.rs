@@ -266,6 +266,8 @@ pub enum Refusal {
     Silent(BTreeSet<NodeId>),
     /// The disks of these members are nearly full, so only reads and deletions are accepted.
     DiskFull(BTreeSet<NodeId>),
+    /// The write has waited too long behind others, and was not added to the log.
+    Overloaded,
 }
 
 impl fmt::Display for Refusal {
@@ -278,6 +280,13 @@ impl fmt::Display for Refusal {
             Refusal::Behind => "the learner has not caught up with the log; next: try again",
             Refusal::LastVoter => "the node is the last voter; next: promote another member first",
             Refusal::NoVoter => "the node is not a voter, so it cannot become leader; next: promote it first",
+            Refusal::Overloaded => {
+                return write!(
+                    f,
+                    "the cluster is overloaded, and the write has waited for {} s behind others; next: write less at a time, or raise --timeout",
+                    crate::overload::MAX_WAIT.as_secs()
+                );
+            }
             Refusal::Silent(nodes) => {
                 return write!(
                     f,

@@ -9,6 +9,7 @@
 use crate::front::wire;
 use crate::member::{MAX_COMMAND_BYTES, encoded_size};
 use crate::message::{Ask, Change, Refusal, Reply};
+use crate::overload::MAX_WAIT;
 use crate::sessions::Serial;
 use crate::store::{Command, Response, Store};
 use simnet::local::peers::Host;
@@ -31,6 +32,34 @@ struct Connection {
     stream: TcpStream,
     /// The received bytes that do not form a complete frame yet.
     received: Vec<u8>,
+    /// The request number of the last frame sent.
+    frame: u32,
+}
+
+impl Connection {
+    /// Sends a request, and returns its number.
+    fn send(&mut self, ask: &Ask<Store>) -> io::Result<u32> {
+        self.frame = self.frame.wrapping_add(1);
+        let mut bytes = Vec::new();
+        wire::write(&mut bytes, self.frame, ask).map_err(io::Error::other)?;
+        self.stream.write_all(&bytes)?;
+        Ok(self.frame)
+    }
+
+    /// Waits for the next reply, and returns it with the number of its request.
+    fn receive(&mut self) -> io::Result<(u32, Reply<Store>)> {
+        let mut buffer = vec![0; 64 << 10];
+        loop {
+            if let Some((number, reply, length)) = wire::read(&self.received).map_err(io::Error::other)? {
+                self.received.drain(..length);
+                return Ok((number, reply));
+            }
+            match self.stream.read(&mut buffer)? {
+                0 => return Err(io::ErrorKind::ConnectionReset.into()),
+                length => self.received.extend_from_slice(&buffer[..length]),
+            }
+        }
+    }
 }
 
 /// A client of a running cluster. It has one request in flight at a time.
@@ -47,14 +76,12 @@ pub struct Remote {
     session: Option<u64>,
     /// The sequence number of the last write command.
     number: u64,
-    /// The request number of the last frame sent.
-    frame: u32,
 }
 
 impl Remote {
     /// Creates a client for the members with these client addresses. Each request fails after `timeout`.
     pub fn new(members: Vec<Host>, timeout: Duration) -> Self {
-        Remote { members, timeout, target: 0, connection: None, session: None, number: 0, frame: 0 }
+        Remote { members, timeout, target: 0, connection: None, session: None, number: 0 }
     }
 
     /// Sends the next request to the member with this index, which wraps around after the last member.
@@ -66,8 +93,8 @@ impl Remote {
     /// Sends a command, and retries until it is answered. The command executes at most once.
     ///
     /// # Errors
-    /// Fails if the command is too large, if the cluster's disks are full, if no leader replies in time, or
-    /// if the session has expired. Except in the first case, an attempt may have been executed.
+    /// Fails if the command is too large, if the cluster is overloaded or its disks are full, if no leader replies in
+    /// time, or if the session has expired. Except in the first case, an attempt may have been executed.
     pub fn command(&mut self, command: Command) -> Result<Response, String> {
         let bytes = encoded_size(&command);
         if bytes > MAX_COMMAND_BYTES {
@@ -184,16 +211,20 @@ impl Remote {
         let mut timeouts = 0;
         // Every attempt transmits the whole request again, so on a slow link only a longer attempt can succeed.
         let transmission_time = Duration::from_millis((encoded_size(ask) / BYTES_PER_MS) as u64);
+        // Only commands and new sessions wait behind a backlog of writes.
+        let probe_until = if matches!(ask, Ask::Do { .. } | Ask::Open) { until } else { Instant::now() };
         while Instant::now() < until {
             let timeout = ATTEMPT_TIMEOUT + transmission_time * (1 << timeouts.min(MAX_DOUBLINGS));
-            match self.attempt_within(ask, timeout) {
+            match self.attempt_within(ask, timeout, probe_until) {
                 Ok(Reply::NotLeader { leader: Some(leader) }) if leader.index() != self.target => {
                     self.turn_to(leader.index());
                 }
                 Ok(Reply::NotLeader { .. }) => self.turn_to(self.target + 1),
+                // Try again only if there is time to wait for admission, and then for the commit.
+                Ok(Reply::Refused(Refusal::Overloaded)) if Instant::now() + 2 * MAX_WAIT <= until => {}
                 Ok(reply) => return Ok(reply),
                 Err(error) => {
-                    if matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut) {
+                    if is_timeout(&error) {
                         timeouts += 1;
                     }
                     last_failure = format!("{}: {error}", self.members[self.target]);
@@ -216,40 +247,55 @@ impl Remote {
     /// # Errors
     /// Fails if the member cannot be reached or does not reply within 2 seconds.
     pub fn attempt(&mut self, ask: &Ask<Store>) -> io::Result<Reply<Store>> {
-        self.attempt_within(ask, ATTEMPT_TIMEOUT)
+        self.attempt_within(ask, ATTEMPT_TIMEOUT, Instant::now())
     }
 
     /// Like [`attempt`](Self::attempt), but fails only if a read or a write makes no progress for `timeout`.
-    fn attempt_within(&mut self, ask: &Ask<Store>, timeout: Duration) -> io::Result<Reply<Store>> {
+    ///
+    /// A second copy of the request would only add to the backlog of a busy leader. So until `probe_until`, the client
+    /// asks a silent member for its status after half of the timeout, and keeps waiting if that member is the leader.
+    fn attempt_within(
+        &mut self,
+        ask: &Ask<Store>,
+        timeout: Duration,
+        probe_until: Instant,
+    ) -> io::Result<Reply<Store>> {
         // The connection is put back only after a reply, so that the next attempt reconnects after an error.
-        let Connection { mut stream, mut received } = match self.connection.take() {
+        let mut connection = match self.connection.take() {
             Some(connection) => connection,
-            None => Connection { stream: connect(&self.members[self.target])?, received: Vec::new() },
+            None => {
+                Connection { stream: connect(&self.members[self.target])?, received: Vec::new(), frame: 0 }
+            }
         };
         // Without a write timeout, a large request on a dead connection would wait for TCP's own backoff.
-        stream.set_write_timeout(Some(timeout))?;
-        stream.set_read_timeout(Some(timeout))?;
+        connection.stream.set_write_timeout(Some(timeout))?;
+        connection.stream.set_read_timeout(Some(timeout / 2))?;
+        let request = connection.send(ask)?;
 
-        self.frame = self.frame.wrapping_add(1);
-        let mut frame = Vec::new();
-        wire::write(&mut frame, self.frame, ask).map_err(io::Error::other)?;
-        stream.write_all(&frame)?;
-
-        let mut buffer = vec![0; 64 << 10];
+        let target = NodeId(self.target as u32);
+        let mut is_silent = false;
         loop {
-            while let Some((number, reply, length)) = wire::read(&received).map_err(io::Error::other)? {
-                received.drain(..length);
-                if number == self.frame {
-                    self.connection = Some(Connection { stream, received });
+            match connection.receive() {
+                Ok((number, reply)) if number == request => {
+                    self.connection = Some(connection);
                     return Ok(reply);
                 }
-            }
-            match stream.read(&mut buffer)? {
-                0 => return Err(io::ErrorKind::ConnectionReset.into()),
-                length => received.extend_from_slice(&buffer[..length]),
+                Ok((_, Reply::Status(status))) if status.leader == Some(target) => is_silent = false,
+                Ok(_) => {}
+                Err(error) if is_timeout(&error) && !is_silent => {
+                    is_silent = true;
+                    if Instant::now() < probe_until {
+                        connection.send(&Ask::Status)?;
+                    }
+                }
+                Err(error) => return Err(error),
             }
         }
     }
+}
+
+fn is_timeout(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut)
 }
 
 fn too_long(bytes: u64, most: u64) -> String {

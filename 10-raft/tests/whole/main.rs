@@ -10,6 +10,7 @@ mod deprecated;
 mod ensemble;
 mod groups;
 mod guarantees;
+mod overload;
 mod program;
 mod sessions;
 mod slow_link;

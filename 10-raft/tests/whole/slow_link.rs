@@ -34,6 +34,8 @@ fn serve_one_request(mut stream: TcpStream) -> usize {
                 .expect("the reply is small");
             // The client may have given up on this attempt.
             let _ = stream.write_all(&reply);
+            // Closing the socket with an unread probe would reset the connection.
+            let _ = stream.read_to_end(&mut received);
             break;
         }
     }

@@ -46,7 +46,9 @@ impl Serve {
     /// Fails if the member list, a port or the data directory cannot be used.
     pub fn run(self) -> anyhow::Result<ExitCode> {
         let hosts = self.members.hosts()?;
-        let node = |member: Member<Store>, _| Node::Member(Box::new(member.with_deletions(is_deletion)));
+        let node = |member: Member<Store>, _| {
+            Node::Member(Box::new(member.with_deletions(is_deletion).with_admission_control()))
+        };
         let service = Replicated {
             program: "10-raft raft",
             notice: notice_of,

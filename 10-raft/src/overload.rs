@@ -1,0 +1,114 @@
+//! [Admission control](simnet::admission) for the writes of clients with sessions. Provided code.
+//!
+//! A leader cannot take an entry back, so it replicates every write in its log, even if the client has given up. Under
+//! overload, writes therefore wait outside the log, where they can still be refused.
+
+use crate::log::Payload;
+use crate::member::{Caller, Member, encoded_size};
+use crate::message::{Refusal, Reply};
+use crate::node::Ctx;
+use crate::progress::WINDOW;
+use crate::sessions::Serial;
+use simnet::admission::{Decision, Queue, Window};
+use simnet::{StateMachine, Time};
+use std::collections::VecDeque;
+use std::time::Duration;
+
+/// How long an entry should take to commit on a busy link.
+const TARGET_DELAY: Duration = Duration::from_secs(1);
+/// How long a write may wait before it is refused. This is half of the default timeout of `raft shell`.
+pub(crate) const MAX_WAIT: Duration = Duration::from_secs(5);
+
+/// A write that is not in the log yet.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Write<S: StateMachine> {
+    caller: Caller,
+    serial: Serial,
+    command: S::Command,
+}
+
+/// A write that is in the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct Proposal {
+    index: u64,
+    bytes: usize,
+}
+
+/// The writes that a leader has received and not committed.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Backlog<S: StateMachine> {
+    queue: Queue<Write<S>>,
+    proposals: VecDeque<Proposal>,
+}
+
+impl<S: StateMachine> Backlog<S> {
+    pub(crate) fn push(&mut self, caller: Caller, serial: Serial, command: S::Command, now: Time) {
+        let bytes = encoded_size(&command);
+        self.queue.push(Write { caller, serial, command }, bytes, now + MAX_WAIT);
+    }
+
+    /// Frees the room of the proposals up to the index `commit`.
+    fn complete_up_to(&mut self, commit: u64, now: Time) {
+        while let Some(proposal) = self.proposals.front()
+            && proposal.index <= commit
+        {
+            self.queue.complete(proposal.bytes, now);
+            self.proposals.pop_front();
+        }
+    }
+
+    /// Frees the room of all proposals, because another leader may replace them.
+    fn release_all(&mut self) {
+        for proposal in self.proposals.drain(..) {
+            self.queue.release(proposal.bytes);
+        }
+    }
+}
+
+impl<S: StateMachine> Member<S> {
+    /// Makes the member, as leader, keep only as many uncommitted writes as it commits in about 1 s. Further writes
+    /// wait, and get [`Refusal::Overloaded`] after 5 s. Only [`Ask::Do`](crate::Ask::Do) is affected.
+    #[must_use]
+    pub fn with_admission_control(mut self) -> Self {
+        let queue = Queue::new(Window::new(WINDOW * self.pace.bytes, TARGET_DELAY));
+        self.backlog = Some(Box::new(Backlog { queue, proposals: VecDeque::new() }));
+        self
+    }
+
+    /// Proposes the waiting writes that fit, and answers those that this member will not propose.
+    pub(crate) fn admit_writes(&mut self, ctx: &mut Ctx<'_, S>) {
+        let Some(mut backlog) = self.backlog.take() else { return };
+        backlog.complete_up_to(self.commit, ctx.steady());
+        if !self.takes_requests() {
+            backlog.release_all();
+        }
+
+        while let Some(decision) = backlog.queue.poll(ctx.steady()) {
+            match decision {
+                Decision::Refuse(write) => write.caller.reply(Reply::Refused(Refusal::Overloaded), ctx),
+                Decision::Start(write, bytes) => match self.propose_write(write, ctx) {
+                    Some(index) => backlog.proposals.push_back(Proposal { index, bytes }),
+                    None => backlog.queue.release(bytes),
+                },
+            }
+        }
+        self.backlog = Some(backlog);
+    }
+
+    /// Appends a write to the log, and returns its index. If the member has stopped leading or a disk has filled up
+    /// while the write was waiting, it replies instead.
+    fn propose_write(&mut self, write: Write<S>, ctx: &mut Ctx<'_, S>) -> Option<u64> {
+        let Write { caller, serial, command } = write;
+        if !self.takes_requests() {
+            caller.reply(Reply::NotLeader { leader: None }, ctx);
+            return None;
+        }
+        if let Some(refusal) = self.lack_of_space(&command, ctx) {
+            caller.reply(Reply::Refused(refusal), ctx);
+            return None;
+        }
+        let command = S::stamp(command, self.service_time_ms(ctx.now()));
+        self.propose(Payload::Command { serial, command }, Some(caller), ctx);
+        Some(self.log.last().index)
+    }
+}

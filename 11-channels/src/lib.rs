@@ -30,10 +30,11 @@
 //! | [`gossip`] | broadcasts |
 //! | [`registrar`] | the Raft client that submits a node's registry commands |
 //! | [`peer`], [`node`] | a node's state, as a [`Process`](simnet::Process) |
-//! | `pacing` | large messages on slow links |
+//! | `pacing`, `backpressure` | large messages on slow links |
 //! | [`front`] | the application API, over gRPC |
 //! | [`user`], [`rules`], [`setup`] | simulated users, invariants and storms |
 
+mod backpressure;
 pub mod body;
 mod deprecated;
 pub mod front;

@@ -1,6 +1,7 @@
 //! A node as a [`Process`]: the channel protocol together with its user (the local application). Provided
 //! code.
 
+use crate::backpressure::FullReceivers;
 use crate::message::{End, Message};
 use crate::pacing::Pacing;
 use crate::peer::{Ctx, Peer, Timer};
@@ -27,12 +28,13 @@ pub struct Node {
     peer: Peer,
     user: User,
     pacing: Pacing,
+    full_receivers: FullReceivers,
 }
 
 impl Node {
     /// Creates a node from its protocol state and the application that uses its channels.
     pub fn new(peer: Peer, user: User) -> Self {
-        Node { peer, user, pacing: Pacing::default() }
+        Node { peer, user, pacing: Pacing::default(), full_receivers: FullReceivers::default() }
     }
 
     /// Returns the node's protocol state.
@@ -79,6 +81,7 @@ impl Process for Node {
             Message::Call(call) if self.user == User::Program(from) => self.peer.call(call, ctx),
             message => {
                 self.pacing.observe(from, &message, &self.peer, ctx);
+                self.full_receivers.observe(from, &message, &self.peer, ctx.steady());
                 self.peer.receive(from, message, ctx);
             }
         }
@@ -95,7 +98,9 @@ impl Process for Node {
             }
             (Timer::Links, _) => {
                 self.pacing.prepare_check(&mut self.peer, ctx);
-                self.peer.alarm(Timer::Links, ctx);
+                self.full_receivers
+                    .skip_during(&mut self.peer, ctx.steady(), |peer| peer.alarm(Timer::Links, ctx));
+                self.pacing.count_suspicions(&self.peer);
                 self.pacing.send_probes(&self.peer, ctx);
             }
             (timer, _) => self.peer.alarm(timer, ctx),

@@ -7,6 +7,7 @@
 //! 1. **An attempt is not retransmitted while it is in transit.** A small **probe** follows it. Nodes are connected
 //!    by TCP, which delivers in order, so an attempt is lost if the probe is answered first.
 //! 2. **A node is not suspected while it may be receiving a message**, because it answers only whole messages.
+//!    That time doubles with each suspicion, because other senders may leave this one only a small share of the link.
 //!
 //! A probe is a [`Message::Reminder`] for an incarnation that does not exist. The receiver answers it with a
 //! receipt that echoes its number.
@@ -19,9 +20,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The size in bytes of a link's unanswered messages from which the link is paced.
-const BUSY_BYTES: usize = 8 << 10;
+pub(crate) const BUSY_BYTES: usize = 8 << 10;
 /// How many bytes a link is assumed to carry in each `Pace::resend`. By default, that is 1 Mbit/s.
 const BYTES_PER_RESEND: usize = 25_000;
+/// How often the time that a node gets to answer can double.
+const MAX_DOUBLINGS: u32 = 4;
 /// The incarnation number that a probe is addressed to.
 const NO_INCARNATION: u64 = u64::MAX;
 
@@ -33,8 +36,10 @@ struct Probe {
     /// The latest attempt that was sent before the probe.
     last_attempt: u64,
     is_answered: bool,
-    /// When those attempts count as lost even without an answer, which older protocol versions never send.
-    deadline: Time,
+    /// When the probe was first sent, or one of those attempts last arrived.
+    last_progress: Time,
+    /// How long after that the attempts count as lost even without an answer, which older protocol versions never send.
+    timeout: Duration,
 }
 
 /// The state of a link that is being paced.
@@ -50,6 +55,8 @@ struct BusyLink {
 pub(crate) struct Pacing {
     last_probe: u64,
     links: BTreeMap<NodeId, BusyLink>,
+    /// How often each node has been suspected since its busy link last had all attempts answered.
+    suspicions: BTreeMap<NodeId, u32>,
 }
 
 /// Returns the sizes of the messages on `link` that are not known to have arrived.
@@ -57,9 +64,20 @@ fn sizes_in_transit(link: &Outgoing) -> impl Iterator<Item = usize> {
     link.flights.values().filter(|flight| !flight.is_held).map(|flight| flight.parcel.body.bytes().len())
 }
 
-/// Returns how long the slowest supported link needs for `bytes` bytes.
-fn transmission_time(bytes: usize, pace: &Pace) -> Duration {
+/// Returns whether `node` has already confirmed that it has buffered this attempt.
+fn is_held(peer: &Peer, node: NodeId, attempt: u64) -> bool {
+    let Some(link) = peer.outgoing.get(&node) else { return false };
+    link.held.contains_key(&attempt) || link.flights.get(&attempt).is_some_and(|flight| flight.is_held)
+}
+
+/// Returns how long a slow link is assumed to need for `bytes` bytes.
+pub(crate) fn transmission_time(bytes: usize, pace: &Pace) -> Duration {
     pace.resend.saturating_mul(u32::try_from(bytes / BYTES_PER_RESEND).unwrap_or(u32::MAX))
+}
+
+/// Returns how long a node may take to answer a message of `bytes` bytes, after this many `suspicions`.
+fn answer_time(bytes: usize, suspicions: u32, pace: &Pace) -> Duration {
+    (pace.silence + transmission_time(bytes, pace)) * (1 << suspicions.min(MAX_DOUBLINGS))
 }
 
 impl Pacing {
@@ -70,9 +88,12 @@ impl Pacing {
         if let Message::Receipt { life, attempt, .. } = message
             && Some(*life) == peer.life
             && let Some(probe) = &mut link.probe
-            && probe.number == *attempt
         {
-            probe.is_answered = true;
+            if probe.number == *attempt {
+                probe.is_answered = true;
+            } else if *attempt <= probe.last_attempt && !is_held(peer, from, *attempt) {
+                probe.last_progress = ctx.steady();
+            }
         }
     }
 
@@ -82,7 +103,9 @@ impl Pacing {
         let now = ctx.steady();
         for (node, outgoing) in &mut peer.outgoing {
             let Some(largest) = sizes_in_transit(outgoing).max() else {
-                self.links.remove(node);
+                if self.links.remove(node).is_some() {
+                    self.suspicions.remove(node);
+                }
                 continue;
             };
             if !self.links.contains_key(node) && sizes_in_transit(outgoing).sum::<usize>() < BUSY_BYTES {
@@ -91,14 +114,15 @@ impl Pacing {
             let link = self.links.entry(*node).or_insert(BusyLink { last_received: now, probe: None });
 
             // The node cannot answer while a message is still arriving, so that time does not count as silence.
-            if now < link.last_received + transmission_time(largest, &peer.pace) {
+            let suspicions = self.suspicions.get(node).copied().unwrap_or(0);
+            if now + peer.pace.silence < link.last_received + answer_time(largest, suspicions, &peer.pace) {
                 peer.heard.insert(*node, ctx.now());
             }
 
             // Once the probe is answered or overdue, the unanswered attempts that preceded it count as lost.
             let mut last_lost = 0;
             if let Some(probe) = &link.probe
-                && (probe.is_answered || now >= probe.deadline)
+                && (probe.is_answered || now >= probe.last_progress + probe.timeout)
             {
                 last_lost = probe.last_attempt;
                 link.probe = None;
@@ -111,6 +135,15 @@ impl Pacing {
                     // The retransmission is postponed, as if it had just happened.
                     flight.sent = ctx.now();
                 }
+            }
+        }
+    }
+
+    /// Ends the pacing of the links whose nodes the check has suspected, and gives those nodes more time from now on.
+    pub(crate) fn count_suspicions(&mut self, peer: &Peer) {
+        for node in &peer.silent {
+            if self.links.remove(node).is_some() {
+                *self.suspicions.entry(*node).or_default() += 1;
             }
         }
     }
@@ -129,8 +162,15 @@ impl Pacing {
                 None => {
                     self.last_probe += 1;
                     let bytes = sizes_in_transit(outgoing).sum();
-                    let deadline = ctx.steady() + peer.pace.silence + transmission_time(bytes, &peer.pace);
-                    Probe { number: self.last_probe, last_attempt, is_answered: false, deadline }
+                    let suspicions = self.suspicions.get(node).copied().unwrap_or(0);
+                    let timeout = answer_time(bytes, suspicions, &peer.pace);
+                    Probe {
+                        number: self.last_probe,
+                        last_attempt,
+                        is_answered: false,
+                        last_progress: ctx.steady(),
+                        timeout,
+                    }
                 }
             };
             link.probe = Some(probe);

@@ -18,6 +18,7 @@
 
 use crate::front::incoming;
 use crate::front::long::{Offers, Source};
+use crate::pacing::BUSY_BYTES;
 use simnet::NodeId;
 use simnet::local::frame;
 use std::convert::Infallible;
@@ -44,8 +45,9 @@ const QUEUE_BYTES: usize = 16 << 20;
 const MAX_BATCH: usize = 32;
 /// The maximum size of a gRPC message. Larger ones are rejected.
 const MAX_GRPC_MESSAGE_BYTES: usize = 64 << 20;
-/// The HTTP/2 flow control window of a stream.
-const STREAM_WINDOW_BYTES: u32 = 4 << 20;
+/// The HTTP/2 flow control window of a stream. A keepalive ping waits behind this many bytes, which a link of 1 Mbit/s
+/// must carry within [`CONNECTION_TIMEOUT`].
+const STREAM_WINDOW_BYTES: u32 = 512 << 10;
 /// The delay before reconnecting to a node.
 const RECONNECT_DELAY: Duration = Duration::from_millis(100);
 /// How long a connection may be unresponsive before it is closed.
@@ -321,6 +323,23 @@ fn to_proto(queued: Queued) -> Envelope {
     Envelope { from: from.0, id, clock, message }
 }
 
+/// Removes the envelopes for one gRPC message from the front of `batch`, which must not be empty.
+///
+/// A node receives nothing of a gRPC message until all of it has arrived. The [pacing](crate::pacing) and the simulation
+/// assume that envelopes arrive one by one, so only those that are small even together share a message.
+fn take_message(batch: &mut Vec<Queued>) -> Envelopes {
+    let mut count = 0;
+    let mut bytes = 0;
+    for queued in batch.iter() {
+        bytes += queued.envelope.message.len();
+        if count > 0 && bytes > BUSY_BYTES {
+            break;
+        }
+        count += 1;
+    }
+    Envelopes { envelopes: batch.drain(..count).map(to_proto).collect() }
+}
+
 /// Streams envelopes to the node `to`, using one call for as long as the connection lasts.
 ///
 /// Before each call, it compares the two nodes' address lists. If they disagree, it prints a warning and drops
@@ -357,9 +376,11 @@ async fn send_loop(
             grpc.client_streaming(Request::new(ReceiverStream::new(body)), path("Bring"), codec).await
         });
         loop {
-            let message = Envelopes { envelopes: batch.drain(..).map(to_proto).collect() };
-            if stream.send(message).await.is_err() {
+            if stream.send(take_message(&mut batch)).await.is_err() {
                 break;
+            }
+            if !batch.is_empty() {
+                continue;
             }
             tokio::select! {
                 _ = &mut call => break,

@@ -5,5 +5,6 @@ mod harness;
 
 mod limits;
 mod older_versions;
+mod overload;
 mod program;
 mod service;

@@ -320,6 +320,20 @@ impl Client {
         self.router.requests()
     }
 
+    /// Returns the group that owns `key`, as far as the client knows.
+    pub(crate) fn presumed_owner(&self, key: &Key) -> GroupId {
+        let layout = self.router.layout();
+        match self.placement() {
+            Some(placement) => placement.assignment(layout.shard_of(key)).owner,
+            None => layout.initial_owner(layout.shard_of(key)),
+        }
+    }
+
+    /// Returns an id under which the owner can send a command of its own. The client ignores the response.
+    pub(crate) fn reserve_request_id(&mut self) -> RequestId {
+        self.router.next_request_id()
+    }
+
     fn next_serial(&mut self) -> u64 {
         self.last_serial += 1;
         self.last_serial

@@ -22,9 +22,11 @@
 //! | [`machine`], `service_command` | the state machine of a group | |
 //! | [`client`], [`limits`] | the client library, which runs the procedures | |
 //! | [`node`], [`workload`], [`rules`], [`setup`] | simulated runs and their invariants | |
+//! | `admission`, `load` | admission control, and a workload that needs it | |
 //! | [`replicated`] | groups on lab 10's Raft | |
 //! | [`front`] | the gateway for Redis clients, and the subcommands | |
 
+mod admission;
 pub mod balance;
 pub mod bytes;
 pub mod client;
@@ -33,6 +35,7 @@ pub mod directory;
 pub mod front;
 mod group;
 pub mod limits;
+mod load;
 pub mod machine;
 pub mod message;
 pub mod migration;

@@ -71,6 +71,8 @@ pub enum Timer {
     Change,
     /// A timer of a Raft member.
     Raft(raft::Timer),
+    /// The next write of an open-loop workload is due.
+    Arrival,
 }
 
 /// What a worker reports.

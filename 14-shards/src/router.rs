@@ -275,7 +275,7 @@ impl Router {
         self.placement.as_ref()?.assignment(shard).destination
     }
 
-    fn next_request_id(&mut self) -> RequestId {
+    pub(crate) fn next_request_id(&mut self) -> RequestId {
         self.last_request_id = self.last_request_id.wrapping_add(1);
         RequestId(self.last_request_id)
     }

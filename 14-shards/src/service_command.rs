@@ -30,8 +30,15 @@ pub enum ServiceCommand {
     CancelInstall(ShardId, Epoch),
     /// Makes the source serve the shard again. This is safe only after `CancelInstall` has got `StaleEpoch`.
     CancelFreeze(ShardId, Epoch),
-    /// Makes the directory forget the move. This is safe only after `CancelFreeze`.
+    /// Makes the directory forget the move. This is safe only after `CancelFreeze` or `Recall`.
     CancelMove(ShardId, Epoch),
+    /// Makes the source answer a `Fetch` of this move's last page with `WrongGroup`. It has no effect after `Freeze`.
+    /// Only the members of `shards serve` execute this command and the next two.
+    WithholdLastPage(ShardId, Epoch),
+    /// Lets the source hand out the last page.
+    ReleaseLastPage(ShardId, Epoch),
+    /// Like `CancelFreeze`, but always safe, because it is `Refused` if the source may have handed out the last page.
+    Recall(ShardId, Epoch),
 }
 
 impl ServiceCommand {
@@ -43,6 +50,9 @@ impl ServiceCommand {
             ServiceCommand::CancelInstall(..) => "CancelInstall",
             ServiceCommand::CancelFreeze(..) => "CancelFreeze",
             ServiceCommand::CancelMove(..) => "CancelMove",
+            ServiceCommand::WithholdLastPage(..) => "WithholdLastPage",
+            ServiceCommand::ReleaseLastPage(..) => "ReleaseLastPage",
+            ServiceCommand::Recall(..) => "Recall",
         }
     }
 

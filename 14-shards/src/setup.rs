@@ -4,6 +4,7 @@ use crate::client::Config;
 use crate::directory::Directory;
 use crate::group::Group;
 use crate::limits::MAX_KEYS;
+use crate::load::{Load, OpenLoop};
 use crate::machine::Machine;
 use crate::message::Response;
 use crate::node::{Node, Output};
@@ -70,6 +71,9 @@ pub struct Roles {
     pub transaction_timeout: Micros,
     /// Replicates every group with Raft. Otherwise a group is one process with a disk.
     pub raft: Option<Raft>,
+    /// Makes the applications offer writes at a fixed rate, in place of their transactions.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) load: Option<Load>,
 }
 
 fn ms(count: u64) -> Micros {
@@ -77,10 +81,13 @@ fn ms(count: u64) -> Micros {
 }
 
 /// Returns the throughput of a run with at least 100 commits. The first and the last 25% of them do not count,
-/// because groups are electing leaders or clients are finishing then.
-fn commits_per_second(outputs: &Outputs<Roles>) -> Option<u64> {
+/// because groups are electing leaders or clients are finishing then. A `load` has a measure of its own.
+fn commits_per_second(outputs: &Outputs<Roles>, load: Option<Load>) -> Option<u64> {
     let commits = outputs.iter().filter(|timed| has_outcome(&timed.output, &Outcome::Committed));
     let times: Vec<_> = commits.map(|timed| timed.at).collect();
+    if let Some(load) = load {
+        return Some(load.commits_per_second(&times));
+    }
     if times.len() < 100 {
         return None;
     }
@@ -137,6 +144,7 @@ impl Default for Roles {
             lock_ttl: ms(200),
             transaction_timeout: ms(5000),
             raft: None,
+            load: None,
         }
     }
 }
@@ -240,7 +248,13 @@ impl Roles {
         let mut jobs = Vec::new();
         for number in 1..=self.applications() {
             let name = format!("c{number}");
-            jobs.push((name.clone(), Job::Application(name, self.workload(number))));
+            let job = match self.load {
+                Some(load) => {
+                    Job::Load(Box::new(OpenLoop::new(load, name.clone(), self.transaction_timeout.into())))
+                }
+                None => Job::Application(name.clone(), self.workload(number)),
+            };
+            jobs.push((name, job));
         }
         for number in 1..=self.movers {
             jobs.push((format!("m{number}"), Job::Mover(interval)));
@@ -292,6 +306,14 @@ impl Setup for Roles {
         ])?;
         if let Some(raft) = self.raft {
             raft.check()?;
+        }
+        if let Some(load) = self.load {
+            load.check()?;
+            if !self.scripts.is_empty() || self.fresh_keys > 0 {
+                return Err(
+                    "load replaces the transactions of scripts and fresh_keys; set only one of them".into()
+                );
+            }
         }
         if self.movers == 0 && !self.changes.is_empty() {
             return Err("changes need a mover to move the shards; set movers to 1 or more".into());
@@ -449,7 +471,7 @@ impl Setup for Roles {
             ("aborted", count_outcomes(outputs, &Outcome::Aborted)),
             ("unknown", count_outcomes(outputs, &Outcome::Unknown)),
         ]);
-        if let Some(rate) = commits_per_second(outputs) {
+        if let Some(rate) = commits_per_second(outputs, self.load) {
             summary.insert("commits per second".into(), rate.into());
         }
         if let Some(Machine::Directory(directory)) = node(NodeId(0)).and_then(Node::machine) {

@@ -1,6 +1,7 @@
 //! A node that runs a [`Client`]: an application, a mover, a collector or an administrator. Provided code.
 
 use crate::client::{Client, Config, Event, RequestId};
+use crate::load::OpenLoop;
 use crate::message::{DirectoryCommand, Response};
 use crate::node::{Ctx, Message, Output, Timer};
 use crate::replicated::Raft;
@@ -27,6 +28,8 @@ pub(crate) enum Job {
     Collector(Duration),
     /// Makes one change per interval, and then polls the directory until the placement is balanced.
     Administrator(Vec<Change>, Duration),
+    /// Offers writes at a fixed rate.
+    Load(Box<OpenLoop>),
 }
 
 /// What a worker remembers across crashes.
@@ -37,6 +40,13 @@ pub(crate) struct Progress {
     pub(crate) begun: u32,
     /// The number of transactions that have committed, or of changes that have been made.
     pub(crate) completed: u32,
+}
+
+impl Progress {
+    fn save(&self, ctx: &mut Ctx<'_>) {
+        ctx.storage().write(PROGRESS_RECORD, self);
+        ctx.storage().sync();
+    }
 }
 
 /// A client of the groups, with its job.
@@ -91,6 +101,7 @@ impl Worker {
 
         match self.job {
             Job::Application(..) => {}
+            Job::Load(_) => ctx.set_timer(Timer::Arrival, Duration::ZERO),
             Job::Mover(interval) => {
                 self.client.start_mover(interval);
             }
@@ -127,6 +138,11 @@ impl Worker {
                 self.client.administer(command);
                 self.advance(ctx.steady(), ctx);
             }
+            (Timer::Arrival, _) => {
+                self.advance(ctx.steady(), ctx);
+                self.on_arrival(ctx);
+                self.flush(ctx);
+            }
             _ => {
                 self.has_timed_out = true;
                 // The model checker and the explorer can fire a timer without advancing the clock.
@@ -136,31 +152,40 @@ impl Worker {
         }
     }
 
+    /// Offers the next write. After the last one, the timer keeps running until all of them have ended.
+    fn on_arrival(&mut self, ctx: &mut Ctx<'_>) {
+        let Job::Load(writes) = &mut self.job else { return };
+        if self.progress.begun < writes.load.writes() {
+            self.progress.begun += 1;
+            self.progress.save(ctx);
+            writes.on_arrival(self.progress.begun.into(), &mut self.client, ctx);
+        } else if writes.is_idle() {
+            ctx.output(Output::Finished);
+            return;
+        }
+        ctx.set_timer(Timer::Arrival, writes.load.interval());
+    }
+
     fn advance(&mut self, now: Time, ctx: &mut Ctx<'_>) {
         self.now = self.now.max(now);
         self.client.advance(self.now);
         self.flush(ctx);
     }
 
-    fn save(&self, ctx: &mut Ctx<'_>) {
-        ctx.storage().write(PROGRESS_RECORD, &self.progress);
-        ctx.storage().sync();
-    }
-
     /// Saves the progress, and begins the application's next transaction, if there is one.
     fn begin_next(&mut self, ctx: &mut Ctx<'_>) {
         let Job::Application(node, workload) = &self.job else {
-            self.save(ctx);
+            self.progress.save(ctx);
             return;
         };
         let Some(program) = workload.next(self.progress.completed, &mut |bound| ctx.random(bound)) else {
-            self.save(ctx);
+            self.progress.save(ctx);
             ctx.output(Output::Finished);
             return;
         };
 
         self.progress.begun += 1;
-        self.save(ctx);
+        self.progress.save(ctx);
         self.name = format!("{node}.{}", self.progress.begun);
         let appends = program.appends.iter().map(ToString::to_string).collect();
         ctx.output(Output::Invoked { name: self.name.clone(), appends });
@@ -200,12 +225,20 @@ impl Worker {
                 }
             }
             Event::Ready { task, values } => {
+                if let Job::Load(writes) = &self.job {
+                    writes.on_ready(task, &mut self.client);
+                    return;
+                }
                 self.reads = values.iter().map(|(key, list)| (key.to_string(), elements(list))).collect();
                 self.client.commit(task, self.program.writes(&self.name, &values));
             }
-            Event::Finished { outcome, .. } => {
+            Event::Finished { task, outcome } => {
                 if outcome == Outcome::Committed {
                     self.progress.completed += 1;
+                }
+                if let Job::Load(writes) = &mut self.job {
+                    writes.on_finished(task, outcome, &mut self.client, ctx);
+                    return;
                 }
                 let reads = std::mem::take(&mut self.reads);
                 ctx.output(Output::Completed { name: self.name.clone(), outcome, reads });
@@ -221,7 +254,7 @@ impl Worker {
         let Job::Administrator(changes, interval) = &self.job else { return };
         if (self.progress.completed as usize) < changes.len() {
             self.progress.completed += 1;
-            self.save(ctx);
+            self.progress.save(ctx);
         } else if matches!(response, Response::Placement(placement) if placement.is_balanced()) {
             ctx.output(Output::Finished);
             return;

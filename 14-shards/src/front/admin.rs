@@ -3,6 +3,9 @@
 //! A shard that starts moving to a group without a leader is unavailable until that group has one. A change is
 //! therefore made only after every group has responded, and it succeeds only when all its moves have finished.
 //! If a move has to wait for disk space, the command fails with that reason, and the change continues without it.
+//!
+//! A forced removal is for a [lost group](super::lost_group). It needs only the directory and the sources of the moves
+//! to that group, and does not wait for other moves.
 
 use super::command::Admin;
 use super::dispatch::Dispatcher;
@@ -129,6 +132,9 @@ impl AdminTask {
         if let Some(mismatch) = mismatches.get(&GroupId::DIRECTORY) {
             return Err(mismatch.to_string());
         }
+        if let Admin::ForceRemove(group) = self.admin {
+            return self.poll_forced_removal(group, client, dispatcher, mismatches, now);
+        }
         self.check_space(&dispatcher.moves, now)?;
         let Some(placement) = self.poll_placement(client, now)? else { return Ok(None) };
         let change = self.unsent_change(&placement, listed, mismatches)?;
@@ -137,16 +143,59 @@ impl AdminTask {
         self.find_leaders(&groups, &mut dispatcher.links);
 
         if let Some(change) = change {
-            if let Some(mismatch) = groups.iter().find_map(|group| mismatches.get(group)) {
-                return Err(mismatch.to_string());
+            for group in &groups {
+                if let Some(mismatch) = mismatches.get(group) {
+                    return Err(format!("{mismatch}{}", advice_to_force(*group, &placement)));
+                }
             }
-            self.send_if_all_have_leaders(change, client, listed, now)?;
+            self.send_if_all_have_leaders(change, &placement, client, listed, now)?;
             return Ok(None);
         }
         if !self.needed.is_empty() && now < self.since + LEADER_SEARCH_TIME {
             return Ok(None);
         }
         Ok(Some(self.report(&placement, groups, dispatcher, mismatches)))
+    }
+
+    /// Cancels the moves to `group`, and then retires it. A move that begins between those steps is canceled too.
+    fn poll_forced_removal(
+        &mut self,
+        group: GroupId,
+        client: &mut Client,
+        dispatcher: &mut Dispatcher,
+        mismatches: &Mismatches,
+        now: Time,
+    ) -> Result<Option<Report>, String> {
+        let mut next = DirectoryCommand::Query;
+        match self.response.take() {
+            Some(Response::Refused(why)) => return Err(why),
+            Some(Response::Placement(placement)) => {
+                let mut others = involved_groups(&placement, None);
+                others.remove(&group);
+                self.find_leaders(&others, &mut dispatcher.links);
+
+                let is_unused = dispatcher.recalls.poll(group, &placement, client, &mut dispatcher.links)?;
+                if is_unused && !placement.retired.contains(&group) {
+                    next = DirectoryCommand::Leave(group);
+                } else if is_unused {
+                    self.changed = Some(group);
+                    if self.needed.is_empty() || now >= self.since + LEADER_SEARCH_TIME {
+                        return Ok(Some(self.report(&placement, others, dispatcher, mismatches)));
+                    }
+                }
+            }
+            _ => {}
+        }
+
+        if now >= self.since + self.timeout.max(2 * LEADER_SEARCH_TIME) {
+            let silent = self.needed.first().copied().unwrap_or(GroupId::DIRECTORY);
+            let reason = no_leader(silent, self.timeout);
+            return Err(format!("the removal is incomplete and must be repeated, because {reason}"));
+        }
+        if self.request.is_none() {
+            self.request = Some(client.administer(next));
+        }
+        Ok(None)
     }
 
     /// Returns whether the command has waited for too long to make its change, or to get a placement.
@@ -207,7 +256,9 @@ impl AdminTask {
         }
         match self.admin {
             Admin::Placement => Ok(None),
-            Admin::Remove(group) => Ok(Some(Change { group, command: DirectoryCommand::Leave(group) })),
+            Admin::Remove(group) | Admin::ForceRemove(group) => {
+                Ok(Some(Change { group, command: DirectoryCommand::Leave(group) }))
+            }
             Admin::Add(group) => {
                 let group = group.unwrap_or_else(|| first_unused(placement, mismatches));
                 if !(1..=MAX_GROUP).contains(&group.0) {
@@ -235,6 +286,7 @@ impl AdminTask {
     fn send_if_all_have_leaders(
         &mut self,
         change: Change,
+        placement: &Placement,
         client: &mut Client,
         listed: &BTreeSet<GroupId>,
         now: Time,
@@ -242,7 +294,8 @@ impl AdminTask {
         match self.needed.first() {
             Some(group) if !listed.contains(group) => Err(unlisted(*group)),
             Some(group) if self.has_timed_out(now) => {
-                Err(format!("nothing was changed, because {}", no_leader(*group, self.timeout)))
+                let reason = no_leader(*group, self.timeout);
+                Err(format!("nothing was changed, because {reason}{}", advice_to_force(*group, placement)))
             }
             Some(_) => Ok(()),
             None => {
@@ -299,8 +352,20 @@ impl AdminTask {
             Some(mismatch) => mismatch.to_string(),
             None => no_leader(group, LEADER_SEARCH_TIME),
         };
-        Some(format!("moves are waiting, because {reason}"))
+        Some(format!("moves are waiting, because {reason}{}", advice_to_force(group, placement)))
     }
+}
+
+fn owns_shards(group: GroupId, placement: &Placement) -> bool {
+    placement.shards.iter().any(|assignment| assignment.owner == group)
+}
+
+/// Returns the end of an error about an unavailable group, which is empty unless a forced removal may help.
+fn advice_to_force(group: GroupId, placement: &Placement) -> String {
+    if !placement.uses(group) || owns_shards(group, placement) {
+        return String::new();
+    }
+    format!(", or, if they are lost for good, run `shards remove-group {} --force`", group.0)
 }
 
 /// Returns the directory, the groups that `placement` uses, and the group that `change` adds.
@@ -312,6 +377,13 @@ fn involved_groups(placement: &Placement, change: Option<&Change>) -> BTreeSet<G
     if let Some(Change { group, command: DirectoryCommand::Join(_) }) = change
         && !placement.retired.contains(group)
     {
+        // The last member cannot be removed, so if it is lost before it gets a shard, it must not prevent an addition.
+        if placement.groups.len() == 1
+            && let Some(last) = placement.groups.first()
+            && !owns_shards(*last, placement)
+        {
+            groups.remove(last);
+        }
         groups.insert(*group);
     }
     groups

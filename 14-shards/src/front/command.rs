@@ -63,6 +63,8 @@ pub enum Admin {
     /// Adds this group, or the one with the next unused number.
     Add(Option<GroupId>),
     Remove(GroupId),
+    /// Removes a group without contacting it, unless that could lose data.
+    ForceRemove(GroupId),
 }
 
 impl Command {
@@ -148,7 +150,10 @@ fn parse_admin(arguments: &[Bytes]) -> Result<Admin, String> {
         [word] if is(word, "ADD") => Ok(Admin::Add(None)),
         [word, number] if is(word, "ADD") => Ok(Admin::Add(Some(group(number)?))),
         [word, number] if is(word, "REMOVE") => Ok(Admin::Remove(group(number)?)),
-        _ => Err("ERR SHARDS takes PLACEMENT, ADD [group] or REMOVE group".to_string()),
+        [word, number, option] if is(word, "REMOVE") && is(option, "FORCE") => {
+            Ok(Admin::ForceRemove(group(number)?))
+        }
+        _ => Err("ERR SHARDS takes PLACEMENT, ADD [group] or REMOVE group [FORCE]".to_string()),
     }
 }
 

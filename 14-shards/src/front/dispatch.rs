@@ -1,6 +1,7 @@
 //! Passes the commands of a gateway's client to the links, and the responses back. On the way, requests for
 //! timestamps go through [`Timestamps`], and those of the mover through the [`MoveGuard`].
 
+use super::lost_group::Recalls;
 use super::move_guard::MoveGuard;
 use super::timestamps::{Progress, Timestamps};
 use crate::client::{Client, RequestId};
@@ -14,11 +15,17 @@ pub(super) struct Dispatcher {
     pub links: Links,
     pub timestamps: Timestamps,
     pub moves: MoveGuard,
+    pub recalls: Recalls,
 }
 
 impl Dispatcher {
     pub fn new(links: Links) -> Self {
-        Dispatcher { links, timestamps: Timestamps::default(), moves: MoveGuard::default() }
+        Dispatcher {
+            links,
+            timestamps: Timestamps::default(),
+            moves: MoveGuard::default(),
+            recalls: Recalls::default(),
+        }
     }
 
     /// Handles the client's [`Event::Send`](crate::client::Event::Send).
@@ -31,9 +38,9 @@ impl Dispatcher {
             Command::Directory(DirectoryCommand::BeginMove(planned)) => {
                 self.moves.begin(id, planned, &mut self.links, now);
             }
-            command => {
+            mut command => {
                 if let Some(placement) = client.placement() {
-                    self.moves.observe(id, &command, placement);
+                    command = self.moves.intercept(id, command, placement);
                 }
                 self.links.push(id, group, command);
             }
@@ -48,6 +55,7 @@ impl Dispatcher {
 
     /// Handles a group's response.
     pub fn on_response(&mut self, id: RequestId, response: Response, client: &mut Client) {
+        self.recalls.on_response(id, &response, &mut self.links);
         if let Response::Timestamp(timestamp) = response {
             match self.timestamps.on_response(id, timestamp) {
                 Some(Progress::Issue(first)) => client.on_response(id, Response::Timestamp(first)),

@@ -16,6 +16,7 @@ use super::dispatch::Dispatcher;
 use super::identity::Identities;
 use super::latches::Latches;
 use super::node::{Ctx, Message, Timer};
+use crate::admission::Admission;
 use crate::client::{Client, Config, Event, TaskId};
 use crate::message::Response;
 use crate::placement::{GroupId, Layout};
@@ -49,6 +50,9 @@ pub struct Gateway {
     dispatcher: Dispatcher,
     identities: Identities,
     latches: Latches,
+    admission: Admission,
+    /// A moving average of the length of the values that were read, which predicts the size of the next read.
+    mean_value_bytes: usize,
     connections: BTreeMap<ConnectionId, Connection>,
     /// The connection that each of the client's tasks works for.
     tasks: BTreeMap<TaskId, ConnectionId>,
@@ -89,6 +93,8 @@ impl Gateway {
             dispatcher: Dispatcher::new(links),
             identities: Identities::new(seed),
             latches: Latches::default(),
+            admission: Admission::new(timeout),
+            mean_value_bytes: 0,
             connections: BTreeMap::new(),
             tasks: BTreeMap::new(),
             watching: BTreeMap::new(),
@@ -143,6 +149,7 @@ impl Gateway {
         for id in self.expired_watches(now) {
             self.end_watch(id, None, ctx);
         }
+        self.release_blocked_jobs(now);
         self.poll_admins(ctx);
         self.probe_mismatched_groups(now);
         if let Some(placement) = self.client.placement() {
@@ -156,6 +163,8 @@ impl Gateway {
         loop {
             if let Some(id) = self.woken.pop_front() {
                 self.run_connection(id, ctx);
+            } else if let Some(decision) = self.admission.poll(ctx.steady()) {
+                self.on_admission(decision, ctx);
             } else if let Some(event) = self.client.poll() {
                 self.on_event(event, ctx);
             } else {

@@ -6,12 +6,16 @@
 //! a group executes them only if that is its own. An identity also names the directory that it was created
 //! for, which reveals an emptied directory.
 
+use super::handover::Withheld;
 use crate::message::{Command, Response};
 use crate::placement::GroupId;
-use crate::replicated::batch::{Batched, stores_values};
+use crate::replicated::batch::{Batched, apply_batch, stores_values};
 use serde::{Deserialize, Serialize};
 use simnet::StateMachine;
 use std::collections::BTreeMap;
+
+/// The version of a snapshot's format. It follows the fields of version 1, whose snapshots end there.
+const SNAPSHOT_VERSION: u8 = 2;
 
 /// The identity of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -61,6 +65,7 @@ pub struct Identified {
     /// The identities of the other groups. Only the directory has any.
     registered: BTreeMap<GroupId, Identity>,
     machine: Batched,
+    withheld: Withheld,
 }
 
 impl StateMachine for Identified {
@@ -77,7 +82,9 @@ impl StateMachine for Identified {
                 Answer::Registered(group, self.registered.get(&group).copied())
             }
             Request::Execute(expected, commands) if self.identity == Some(expected) => {
-                Answer::Executed(self.machine.apply(commands))
+                Answer::Executed(apply_batch(commands, |command| {
+                    self.withheld.apply(command, &mut self.machine.0)
+                }))
             }
             _ => Answer::WrongIdentity,
         }
@@ -88,15 +95,34 @@ impl StateMachine for Identified {
     }
 
     fn snapshot(&self) -> Vec<u8> {
-        postcard::to_stdvec(&(self.identity, &self.registered, &self.machine.0))
-            .expect("postcard can encode every field of a machine")
+        postcard::to_stdvec(&(
+            self.identity,
+            &self.registered,
+            &self.machine.0,
+            SNAPSHOT_VERSION,
+            &self.withheld,
+        ))
+        .expect("postcard can encode every field of a machine")
     }
 
     fn restore(snapshot: &[u8]) -> Result<Self, String> {
-        let (identity, registered, machine) = postcard::from_bytes(snapshot)
-            .map_err(|error| format!("invalid snapshot of a group: {error}"))?;
-        Ok(Identified { identity, registered, machine: Batched(machine) })
+        let ((identity, registered, machine), rest) =
+            postcard::take_from_bytes(snapshot).map_err(invalid_snapshot)?;
+        let withheld = match rest {
+            [] => Withheld::default(),
+            [SNAPSHOT_VERSION, rest @ ..] => postcard::from_bytes(rest).map_err(invalid_snapshot)?,
+            [version, ..] => {
+                return Err(format!(
+                    "the snapshot has format version {version}, but this program reads up to {SNAPSHOT_VERSION}; next: upgrade this member"
+                ));
+            }
+        };
+        Ok(Identified { identity, registered, machine: Batched(machine), withheld })
     }
+}
+
+fn invalid_snapshot(error: postcard::Error) -> String {
+    format!("invalid snapshot of a group: {error}")
 }
 
 /// Why a gateway cannot use a group.

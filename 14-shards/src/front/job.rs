@@ -8,6 +8,7 @@ use crate::bytes::{Key, Value};
 use crate::client::{Client, TaskId};
 use crate::limits::{self, MAX_READ_BYTES};
 use crate::message::{Timestamp, Writes};
+use crate::replicated::batch::encoded_size;
 use crate::transaction::Outcome;
 use simnet::Time;
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,6 +36,14 @@ pub(super) fn timed_out(timeout: Duration) -> Reply {
     ))
 }
 
+/// Returns the error for a command that was not admitted.
+pub(super) fn not_admitted(timeout: Duration) -> Reply {
+    let seconds = timeout.as_secs();
+    Reply::Error(format!(
+        "TRYAGAIN the command had no effect, because it waited for {seconds} s behind others; next: send less at a time, or check `shards placement`"
+    ))
+}
+
 /// A `MULTI` block, or one or more pipelined commands.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Job {
@@ -46,6 +55,8 @@ pub(super) struct Job {
     pub written: BTreeSet<Key>,
     /// When the first request arrived.
     pub arrived: Time,
+    /// Whether the job has got its latches, and so is waiting for admission or running.
+    pub holds_latches: bool,
     /// The transaction, once it has begun.
     pub task: Option<TaskId>,
     /// The reply of each operation in the latest attempt.
@@ -69,6 +80,7 @@ impl Job {
             reads,
             written,
             arrived,
+            holds_latches: false,
             task: None,
             replies: Vec::new(),
             combined: Vec::new(),
@@ -95,6 +107,11 @@ impl Job {
     pub fn keys(&self) -> impl Iterator<Item = &Key> {
         let watched = self.watches.iter().flatten().map(|(key, _)| key);
         self.reads.iter().chain(&self.written).chain(watched)
+    }
+
+    /// Returns how many bytes the job will write and read, if each value that it reads has `value_bytes` bytes.
+    pub fn expected_bytes(&self, value_bytes: usize) -> usize {
+        encoded_size(&self.operations) + MAX_READ_BYTES.min(self.reads.len().saturating_mul(value_bytes))
     }
 
     /// Returns whether the job can store a value.

@@ -10,6 +10,7 @@
 //! | `gateway`, `job`, `latches` | running commands as transactions |
 //! | `dispatch`, `timestamps` | sending the client's commands, and issuing timestamps from a block |
 //! | `admin`, `move_guard` | adding and removing groups, and moves to full disks |
+//! | `lost_group`, `handover` | removing a lost group without losing data |
 //! | `identity` | detecting a group that has lost all of its data |
 //! | `node` | members and gateways as one [`Process`](simnet::Process) |
 //! | [`commands`] | the subcommands |
@@ -17,8 +18,10 @@
 mod admin;
 pub mod commands;
 mod dispatch;
+mod handover;
 mod job;
 mod latches;
+mod lost_group;
 mod move_guard;
 pub mod resp;
 mod session;

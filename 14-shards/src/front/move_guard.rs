@@ -1,10 +1,11 @@
-//! Keeps a shard from staying frozen because its destination has no space.
+//! Keeps a shard from staying frozen because its destination has no space, or is lost.
 //!
 //! A frozen shard is unavailable, and it stops garbage collection in all groups, so deleting keys would not free the
-//! space that its move is waiting for. The guard stands between the mover and the links, and does two things:
+//! space that its move is waiting for. The guard stands between the mover and the links, and does three things:
 //!
 //! - It lets a move begin only if the destination accepts writes.
 //! - It [cancels](crate::message::ServiceCommand) a move whose destination has refused a page twice.
+//! - It makes the source [withhold](super::handover) the last page until the destination has responded once more.
 //!
 //! It sends its own commands under the id of the mover's request, and ends with a response that the mover could also
 //! have received because of another mover. A mover therefore needs no code for full disks.
@@ -78,6 +79,12 @@ enum Step {
     Checking { planned: Move, deadline: Time },
     /// The time to send a `Query` in place of `BeginMove`.
     Held { until: Time },
+    /// The response to the `WithholdLastPage` that precedes `Freeze`.
+    Withholding(Pending),
+    /// The destination's response to the `Noop` that precedes `ReleaseLastPage`.
+    Confirming(Pending),
+    /// The response to `ReleaseLastPage`.
+    Releasing,
     /// The response to the mover's own command.
     Moving { pending: Pending, is_install: bool, was_refused: bool },
     /// The time to send a refused `Install` again.
@@ -116,17 +123,23 @@ impl MoveGuard {
         }
     }
 
-    /// Records that the mover is sending `command`, if that is a step of a move that is pending in `placement`.
-    pub fn observe(&mut self, id: RequestId, command: &Command, placement: &Placement) {
-        let Command::Move(shard, epoch, command) = command else { return };
+    /// Records that the mover is sending `command`, if that is a step of a move that is pending in `placement`. Returns
+    /// the command to send now.
+    pub fn intercept(&mut self, id: RequestId, command: Command, placement: &Placement) -> Command {
+        let Command::Move(shard, epoch, step) = &command else { return command };
         let assignment = placement.assignment(*shard);
         if let Some(destination) = assignment.destination
             && assignment.epoch == *epoch
         {
             let pending = Pending { source: assignment.owner, destination, shard: *shard, epoch: *epoch };
-            let is_install = matches!(command, MoveCommand::Install(_));
+            if *step == MoveCommand::Freeze {
+                self.steps.insert(id, Step::Withholding(pending));
+                return Command::Service(ServiceCommand::WithholdLastPage(*shard, *epoch));
+            }
+            let is_install = matches!(step, MoveCommand::Install(_));
             self.steps.insert(id, Step::Moving { pending, is_install, was_refused: false });
         }
+        command
     }
 
     /// Forgets a request that the client has canceled.
@@ -142,6 +155,26 @@ impl MoveGuard {
                 self.shortage = None;
                 links.push(id, GroupId::DIRECTORY, Command::Directory(DirectoryCommand::BeginMove(planned)));
             }
+            (Step::Withholding(pending), Response::Ok) => {
+                self.steps.insert(id, Step::Moving { pending, is_install: false, was_refused: false });
+                links.push(
+                    id,
+                    pending.source,
+                    Command::Move(pending.shard, pending.epoch, MoveCommand::Freeze),
+                );
+            }
+            // The mover has asked for the last page.
+            (Step::Moving { pending, is_install: false, .. }, Response::WrongGroup) => {
+                self.steps.insert(id, Step::Confirming(pending));
+                links.push(id, pending.destination, Command::Service(ServiceCommand::Noop));
+            }
+            (Step::Confirming(pending), _) => {
+                self.steps.insert(id, Step::Releasing);
+                let command = ServiceCommand::ReleaseLastPage(pending.shard, pending.epoch);
+                links.push(id, pending.source, Command::Service(command));
+            }
+            // This response makes the client send the `Fetch` again.
+            (Step::Releasing, _) => return Some(Response::WrongGroup),
             // Either the move is over, or a gateway has begun to cancel it and may have crashed. In the first case,
             // the cancellation has no effect.
             (Step::Moving { pending, is_install, .. }, Response::StaleEpoch)

@@ -21,20 +21,8 @@ impl StateMachine for Batched {
     type Command = Vec<Command>;
     type Response = Vec<Response>;
 
-    /// Executes the commands in order, and stops early if their responses become too large for one reply. The
-    /// client then sends the remaining commands again.
     fn apply(&mut self, commands: Vec<Command>) -> Vec<Response> {
-        let mut responses = Vec::with_capacity(commands.len());
-        let mut bytes = 0;
-        for command in commands {
-            let response = self.0.apply(command);
-            bytes += encoded_size(&response);
-            responses.push(response);
-            if bytes > BATCH_BYTES {
-                break;
-            }
-        }
-        responses
+        apply_batch(commands, |command| self.0.apply(command))
     }
 
     fn is_read(commands: &Vec<Command>) -> bool {
@@ -48,6 +36,25 @@ impl StateMachine for Batched {
     fn restore(snapshot: &[u8]) -> Result<Self, String> {
         Machine::restore(snapshot).map(Batched)
     }
+}
+
+/// Executes the commands in order, and stops early if their responses become too large for one reply. The
+/// client then sends the remaining commands again.
+pub(crate) fn apply_batch(
+    commands: Vec<Command>,
+    mut apply: impl FnMut(Command) -> Response,
+) -> Vec<Response> {
+    let mut responses = Vec::with_capacity(commands.len());
+    let mut bytes = 0;
+    for command in commands {
+        let response = apply(command);
+        bytes += encoded_size(&response);
+        responses.push(response);
+        if bytes > BATCH_BYTES {
+            break;
+        }
+    }
+    responses
 }
 
 /// Returns whether `command` stores new values. A group whose disks are full refuses only such commands.

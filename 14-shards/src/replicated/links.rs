@@ -154,6 +154,11 @@ impl Links {
         }
     }
 
+    /// Returns whether no request is waiting for `group`.
+    pub fn is_idle(&self, group: GroupId) -> bool {
+        self.links.get(&group).is_none_or(|link| link.pending.is_empty())
+    }
+
     /// Returns the member that is presumed to lead `group`.
     pub fn presumed_leader(&mut self, group: GroupId) -> NodeId {
         self.link(group).hint.target()

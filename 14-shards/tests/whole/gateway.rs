@@ -9,7 +9,7 @@ use shards::front::connections::Reservations;
 use shards::front::gateway::Gateway;
 use shards::front::identity::{Identified, Mismatch, Request};
 use shards::front::node::{Message, Node, Output};
-use shards::message::{Command as GroupCommand, DirectoryCommand};
+use shards::message::{Command as GroupCommand, DirectoryCommand, MoveCommand, ServiceCommand};
 use shards::{GroupId, Layout};
 use simnet::solo::Sent;
 use simnet::{NodeId, Solo, StateMachine};
@@ -29,6 +29,10 @@ struct Service {
     is_full: bool,
     /// Whether the groups execute no step of a move.
     blocks_moves: bool,
+    /// Group 3 goes down just before any group executes such a command.
+    loses_group_3_at: fn(&GroupCommand) -> bool,
+    /// Whether moves begin as under a gateway that does not know `WithholdLastPage`.
+    skips_withholding: bool,
     in_flight: VecDeque<Sent<Message>>,
     /// The unread replies of each connection, with spaces instead of line breaks.
     replies: BTreeMap<u64, Vec<String>>,
@@ -55,6 +59,8 @@ impl Service {
             down: Default::default(),
             is_full: false,
             blocks_moves: false,
+            loses_group_3_at: |_| false,
+            skips_withholding: false,
             in_flight: sent.into(),
             replies: Default::default(),
             incarnations: 1,
@@ -131,6 +137,16 @@ impl Service {
         };
         // The 3 gateways have the lowest node ids, and each group has 3 members.
         let group = to.0 / 3 - 1;
+        if let Request::Execute(_, commands) = &mut request {
+            for command in commands {
+                if (self.loses_group_3_at)(command) {
+                    self.down.insert(3);
+                }
+                if self.skips_withholding && is_withholding(command) {
+                    *command = GroupCommand::Service(ServiceCommand::Noop);
+                }
+            }
+        }
         if self.down.contains(&group) {
             return;
         }
@@ -149,6 +165,10 @@ impl Service {
         };
         self.in_flight.extend(self.gateway.receive(to, Message::Raft(raft::Message::Reply { tag, reply })));
     }
+}
+
+fn is_withholding(command: &GroupCommand) -> bool {
+    matches!(command, GroupCommand::Service(ServiceCommand::WithholdLastPage(..)))
 }
 
 #[track_caller]
@@ -350,4 +370,101 @@ fn writes_that_cannot_share_a_transaction_reserve_more_so_that_fewer_wait() {
     let requests = [("SET a 1", 100), ("SET a 1", 20_000), ("MSET a 1 b 1", 100)];
     let reserved = requests.map(|(command, bytes)| Reservations::default().reserve(&parse(command), bytes));
     assert_eq!(reserved, [128 << 10, 512 << 10, 512 << 10]);
+}
+
+/// Adds group 3, which is lost at a step of its first move. Then all other nodes restart.
+fn lose_new_group(service: &mut Service, step: fn(&GroupCommand) -> bool) {
+    service.loses_group_3_at = step;
+    assert_eq!(service.call("SHARDS ADD 3"), "");
+    for group in service.groups.values_mut() {
+        *group = Identified::restore(&group.snapshot()).unwrap();
+    }
+    service.restart_gateway();
+}
+
+#[test]
+fn group_that_is_lost_before_the_last_page_is_removed_by_force() {
+    let steps: [fn(&GroupCommand) -> bool; 3] = [
+        |command| matches!(command, GroupCommand::Service(ServiceCommand::CheckSpace)),
+        is_withholding,
+        |command| matches!(command, GroupCommand::Move(_, _, MoveCommand::Fetch { .. })),
+    ];
+    for step in steps {
+        let mut service = Service::new();
+        lose_new_group(&mut service, step);
+        service.send(0, "SHARDS REMOVE 3");
+        service.run_for(TIMEOUT + SECOND);
+        let refusal = service.read(0);
+        assert!(refusal.ends_with("run `shards remove-group 3 --force`"), "{refusal}");
+
+        assert_starts(service.call("SHARDS REMOVE 3 FORCE"), "$");
+        assert_eq!(service.call("INCR a; INCR b; INCR x; INCR y"), ":2; :2; :1; :1");
+        service.run_for(TIMEOUT);
+        assert!(service.call("SHARDS ADD").contains(r#""changed":4"#));
+    }
+}
+
+#[test]
+fn forced_removal_names_the_shards_that_it_could_lose() {
+    const MOVING: &str = "-ERR removing group 3 by force could lose data, because it may already have accepted writes to the moving shard 3;";
+    let steps: [fn(&GroupCommand) -> bool; 2] =
+        [|command| matches!(command, GroupCommand::Move(_, _, MoveCommand::Install(_))), is_withholding];
+    for (step, skips_withholding) in steps.into_iter().zip([false, true]) {
+        let mut service = Service { skips_withholding, ..Service::new() };
+        lose_new_group(&mut service, step);
+        // The new gateway tries to withhold the last page, but too late.
+        service.skips_withholding = false;
+        service.run_for(SECOND);
+        assert_starts(service.call("SHARDS REMOVE 3 FORCE"), MOVING);
+        assert_eq!(service.placement("role"), "directory storage storage storage");
+    }
+
+    let mut service = Service::new();
+    let refusal = "-ERR removing group 2 by force could lose data, because it owns shards 1, 3;";
+    assert_starts(service.call("SHARDS REMOVE 2 FORCE"), refusal);
+    assert_starts(service.call("SHARDS REMOVE 0 FORCE"), "-ERR group 0 is not a member");
+    assert_starts(service.call("SHARDS REMOVE 99 FORCE"), "-ERR ");
+}
+
+#[test]
+fn last_member_that_is_lost_without_shards_can_be_replaced() {
+    let mut service = Service::new();
+    service.is_full = true;
+    for change in ["SHARDS ADD 3", "SHARDS REMOVE 1", "SHARDS REMOVE 2"] {
+        service.send(1, change);
+        service.run_for(TIMEOUT);
+    }
+    service.down.insert(3);
+    service.is_full = false;
+    assert_starts(service.call("SHARDS REMOVE 3 FORCE"), "-ERR group 3 is the last group");
+    service.send(2, "SHARDS ADD 4");
+    service.run_for(SECOND);
+    assert_starts(service.call("SHARDS REMOVE 3 FORCE"), "$");
+    service.run_for(2 * TIMEOUT);
+    assert!(service.read(2).contains(r#""changed":4"#));
+    assert_eq!(service.call("INCR a"), ":2");
+}
+
+#[test]
+fn snapshot_of_version_1_is_restored_and_a_future_one_is_refused() {
+    let group = &Service::new().groups[&1];
+    let snapshot = group.snapshot();
+    // Version 2 appends its number and the withheld pages, of which there are none.
+    let old = snapshot.strip_suffix(&[2, 0]).unwrap();
+    assert_eq!(Identified::restore(old).as_ref(), Ok(group));
+    assert_starts(
+        Identified::restore(&[old, &[3]].concat()).unwrap_err(),
+        "the snapshot has format version 3",
+    );
+}
+
+#[test]
+fn large_writes_that_wait_for_one_group_do_not_block_those_of_another() {
+    let mut service = Service::new();
+    let value = "v".repeat(100_000);
+    service.down.insert(2);
+    service.send(1, &format!("MSET a {value} b {value}"));
+    service.send(2, &format!("SET y {value}"));
+    service.run_for(3 * SECOND);
+    assert_eq!([service.read(1), service.read(2)], ["", "+OK"]);
 }

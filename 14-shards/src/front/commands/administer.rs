@@ -28,13 +28,27 @@ pub struct Target {
     json: bool,
 }
 
+/// The flags of `remove-group`.
+#[derive(clap::Args, Clone, Debug)]
+pub struct Removal {
+    /// Remove a group whose members are lost for good. This is refused if it could lose data
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl Removal {
+    pub(super) fn run(self, group: u32) -> anyhow::Result<()> {
+        let option = if self.force { " FORCE" } else { "" };
+        self.target.run(&format!("REMOVE {group}{option}"))
+    }
+}
+
 impl Target {
-    /// Sends `SHARDS subcommand [group]`, and prints the resulting placement.
-    pub(super) fn run(self, subcommand: &str, group: Option<u32>) -> anyhow::Result<()> {
-        let request = match group {
-            Some(group) => format!("SHARDS {subcommand} {group}\r\n"),
-            None => format!("SHARDS {subcommand}\r\n"),
-        };
+    /// Sends `SHARDS` with these arguments, and prints the resulting placement.
+    pub(super) fn run(self, arguments: &str) -> anyhow::Result<()> {
+        let request = format!("SHARDS {arguments}\r\n");
         let timeout = Duration::from_secs(self.timeout.into());
         let json = block_on(async {
             match tokio::time::timeout(timeout, self.send(&request)).await {
@@ -47,7 +61,9 @@ impl Target {
         let text = match report.changed {
             _ if self.json => json,
             None => report.to_string(),
-            Some(group) if subcommand == "ADD" => format!("group {} has its shards\n{report}", group.0),
+            Some(group) if arguments.starts_with("ADD") => {
+                format!("group {} has its shards\n{report}", group.0)
+            }
             Some(group) => {
                 format!("group {} has no shards left, and its members may stop\n{report}", group.0)
             }

@@ -31,7 +31,7 @@ pub enum LabCommand {
         group: u32,
         #[command(flatten)]
         #[allow(missing_docs, reason = "clap would show a doc comment as help")]
-        target: administer::Target,
+        target: administer::Removal,
     },
 }
 
@@ -43,9 +43,10 @@ pub fn execute(command: LabCommand) -> anyhow::Result<ExitCode> {
     match command {
         LabCommand::Up(up) => up.run(),
         LabCommand::Serve(serve) => serve.run(),
-        LabCommand::Placement(target) => target.run("PLACEMENT", None),
-        LabCommand::AddGroup { group, target } => target.run("ADD", group),
-        LabCommand::RemoveGroup { group, target } => target.run("REMOVE", Some(group)),
+        LabCommand::Placement(target) => target.run("PLACEMENT"),
+        LabCommand::AddGroup { group: None, target } => target.run("ADD"),
+        LabCommand::AddGroup { group: Some(group), target } => target.run(&format!("ADD {group}")),
+        LabCommand::RemoveGroup { group, target } => target.run(group),
     }?;
     Ok(ExitCode::SUCCESS)
 }

@@ -41,9 +41,9 @@ pub(super) struct PendingWatch {
 pub(super) struct Connection {
     queue: VecDeque<QueuedRequest>,
     session: Session,
-    /// The commands that are running, or are waiting for latches.
+    /// The commands that are running, or are waiting for latches or for admission.
     pub job: Option<Job>,
-    is_closed: bool,
+    pub is_closed: bool,
 }
 
 impl Connection {
@@ -98,8 +98,8 @@ impl Gateway {
         let Some(connection) = self.connections.get_mut(&id) else { return };
 
         if let Some(job) = &connection.job {
-            if job.task.is_none() && self.latches.holds_all(id, &job.written) {
-                self.begin_job(id, ctx);
+            if !job.holds_latches && self.latches.holds_all(id, &job.written) {
+                self.request_admission(id, ctx);
             }
         } else if connection.is_closed {
             self.session_bytes -= connection.session.bytes;

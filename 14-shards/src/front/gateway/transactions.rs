@@ -1,20 +1,23 @@
-//! Runs each [`Job`] as a transaction, once it holds its latches.
+//! Runs each [`Job`] as a transaction, once it holds its latches and has been admitted.
 
 use super::{ConnectionId, Gateway};
 use crate::bytes::{Key, Value};
 use crate::client::{Client, TaskId};
 use crate::front::admin::member_names;
 use crate::front::identity::Identities;
-use crate::front::job::Job;
+use crate::front::job::{Job, not_admitted};
 use crate::front::node::Ctx;
 use crate::front::resp::Reply;
 use crate::placement::GroupId;
 use crate::transaction::Outcome;
-use simnet::NodeId;
+use simnet::admission::Decision;
+use simnet::{NodeId, Time};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of other connections whose updates of a key share a transaction.
 const MAX_COMBINED_JOBS: usize = 128;
+/// The approximate number of values that the average length of a value is based on.
+const AVERAGED_VALUES: usize = 8;
 
 /// One connection's part of a job that has finished.
 struct Share {
@@ -29,8 +32,43 @@ impl Gateway {
         self.connections.entry(id).or_default().job = Some(job);
     }
 
-    /// Begins the transaction of a job that holds all of its latches.
-    pub(super) fn begin_job(&mut self, id: ConnectionId, ctx: &mut Ctx<'_>) {
+    /// Queues a job that holds all of its latches for admission.
+    pub(super) fn request_admission(&mut self, id: ConnectionId, ctx: &mut Ctx<'_>) {
+        let Some(job) = &mut self.connections.entry(id).or_default().job else { return };
+        job.holds_latches = true;
+        let group = job.keys().next().map(|key| self.client.presumed_owner(key));
+        match group {
+            Some(group) => {
+                self.admission.push(id, group, job.expected_bytes(self.mean_value_bytes), job.arrived)
+            }
+            // A command without keys, such as `PING`, uses no link.
+            None => self.begin_job(id, ctx),
+        }
+    }
+
+    /// Begins or refuses a job that has waited for admission. A job whose client has disconnected is not begun.
+    pub(super) fn on_admission(&mut self, decision: Decision<ConnectionId>, ctx: &mut Ctx<'_>) {
+        match decision {
+            Decision::Start(id, _) if !self.connections[&id].is_closed => self.begin_job(id, ctx),
+            Decision::Start(id, _) | Decision::Refuse(id) => {
+                let Some(mut job) = self.take_job(id) else { return };
+                job.failure = Some(not_admitted(self.timeout));
+                self.end_job(id, job, Outcome::Aborted, ctx);
+            }
+        }
+    }
+
+    /// Lets other jobs be admitted in place of those that are not using their link.
+    pub(super) fn release_blocked_jobs(&mut self, now: Time) {
+        let links = &self.dispatcher.links;
+        // A job that is waiting for its timestamp is about to use its link.
+        if links.is_idle(GroupId::DIRECTORY) {
+            self.admission.release_blocked(|group| links.is_idle(group), now);
+        }
+    }
+
+    /// Begins the transaction of a job.
+    fn begin_job(&mut self, id: ConnectionId, ctx: &mut Ctx<'_>) {
         let Some(mut job) = self.take_job(id) else { return };
         job.failure = mismatch_error(&job, &self.client, &self.identities);
         if job.failure.is_some() || ctx.steady() >= job.arrived + self.timeout {
@@ -64,6 +102,11 @@ impl Gateway {
 
     /// Commits the writes of a job whose transaction has read `values`.
     pub(super) fn on_ready(&mut self, task: TaskId, values: &BTreeMap<Key, Option<Value>>) {
+        for value in values.values() {
+            let bytes = value.as_deref().unwrap_or_default().len();
+            self.mean_value_bytes = (self.mean_value_bytes * (AVERAGED_VALUES - 1) + bytes) / AVERAGED_VALUES;
+        }
+
         if let Some(id) = self.tasks.get(&task)
             && let Some(connection) = self.connections.get_mut(id)
             && let Some(job) = &mut connection.job
@@ -82,6 +125,11 @@ impl Gateway {
 
     /// Replies to the requests of a job and of those that it has combined with, and releases their latches.
     fn end_job(&mut self, id: ConnectionId, mut job: Job, outcome: Outcome, ctx: &mut Ctx<'_>) {
+        match outcome {
+            Outcome::Committed => self.admission.complete(id, ctx.steady()),
+            _ => self.admission.release(id),
+        }
+
         // The job's count includes the requests of the combined jobs, which move to their own shares.
         let mut shares = vec![Share { connection: id, requests: job.requests() }];
         for &connection in &job.combined {

@@ -2,7 +2,9 @@
 //! of limited bandwidth and on finite disks.
 
 mod clients;
+mod lost_group;
 mod network;
+mod overload;
 mod run;
 mod service;
 

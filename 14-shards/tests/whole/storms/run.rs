@@ -9,7 +9,7 @@ use simnet::{DiskOutcome, Fault, Plan, Random, RandomSource, Sim, Time, Violatio
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-const LAYOUT: Layout = Layout { shards: 64, groups: INITIAL_GROUPS };
+pub const LAYOUT: Layout = Layout { shards: 64, groups: INITIAL_GROUPS };
 pub const SECOND: Duration = Duration::from_secs(1);
 
 /// The simulation has a violation, so the run is over.

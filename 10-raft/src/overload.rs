@@ -11,7 +11,7 @@ use crate::progress::WINDOW;
 use crate::sessions::Serial;
 use simnet::admission::{Decision, Queue, Window};
 use simnet::{StateMachine, Time};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 /// How long an entry should take to commit on a busy link.
@@ -22,7 +22,6 @@ pub(crate) const MAX_WAIT: Duration = Duration::from_secs(5);
 /// A write that is not in the log yet.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Write<S: StateMachine> {
-    caller: Caller,
     serial: Serial,
     command: S::Command,
 }
@@ -38,13 +37,19 @@ struct Proposal {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Backlog<S: StateMachine> {
     queue: Queue<Write<S>>,
+    /// The sender of the latest copy of each waiting write, by its session and its number.
+    callers: BTreeMap<(u64, u64), Caller>,
     proposals: VecDeque<Proposal>,
 }
 
 impl<S: StateMachine> Backlog<S> {
+    /// Queues a write. A copy of a waiting write only takes over its reply.
     pub(crate) fn push(&mut self, caller: Caller, serial: Serial, command: S::Command, now: Time) {
-        let bytes = encoded_size(&command);
-        self.queue.push(Write { caller, serial, command }, bytes, now + MAX_WAIT);
+        let is_new = self.callers.insert((serial.session, serial.number), caller).is_none();
+        if is_new {
+            let bytes = encoded_size(&command);
+            self.queue.push(Write { serial, command }, bytes, now + MAX_WAIT);
+        }
     }
 
     /// Frees the room of the proposals up to the index `commit`.
@@ -71,7 +76,8 @@ impl<S: StateMachine> Member<S> {
     #[must_use]
     pub fn with_admission_control(mut self) -> Self {
         let queue = Queue::new(Window::new(WINDOW * self.pace.bytes, TARGET_DELAY));
-        self.backlog = Some(Box::new(Backlog { queue, proposals: VecDeque::new() }));
+        self.backlog =
+            Some(Box::new(Backlog { queue, callers: BTreeMap::new(), proposals: VecDeque::new() }));
         self
     }
 
@@ -84,9 +90,12 @@ impl<S: StateMachine> Member<S> {
         }
 
         while let Some(decision) = backlog.queue.poll(ctx.steady()) {
+            let (Decision::Start(write, _) | Decision::Refuse(write)) = &decision;
+            let key = (write.serial.session, write.serial.number);
+            let caller = backlog.callers.remove(&key).expect("every waiting write has a caller");
             match decision {
-                Decision::Refuse(write) => write.caller.reply(Reply::Refused(Refusal::Overloaded), ctx),
-                Decision::Start(write, bytes) => match self.propose_write(write, ctx) {
+                Decision::Refuse(_) => caller.reply(Reply::Refused(Refusal::Overloaded), ctx),
+                Decision::Start(write, bytes) => match self.propose_write(write, caller, ctx) {
                     Some(index) => backlog.proposals.push_back(Proposal { index, bytes }),
                     None => backlog.queue.release(bytes),
                 },
@@ -97,8 +106,8 @@ impl<S: StateMachine> Member<S> {
 
     /// Appends a write to the log, and returns its index. If the member has stopped leading or a disk has filled up
     /// while the write was waiting, it replies instead.
-    fn propose_write(&mut self, write: Write<S>, ctx: &mut Ctx<'_, S>) -> Option<u64> {
-        let Write { caller, serial, command } = write;
+    fn propose_write(&mut self, write: Write<S>, caller: Caller, ctx: &mut Ctx<'_, S>) -> Option<u64> {
+        let Write { serial, command } = write;
         if !self.takes_requests() {
             caller.reply(Reply::NotLeader { leader: None }, ctx);
             return None;

@@ -89,7 +89,7 @@ impl OpenLoop {
         let group = client.presumed_owner(&name.as_str().into());
         ctx.output(Output::Invoked { name: name.clone(), appends: vec![name] });
         if self.load.admission {
-            self.admission.push(number, group, self.load.value_bytes as usize, ctx.steady());
+            self.admission.push(number, &[group], self.load.value_bytes as usize, ctx.steady(), ctx.steady());
             self.admit(client, ctx);
         } else {
             self.begin(number, client);

@@ -2,7 +2,7 @@
 """Offers each service 1, 3 and 10 times the writes that a slow link carries, and counts those that succeed.
 
 Writes arrive at a fixed rate, whether or not earlier ones have been answered. A write is left out only if
-200 others are unanswered, which is a backlog of 40 s, and so is longer than every service's timeout.
+120 others are unanswered, which is a backlog of 40 s, and so is longer than every service's timeout.
 Each measurement has new processes in private namespaces. It needs Linux, unshare, ip, tc and etcd.
 """
 
@@ -27,7 +27,7 @@ ROOT = Path(__file__).resolve().parents[2]
 PACKAGES = ["coordination", "vsr", "raft", "channels", "pubsub", "shards"]
 VALUE_BYTES = 50_000
 # The writes per second that the link would carry without any headers.
-CAPACITY = 5
+CAPACITY = 3
 LOADS = [1, 3, 10]
 START_SECONDS = 120
 # A service may complete writes until its first timeouts expire, so the warm-up is longer than those.
@@ -35,6 +35,8 @@ WARM_UP_SECONDS = 40
 MEASURED_SECONDS = 30
 # The share of its best rate that a service must complete at the highest load.
 REQUIRED_SHARE = 0.7
+# The same as a share of the capacity, so that a service cannot pass by collapsing at every load.
+REQUIRED_SHARE_OF_CAPACITY = 0.5
 
 
 @dataclass
@@ -88,7 +90,7 @@ async def measure(name: str, load: int, host: Host) -> Counts:
 
     for reader in readers:
         if reader.done():
-            print(f"{name} at {load}x: a client has ended: {reader.exception()!r:.100}", file=sys.stderr)
+            raise EOFError("a client has ended") from reader.exception()
         reader.cancel()
     await asyncio.wait(readers)
     return counts
@@ -101,7 +103,7 @@ async def measure_here(name: str, load: int, programs: Path) -> Counts:
             return await measure(name, load, host)
         except (EOFError, asyncio.TimeoutError):
             output = (host.data / "stderr").read_text()[-2000:]
-            raise SystemExit(f"{name} did not start; its last messages were:\n{output}") from None
+            raise SystemExit(f"{name} did not start, or lost a client; it printed:\n{output}") from None
         finally:
             await host.stop()
 
@@ -130,7 +132,8 @@ def print_row(name: str, programs: Path) -> bool:
     cells = [name, *(f"{counts.completed / MEASURED_SECONDS:.1f}" for counts in results)]
     cells += [f"{share:.0%}", f"{highest.failed / MEASURED_SECONDS:.1f}", f"{utilization:.0%}"]
     print(f"| {' | '.join(cells)} |", flush=True)
-    return share >= REQUIRED_SHARE
+    share_of_capacity = highest.completed / MEASURED_SECONDS / CAPACITY
+    return share >= REQUIRED_SHARE and share_of_capacity >= REQUIRED_SHARE_OF_CAPACITY
 
 
 def build() -> Path:
@@ -144,7 +147,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("services", nargs="*", help=f"some of {', '.join(SERVICES)} (default: all)")
     parser.add_argument("--programs", type=Path, help="use the programs in this directory, and build none")
-    parser.add_argument("--check", action="store_true", help="fail if a lab keeps under 70%% of its best")
+    parser.add_argument("--check", action="store_true", help="fail if a lab loses its throughput at 10x")
     parser.add_argument("--inside", type=int, help=argparse.SUPPRESS)
     arguments = parser.parse_args()
     names = arguments.services or list(SERVICES)
@@ -168,7 +171,7 @@ def main() -> None:
         if not keeps_throughput and name != "etcd":
             collapsed.append(name)
     if arguments.check and collapsed:
-        raise SystemExit(f"below {REQUIRED_SHARE:.0%} of the best rate at 10x: {', '.join(collapsed)}")
+        raise SystemExit(f"too few writes succeed at 10x in: {', '.join(collapsed)}")
 
 
 if __name__ == "__main__":

@@ -25,6 +25,8 @@ class Host:
         self.processes: list[Process] = []
         # With the default size of 64 KiB, one packet would fill the link's queue.
         run("ip link set lo up mtu 1500 gso_max_segs 1")
+        # Machines differ in their default, and only Reno is always available in a namespace.
+        Path("/proc/sys/net/ipv4/tcp_congestion_control").write_text("reno")
 
     async def start(self, program: str, *arguments: object, is_client: bool = False) -> Process:
         """Starts etcd or a program of the course. Only a client's output can be read."""

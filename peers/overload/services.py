@@ -11,7 +11,7 @@ from clients import Client
 from host import Host
 
 # The writes that may be unanswered at a time. Without pipelining, each needs a client of its own.
-MAX_UNANSWERED = 200
+MAX_UNANSWERED = 120
 # The number of clients, for a protocol with pipelining.
 PIPELINES = 4
 # The ports of 3 members. Nothing else uses them, because each measurement has its own network.

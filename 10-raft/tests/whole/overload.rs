@@ -102,3 +102,19 @@ fn leader_that_steps_down_redirects_the_waiting_writes() {
         sim
     });
 }
+
+#[test]
+fn copies_of_a_waiting_write_get_one_reply() {
+    Campaign::new(this_test!()).seeds(1).run(|trial| {
+        let (mut sim, leader) = start(trial);
+        offer_writes(&mut sim, leader);
+        for tag in 0..3 {
+            let command = Command::new(Op::Put { key: "k".into(), value: "v".into(), lease: None });
+            let ask = Ask::Do { serial: Serial { session: 2, number: 2 }, command };
+            sim.inject(CLIENTS, leader, Message::Request { tag, ask });
+        }
+        sim.run_for(10 * SECOND);
+        assert_eq!(count_replies(&sim, |reply| !matches!(reply, Reply::Opened { .. })), WRITES + 1);
+        sim
+    });
+}

@@ -188,9 +188,10 @@ impl AdminTask {
         }
 
         if now >= self.since + self.timeout.max(2 * LEADER_SEARCH_TIME) {
-            let silent = self.needed.first().copied().unwrap_or(GroupId::DIRECTORY);
-            let reason = no_leader(silent, self.timeout);
-            return Err(format!("the removal is incomplete and must be repeated, because {reason}"));
+            let GroupId(silent) = dispatcher.recalls.awaited_source(group).unwrap_or(GroupId::DIRECTORY);
+            return Err(format!(
+                "the removal is incomplete, because group {silent} has not responded in time; next: check `shards placement`, and repeat the command"
+            ));
         }
         if self.request.is_none() {
             self.request = Some(client.administer(next));

@@ -51,7 +51,7 @@ pub struct Gateway {
     identities: Identities,
     latches: Latches,
     admission: Admission,
-    /// A moving average of the length of the values that were read, which predicts the size of the next read.
+    /// A moving average of the length of the values that were read, which predicts a connection's first read.
     mean_value_bytes: usize,
     connections: BTreeMap<ConnectionId, Connection>,
     /// The connection that each of the client's tasks works for.

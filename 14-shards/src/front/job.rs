@@ -37,11 +37,9 @@ pub(super) fn timed_out(timeout: Duration) -> Reply {
 }
 
 /// Returns the error for a command that was not admitted.
-pub(super) fn not_admitted(timeout: Duration) -> Reply {
-    let seconds = timeout.as_secs();
-    Reply::Error(format!(
-        "TRYAGAIN the command had no effect, because it waited for {seconds} s behind others; next: send less at a time, or check `shards placement`"
-    ))
+pub(super) fn not_admitted() -> Reply {
+    let error = "TRYAGAIN the command had no effect, because too many others were waiting; next: send less at a time, or check `shards placement`";
+    Reply::Error(error.to_string())
 }
 
 /// A `MULTI` block, or one or more pipelined commands.

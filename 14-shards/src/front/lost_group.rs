@@ -19,6 +19,7 @@ enum Step {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Recall {
+    source: GroupId,
     pending: Move,
     step: Step,
 }
@@ -28,7 +29,7 @@ struct Recall {
 pub(super) struct Recalls(BTreeMap<RequestId, Recall>);
 
 impl Recalls {
-    /// Begins to cancel every move to `group`, unless that is under way. Returns whether `placement` has none left.
+    /// Begins to cancel every move to `group`, unless that has begun. Returns whether `placement` has none left.
     ///
     /// # Errors
     /// Fails if the group may have the only current copy of a shard.
@@ -67,7 +68,7 @@ impl Recalls {
                         source,
                         Command::Service(ServiceCommand::Recall(pending.shard, pending.epoch)),
                     );
-                    self.0.insert(id, Recall { pending, step: Step::Recalling });
+                    self.0.insert(id, Recall { source, pending, step: Step::Recalling });
                     is_waiting = true;
                 }
             }
@@ -78,6 +79,13 @@ impl Recalls {
         }
         self.0.retain(|_, recall| recall.pending.to != group || recall.step != Step::Refused);
         Err(refusal(group, "may already have accepted writes to the moving", &refused))
+    }
+
+    /// Returns the source of a move to `group` that has not responded to its `Recall`, if there is one.
+    pub fn awaited_source(&self, group: GroupId) -> Option<GroupId> {
+        let recall =
+            self.0.values().find(|recall| recall.pending.to == group && recall.step == Step::Recalling)?;
+        Some(recall.source)
     }
 
     /// Handles the response to any request.

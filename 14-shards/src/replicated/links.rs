@@ -1,7 +1,8 @@
 //! Delivers a client's commands to the leaders of the Raft groups.
 //!
 //! Each group has one batch in flight. Commands that arrive meanwhile form the next batch, so batches grow
-//! with the load, and a command of an idle client does not wait.
+//! with the load, and a command of an idle client does not wait. A batch is one log entry, behind which the leader's
+//! heartbeats wait, so on a slow link it is kept small enough not to cause an election.
 //!
 //! A timeout cannot tell a lost batch from one that is still on a slow link, where a second copy would only add to
 //! the delay. So after a timeout, the links send a small **probe** to every member. A connection delivers messages
@@ -44,6 +45,10 @@ impl Numbering {
 
 /// A batch is probed after the election timeout divided by this number, and then at least once per election timeout.
 const PROBES_PER_ELECTION: u32 = 4;
+/// A full batch should take the election timeout divided by this number.
+const BATCHES_PER_ELECTION: u32 = 3;
+/// The size that a batch may have on any link.
+const MIN_BATCH_BYTES: usize = 32 << 10;
 
 /// The latest copy of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -62,6 +67,8 @@ struct Batch {
     tag: u64,
     ids: Vec<RequestId>,
     commands: Vec<Command>,
+    /// The encoded size of the commands.
+    bytes: usize,
     created: Time,
     /// `None` if the batch must be sent now.
     attempt: Option<Attempt>,
@@ -73,6 +80,8 @@ struct Link {
     /// The unanswered requests. The command is `None` while it is in `batch`.
     pending: BTreeMap<RequestId, Option<Command>>,
     batch: Option<Batch>,
+    /// The size at which the next batch is full.
+    max_bytes: usize,
     /// Whether to send a batch even if it is empty, in order to find the leader.
     needs_leader: bool,
     /// Whether the latest batch had a large command.
@@ -123,6 +132,7 @@ impl Links {
                 hint,
                 pending: BTreeMap::new(),
                 batch: None,
+                max_bytes: MIN_BATCH_BYTES,
                 needs_leader: false,
                 has_sent_large: false,
                 answered: None,
@@ -209,7 +219,12 @@ impl Links {
     /// Handles a message from the member `from`.
     pub fn receive(&mut self, from: NodeId, message: Message<Batched>, now: Time) -> Delivery {
         match (message, self.links.get_mut(&self.numbering.group(from))) {
-            (Message::Reply { tag, reply }, Some(link)) => link.on_reply(from, tag, reply, now),
+            (Message::Reply { tag, reply }, Some(link)) => {
+                if matches!(reply, Reply::Done(_)) {
+                    link.resize_batches(tag, self.election / BATCHES_PER_ELECTION, now);
+                }
+                link.on_reply(from, tag, reply, now)
+            }
             _ => Delivery::default(),
         }
     }
@@ -257,10 +272,11 @@ impl Link {
             if skips_large && command.as_ref().is_some_and(is_large) {
                 continue;
             }
-            bytes += encoded_size(command);
-            if bytes > BATCH_BYTES && !taken.is_empty() {
+            let size = encoded_size(command);
+            if bytes + size > self.max_bytes && !taken.is_empty() {
                 break;
             }
+            bytes += size;
             taken.push((*id, command.take().expect("no other batch is in flight")));
         }
 
@@ -271,7 +287,20 @@ impl Link {
             taken.sort_by_key(|(_, command)| !is_large(command));
         }
         let (ids, commands) = taken.into_iter().unzip();
-        Batch { tag, ids, commands, created: now, attempt: None }
+        Batch { tag, ids, commands, bytes, created: now, attempt: None }
+    }
+
+    /// Limits batches to the size that would take `target`, at the speed of the batch `tag` that has just been answered.
+    /// A small batch is ignored, because its time depends on the latency and not on the bandwidth.
+    fn resize_batches(&mut self, tag: u64, target: Duration, now: Time) {
+        if let Some(batch) = &self.batch
+            && batch.tag == tag
+            && batch.bytes >= MIN_BATCH_BYTES / 2
+        {
+            let elapsed = now - batch.created;
+            let bytes = batch.bytes as u128 * target.as_micros() / elapsed.as_micros().max(1);
+            self.max_bytes = bytes.clamp(MIN_BATCH_BYTES as u128, BATCH_BYTES as u128) as usize;
+        }
     }
 
     fn on_reply(&mut self, from: NodeId, tag: u64, reply: Reply<Batched>, now: Time) -> Delivery {

@@ -465,6 +465,20 @@ fn large_writes_that_wait_for_one_group_do_not_block_those_of_another() {
     service.down.insert(2);
     service.send(1, &format!("MSET a {value} b {value}"));
     service.send(2, &format!("SET y {value}"));
-    service.run_for(3 * SECOND);
+    service.run_for(SECOND);
     assert_eq!([service.read(1), service.read(2)], ["", "+OK"]);
+}
+
+#[test]
+fn large_write_to_a_frozen_shard_delays_the_rest_of_its_group_only_briefly() {
+    for keys in [["b", "x"], ["x", "b"]] {
+        let mut service = Service::new();
+        lose_new_group(&mut service, is_withholding);
+        service.run_for(SECOND);
+        for (connection, key) in (1..).zip(keys) {
+            service.send(connection, &format!("SET {key} {}", "v".repeat(100_000)));
+        }
+        service.run_for(3 * SECOND);
+        assert_eq!(service.read(1) + &service.read(2), "+OK");
+    }
 }

@@ -140,7 +140,7 @@ impl MemberArgs {
             run: u64::from(nodes) << 32 | u64::from(initial_count),
             transport: TransportKind::Tcp,
             wire: Default::default(),
-            seed: u64::from(std::process::id()),
+            seed: simnet::lab::fresh_seed(),
             names,
             me,
             epoch_us: 0,

@@ -43,6 +43,8 @@ pub(super) struct Connection {
     session: Session,
     /// The commands that are running, or are waiting for latches or for admission.
     pub job: Option<Job>,
+    /// The mean length of the values in its latest read, which predicts the size of the next one.
+    pub value_bytes: Option<usize>,
     pub is_closed: bool,
 }
 

@@ -16,8 +16,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of other connections whose updates of a key share a transaction.
 const MAX_COMBINED_JOBS: usize = 128;
-/// The approximate number of values that the average length of a value is based on.
-const AVERAGED_VALUES: usize = 8;
+/// The approximate number of reads that the average length of a value is based on.
+const AVERAGED_READS: usize = 8;
 
 /// One connection's part of a job that has finished.
 struct Share {
@@ -34,16 +34,17 @@ impl Gateway {
 
     /// Queues a job that holds all of its latches for admission.
     pub(super) fn request_admission(&mut self, id: ConnectionId, ctx: &mut Ctx<'_>) {
-        let Some(job) = &mut self.connections.entry(id).or_default().job else { return };
+        let connection = self.connections.entry(id).or_default();
+        let Some(job) = &mut connection.job else { return };
         job.holds_latches = true;
-        let group = job.keys().next().map(|key| self.client.presumed_owner(key));
-        match group {
-            Some(group) => {
-                self.admission.push(id, group, job.expected_bytes(self.mean_value_bytes), job.arrived)
-            }
+        let groups: Vec<GroupId> = job.keys().map(|key| self.client.presumed_owner(key)).collect();
+        if groups.is_empty() {
             // A command without keys, such as `PING`, uses no link.
-            None => self.begin_job(id, ctx),
+            self.begin_job(id, ctx);
+            return;
         }
+        let bytes = job.expected_bytes(connection.value_bytes.unwrap_or(self.mean_value_bytes));
+        self.admission.push(id, &groups, bytes, job.arrived, ctx.steady());
     }
 
     /// Begins or refuses a job that has waited for admission. A job whose client has disconnected is not begun.
@@ -52,7 +53,8 @@ impl Gateway {
             Decision::Start(id, _) if !self.connections[&id].is_closed => self.begin_job(id, ctx),
             Decision::Start(id, _) | Decision::Refuse(id) => {
                 let Some(mut job) = self.take_job(id) else { return };
-                job.failure = Some(not_admitted(self.timeout));
+                self.admission.note_abandoned(id, ctx.steady());
+                job.failure = Some(not_admitted());
                 self.end_job(id, job, Outcome::Aborted, ctx);
             }
         }
@@ -102,15 +104,17 @@ impl Gateway {
 
     /// Commits the writes of a job whose transaction has read `values`.
     pub(super) fn on_ready(&mut self, task: TaskId, values: &BTreeMap<Key, Option<Value>>) {
-        for value in values.values() {
-            let bytes = value.as_deref().unwrap_or_default().len();
-            self.mean_value_bytes = (self.mean_value_bytes * (AVERAGED_VALUES - 1) + bytes) / AVERAGED_VALUES;
-        }
-
         if let Some(id) = self.tasks.get(&task)
             && let Some(connection) = self.connections.get_mut(id)
             && let Some(job) = &mut connection.job
         {
+            let total: usize = values.values().flatten().map(|value| value.len()).sum();
+            if let Some(mean) = total.checked_div(values.len()) {
+                connection.value_bytes = Some(mean);
+                self.mean_value_bytes =
+                    (self.mean_value_bytes * (AVERAGED_READS - 1) + mean) / AVERAGED_READS;
+                self.admission.correct(*id, job.expected_bytes(mean));
+            }
             job.commit(task, values, &mut self.client);
         }
     }

@@ -1,12 +1,12 @@
 //! Storms in which many clients offer more than the gateway's link carries.
 
 use super::MBIT;
-use super::clients::poll;
 use super::run::{Run, SECOND, Stopped};
 use super::service::{Pending, Service};
 use simnet::random::Purpose;
 use simnet::topology::Rate;
 use simnet::{Campaign, Random, Time, this_test};
+use std::time::Duration;
 
 const BITS_PER_SECOND: u64 = 2 * MBIT;
 const BYTES_PER_SECOND: usize = BITS_PER_SECOND as usize / 8;
@@ -14,9 +14,10 @@ const BYTES_PER_SECOND: usize = BITS_PER_SECOND as usize / 8;
 const BACKLOG_SECONDS: usize = 30;
 const MEASURED_SECONDS: u32 = 30;
 
-/// A client that sends its command again as soon as it has a reply.
+/// A client that sends its command again as soon as it has a reply, or has given up.
 struct Client {
     command: String,
+    timeout: Duration,
     request: Pending,
 }
 
@@ -26,10 +27,14 @@ fn count_successes(run: &mut Run, clients: &mut [Client], end: Time) -> Result<u
     while run.now() < end {
         run.wait(SECOND / 10)?;
         for client in clients.iter_mut() {
-            if let Some(reply) = poll(&mut run.service, client.request) {
+            if let Some(reply) = run.service.reply(client.request) {
                 successes += usize::from(!reply.starts_with('-'));
-                client.request = run.service.send(0, &client.command);
+            } else if run.now() >= client.request.sent + client.timeout {
+                run.service.disconnect(client.request);
+            } else {
+                continue;
             }
+            client.request = run.service.send(0, &client.command);
         }
     }
     Ok(successes)
@@ -37,10 +42,12 @@ fn count_successes(run: &mut Run, clients: &mut [Client], end: Time) -> Result<u
 
 /// Starts clients whose `command` transfers `bytes` bytes, and checks their throughput after some faults.
 fn overload(run: &mut Run, bytes: usize, command: impl Fn(usize) -> String) -> Result<(), Stopped> {
+    // The default timeout of redis-py is 5 s, which is too short for the largest values on this link.
+    let timeout = if bytes <= 100_000 { *run.random.pick(&[5, 25]) * SECOND } else { 25 * SECOND };
     let mut clients = Vec::new();
     for number in 0..BACKLOG_SECONDS * BYTES_PER_SECOND / bytes {
         let command = command(number);
-        clients.push(Client { request: run.service.send(0, &command), command });
+        clients.push(Client { request: run.service.send(0, &command), command, timeout });
     }
     let faults = *run.random.pick(&[0, 3]);
     run.schedule_faults(faults);

@@ -135,6 +135,11 @@ impl Service {
         String::from_utf8_lossy(reply).lines().last().map(str::to_string)
     }
 
+    /// Closes the connection of `request` without waiting for its reply.
+    pub fn disconnect(&mut self, request: Pending) {
+        self.sim.inject(OUTSIDE, request.gateway, Message::Close { connection: request.connection });
+    }
+
     /// Runs the simulation until the next check of the disks.
     pub fn step(&mut self) {
         let known = self.sim.mailbox(OUTSIDE).len();

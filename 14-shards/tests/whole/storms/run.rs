@@ -96,7 +96,8 @@ impl Run {
             plan = plan.during(at, length, self.draw_fault());
             at += length;
         }
-        self.calm_at = Time::ZERO + at;
+        // Faults that were scheduled earlier may end later.
+        self.calm_at = self.calm_at.max(Time::ZERO + at);
         self.service.schedule(plan);
     }
 

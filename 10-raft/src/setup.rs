@@ -55,7 +55,8 @@ pub struct Roles {
     pub election: Micros,
     /// The heartbeat interval.
     pub heartbeat: Micros,
-    /// The maximum number of entries in one AppendEntries.
+    /// The maximum number of entries in one AppendEntries. With 0, every entry is treated like one that exceeds
+    /// the byte limit of a batch: it is sent alone, and heartbeats do not repeat it.
     pub batch: u32,
     /// The maximum size of a message in bytes, or 0 for the transport's limit. It also limits batches,
     /// snapshot chunks and commands.
@@ -186,8 +187,8 @@ impl Roles {
         Pace {
             election: self.election.into(),
             heartbeat: self.heartbeat.into(),
-            batch: self.batch as usize,
-            bytes: self.fit_in_message(pace.bytes),
+            batch: self.batch.max(1) as usize,
+            bytes: if self.batch == 0 { 1 } else { self.fit_in_message(pace.bytes) },
             command: self.fit_in_message(pace.command),
             keep: self.keep,
             part: self.fit_in_message(self.part as usize),
@@ -267,6 +268,15 @@ pub fn storm_of(swarm: &Swarm, roles: Roles, trial: &Trial) -> Sim<Node<Store>> 
     let random = &mut Random::new(trial.seed, Purpose::Swarm);
     let length = Duration::from_millis(*random.pick(&[200, 500, 1_000]));
     TestCase::in_a_storm_of(swarm, roles, length, random).check_safety_and_liveness(trial)
+}
+
+/// Runs a [silent storm](TestCase::check_convergence) on the cluster `roles` with 2 to 5 members, after which
+/// their logs must become identical.
+pub fn silent_storm(roles: Roles, trial: &Trial) -> Sim<Node<Store>> {
+    let random = &mut Random::new(trial.seed, Purpose::Swarm);
+    let roles = Roles { members: *random.pick(&[2, 3, 3, 3, 4, 5]), ..roles };
+    let length = Duration::from_millis(*random.pick(&[500, 1_000]));
+    TestCase::in_a_storm(roles, length, random).check_convergence(trial)
 }
 
 /// Runs a storm with 4 to 15 membership changes or leadership transfers, and frequent snapshots.
@@ -413,7 +423,7 @@ impl Setup for Roles {
             ("requests", self.requests.into(), 0..=1_000_000),
             ("keys", self.keys.into(), 1..=1_000_000),
             ("changes", self.changes.into(), 0..=10_000),
-            ("batch", self.batch.into(), 1..=1_000_000),
+            ("batch", self.batch.into(), 0..=1_000_000),
             ("keep", self.keep, 1..=1_000_000_000),
             ("part", self.part.into(), 1..=1 << 30),
             // A value may take only half of a command's size limit, because a compare-and-set command

@@ -346,4 +346,9 @@ fn part_b_logs_become_equal_whatever_the_network_does() {
         };
         storm_of(&roles.swarm(), roles, trial)
     });
+    setup::run(&Campaign::new(this_test!()).seeds(200), &|trial| {
+        let roles =
+            Roles { clients: 1, work: trial.seed, reading: Reading::Log, volatile: true, ..Roles::default() };
+        setup::silent_storm(roles, trial)
+    });
 }

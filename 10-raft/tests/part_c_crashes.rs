@@ -225,4 +225,9 @@ fn part_c_members_crash_in_any_storm() {
         let roles = Roles { changes: 0, spares: 0, reading: Reading::Log, ..Roles::draw(random) };
         storm_of(&roles.swarm(), roles, trial)
     });
+    setup::run(&Campaign::new(this_test!()).seeds(300), &|trial| {
+        let random = &mut Random::new(trial.seed, Purpose::Workload);
+        let roles = Roles { changes: 0, spares: 0, reading: Reading::Log, ..Roles::draw(random) };
+        setup::silent_storm(roles, trial)
+    });
 }

@@ -4,7 +4,7 @@
 //! conditions on the inspection interface. It never assumes the timeouts of a design.
 
 use crate::interface::{Design, Slot, Status};
-use crate::node::Observed;
+use crate::node::{Observed, Output};
 use crate::rules::{CONVERGENCE, PROGRESS};
 use crate::setup::{Lab, Roles};
 use simnet::fault::Late;
@@ -186,6 +186,22 @@ impl<'a, D: Design> Harness<'a, D> {
 
     pub(crate) fn must_converge_within(&mut self, deadline: Duration) {
         let target = statuses(self.sim).map(|(_, status)| status.applied).max().unwrap_or(0);
+        self.must_all_apply(target, deadline);
+    }
+
+    /// Runs until every running server has applied all slots that any server has applied so far, also one that
+    /// has crashed since.
+    pub(crate) fn must_apply_past_decisions(&mut self, deadline: Duration) {
+        let mut target = 0;
+        for timed in self.sim.outputs() {
+            if let Output::Applied { slot, .. } = timed.output {
+                target = target.max(slot);
+            }
+        }
+        self.must_all_apply(target, deadline);
+    }
+
+    fn must_all_apply(&mut self, target: u64, deadline: Duration) {
         self.must_reach(CONVERGENCE, deadline, |sim| {
             statuses(sim).all(|(_, status)| status.applied >= target)
         });

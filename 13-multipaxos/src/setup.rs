@@ -15,7 +15,7 @@ use simnet::delay::Micros;
 use simnet::lab::{Bounds, LeaderFn, Outputs, Progress, Setup, TestCase, facts, in_range};
 use simnet::random::Purpose;
 use simnet::text::plural;
-use simnet::{Cluster, Judgement, NodeId, Random, Sim, Storm, Swarm, Trial};
+use simnet::{Chance, Cluster, Judgement, NodeId, Random, Sim, Storm, Swarm, Trial};
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::marker::PhantomData;
@@ -146,6 +146,22 @@ pub fn storm<D: Design>(trial: &Trial, roles: Roles) -> Sim<Observed<D>> {
     TestCase::in_a_storm(Lab::new(roles), length, random).check_safety_and_liveness(trial)
 }
 
+/// Runs a [silent storm](TestCase::check_convergence) on the cluster `roles`, after which every server must apply
+/// every decided slot. Odd seeds reduce the cluster to 2 or 3 servers and 1 client.
+pub fn silent_storm<D: Design>(trial: &Trial, mut roles: Roles) -> Sim<Observed<D>> {
+    let random = &mut Random::new(trial.seed, Purpose::Swarm);
+    if trial.seed % 2 == 1 {
+        roles.servers = *random.pick(&[2, 3, 3]);
+        roles.clients = 1;
+    }
+    let length = Duration::from_millis(*random.pick(&[100, 300, 600]));
+    let mut case = TestCase::in_a_storm(Lab::new(roles), length, random);
+    case.length *= STORM_STRETCH;
+    // Duplicates can congest a correct design, and only a `Harness` relieves that.
+    case.storm.weather.duplication = Chance::NEVER;
+    case.check_convergence(trial)
+}
+
 /// A cluster of the design `D`. It is serialized as its [`Roles`].
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(transparent, bound = "")]
@@ -272,10 +288,18 @@ impl<D: Design> Setup for Lab<D> {
         [servers, self.roles.client_ids()].concat()
     }
 
-    /// Requires 3 more responses for every client, and then that the running servers converge.
+    /// Requires 3 more responses for every running client, and then that the running servers converge.
     fn recover(&self, sim: &mut Sim<Observed<D>>, _done: &mut dyn FnMut(&Sim<Observed<D>>) -> bool) {
+        let mut clients = self.roles.client_ids();
+        clients.retain(|client| sim.is_up(*client));
         let mut cluster = Harness::new(sim, self.roles);
-        cluster.must_answer_within(&self.roles.client_ids(), 3, STORM_DEADLINE);
+        if clients.is_empty() {
+            cluster.must_apply_past_decisions(STORM_DEADLINE);
+            // The commands that were in progress when the clients stopped may still be decided.
+            cluster.run_for(Duration::from_secs(1));
+        } else {
+            cluster.must_answer_within(&clients, 3, STORM_DEADLINE);
+        }
         cluster.must_converge_within(STORM_DEADLINE);
     }
 

@@ -5,7 +5,7 @@ use multipaxos::harness::{run, run_with};
 use multipaxos::nemesis;
 use multipaxos::rules::{LEADER_CHANGED, VALUE_REPLACED};
 use multipaxos::search::{Scope, search};
-use multipaxos::setup::{Roles, storm};
+use multipaxos::setup::{Roles, silent_storm, storm};
 use simnet::{Campaign, Chance, Delay, NetworkConditions, this_test};
 use std::time::Duration;
 
@@ -155,6 +155,9 @@ fn part_b_survives_storms() {
     campaign
         .reaching(&[LEADER_CHANGED, VALUE_REPLACED])
         .run(|trial| storm::<Node>(trial, Roles::from_seed(trial.seed)));
+    Campaign::new(this_test!())
+        .seeds(150)
+        .run(|trial| silent_storm::<Node>(trial, Roles::from_seed(trial.seed)));
 }
 
 #[test]

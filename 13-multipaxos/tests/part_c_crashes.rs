@@ -5,7 +5,7 @@ use multipaxos::harness::{run, run_with};
 use multipaxos::nemesis;
 use multipaxos::rules::{LEADER_CHANGED, LOG_RECOVERED};
 use multipaxos::search::{Scope, search};
-use multipaxos::setup::{Roles, storm};
+use multipaxos::setup::{Roles, silent_storm, storm};
 use simnet::{Campaign, Delay, NetworkConditions, this_test};
 
 /// Syncs that take about as long as messages, so that a crash often interrupts one.
@@ -104,6 +104,9 @@ fn part_c_survives_storms_with_crashes() {
     campaign
         .reaching(&[LEADER_CHANGED, LOG_RECOVERED])
         .run(|trial| storm::<Node>(trial, Roles::from_seed(trial.seed).with_crashes()));
+    Campaign::new(this_test!())
+        .seeds(150)
+        .run(|trial| silent_storm::<Node>(trial, Roles::from_seed(trial.seed).with_crashes()));
 }
 
 #[test]

@@ -6,7 +6,7 @@ use multipaxos::harness::{Harness, run};
 use multipaxos::nemesis;
 use multipaxos::rules::{LOG_RECOVERED, SNAPSHOT_INSTALLED};
 use multipaxos::search::{Scope, search};
-use multipaxos::setup::{Lab, Roles};
+use multipaxos::setup::{Lab, Roles, silent_storm};
 use multipaxos::workload::Workload;
 use simnet::lab::TestCase;
 use simnet::{Campaign, Fault, NodeId, this_test};
@@ -145,6 +145,10 @@ fn part_e_late_snapshot_loses_nothing() {
 fn part_e_survives_storms_with_snapshots() {
     let campaign = Campaign::new(this_test!()).seeds(200).reaching(&[SNAPSHOT_INSTALLED, LOG_RECOVERED]);
     campaign.run(|trial| TestCase::<Lab<Node>>::from_seed(trial.seed).check_safety_and_liveness(trial));
+    Campaign::new(this_test!()).seeds(300).run(|trial| {
+        let roles = Roles::from_seed(trial.seed).workload(Workload::Mixed).with_crashes();
+        silent_storm::<Node>(trial, roles.snapshot_every(2))
+    });
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 mod harness;
 
-use harness::{LASTING_PARTITION, QUIET_PERIOD, check, check_each};
+use harness::{LASTING_PARTITION, QUIET_PERIOD, check, check_each, check_tiny_runs};
 use simnet::this_test;
 
 #[test]
@@ -29,4 +29,5 @@ fn part_b_values_survive_any_storm() {
     let flags = "-w broadcast --node-count 6 --time-limit 10 --rate 20 --latency 50 --latency-dist uniform \
                  --nemesis storm,duplicate --nemesis-interval 1";
     check(this_test!(), 6, flags);
+    check_tiny_runs(this_test!(), "-w broadcast");
 }

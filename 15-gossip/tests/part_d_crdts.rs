@@ -2,7 +2,7 @@
 
 mod harness;
 
-use harness::{LASTING_PARTITION, QUIET_PERIOD, check, check_each, for_each_seed};
+use harness::{LASTING_PARTITION, QUIET_PERIOD, check, check_each, check_tiny_runs, for_each_seed};
 use simnet::this_test;
 
 const CLUSTER: &str = "--node-count 5 --time-limit 10 --rate 20";
@@ -17,6 +17,7 @@ fn part_d_set_converges_after_partitions() {
 #[test]
 fn part_d_set_converges_after_any_storm() {
     check_each(this_test!(), 4, &format!("-w g-set {CLUSTER}"), &[STORM, "--node-count 1"]);
+    check_tiny_runs(this_test!(), "-w g-set");
 }
 
 #[test]
@@ -37,6 +38,7 @@ fn part_d_counter_can_decrease() {
 #[test]
 fn part_d_counter_converges_after_any_storm() {
     check(this_test!(), 4, &format!("-w pn-counter {CLUSTER} {STORM}"));
+    check_tiny_runs(this_test!(), "-w pn-counter");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 mod harness;
 
-use harness::{LASTING_PARTITION, QUIET_PERIOD, check, check_each, for_each_seed};
+use harness::{LASTING_PARTITION, QUIET_PERIOD, check, check_each, check_tiny_runs, for_each_seed};
 use simnet::{Campaign, this_test};
 use std::time::Duration;
 
@@ -55,6 +55,7 @@ fn part_e_transactions_commit_during_partitions() {
 #[test]
 fn part_e_transactions_converge_after_any_storm() {
     check(this_test!(), 4, &format!("{WORKLOAD} {COMMITTED} {STORM} --node-count 5 --key-count 10"));
+    check_tiny_runs(this_test!(), &format!("{WORKLOAD} {COMMITTED}"));
 }
 
 #[test]

@@ -11,7 +11,8 @@ use replication::causal::{CausalReplica, Token, Update};
 use replication::examples;
 use replication::history::{INITIAL, Key, Operation, Value};
 use replication::rules::{CONVERGENCE, Model, goal};
-use replication::setup::Protocol;
+use replication::setup::{CausalSetup, Protocol};
+use simnet::lab::TestCase;
 use simnet::random::Purpose;
 use simnet::{Campaign, Chance, Judgement, Random, Violation, rule, this_test};
 use std::collections::{BTreeMap, BTreeSet};
@@ -534,6 +535,9 @@ fn part_e_causal_and_convergent_in_any_storm() {
         .reaching(&[goal::SESSION_WAITS])
         .firing(&["drop", "duplicate", "partition", "slow"])
         .run(|trial| replication::storm(Protocol::Causal, trial));
+    Campaign::new(this_test!())
+        .seeds(200)
+        .run(|trial| TestCase::<CausalSetup>::from_seed(trial.seed).check_convergence(trial));
 }
 
 #[test]

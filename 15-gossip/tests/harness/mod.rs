@@ -41,6 +41,24 @@ pub fn check_each(id: TestId, seeds: u64, flags: &str, scenarios: &[&str]) {
     });
 }
 
+/// Runs the workload of `flags` on 2 or 3 nodes, with a handful of requests that end during a fault. The nodes
+/// then often have states that differ although they are equally large, which is rare after many requests.
+pub fn check_tiny_runs(id: TestId, flags: &str) {
+    const SCENARIOS: [&str; 4] = [
+        "--node-count 2 --rate 2 --nemesis partition",
+        "--node-count 2 --rate 4 --nemesis partition",
+        "--node-count 2 --rate 6 --nemesis partition",
+        "--node-count 3 --rate 4 --nemesis partition,loss",
+    ];
+    for_each_seed(id, 40, |seed| {
+        let scenario = SCENARIOS[(seed.seed % SCENARIOS.len() as u64) as usize];
+        // So few requests may all be reads, and the verdict is then unknown.
+        seed.run_unless_broken(&format!(
+            "{flags} {scenario} --time-limit 1 --nemesis-interval 200 --extend-faults 1"
+        ));
+    });
+}
+
 /// Calls `test` for `seeds` seeds, or for those that simnet's environment variables select.
 pub fn for_each_seed(id: TestId, seeds: u64, test: impl Fn(&Seed)) {
     let variable = |name: &str| {

@@ -5,13 +5,16 @@ use super::setup::Setup;
 use simnet_core::campaign::Trial;
 use simnet_core::delay::Delay;
 use simnet_core::fault::Fault;
-use simnet_core::random::{Chance, Purpose, Random};
+use simnet_core::random::{Chance, Purpose, Random, RandomSource};
 use simnet_core::sim::Sim;
 use simnet_core::storage::DiskOutcome;
 use simnet_core::swarm::{NetworkConditions, Storm, Swarm};
 use simnet_core::{Name, NodeId};
 use std::fmt;
 use std::time::Duration;
+
+/// The number of events at which a silent storm fails, so that a livelock ends within seconds.
+const MAX_SILENT_STORM_EVENTS: u64 = 400_000;
 
 /// The input of one simulated run: a cluster, its network conditions and its faults.
 #[derive(Clone, Debug)]
@@ -92,20 +95,70 @@ impl<S: Setup> TestCase<S> {
     pub fn check_safety_and_liveness(&self, trial: &Trial) -> Sim<S::Node> {
         let mut sim = self.begin(trial);
         self.setup.endure(&mut sim, self.length);
-        let core = self.core(&sim, trial.seed);
-        if self.has_reliable_fifo_links() {
-            // Keep the hub (the simulated network). A new one would not know about the messages in flight, so
-            // later messages could overtake them and break FIFO order.
-            sim.stop_faults_keeping_hub(&core);
-        } else {
-            sim.stop_faults(
-                &core,
-                NetworkConditions { fifo: self.storm.weather.fifo, ..NetworkConditions::default() }.hub(),
-            );
-        }
+        let core = self.setup.core(&self.usable(&sim), &mut Random::new(trial.seed, Purpose::Workload));
+        self.stop_faults(&mut sim, &core);
         self.setup.recover(&mut sim, &mut self.when_done());
         self.judge(&mut sim);
         sim
+    }
+
+    /// Runs a **silent storm**: the [clients](Setup::clients) crash for good after a few operations, while faults
+    /// are still being injected. No later request can then repair a replica that has missed the last ones.
+    ///
+    /// All other nodes with intact storage take part in the fault-free phase. The workload counts as done there,
+    /// so [`Setup::recover`] must check that the replicas converge. [`Setup::endure`] is not called, because the
+    /// elections that a nemesis causes would repair the replicas too.
+    pub fn check_convergence(&self, trial: &Trial) -> Sim<S::Node> {
+        let mut sim = self.begin(trial).with_event_limit(MAX_SILENT_STORM_EVENTS);
+        let random = &mut Random::new(trial.seed, Purpose::Placement);
+        let clients = self.setup.clients();
+        let mut servers: Vec<NodeId> = sim.nodes().filter(|node| !clients.contains(node)).collect();
+
+        self.await_client_outputs(&mut sim, random.between(0..16));
+        // The planned faults rarely make a server miss only the last one or two operations.
+        if !servers.is_empty() && !self.has_reliable_fifo_links() && random.happens(Chance::percent(75)) {
+            sim.begin(Fault::Isolate { node: sim.name(*random.pick(&servers)).into() });
+        }
+        self.await_client_outputs(&mut sim, random.between(1..5));
+        sim.run_for(random.duration(Duration::ZERO..Duration::from_millis(10)));
+        for client in clients {
+            sim.crash(client, DiskOutcome::Keep);
+        }
+        sim.run_for(*random.pick(&[Duration::ZERO, self.length / 20, self.length]));
+
+        let usable = self.usable(&sim);
+        servers.retain(|server| usable.contains(server));
+        self.stop_faults(&mut sim, &servers);
+        self.setup.recover(&mut sim, &mut |_| true);
+        self.judge(&mut sim);
+        sim
+    }
+
+    /// Runs until the clients have emitted `count` more outputs, or for at most [`length`](Self::length).
+    fn await_client_outputs(&self, sim: &mut Sim<S::Node>, count: u64) {
+        let clients = self.setup.clients();
+        let mut inspected = sim.outputs().len();
+        let mut emitted = 0;
+        sim.run_until(self.length, |sim| {
+            let new_outputs = &sim.outputs()[inspected..];
+            inspected += new_outputs.len();
+            emitted += new_outputs.iter().filter(|timed| clients.contains(&timed.node)).count() as u64;
+            emitted >= count
+        });
+    }
+
+    /// Starts the fault-free phase, in which only the nodes of `core` run.
+    fn stop_faults(&self, sim: &mut Sim<S::Node>, core: &[NodeId]) {
+        if self.has_reliable_fifo_links() {
+            // Keep the hub (the simulated network). A new one would not know about the messages in flight, so
+            // later messages could overtake them and break FIFO order.
+            sim.stop_faults_keeping_hub(core);
+        } else {
+            sim.stop_faults(
+                core,
+                NetworkConditions { fifo: self.storm.weather.fifo, ..NetworkConditions::default() }.hub(),
+            );
+        }
     }
 
     /// Checks the end-of-run invariant ([`Setup::judge`]) on the outputs of a finished run.
@@ -124,12 +177,10 @@ impl<S: Setup> TestCase<S> {
         self.storm.weather == NetworkConditions { delay: self.storm.weather.delay, ..reliable_fifo() }
     }
 
-    /// Selects the nodes that run in the fault-free phase, excluding those whose storage was damaged or
-    /// wiped.
-    fn core(&self, sim: &Sim<S::Node>, seed: u64) -> Vec<NodeId> {
+    /// Returns the nodes that can run in the fault-free phase, because their storage is intact.
+    fn usable(&self, sim: &Sim<S::Node>) -> Vec<NodeId> {
         let names: Vec<Name> = sim.nodes().map(|node| sim.name(node).into()).collect();
-        let usable = usable(&self.storm, &names, &|node| sim.is_damaged(node));
-        self.setup.core(&usable, &mut Random::new(seed, Purpose::Workload))
+        usable(&self.storm, &names, &|node| sim.is_damaged(node))
     }
 
     /// Returns a condition for [`Sim::run_until`] and [`Sim::must_reach`] that holds once the workload is

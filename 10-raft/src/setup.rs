@@ -666,7 +666,7 @@ impl Setup for Roles {
             every: Micros(0),
             changes,
             work: random.bits(),
-            batch: *random.pick(&[1, 1, 256]),
+            batch: *random.pick(&[0, 0, 1, 256]),
             keep: *random.pick(&[1, 2, 5_000]),
             reading: *random.pick(&[Reading::Log, Reading::Index, Reading::Lease]),
             ..Roles::default()

@@ -47,7 +47,8 @@ pub fn search<D: Design>(test: TestId, scope: Scope, events: u64) {
 
 /// Generates a cluster for one seed of the search.
 pub(crate) fn cluster(scope: Scope, random: &mut Random) -> Roles {
-    let mut roles = Roles::new(*random.pick(&[3, 5]), 3);
+    // A wrong majority of an even number shows within a few steps, so those sizes need only a few seeds.
+    let mut roles = Roles::new(*random.pick(&[2, 3, 3, 3, 3, 4, 5, 5, 5, 5]), 3);
     roles.workload_seed = random.bits();
     // The adversary decides when a client continues.
     roles.think_time = Micros(0);

@@ -195,9 +195,12 @@ impl<const STORE: usize> Setup for StoreSetup<STORE> {
     /// continue.
     fn draw_for_search(random: &mut Random) -> Self {
         let replicas = *random.pick(&[3, 3, 4, 5]);
+        // Operations on one key conflict most often, but state that a client carries over from an abandoned
+        // operation may be harmless unless the next one has another key.
+        let keys = if Self::STORE == Protocol::Causal { 2 } else { *random.pick(&[1, 2]) };
         let roles = Roles {
             operations: Some(100),
-            keys: Some(if Self::STORE == Protocol::Causal { 2 } else { 1 }),
+            keys: Some(keys),
             think_time: Some(Micros(0)),
             ..random_cluster(Self::STORE, replicas, random)
         };

@@ -22,7 +22,9 @@ LABS = ["10-raft", "13-multipaxos"]
 # The limit for one build or one measurement, in seconds.
 TIMEOUT = 1800
 # These wrong solutions affect only liveness or efficiency.
-SAFE = {"r05", "r09", "r18", "r21", "r22", "r23", "r24", "m01", "m08", "m18"}
+SAFE = {"r05", "r09", "r18", "r21", "r22", "r23", "r24", "r27", "m01", "m08", "m18", "m21", "m22"}
+# This one needs leases together with drifting clocks, which the runs of neither method have.
+NOT_ENABLED = {"r26"}
 
 
 @dataclass
@@ -54,10 +56,10 @@ def bug_id(patch: Path) -> str:
 
 
 def select_patches(wanted: list[str]) -> list[Path]:
-    """Returns the patches with the `wanted` ids, or all that violate safety."""
+    """Returns the patches with the `wanted` ids, or all that can violate safety in these runs."""
     patches = [patch for lab in LABS for patch in sorted((ROOT / lab / "bugs").glob("*.patch"))]
     if not wanted:
-        return [patch for patch in patches if bug_id(patch) not in SAFE]
+        return [patch for patch in patches if bug_id(patch) not in SAFE | NOT_ENABLED]
     unknown = set(wanted) - {bug_id(patch) for patch in patches}
     if unknown:
         sys.exit(f"labs 10 and 13 have no wrong solution {', '.join(sorted(unknown))}; use an id such as r06")

@@ -13,7 +13,7 @@ use std::process::{Command, Stdio};
 pub struct Args {
     /// The lab to search
     lab: String,
-    /// The budget. Each seed is a separate search of 100,000 events [default: 30000000]
+    /// The budget. Each seed is a separate search of 20,000 events [default: 30000000]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
     events: Option<u64>,
     /// The seed to start at [default: 0]

@@ -26,6 +26,9 @@
 //! - **Novelty search**: random runs continue from the [kinds of state](Target::with_features) that have been
 //!   rare so far.
 //!
+//! If the target has leaders, every strategy also holds copies of the messages to a leader until that server has won
+//! another election, and delivers them just after its state has changed.
+//!
 //! A violation counts only after its steps have been replayed as a [`Scenario`] in an ordinary simulation. It is
 //! then shrunk and reported like any other failure of a [`Campaign`].
 //!
@@ -63,6 +66,7 @@
 //! ```
 
 mod faults;
+mod held;
 mod node_set;
 mod novelty;
 mod probes;
@@ -88,8 +92,8 @@ use crate::{panics, work_limit};
 use std::fmt;
 
 /// The number of events that the search spends on each seed. An event is a delivery, a timer, a sync, a crash
-/// or a restart.
-pub const EVENTS_PER_SEED: u64 = 100_000;
+/// or a restart. The number is small, because each seed has its own cluster, and many bugs need a particular one.
+pub const EVENTS_PER_SEED: u64 = 20_000;
 
 /// The number of steps of a run that starts from the beginning.
 const STEPS_PER_RUN: usize = 400;
@@ -111,7 +115,7 @@ type Targets<'a> = &'a (dyn Fn(u64) -> AnyTarget + Sync);
 /// Searches clusters for a schedule that violates a safety invariant. See the [module docs](self).
 ///
 /// The result depends only on the code, the budget and the first seed, which `SIMNET_FIRST_SEED` sets.
-/// `SIMNET_SEEDS` has no effect, because a seed of the search takes as long as hundreds of simulations.
+/// `SIMNET_SEEDS` has no effect, because a seed of the search takes as long as many simulations.
 pub struct Adversary<'a> {
     id: TestId,
     events: u64,

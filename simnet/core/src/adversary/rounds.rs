@@ -4,6 +4,10 @@
 //! Random steps spend most of a run on one leader's routine. In a **round**, the adversary lets a bare majority
 //! elect a server of its choice, and then chooses which servers receive that leader's messages. A few such
 //! rounds leave values of many epochs in one slot, as in Figures 7 and 8 of the Raft paper.
+//!
+//! Some runs are a **duel**, in which two servers lead in turn, and neither knows the other's values at first.
+//! Independent choices rarely produce such a run, in which a leader proposes another value for a slot than it did
+//! in an earlier epoch.
 
 use super::faults::{extend_to_majority, lose_held_messages};
 use super::node_set::NodeSet;
@@ -16,8 +20,14 @@ use crate::random::{Chance, Random};
 
 /// The possible numbers of rounds in a run.
 const ROUNDS_PER_RUN: [usize; 3] = [3, 5, 8];
+/// The probability that a run is a duel.
+const DUEL: Chance = Chance::percent(30);
+/// The possible numbers of rounds in a duel.
+const ROUNDS_PER_DUEL: [usize; 3] = [3, 4, 5];
 /// The possible numbers of steps for which a leader reaches the same servers.
 const STEPS_PER_PHASE: [usize; 4] = [4, 12, 25, 50];
+/// That number in a duel, where each leader must have the time to propose a value.
+const STEPS_PER_DUEL_PHASE: usize = 25;
 /// The probability that a round's candidate is the leader of the round before the previous one.
 const REELECT: Chance = Chance::percent(40);
 /// The probability of a probe after a round.
@@ -38,12 +48,14 @@ pub(super) fn search(start: &Run, max_events: u64, random: &mut Random) -> Optio
     while start.events_of_search() < max_events {
         let mut run = start.fork();
         let mut rounds = Rounds::sample(random);
-        for _ in 0..*random.pick(&ROUNDS_PER_RUN) {
+        let counts = if rounds.is_duel { ROUNDS_PER_DUEL } else { ROUNDS_PER_RUN };
+        for _ in 0..*random.pick(&counts) {
             let leader = rounds.play(&mut run, random);
             if run.has_failed() {
                 return Some(run);
             }
-            if random.happens(PROBE_AFTER_ROUND)
+            if !rounds.is_opening_duel()
+                && random.happens(PROBE_AFTER_ROUND)
                 && let Some(failed) = probe(&run, leader, &PROBES, random)
             {
                 return Some(failed);
@@ -59,6 +71,7 @@ pub(super) fn search(start: &Run, max_events: u64, random: &mut Random) -> Optio
 
 /// The probabilities of one run, and its leaders so far.
 struct Rounds {
+    is_duel: bool,
     chances: Chances,
     /// The messages that a round has held are lost at its end, instead of arriving in a later round.
     lose_held: Chance,
@@ -70,26 +83,37 @@ struct Rounds {
     request: Chance,
     /// The leader of each round, oldest first.
     leaders: Vec<NodeId>,
+    /// The servers that the leaders have reached so far.
+    reached: NodeSet,
 }
 
 impl Rounds {
     fn sample(random: &mut Random) -> Self {
+        let is_duel = random.happens(DUEL);
         let chances = Chances {
             reorder: pick_percent(random, &[0, 20, 100]),
             random_timer: Chance::ALWAYS,
             request: pick_percent(random, &[3, 10, 30]),
             loss: pick_percent(random, &[0, 0, 0, 10]),
             old_message: pick_percent(random, &[0, 0, 0, 5]),
+            held_messages: if is_duel { Chance::ALWAYS } else { pick_percent(random, &[0, 0, 50]) },
             ..Chances::default()
         };
         Rounds {
+            is_duel,
             chances,
-            lose_held: pick_percent(random, &[20, 60, 100]),
+            lose_held: if is_duel { Chance::ALWAYS } else { pick_percent(random, &[20, 60, 100]) },
             restart: pick_percent(random, &[0, 20, 50]),
             reach_majority: pick_percent(random, &[20, 50, 80]),
-            request: pick_percent(random, &[0, 60, 60]),
+            request: if is_duel { Chance::percent(60) } else { pick_percent(random, &[0, 60, 60]) },
             leaders: Vec::new(),
+            reached: NodeSet::EMPTY,
         }
+    }
+
+    /// Returns whether the run is a duel whose first leader has not returned yet.
+    fn is_opening_duel(&self) -> bool {
+        self.is_duel && self.leaders.len() <= 2
     }
 
     /// Plays one round, and returns its leader.
@@ -98,7 +122,8 @@ impl Rounds {
         let leader = self.elect(run, candidate, random);
         self.leaders.push(leader);
 
-        for _ in 0..random.between(1..3) {
+        let phases = if self.is_opening_duel() { 1 } else { random.between(1..3) };
+        for _ in 0..phases {
             self.replicate(run, leader, random);
         }
 
@@ -112,27 +137,38 @@ impl Rounds {
     /// Chooses a server other than the latest leader, and often the one before it.
     fn choose_candidate(&self, run: &Run, random: &mut Random) -> NodeId {
         if let [.., earlier, _] = self.leaders[..]
-            && random.happens(REELECT)
+            && (self.is_duel || random.happens(REELECT))
         {
             return earlier;
         }
 
         let servers = run.roles.servers;
         let others = match self.leaders.last() {
+            Some(_) if self.is_duel => servers.without(self.reached),
             Some(latest) => servers.without(NodeSet::only(*latest)),
             None => servers,
         };
         let other_server = others.pick(random);
-        // The fallback is for a cluster with a single server.
+        // The fallback is for a cluster that has no such server.
         let any_server = servers.pick(random);
         other_server.or(any_server).expect("a target has a server")
+    }
+
+    /// Chooses a bare majority with `candidate`. A duel's second election avoids the servers that the first leader
+    /// has reached.
+    fn choose_voters(&self, candidate: NodeId, servers: NodeSet, random: &mut Random) -> NodeSet {
+        let mut voters = NodeSet::only(candidate);
+        if self.is_duel && self.leaders.len() == 1 {
+            voters = extend_to_majority(voters, servers.without(self.reached), servers, random);
+        }
+        extend_to_majority(voters, servers, servers, random)
     }
 
     /// Connects `candidate` to a bare majority until one of those servers becomes the leader, and returns that
     /// server. The result is `candidate` if none does.
     fn elect(&self, run: &mut Run, candidate: NodeId, random: &mut Random) -> NodeId {
         let roles = run.roles;
-        let voters = extend_to_majority(NodeSet::only(candidate), roles.servers, roles.servers, random);
+        let voters = self.choose_voters(candidate, roles.servers, random);
         let others = roles.all.without(voters);
         let delays = Delays {
             cuts: vec![Cut { from: roles.all, to: others }, Cut { from: others, to: roles.all }],
@@ -156,7 +192,7 @@ impl Rounds {
     }
 
     /// Plays one phase of a round: `leader` serves the clients for a while, and reaches only some servers.
-    fn replicate(&self, run: &mut Run, leader: NodeId, random: &mut Random) {
+    fn replicate(&mut self, run: &mut Run, leader: NodeId, random: &mut Random) {
         let roles = run.roles;
         let scheduler = Scheduler { chances: self.chances, delays: self.limit_reach(leader, roles, random) };
         for client in roles.clients().iter() {
@@ -165,7 +201,8 @@ impl Rounds {
             }
         }
         let goal = run.responses + random.between(1..4) as u32;
-        for _ in 0..*random.pick(&STEPS_PER_PHASE) {
+        let steps = if self.is_duel { STEPS_PER_DUEL_PHASE } else { *random.pick(&STEPS_PER_PHASE) };
+        for _ in 0..steps {
             scheduler.take_step(run, random);
             if run.responses >= goal {
                 break;
@@ -178,15 +215,24 @@ impl Rounds {
 
     /// Returns delays under which `leader` reaches either a bare majority or at most one other server, and no
     /// other server times out.
-    fn limit_reach(&self, leader: NodeId, roles: NodeRoles, random: &mut Random) -> Delays {
+    fn limit_reach(&mut self, leader: NodeId, roles: NodeRoles, random: &mut Random) -> Delays {
         let only_leader = NodeSet::only(leader);
-        let reached = if random.happens(self.reach_majority) {
+        let reached = if self.is_opening_duel() {
+            let follower = roles.servers.without(only_leader).pick(random);
+            // With up to 3 servers, one follower completes a majority, so no rival could replace the value.
+            if roles.servers.len() <= 3 && random.happens(Chance::percent(50)) {
+                only_leader
+            } else {
+                only_leader.with(follower.unwrap_or(leader))
+            }
+        } else if random.happens(self.reach_majority) {
             extend_to_majority(only_leader, roles.servers, roles.servers, random)
         } else if random.happens(Chance::percent(30)) {
             only_leader
         } else {
             only_leader.with(roles.servers.pick(random).expect("a target has a server"))
         };
+        self.reached = self.reached.union(reached);
         let others = roles.servers.without(reached);
 
         // In some phases, the delayed messages of the other servers reach the leader. In some, the

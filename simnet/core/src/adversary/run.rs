@@ -1,5 +1,6 @@
 //! One run of the search: its nodes, its messages, and the steps that have led to them.
 
+use super::held::HeldMessages;
 use super::node_set::NodeSet;
 use super::target::NodeRoles;
 use super::world::{Outcome, Packet, Step, World};
@@ -26,6 +27,7 @@ pub(super) struct Run {
     pub in_flight: Vec<Packet>,
     /// A sample of the delivered and lost messages to servers, which may arrive again at any time.
     pub old: Vec<Packet>,
+    pub held: HeldMessages,
     pub steps: Vec<Step>,
     /// The number of responses. A response is an output of a client that has just received a message.
     pub responses: u32,
@@ -44,6 +46,7 @@ impl Run {
             roles,
             in_flight,
             old: Vec::new(),
+            held: HeldMessages::default(),
             steps: Vec::new(),
             responses: 0,
             last_responder: None,
@@ -58,6 +61,7 @@ impl Run {
             roles: self.roles,
             in_flight: self.in_flight.clone(),
             old: self.old.clone(),
+            held: self.held.clone(),
             steps: self.steps.clone(),
             responses: self.responses,
             last_responder: self.last_responder,
@@ -160,7 +164,14 @@ impl Run {
         let outcome = self.world.take_step(&step);
         self.spend(self.world.events() - earlier_events);
 
+        let first_sent = self.in_flight.len();
         self.world.collect_sent(&mut self.in_flight);
+        if self.roles.servers.contains(step.node) {
+            self.held.observe(step.node, self.world.leads(step.node));
+            for packet in &self.in_flight[first_sent..] {
+                self.held.offer(packet);
+            }
+        }
         self.steps.push(step);
         outcome
     }

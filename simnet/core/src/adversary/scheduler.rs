@@ -29,6 +29,8 @@ pub(super) struct Chances {
     pub loss: Chance,
     /// An old message arrives.
     pub old_message: Chance,
+    /// A leader whose state has just changed receives the messages that were [held](super::held) for it.
+    pub held_messages: Chance,
 }
 
 impl Chances {
@@ -41,6 +43,7 @@ impl Chances {
             request: pick_percent(random, &[2, 10, 30]),
             loss: pick_percent(random, &[0, 0, 3, 15]),
             old_message: pick_percent(random, &[0, 2, 10]),
+            held_messages: pick_percent(random, &[0, 0, 30]),
         }
     }
 }
@@ -115,9 +118,20 @@ impl Scheduler {
         }
     }
 
-    /// Loses random messages beyond [`MAX_IN_FLIGHT`], and takes one step.
+    /// Takes one step, which held messages may follow.
     /// Returns `None` if no step was possible, or if a message was lost instead.
     pub fn take_step(&self, run: &mut Run, random: &mut Random) -> Option<Taken> {
+        let taken = self.take_ordinary_step(run, random)?;
+        if taken.outcome.has_changed && random.happens(self.chances.held_messages) {
+            for packet in run.held.released_to(taken.node) {
+                run.deliver(&packet);
+            }
+        }
+        Some(taken)
+    }
+
+    /// Loses random messages beyond [`MAX_IN_FLIGHT`], and takes one step.
+    fn take_ordinary_step(&self, run: &mut Run, random: &mut Random) -> Option<Taken> {
         while run.in_flight.len() > MAX_IN_FLIGHT {
             run.in_flight.remove(random.between(0..run.in_flight.len() as u64) as usize);
         }

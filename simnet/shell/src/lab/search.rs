@@ -25,7 +25,7 @@ pub(super) struct Arguments {
     /// The protocol to search [default: the lab's first]
     #[arg(long)]
     protocol: Option<String>,
-    /// The budget. Each seed is a separate search of 100,000 events
+    /// The budget. Each seed is a separate search of 20,000 events
     #[arg(long, default_value_t = 30_000_000, value_parser = clap::value_parser!(u64).range(1..=1_000_000_000_000))]
     events: u64,
     /// The seed to start at

@@ -25,7 +25,7 @@ use simnet::text::plural;
 use simnet::trace::Name;
 use simnet::{
     Cluster, DiskOutcome, Fault, Judgement, NodeId, Observe, Random, RandomSource, Sim, StateMachine, Swarm,
-    Time,
+    Time, Trial,
 };
 use std::fmt;
 use std::io;
@@ -122,6 +122,12 @@ pub fn reconfiguration_test_case(seed: u64) -> TestCase<Roles> {
     }
     case.setup.tame(&mut case.storm);
     case
+}
+
+/// Runs a [silent storm](TestCase::check_convergence), after which every running member must catch up.
+pub fn silent_storm(trial: &Trial) -> Sim<Node> {
+    let case = TestCase::<Roles>::from_seed(trial.seed);
+    case.check_convergence(case.begin(trial).with_event_limit(MAX_STORM_EVENTS))
 }
 
 /// The configuration of a cluster and its workload, which is the `[roles]` table of an experiment file.

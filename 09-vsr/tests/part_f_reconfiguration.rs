@@ -373,7 +373,5 @@ fn part_f_every_request_is_answered_after_any_storm() {
         )
         .firing(&["crash", "crash_amid", "partition", "one_way", "deaf", "mute", "replay", "pause", "clock"])
         .run(|trial| TestCase::<Roles>::from_seed(trial.seed).check_safety_and_liveness(trial));
-    Campaign::new(this_test!())
-        .seeds(500)
-        .run(|trial| TestCase::<Roles>::from_seed(trial.seed).check_convergence(trial));
+    Campaign::new(this_test!()).seeds(500).run(vsr::setup::silent_storm);
 }

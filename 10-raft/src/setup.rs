@@ -276,7 +276,8 @@ pub fn silent_storm(roles: Roles, trial: &Trial) -> Sim<Node<Store>> {
     let random = &mut Random::new(trial.seed, Purpose::Swarm);
     let roles = Roles { members: *random.pick(&[2, 3, 3, 3, 4, 5]), ..roles };
     let length = Duration::from_millis(*random.pick(&[500, 1_000]));
-    TestCase::in_a_storm(roles, length, random).check_convergence(trial)
+    let case = TestCase::in_a_storm(roles, length, random);
+    case.check_convergence(case.begin(trial).with_event_limit(MAX_STORM_EVENTS))
 }
 
 /// Runs a storm with 4 to 15 membership changes or leadership transfers, and frequent snapshots.

@@ -83,7 +83,7 @@ pub struct Harness<'a, D: Design> {
 
 impl<'a, D: Design> Harness<'a, D> {
     pub(crate) fn new(sim: &'a mut Sim<Observed<D>>, roles: Roles) -> Self {
-        reconfigure(sim, |sim| sim.with_event_limit(MAX_EVENTS).with_monitor(Backlog));
+        reconfigure(sim, with_limits);
         let random = Random::new(sim.seed(), Purpose::Placement);
         let servers = roles.server_ids();
         let clients = roles.client_ids();
@@ -345,6 +345,11 @@ impl<D: Design> Monitor<Observed<D>> for Backlog {
             format!("{} has applied {applied} of {last_slot} slots", nodes.name(node)),
         ))
     }
+}
+
+/// Makes `sim` fail if the design floods the network or the log.
+pub(crate) fn with_limits<D: Design>(sim: Sim<Observed<D>>) -> Sim<Observed<D>> {
+    sim.with_event_limit(MAX_EVENTS).with_monitor(Backlog)
 }
 
 /// Applies a builder method to a simulation that may already be running.

@@ -1,6 +1,6 @@
 //! The lab's [`Setup`]: cluster parameters, random faults and the liveness goal. Provided code.
 
-use crate::harness::Harness;
+use crate::harness::{Harness, with_limits};
 use crate::interface::{Config, Design};
 use crate::node::{Observed, Output};
 use crate::rules::{self, PROGRESS, Rules};
@@ -159,7 +159,7 @@ pub fn silent_storm<D: Design>(trial: &Trial, mut roles: Roles) -> Sim<Observed<
     case.length *= STORM_STRETCH;
     // Duplicates can congest a correct design, and only a `Harness` relieves that.
     case.storm.weather.duplication = Chance::NEVER;
-    case.check_convergence(trial)
+    case.check_convergence(with_limits(case.begin(trial)))
 }
 
 /// A cluster of the design `D`. It is serialized as its [`Roles`].

@@ -535,9 +535,10 @@ fn part_e_causal_and_convergent_in_any_storm() {
         .reaching(&[goal::SESSION_WAITS])
         .firing(&["drop", "duplicate", "partition", "slow"])
         .run(|trial| replication::storm(Protocol::Causal, trial));
-    Campaign::new(this_test!())
-        .seeds(200)
-        .run(|trial| TestCase::<CausalSetup>::from_seed(trial.seed).check_convergence(trial));
+    Campaign::new(this_test!()).seeds(200).run(|trial| {
+        let case = TestCase::<CausalSetup>::from_seed(trial.seed);
+        case.check_convergence(case.begin(trial))
+    });
 }
 
 #[test]

@@ -48,7 +48,7 @@ fn a_stale_read_is_explained_with_at_most_three_commands() {
 #[test]
 fn a_repeated_write_is_explained_with_two_commands() {
     // A repeated Put has no such explanation, so look for a seed whose run repeats an Append.
-    let reports = (200..210).map(|seed| search("filters-only-on-arrival", &seed.to_string()));
+    let reports = (2_000..3_000).step_by(50).map(|seed| search("filters-only-on-arrival", &seed.to_string()));
     let mut explanations = reports.map(|report| report["violation"]["got"].as_str().unwrap().to_owned());
     let got = explanations.find(|got| got.starts_with("a write took effect more than once")).unwrap();
     assert_eq!(got.lines().count(), 3, "{got}");
@@ -56,14 +56,14 @@ fn a_repeated_write_is_explained_with_two_commands() {
 
 #[test]
 fn the_page_shows_the_commands_in_each_log() {
-    let report = search("read-counts-earlier-acks", "300");
+    let report = search("read-counts-earlier-acks", "4000");
     let page = read(&report, "page");
     assert!(page.contains("decided #") && (page.contains("(Put k1") || page.contains("(Append k1")));
 }
 
 #[test]
 fn a_lost_value_replays_in_the_explorer_only_with_the_mistake() {
-    let report = search("entries-not-synced", "400");
+    let report = search("entries-not-synced", "5000");
     assert_explorer_shows_the_violation("entries-not-synced", &report);
     if let Ok(position) = explore("", &report) {
         assert_eq!(position.violation, None);
@@ -72,14 +72,12 @@ fn a_lost_value_replays_in_the_explorer_only_with_the_mistake() {
 
 #[test]
 fn the_text_report_has_the_commands_that_repeat_the_run() {
-    let output = run("entries-not-synced", &["search", "--first-seed", "500"]);
+    let output = run("entries-not-synced", &["search", "--first-seed", "6000"]);
     let text = String::from_utf8_lossy(&output.stdout);
     assert_eq!(output.status.code(), Some(1), "{output:?}");
-    for part in [
-        "rule broken: ",
-        "\n  replay: cargo course search 13 --seed 50",
-        "\n  explore: cargo course explore ",
-    ] {
+    for part in
+        ["rule broken: ", "\n  replay: cargo course search 13 --seed ", "\n  explore: cargo course explore "]
+    {
         assert!(text.contains(part), "no {part:?} in:\n{text}");
     }
 }

@@ -110,13 +110,13 @@ impl FaultyScheduler {
 
         // In half of the cases, the messages that the previous fault has held are lost.
         if old_delays.cuts != self.scheduler.delays.cuts && random.happens(Chance::percent(50)) {
-            lose_held_messages(run, &old_delays, random);
+            lose_delayed_messages(run, &old_delays, random);
         }
     }
 }
 
 /// Removes the messages that `delays` holds from those in flight. Some of them are kept as old messages.
-pub(super) fn lose_held_messages(run: &mut Run, delays: &Delays, random: &mut Random) {
+pub(super) fn lose_delayed_messages(run: &mut Run, delays: &Delays, random: &mut Random) {
     let lost: Vec<Packet> = run.in_flight.extract_if(.., |packet| delays.holds(packet)).collect();
     for packet in lost {
         run.keep_as_old(packet, KEEP_LOST, random);

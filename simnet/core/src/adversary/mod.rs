@@ -26,8 +26,8 @@
 //! - **Novelty search**: random runs continue from the [kinds of state](Target::with_features) that have been
 //!   rare so far.
 //!
-//! If the target has leaders, every strategy also holds copies of the messages to a leader until that server has won
-//! another election, and delivers them just after its state has changed.
+//! If the target has leaders, some runs also hold copies of the messages to a leader until that server has won
+//! another election, and deliver them just after its state has changed.
 //!
 //! A violation counts only after its steps have been replayed as a [`Scenario`] in an ordinary simulation. It is
 //! then shrunk and reported like any other failure of a [`Campaign`].

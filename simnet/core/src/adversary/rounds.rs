@@ -9,7 +9,7 @@
 //! Independent choices rarely produce such a run, in which a leader proposes another value for a slot than it did
 //! in an earlier epoch.
 
-use super::faults::{extend_to_majority, lose_held_messages};
+use super::faults::{extend_to_majority, lose_delayed_messages};
 use super::node_set::NodeSet;
 use super::probes::{Stage, probe};
 use super::run::Run;
@@ -74,7 +74,7 @@ struct Rounds {
     is_duel: bool,
     chances: Chances,
     /// The messages that a round has held are lost at its end, instead of arriving in a later round.
-    lose_held: Chance,
+    lose_delayed: Chance,
     /// Servers restart at the end of a round.
     restart: Chance,
     /// The leader reaches a majority, instead of at most one other server.
@@ -102,7 +102,7 @@ impl Rounds {
         Rounds {
             is_duel,
             chances,
-            lose_held: if is_duel { Chance::ALWAYS } else { pick_percent(random, &[20, 60, 100]) },
+            lose_delayed: if is_duel { Chance::ALWAYS } else { pick_percent(random, &[20, 60, 100]) },
             restart: pick_percent(random, &[0, 20, 50]),
             reach_majority: pick_percent(random, &[20, 50, 80]),
             request: if is_duel { Chance::percent(60) } else { pick_percent(random, &[0, 60, 60]) },
@@ -183,10 +183,10 @@ impl Rounds {
             return candidate;
         }
         let leader = await_new_leader(run, &scheduler, random).unwrap_or(candidate);
-        if random.happens(self.lose_held) {
+        if random.happens(self.lose_delayed) {
             // The clients' requests stay in flight, so that the new leader has something to propose.
             let between_servers = vec![Cut { from: voters, to: roles.servers.without(voters) }];
-            lose_held_messages(run, &Delays { cuts: between_servers, ..Delays::default() }, random);
+            lose_delayed_messages(run, &Delays { cuts: between_servers, ..Delays::default() }, random);
         }
         leader
     }
@@ -208,8 +208,8 @@ impl Rounds {
                 break;
             }
         }
-        if random.happens(self.lose_held) {
-            lose_held_messages(run, &scheduler.delays, random);
+        if random.happens(self.lose_delayed) {
+            lose_delayed_messages(run, &scheduler.delays, random);
         }
     }
 

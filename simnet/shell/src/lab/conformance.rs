@@ -295,7 +295,10 @@ impl Subject<'_> {
             return;
         }
         assert_eq!(output.status, Some(0), "{output:?}");
-        assert_eq!(output.last_line::<Value>(), json!({"result": "none", "events": 100_000}));
+        assert_eq!(
+            output.last_line::<Value>(),
+            json!({"result": "none", "events": simnet_core::adversary::EVENTS_PER_SEED})
+        );
     }
 
     fn check_shard_merging(&self) {

@@ -13,9 +13,6 @@ use simnet_core::{Name, NodeId};
 use std::fmt;
 use std::time::Duration;
 
-/// The number of events at which a silent storm fails, so that a livelock ends within seconds.
-const MAX_SILENT_STORM_EVENTS: u64 = 400_000;
-
 /// The input of one simulated run: a cluster, its network conditions and its faults.
 #[derive(Clone, Debug)]
 pub struct TestCase<S> {
@@ -103,14 +100,16 @@ impl<S: Setup> TestCase<S> {
     }
 
     /// Runs a **silent storm**: the [clients](Setup::clients) crash for good after a few operations, while faults
-    /// are still being injected. No later request can then repair a replica that has missed the last ones.
+    /// are still being injected. No later request can then repair a replica that has missed the last ones. In 75% of
+    /// the runs, one other node is also isolated just before, unless the links must be reliable.
+    ///
+    /// `sim` is the result of [`begin`](Self::begin), to which the caller may have added limits and monitors.
     ///
     /// All other nodes with intact storage take part in the fault-free phase. The workload counts as done there,
     /// so [`Setup::recover`] must check that the replicas converge. [`Setup::endure`] is not called, because the
     /// elections that a nemesis causes would repair the replicas too.
-    pub fn check_convergence(&self, trial: &Trial) -> Sim<S::Node> {
-        let mut sim = self.begin(trial).with_event_limit(MAX_SILENT_STORM_EVENTS);
-        let random = &mut Random::new(trial.seed, Purpose::Placement);
+    pub fn check_convergence(&self, mut sim: Sim<S::Node>) -> Sim<S::Node> {
+        let random = &mut Random::new(sim.seed(), Purpose::Placement);
         let clients = self.setup.clients();
         let mut servers: Vec<NodeId> = sim.nodes().filter(|node| !clients.contains(node)).collect();
 

@@ -4,7 +4,7 @@
 //! conditions on the inspection interface. It never assumes the timeouts of a design.
 
 use crate::interface::{Design, Slot, Status};
-use crate::node::Observed;
+use crate::node::{Observed, Output};
 use crate::rules::{CONVERGENCE, PROGRESS};
 use crate::setup::{Lab, Roles};
 use simnet::fault::Late;
@@ -83,7 +83,7 @@ pub struct Harness<'a, D: Design> {
 
 impl<'a, D: Design> Harness<'a, D> {
     pub(crate) fn new(sim: &'a mut Sim<Observed<D>>, roles: Roles) -> Self {
-        reconfigure(sim, |sim| sim.with_event_limit(MAX_EVENTS).with_monitor(Backlog));
+        reconfigure(sim, with_limits);
         let random = Random::new(sim.seed(), Purpose::Placement);
         let servers = roles.server_ids();
         let clients = roles.client_ids();
@@ -186,6 +186,22 @@ impl<'a, D: Design> Harness<'a, D> {
 
     pub(crate) fn must_converge_within(&mut self, deadline: Duration) {
         let target = statuses(self.sim).map(|(_, status)| status.applied).max().unwrap_or(0);
+        self.must_all_apply(target, deadline);
+    }
+
+    /// Runs until every running server has applied all slots that any server has applied so far, also one that
+    /// has crashed since.
+    pub(crate) fn must_apply_past_decisions(&mut self, deadline: Duration) {
+        let mut target = 0;
+        for timed in self.sim.outputs() {
+            if let Output::Applied { slot, .. } = timed.output {
+                target = target.max(slot);
+            }
+        }
+        self.must_all_apply(target, deadline);
+    }
+
+    fn must_all_apply(&mut self, target: u64, deadline: Duration) {
         self.must_reach(CONVERGENCE, deadline, |sim| {
             statuses(sim).all(|(_, status)| status.applied >= target)
         });
@@ -329,6 +345,11 @@ impl<D: Design> Monitor<Observed<D>> for Backlog {
             format!("{} has applied {applied} of {last_slot} slots", nodes.name(node)),
         ))
     }
+}
+
+/// Makes `sim` fail if the design floods the network or the log.
+pub(crate) fn with_limits<D: Design>(sim: Sim<Observed<D>>) -> Sim<Observed<D>> {
+    sim.with_event_limit(MAX_EVENTS).with_monitor(Backlog)
 }
 
 /// Applies a builder method to a simulation that may already be running.

@@ -179,6 +179,8 @@ impl<'a> Parser<'a> {
         }
         for marked in runs.split(prints::BEGIN).skip(1) {
             let printed = marked.split(prints::END).next().unwrap_or_default();
+            // A panic ends the run, and the violation has its message.
+            let printed = printed.split("\nthread '").next().unwrap_or_default();
             self.failure.prints.push(printed.trim_matches('\n').to_owned());
         }
         // The test's own panic comes last. Further runs may have printed before it.

@@ -32,9 +32,17 @@ fn split_word(text: &str) -> (&str, &str) {
 fn value(text: &str) -> Option<(String, &str)> {
     if let Some(rest) = text.strip_prefix('"') {
         let (string, rest) = rest.split_once('"')?;
+        if let Some(rest) = rest.strip_prefix(": ") {
+            let (entry, rest) = value(rest)?;
+            return Some((format!("{string}={entry}"), rest));
+        }
         // Without its quotes, such a string would look like no value, or like several.
         let needs_quotes = string.is_empty() || string.contains(' ');
         return Some((if needs_quotes { format!("'{string}'") } else { string.to_owned() }, rest));
+    }
+    if let Some(rest) = text.strip_prefix('{') {
+        let (entries, rest) = items(rest, "}")?;
+        return Some((format!("{{{entries}}}"), rest));
     }
     if let Some(rest) = text.strip_prefix('[') {
         let (items, rest) = items(rest, "]")?;
@@ -83,6 +91,7 @@ mod tests {
             ),
             "got: Put(key=x old=- to=[1.0 -2]) returned Value('é, b'), twice"
         );
+        assert_eq!(as_in_diagrams(r#"Write({"k": Some("v")})"#), "Write({k=v})");
         for unchanged in
             ["None of w(x,1), r(x)", "Put { key: ", "Put(key=x)", "Ok(None)", "Some(3)", r#"Get("a\"b")"#]
         {

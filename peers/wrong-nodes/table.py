@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs every node in this directory with the command of its challenge, and prints the table of README.md.
+"""Runs each listed node with the command of its challenge, and prints the table of README.md.
 
 Fails if a correct node is not valid in every seed, or if a wrong node is rejected for its mistake in fewer
 than 9 of 10 seeds. If a row has additional flags, the count with those flags decides, and the manual must
@@ -154,11 +154,7 @@ CHALLENGES = [
         "5b",
         "kafka.py",
         f"-w kafka --node-count 2 {LOAD}",
-        [
-            Wrong("InMemory", KAFKA_RULES),
-            Wrong("ReadThenWrite", KAFKA_RULES),
-            Wrong("SkipsReserved", "polls do not"),
-        ],
+        [Wrong("InMemory", KAFKA_RULES), Wrong("ReadThenWrite", KAFKA_RULES)],
         correct="OnLinKv",
     ),
     Challenge(

@@ -86,6 +86,8 @@ struct Link {
     needs_leader: bool,
     /// Whether the latest batch had a large command.
     has_sent_large: bool,
+    /// Whether `hint` has moved on after a timeout, and no leader has answered since.
+    is_guessing: bool,
     /// The member that last answered a batch or a probe, and when.
     answered: Option<(NodeId, Time)>,
 }
@@ -135,6 +137,7 @@ impl Links {
                 max_bytes: MIN_BATCH_BYTES,
                 needs_leader: false,
                 has_sent_large: false,
+                is_guessing: false,
                 answered: None,
             }
         })
@@ -256,6 +259,7 @@ impl Link {
         let needs_leader = std::mem::take(&mut self.needs_leader);
         if !needs_leader && self.pending.is_empty() {
             self.hint.timed_out(attempt.sent_to);
+            self.is_guessing = true;
             self.batch = None;
         }
     }
@@ -264,8 +268,11 @@ impl Link {
     ///
     /// After a batch with a large command, the small ones go first. Otherwise the decision of a transaction would wait
     /// behind the values of all later ones, and on a busy link none would commit in time.
+    ///
+    /// Large commands also wait while the leader is only a guess, even if the batch is then empty.
     fn next_batch(&mut self, tag: u64, now: Time) -> Batch {
-        let skips_large = self.has_sent_large && !self.pending.values().flatten().all(is_large);
+        let skips_large =
+            self.is_guessing || (self.has_sent_large && !self.pending.values().flatten().all(is_large));
         let mut taken = Vec::new();
         let mut bytes = 0;
         for (id, command) in &mut self.pending {
@@ -346,6 +353,7 @@ impl Link {
         self.hint.redirected(self.hint.target(), Some(leader));
         self.hint.answered();
         self.answered = Some((leader, now));
+        self.is_guessing = false;
     }
 
     /// Matches `responses` with the commands of the batch. The remaining commands become pending again, except those

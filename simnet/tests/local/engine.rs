@@ -333,6 +333,7 @@ fn each_incarnation_is_replayed_with_its_own_seed() {
     for second_seed in [SEED, u64::MAX] {
         let trace = merge(&[client_with_seed(1, SEED), client_with_seed(1_000, second_seed)], &[]).unwrap();
         let sends: Vec<_> = trace.events.iter().filter(|event| event.kind == Kind::Send).collect();
+        assert_eq!(trace.header.simnet_trace, if second_seed == SEED { 1 } else { 2 });
         assert_eq!(sends.len(), 2);
         assert_eq!(sends[0].body == sends[1].body, second_seed == SEED);
         assert_eq!(Replay::run(&trace, &cluster(), vec![]).unwrap().violation(), None);

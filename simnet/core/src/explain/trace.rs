@@ -8,8 +8,12 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::io::{self, BufRead, Write};
 
-/// The version of the format that this code writes, and the only one it reads.
+/// The version of the format for a run with one seed.
 pub const VERSION: u32 = 1;
+
+/// The version of the format in which a `start` or `restart` event can have a seed of its own.
+#[doc(hidden)]
+pub const VERSION_WITH_SEEDS: u32 = 2;
 
 /// The `why` of an event that concerns only the operating system of an async program. Diagrams omit such events.
 pub(crate) const INTERNAL: &str = "internal";
@@ -17,7 +21,7 @@ pub(crate) const INTERNAL: &str = "internal";
 /// The first line of a trace, which identifies the run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Header {
-    /// The version of the format, [`VERSION`].
+    /// The version of the format: [`VERSION`], or 2 if some incarnations have their own seeds.
     pub simnet_trace: u32,
     /// The name of the package's directory, such as `my-service` or `07-paxos`.
     pub lab: String,
@@ -160,7 +164,7 @@ pub enum ReadError {
     },
     /// The trace has an unsupported format version.
     #[error(
-        "the trace has format version {found}, but this program reads version {VERSION}; next: record the run again"
+        "the trace has format version {found}, but this program reads versions {VERSION} and {VERSION_WITH_SEEDS}; next: record the run again"
     )]
     Version {
         /// The version in the file's header.
@@ -218,7 +222,7 @@ impl Trace {
         }
         let Version { simnet_trace } =
             serde_json::from_str(&first).map_err(malformed(1, "a header with \"simnet_trace\""))?;
-        if simnet_trace != VERSION {
+        if !matches!(simnet_trace, VERSION | VERSION_WITH_SEEDS) {
             return Err(ReadError::Version { found: simnet_trace });
         }
 

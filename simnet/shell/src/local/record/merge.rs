@@ -7,7 +7,7 @@
 
 use simnet_core::NodeId;
 use simnet_core::record::{Detail, Recorder};
-use simnet_core::trace::{Event, Kind, Name, Trace};
+use simnet_core::trace::{Event, Kind, Name, Trace, VERSION_WITH_SEEDS};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
 
@@ -24,10 +24,11 @@ pub fn merge(incarnations: &[Trace], dead: &[Name]) -> Option<Trace> {
 
 /// Like [`merge`], but does not copy the events.
 pub(super) fn merge_owned(mut incarnations: Vec<Trace>, dead: &[Name]) -> Option<Trace> {
-    let header = incarnations.first()?.header.clone();
+    let mut header = incarnations.first()?.header.clone();
     for incarnation in &mut incarnations {
         if incarnation.header.seed != header.seed {
             copy_seed_to_start(incarnation);
+            header.simnet_trace = VERSION_WITH_SEEDS;
         }
     }
 

@@ -228,7 +228,7 @@ fn partition_lasts_until_it_heals_and_is_saved() {
     assert_eq!(cut["messages"], json!([]));
 
     let saved = "01-counter/tests/scenarios/cut.txt";
-    assert!(std::fs::read_to_string(course.path(saved)).unwrap().starts_with("version 3\n"));
+    assert!(std::fs::read_to_string(course.path(saved)).unwrap().starts_with("version 4\n"));
     assert_eq!(position(&course, saved, ""), cut);
     let healed = position(&course, saved, "back\nheal\nrun 1\n");
     assert_eq!(healed["partition"], json!([]));
@@ -244,7 +244,7 @@ fn scenario_of_an_earlier_version_opens_and_is_saved_in_the_latest() {
             "old.txt",
             &format!("version {version}\nlab 01-counter\ntest {TEST}\nnodes a b\ncrash b\n"),
         );
-        let steps = format!("version 3\nlab 01-counter\ntest {TEST}\nnodes a b\n\ncrash b\npartition a\n");
+        let steps = format!("version 4\nlab 01-counter\ntest {TEST}\nnodes a b\n\ncrash b\npartition a\n");
         explore(&course, "", &["old.txt"], "partition a\nsteps\n").expect(0, &[&steps]);
     }
 }

@@ -239,7 +239,7 @@ fn partition_lasts_until_it_heals_and_is_saved() {
 #[test]
 fn scenario_of_an_earlier_version_opens_and_is_saved_in_the_latest() {
     let course = course();
-    for version in [1, 2] {
+    for version in [1, 2, 3] {
         course.write(
             "old.txt",
             &format!("version {version}\nlab 01-counter\ntest {TEST}\nnodes a b\ncrash b\n"),

@@ -347,7 +347,7 @@ debug = true
             set_starter_list(tree, "solved", &["06-coordination:d".to_owned()])?;
             set_starter_list(tree, "labs", &[])
         });
-        let expected = "[workspace.metadata]\nother.labs = 1\ncourse.starter = true\n\
+        let expected = "[workspace.metadata]\nother.labs = 1\ncourse.starter = true\ncourse.version = 2\n\
                         course.solved = [\"06-coordination:d\"]\n";
         assert_eq!(parse(&text.unwrap(), ROOT).unwrap(), parse(expected, ROOT).unwrap());
     }

@@ -146,7 +146,7 @@ impl Invariants {
                 return Err(Violation::new(ONE_USE, expected, format!("{name} also sends Prepare {ballot}")));
             }
             if start.incarnation != incarnation {
-                recovery::exit_if_unimplemented();
+                recovery::exit_if_unimplemented(from, nodes);
                 let expected =
                     format!("{name} starts a ballot above {ballot}, which it used before it crashed");
                 let got = format!("{name} sends Prepare {ballot} again");
@@ -159,7 +159,7 @@ impl Invariants {
             && *highest > ballot
         {
             if incarnation > 0 {
-                recovery::exit_if_unimplemented();
+                recovery::exit_if_unimplemented(from, nodes);
             }
             let expected = format!("{name} starts a ballot above {highest}, its highest so far");
             return Err(Violation::new(ONE_USE, expected, format!("{name} sends Prepare {ballot}")));
@@ -347,7 +347,7 @@ impl Invariants {
         let when = if restarted { "after its restart, " } else { "" };
         if promised < commitment.promised {
             if restarted {
-                recovery::exit_if_unimplemented();
+                recovery::exit_if_unimplemented(node, nodes);
             }
             let expected = format!(
                 "{name} remembers its promise of ballot {}",

@@ -357,7 +357,8 @@ impl Invariants {
         let Some(commitment) = self.commitments.get(&node) else { return Ok(()) };
         let when = if restarted { "after its restart, " } else { "" };
         if promised < commitment.promised {
-            if restarted {
+            // `restarted` is not set yet when the start handler is checked.
+            if promised.is_none() {
                 recovery::exit_if_unimplemented(node, nodes);
             }
             let expected = format!(

@@ -1,4 +1,4 @@
-//! Raw sockets: what TCP and UDP guarantee, and what a program must add.
+//! Raw sockets: what TCP and UDP guarantee, and what a program must add. Provided code.
 //!
 //! Parts A to C build a factorial service on TCP: marshaling, framing, four concurrency models, and defenses
 //! against slow, crashed and malicious peers. Part C also introduces UDP. Part D builds remote procedure

@@ -1,4 +1,4 @@
-//! The `sockets` binary.
+//! The `sockets` binary. Provided code.
 
 mod commands;
 

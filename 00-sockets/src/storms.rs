@@ -1,5 +1,5 @@
 //! Tests Part B's async server in the simulator, with crashes, partitions, and lost, duplicated and delayed
-//! packets.
+//! packets. Provided code.
 //!
 //! The server is the student's [`attend`], compiled with the sockets and timers of `simnet::tokio`.
 

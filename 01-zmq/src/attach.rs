@@ -1,4 +1,5 @@
 //! Socket helpers that several patterns share: reconnecting, monitoring, and converting messages to frames.
+//! Provided code.
 
 use crate::endpoint::EndpointError;
 use crate::envelope::Frames;

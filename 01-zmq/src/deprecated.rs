@@ -1,4 +1,5 @@
 //! Names from earlier releases, kept so that code that uses them still compiles. Do not use them in new code.
+//! Provided code.
 //!
 //! Each submodule is re-exported by the module in which its names were released.
 

@@ -1,4 +1,5 @@
 //! Endpoints (`tcp://HOST:PORT` and `ipc://PATH`): parsing, binding and connecting, with actionable errors.
+//! Provided code.
 
 use futures_util::future::BoxFuture;
 use std::error::Error;

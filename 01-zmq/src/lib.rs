@@ -1,4 +1,4 @@
-//! Lab 01: ZeroMQ's messaging patterns.
+//! Lab 01: ZeroMQ's messaging patterns. Provided code.
 //!
 //! # Modules, in reading order
 //!

@@ -1,4 +1,4 @@
-//! Lingering: waiting for a socket's queued messages to be sent before the program exits.
+//! Lingering: waiting for a socket's queued messages to be sent before the program exits. Provided code.
 //!
 //! On PUSH, DEALER and ROUTER sockets, `send` only queues a message, and a background task writes it. If the
 //! program exits after its last `send`, the queued messages are lost. libzmq prevents this with `ZMQ_LINGER`;

@@ -1,4 +1,4 @@
-//! The `zmq` program, which runs each of ZeroMQ's messaging patterns from the command line.
+//! The `zmq` program, which runs each of ZeroMQ's messaging patterns from the command line. Provided code.
 
 mod commands;
 

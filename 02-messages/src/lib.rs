@@ -1,5 +1,5 @@
 //! Classic message-passing algorithms: reliable links, logical clocks, snapshots, atomic commit and
-//! randomized consensus.
+//! randomized consensus. Provided code.
 //!
 //! | part | module | contents |
 //! |---|---|---|

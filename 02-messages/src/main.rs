@@ -1,4 +1,4 @@
-//! The `messages` program, which runs this lab's protocols from the command line.
+//! The `messages` program, which runs this lab's protocols from the command line. Provided code.
 
 mod rounds;
 mod standstill;

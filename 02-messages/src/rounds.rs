@@ -1,4 +1,4 @@
-//! `messages rounds`: a histogram of the rounds that Ben-Or's algorithm needs in fault-free runs.
+//! `messages rounds`: a histogram of the rounds that Ben-Or's algorithm needs in fault-free runs. Provided code.
 
 use super::LAB;
 use anyhow::bail;

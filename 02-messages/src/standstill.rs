@@ -1,4 +1,4 @@
-//! `messages standstill`: uses the model checker to find schedules in which no process makes progress.
+//! `messages standstill`: uses the model checker to find schedules in which no process makes progress. Provided code.
 
 use super::LAB;
 use clap::ValueEnum;

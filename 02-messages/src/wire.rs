@@ -1,4 +1,4 @@
-//! `messages link`: runs one end of the Part B link over UDP, to transfer data between two programs.
+//! `messages link`: runs one end of the Part B link over UDP, to transfer data between two programs. Provided code.
 
 use anyhow::{Context, bail};
 use messages::link::message::{Message, Output, Settings};

@@ -1,4 +1,4 @@
-//! Deprecated names that keep programs written against earlier releases compiling.
+//! Deprecated names that keep programs written against earlier releases compiling. Provided code.
 //!
 //! Each module here is re-exported by the module of the same name.
 

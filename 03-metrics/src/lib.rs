@@ -1,4 +1,4 @@
-//! Measures latencies across machines, and stores them as time series.
+//! Measures latencies across machines, and stores them as time series. Provided code.
 //!
 //! An instrumented program sends points to a [`Recorder`], which never blocks and uses bounded memory. A
 //! background thread, controlled by a [`Drain`], writes them to a [`Sink`]: a file ([`FileSink`]) or a

@@ -1,4 +1,4 @@
-//! Names from earlier releases, kept so that code that uses them still compiles.
+//! Names from earlier releases, kept so that code that uses them still compiles. Provided code.
 
 use crate::gate::GateError;
 use crate::proxy::Proxy;

@@ -1,4 +1,4 @@
-//! Lab 04: zero-copy serialization with FlatBuffers, over ZeroMQ.
+//! Lab 04: zero-copy serialization with FlatBuffers, over ZeroMQ. Provided code.
 //!
 //! A FlatBuffer is read in place, without a parsing step. Offsets lead to tables, and each table's **vtable**
 //! gives the positions of its fields; an absent field has its default. A received buffer is untrusted input,

@@ -1,4 +1,4 @@
-//! The `flatbuf` command-line program.
+//! The `flatbuf` command-line program. Provided code.
 
 mod commands;
 

@@ -1,5 +1,5 @@
 //! An in-process proxy between our ZeroMQ socket and untrusted peers. It is [lab 01's relay](zmq::relay),
-//! with this lab's [`Gate`] as the filter that truncates oversized messages.
+//! with this lab's [`Gate`] as the filter that truncates oversized messages. Provided code.
 //!
 //! - [`Proxy::open`] protects a subscriber. Our SUB socket connects to a private loopback port, and the proxy
 //!   connects to the publisher.

@@ -1,4 +1,4 @@
-//! The value that publishers send: one sample of a topic.
+//! The value that publishers send: one sample of a topic. Provided code.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! Contacts: the pairs of id and address that routing tables store and that nodes exchange.
+//! Contacts: the pairs of id and address that routing tables store and that nodes exchange. Provided code.
 
 use crate::id::Id;
 use serde::{Deserialize, Serialize};

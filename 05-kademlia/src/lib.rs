@@ -1,4 +1,4 @@
-//! Lab 05: Kademlia, a distributed hash table.
+//! Lab 05: Kademlia, a distributed hash table. Provided code.
 //!
 //! Petar Maymounkov and David Mazières, *Kademlia: A Peer-to-Peer Information System Based on the XOR
 //! Metric*, 2002. Thousands of nodes store key-value pairs without a coordinator. Each node knows only O(log

@@ -1,4 +1,4 @@
-//! `kademlia`: a distributed hash table from the command line.
+//! `kademlia`: a distributed hash table from the command line. Provided code.
 
 #[path = "front/commands.rs"]
 mod commands;

@@ -1,4 +1,5 @@
 //! The paper's four RPCs (§2.3) and their replies, the client interface, and a node's timers and outputs.
+//! Provided code.
 
 use crate::contact::{Address, Contact};
 use crate::id::Id;

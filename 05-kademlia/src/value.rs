@@ -1,4 +1,4 @@
-//! The value types that the DHT can store, which are those of the Python package `kademlia`.
+//! The value types that the DHT can store, which are those of the Python package `kademlia`. Provided code.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;

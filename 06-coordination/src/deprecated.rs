@@ -1,4 +1,4 @@
-//! Deprecated names, kept so that existing code still compiles.
+//! Deprecated names, kept so that existing code still compiles. Provided code.
 #![allow(deprecated)]
 
 use crate::client::Client;

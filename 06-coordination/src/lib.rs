@@ -1,5 +1,5 @@
 //! A ZooKeeper-compatible coordination service: a tree of small data nodes, called znodes, that distributed
-//! programs use to coordinate.
+//! programs use to coordinate. Provided code.
 //!
 //! Each write request becomes a [transaction](tree::Transaction), which the [server] logs and applies before
 //! it replies. A client's session survives reconnections, and its ephemeral znodes are deleted when it ends.

@@ -1,4 +1,4 @@
-//! The `coordination` program.
+//! The `coordination` program. Provided code.
 
 use clap::Subcommand;
 use coordination::front::commands::{Barrier, Prompt, Session};

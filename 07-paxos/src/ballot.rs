@@ -1,4 +1,4 @@
-//! Ballots, values and proposals.
+//! Ballots, values and proposals. Provided code.
 
 use serde::{Deserialize, Serialize};
 use simnet::NodeId;

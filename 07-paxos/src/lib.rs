@@ -1,4 +1,4 @@
-//! Single-decree Paxos, as in Leslie Lamport's *Paxos Made Simple* (2001).
+//! Single-decree Paxos, as in Leslie Lamport's *Paxos Made Simple* (2001). Provided code.
 //!
 //! Paxos solves **consensus**: several proposers want different values, and the cluster chooses exactly one
 //! of them, even though messages are lost or delayed and nodes crash.

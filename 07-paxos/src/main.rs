@@ -1,4 +1,4 @@
-//! The `paxos` command line.
+//! The `paxos` command line. Provided code.
 
 mod role;
 

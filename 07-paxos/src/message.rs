@@ -1,4 +1,4 @@
-//! The messages, timers, timeouts and outputs of all roles.
+//! The messages, timers, timeouts and outputs of all roles. Provided code.
 
 use crate::ballot::{Ballot, Proposal, Value};
 use serde::{Deserialize, Serialize};

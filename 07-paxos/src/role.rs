@@ -1,5 +1,5 @@
 //! The subcommands `proposer`, `acceptor`, `learner` and `client`. Each runs one node of a cluster whose
-//! nodes listen on consecutive ports of one host.
+//! nodes listen on consecutive ports of one host. Provided code.
 
 use anyhow::bail;
 use paxos::{Roles, Timeouts};

@@ -1,4 +1,4 @@
-//! Multicast endpoints in ZeroMQ's syntax: `epgm://eth0;239.192.1.1:5555`.
+//! Multicast endpoints in ZeroMQ's syntax: `epgm://eth0;239.192.1.1:5555`. Provided code.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};

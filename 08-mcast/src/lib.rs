@@ -1,4 +1,4 @@
-//! Reliable multicast with PGM (RFC 3208) over UDP, compatible with ZeroMQ's `epgm` transport.
+//! Reliable multicast with PGM (RFC 3208) over UDP, compatible with ZeroMQ's `epgm` transport. Provided code.
 //!
 //! A source sends each packet once, to a multicast group, and the network copies it. A packet can be lost for
 //! some receivers or for all. Receivers detect losses and request retransmissions, and the source keeps no

@@ -1,4 +1,4 @@
-//! `mcast links`: compares the traffic of multicast with that of one unicast connection per receiver.
+//! `mcast links`: compares the traffic of multicast with that of one unicast connection per receiver. Provided code.
 
 use anyhow::anyhow;
 use mcast::setup::Roles;

@@ -1,4 +1,4 @@
-//! Decides from a receiver's outputs whether `mcast subscribe` has missed messages.
+//! Decides from a receiver's outputs whether `mcast subscribe` has missed messages. Provided code.
 
 use mcast::{Output, Tsi};
 use simnet::text::plural;

@@ -1,4 +1,4 @@
-//! `mcast`: reliable multicast from the command line.
+//! `mcast`: reliable multicast from the command line. Provided code.
 
 mod links;
 mod losses;

@@ -1,5 +1,5 @@
 //! `mcast publish` and `mcast subscribe`, which run one node on a real network. They interoperate with
-//! libzmq.
+//! libzmq. Provided code.
 
 use super::losses::Losses;
 use anyhow::Context;

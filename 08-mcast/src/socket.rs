@@ -1,4 +1,4 @@
-//! The UDP sockets of one node, exposed as a [gateway](simnet::local::gateway).
+//! The UDP sockets of one node, exposed as a [gateway](simnet::local::gateway). Provided code.
 //!
 //! Several programs on one machine may share a group's port. A multicast datagram reaches all of them, but a
 //! unicast datagram reaches only the socket with the most specific address. A receiver therefore binds the

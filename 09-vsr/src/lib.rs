@@ -1,4 +1,4 @@
-//! State machine replication with *Viewstamped Replication Revisited* (Liskov and Cowling, 2012).
+//! State machine replication with *Viewstamped Replication Revisited* (Liskov and Cowling, 2012). Provided code.
 //!
 //! All replicas execute the same requests in the same order, so the service survives the failure of a
 //! minority of them.

@@ -1,4 +1,4 @@
-//! The log of requests, indexed by op-number (§4). A checkpoint can replace a prefix of it (§5.1).
+//! The log of requests, indexed by op-number (§4). A checkpoint can replace a prefix of it (§5.1). Provided code.
 
 use crate::checkpoint::Checkpoint;
 use crate::message::{Operation, Request, how_many_fit};

@@ -1,4 +1,4 @@
-//! The `vsr` command line.
+//! The `vsr` command line. Provided code.
 
 #[path = "front/commands.rs"]
 mod commands;

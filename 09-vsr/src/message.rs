@@ -1,4 +1,4 @@
-//! The messages between replicas and clients, named as in the paper.
+//! The messages between replicas and clients, named as in the paper. Provided code.
 //!
 //! The paper's messages end with the sender's number *i*. Here, handlers receive the sender as `from`.
 

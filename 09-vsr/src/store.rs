@@ -1,4 +1,4 @@
-//! The service that this lab replicates: a key-value store of strings.
+//! The service that this lab replicates: a key-value store of strings. Provided code.
 
 use serde::{Deserialize, Serialize};
 use simnet::StateMachine;

@@ -1,4 +1,4 @@
-//! Views and configurations, which determine the primary and the quorum size (§2, §4, §7).
+//! Views and configurations, which determine the primary and the quorum size (§2, §4, §7). Provided code.
 
 use serde::{Deserialize, Serialize};
 use simnet::NodeId;

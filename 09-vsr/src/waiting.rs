@@ -1,4 +1,4 @@
-//! The primary's queue of requests for the next `Prepare` (§6.2).
+//! The primary's queue of requests for the next `Prepare` (§6.2). Provided code.
 
 use crate::message::{Request, how_many_fit};
 use simnet::StateMachine;

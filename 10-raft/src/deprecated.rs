@@ -1,4 +1,4 @@
-//! Former names of public items, kept so that released code continues to compile.
+//! Former names of public items, kept so that released code continues to compile. Provided code.
 //!
 //! Each submodule holds the aliases of one module, which re-exports them with a glob import.
 

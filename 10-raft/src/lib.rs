@@ -1,4 +1,4 @@
-//! The Raft consensus algorithm, which replicates any [`StateMachine`](simnet::StateMachine).
+//! The Raft consensus algorithm, which replicates any [`StateMachine`](simnet::StateMachine). Provided code.
 //!
 //! "Paper" refers to Ongaro and Ousterhout, *In Search of an Understandable Consensus Algorithm (Extended
 //! Version)*, 2014, and "thesis" to Ongaro's dissertation of the same year.

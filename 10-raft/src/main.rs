@@ -1,4 +1,4 @@
-//! The `raft` program: a replicated key-value store and its tools.
+//! The `raft` program: a replicated key-value store and its tools. Provided code.
 
 #[path = "front/commands/mod.rs"]
 mod commands;

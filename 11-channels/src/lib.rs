@@ -1,4 +1,4 @@
-//! Named, typed channels between processes.
+//! Named, typed channels between processes. Provided code.
 //!
 //! A channel has any number of senders and receivers. Each message goes to one receiver, or is broadcast to
 //! all nodes.

@@ -1,4 +1,4 @@
-//! The `channels` program, which runs the lab's protocol in any world.
+//! The `channels` program, which runs the lab's protocol in any world. Provided code.
 
 use simnet::lab::NoCommands;
 use std::process::ExitCode;

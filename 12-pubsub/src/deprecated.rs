@@ -1,4 +1,4 @@
-//! Former names of public items, kept so that released code continues to compile.
+//! Former names of public items, kept so that released code continues to compile. Provided code.
 
 #![allow(deprecated, missing_docs)]
 

@@ -1,4 +1,4 @@
-//! Fault-tolerant publish/subscribe, with DDS-style QoS, replicated brokers and a Chord directory.
+//! Fault-tolerant publish/subscribe, with DDS-style QoS, replicated brokers and a Chord directory. Provided code.
 //!
 //! Publishers and subscribers know only the name of a topic, and not each other:
 //!

@@ -1,4 +1,4 @@
-//! The `pubsub` program.
+//! The `pubsub` program. Provided code.
 
 #[path = "front/commands/mod.rs"]
 mod commands;

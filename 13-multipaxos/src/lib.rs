@@ -1,4 +1,5 @@
 //! An open-design lab: a specification of a replicated log, and a judge that tests any protocol against it.
+//! Provided code.
 //!
 //! The protocol is in [`design`], and every message, timer and stored record in it is the student's choice.
 //! The rest of this crate is generic over the [`Design`] trait. It sees the commands and responses of the

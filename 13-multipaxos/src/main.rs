@@ -1,4 +1,4 @@
-//! The `multipaxos` command line.
+//! The `multipaxos` command line. Provided code.
 
 use simnet::lab::NoCommands;
 use std::process::ExitCode;

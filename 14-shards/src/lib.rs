@@ -1,4 +1,4 @@
-//! A sharded key-value store with strictly serializable transactions.
+//! A sharded key-value store with strictly serializable transactions. Provided code.
 //!
 //! Keys are hashed to a fixed number of **shards**, and each shard is served by one replica **group**. Group
 //! 0, the **directory**, records where each shard is and issues timestamps. Groups only respond to commands.

@@ -1,4 +1,4 @@
-//! The `shards` program: a sharded store for Redis clients, and its tools.
+//! The `shards` program: a sharded store for Redis clients, and its tools. Provided code.
 
 use std::process::ExitCode;
 

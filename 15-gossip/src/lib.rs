@@ -1,4 +1,4 @@
-//! Services that stay available during network partitions: gossip broadcast, CRDTs and transactions.
+//! Services that stay available during network partitions: gossip broadcast, CRDTs and transactions. Provided code.
 //!
 //! Nodes exchange Maelstrom's JSON messages, and the tests judge only what clients observe. You design the
 //! state and the messages yourself, and may write a node in Rust or in any other language.

@@ -1,4 +1,4 @@
-//! The `gossip` command line.
+//! The `gossip` command line. Provided code.
 
 use gossip::Service;
 use simnet::campaign::failures_dir;

@@ -1,4 +1,4 @@
-//! The node library for Rust. Provided code; [`echo`](crate::echo) is an example of its use.
+//! The node library for Rust. Provided code. [`echo`](crate::echo) is an example of its use.
 //!
 //! The library answers `init`, parses messages and keeps timers. A [`Node`] handles one event at a time, and
 //! gets the time and its random numbers from the [`Context`], so that a seed determines the whole run.

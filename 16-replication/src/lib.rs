@@ -1,4 +1,5 @@
 //! Replication without consensus: three key-value stores, and the consistency models that they provide.
+//! Provided code.
 //!
 //! | Store | Round trips | Needs | Consistency model |
 //! |---|---|---|---|

@@ -1,4 +1,4 @@
-//! The `replication` command line.
+//! The `replication` command line. Provided code.
 
 use simnet::lab::NoCommands;
 use std::process::ExitCode;

@@ -1,4 +1,5 @@
 //! MapReduce (Dean and Ghemawat, 2004): a batch job that recovers from failures by executing tasks again.
+//! Provided code.
 //!
 //! # Files, in reading order
 //!

@@ -1,4 +1,4 @@
-//! The `mapreduce` command line.
+//! The `mapreduce` command line. Provided code.
 
 mod count;
 

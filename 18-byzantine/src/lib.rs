@@ -1,4 +1,5 @@
 //! Agreement among replicas of which some are Byzantine: Bracha's reliable broadcast, and single-shot Simplex.
+//! Provided code.
 //!
 //! # Modules, in reading order
 //!

@@ -1,4 +1,4 @@
-//! The `byzantine` command line.
+//! The `byzantine` command line. Provided code.
 
 use simnet::lab::NoCommands;
 use std::process::ExitCode;

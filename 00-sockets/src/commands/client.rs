@@ -1,4 +1,4 @@
-//! `sockets client`: sends requests, and prints the reply and the round-trip times.
+//! `sockets client`: sends requests, and prints the reply and the round-trip times. Provided code.
 
 use super::{Service, positive_duration, round_trips};
 use simnet::delay::Micros;

@@ -1,4 +1,4 @@
-//! `sockets compare`: measures how long each concurrency model takes to serve slow clients.
+//! `sockets compare`: measures how long each concurrency model takes to serve slow clients. Provided code.
 
 #![allow(
     clippy::disallowed_methods,

@@ -1,4 +1,4 @@
-//! Formats round-trip times as percentiles and a histogram.
+//! Formats round-trip times as percentiles and a histogram. Provided code.
 
 use hdrhistogram::Histogram;
 use simnet::text::plural;

@@ -1,4 +1,4 @@
-//! `sockets serve`: runs a server until the process is killed.
+//! `sockets serve`: runs a server until the process is killed. Provided code.
 
 use super::{Service, positive_duration};
 use anyhow::{Context, bail};

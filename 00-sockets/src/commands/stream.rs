@@ -1,4 +1,4 @@
-//! `sockets stream`: measures how much batching small messages saves in system calls.
+//! `sockets stream`: measures how much batching small messages saves in system calls. Provided code.
 
 #![allow(
     clippy::disallowed_methods,

@@ -1,5 +1,5 @@
 //! Remote procedure calls (RPC) over a network that may lose, delay and duplicate datagrams (Birrell and
-//! Nelson, *Implementing Remote Procedure Calls*, 1984).
+//! Nelson, *Implementing Remote Procedure Calls*, 1984). Provided code.
 //!
 //! The client's **stub** marshals a call into bytes. The server's **skeleton** unmarshals the call, executes
 //! it and marshals the answer. A client that gets no reply retransmits its request. If only the *reply* was

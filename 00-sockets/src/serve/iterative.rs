@@ -1,4 +1,4 @@
-//! The iterative model: serves one connection at a time, while all others wait in the backlog.
+//! The iterative model: serves one connection at a time, while all others wait in the backlog. Provided code.
 
 use super::{House, accept_each, session};
 use std::io;

@@ -1,4 +1,4 @@
-//! Backpressure: a bounded queue, and credit-based flow control.
+//! Backpressure: a bounded queue, and credit-based flow control. Provided code.
 //!
 //! The PUSH, DEALER and ROUTER sockets of `zeromq` have a fixed high-water mark of 100,000 messages per peer.
 //! With messages of 1 MB, memory runs out long before `send` blocks. The crate does not report its queue

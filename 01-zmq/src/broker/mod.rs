@@ -1,4 +1,4 @@
-//! A request-reply broker (ROUTER, DEALER), with many requests in flight.
+//! A request-reply broker (ROUTER, DEALER), with many requests in flight. Provided code.
 //!
 //! ```text
 //!   clients                     broker                      servers

@@ -1,4 +1,4 @@
-//! The broker's event loop: a ROUTER for the clients and a DEALER for the servers.
+//! The broker's event loop: a ROUTER for the clients and a DEALER for the servers. Provided code.
 
 use super::flow::{Flow, Refused};
 use crate::attach::{self, Events};

@@ -1,5 +1,5 @@
 //! A server behind the broker. It processes requests concurrently, and answers each one as soon as it is
-//! done.
+//! done. Provided code.
 
 use crate::endpoint::EndpointError;
 use crate::envelope::{Envelope, Frames, NoEnvelope};

@@ -1,4 +1,4 @@
-//! `zmq broker`: a request-reply broker, its servers and its clients.
+//! `zmq broker`: a request-reply broker, its servers and its clients. Provided code.
 
 use super::options::{Listen, LogLevel, Timeout, require_distinct};
 use super::terminal::print_line;

@@ -1,4 +1,4 @@
-//! `zmq hello`: a request-reply server and client.
+//! `zmq hello`: a request-reply server and client. Provided code.
 
 use super::terminal::{LINGER, print_line};
 use anyhow::{Result, anyhow};

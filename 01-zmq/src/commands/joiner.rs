@@ -1,4 +1,4 @@
-//! `zmq joiner`: the slow joiner problem, and the handshake that solves it.
+//! `zmq joiner`: the slow joiner problem, and the handshake that solves it. Provided code.
 
 use super::options::{Listen, Timeout};
 use super::terminal::print_line;

@@ -1,4 +1,5 @@
 //! `zmq middleware`: the discovery service, publishers, subscribers and the broker, each as its own program.
+//! Provided code.
 
 use super::options::LogLevel;
 use super::terminal::print_line;

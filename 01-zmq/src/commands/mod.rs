@@ -1,4 +1,4 @@
-//! The subcommands of `zmq`, one module each.
+//! The subcommands of `zmq`, one module each. Provided code.
 
 pub mod broker;
 pub mod hello;

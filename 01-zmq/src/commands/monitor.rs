@@ -1,4 +1,4 @@
-//! `zmq monitor`: prints the connection events of a socket.
+//! `zmq monitor`: prints the connection events of a socket. Provided code.
 
 use super::terminal::print_line;
 use anyhow::Result;

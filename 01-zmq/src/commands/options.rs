@@ -1,4 +1,4 @@
-//! Options that several programs share: the listening address, the timeout and the log level.
+//! Options that several programs share: the listening address, the timeout and the log level. Provided code.
 
 use super::terminal::print_line;
 use anyhow::{Result, bail};

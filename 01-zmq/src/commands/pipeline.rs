@@ -1,4 +1,4 @@
-//! `zmq pipeline`: the source (the guide's ventilator), the workers and the sink.
+//! `zmq pipeline`: the source (the guide's ventilator), the workers and the sink. Provided code.
 
 use super::terminal::{LINGER, print_line};
 use anyhow::{Context, Result, bail};

@@ -1,4 +1,4 @@
-//! `zmq pirate`: a Lazy Pirate client, a server that crashes, and a heartbeat failure detector.
+//! `zmq pirate`: a Lazy Pirate client, a server that crashes, and a heartbeat failure detector. Provided code.
 
 use super::options::{Listen, Timeout};
 use super::terminal::print_line;

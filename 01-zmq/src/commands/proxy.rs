@@ -1,4 +1,4 @@
-//! `zmq proxy`: a pub/sub proxy, and the weather publisher and subscriber that connect to it.
+//! `zmq proxy`: a pub/sub proxy, and the weather publisher and subscriber that connect to it. Provided code.
 
 use super::options::require_distinct;
 use super::terminal::{LINGER, print_line};

@@ -1,4 +1,5 @@
 //! `zmq sensors`: several publishing stations, and one subscriber that delivers their readings by upcalls.
+//! Provided code.
 
 use super::options::require_distinct;
 use super::proxy::publish_through;

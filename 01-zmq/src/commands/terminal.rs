@@ -1,4 +1,4 @@
-//! Output and shutdown settings that all programs share.
+//! Output and shutdown settings that all programs share. Provided code.
 
 use simnet::text;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! `zmq tiers`: a multi-tier service and its client.
+//! `zmq tiers`: a multi-tier service and its client. Provided code.
 
 use super::options::{Listen, LogLevel, Timeout};
 use super::terminal::print_line;

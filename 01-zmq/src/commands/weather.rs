@@ -1,4 +1,4 @@
-//! `zmq weather`: the weather publisher and subscriber of the ZeroMQ guide.
+//! `zmq weather`: the weather publisher and subscriber of the ZeroMQ guide. Provided code.
 
 use super::terminal::{LINGER, print_line};
 use anyhow::Result;

@@ -1,4 +1,4 @@
-//! The released `door` module, implemented on top of [`crate::relay`].
+//! The released `door` module, implemented on top of [`crate::relay`]. Provided code.
 
 use crate::relay::{self, Inbound};
 use std::io::{self, Write};

@@ -1,4 +1,4 @@
-//! Heartbeats, which detect a peer that has failed without closing its connection.
+//! Heartbeats, which detect a peer that has failed without closing its connection. Provided code.
 //!
 //! TCP reports a failure only if the peer's operating system closes the connection. After a power failure, a
 //! pulled cable or a hung process, nothing arrives. So each side sends a heartbeat when it has nothing else

@@ -1,4 +1,4 @@
-//! Runs the heartbeat failure detector over a pair of DEALER sockets.
+//! Runs the heartbeat failure detector over a pair of DEALER sockets. Provided code.
 
 use super::heart::{Act, Heart, Pace};
 use crate::endpoint::EndpointError;

@@ -1,4 +1,4 @@
-//! The request-reply pattern (REQ, REP).
+//! The request-reply pattern (REQ, REP). Provided code.
 //!
 //! A REQ socket must alternate between sending and receiving, and a REP socket does the reverse. Only one
 //! request is in flight at a time, so **every request must get exactly one reply**, even a malformed one. If

@@ -1,4 +1,4 @@
-//! Demonstrates the slow joiner problem with a publisher that does not wait for its subscriber.
+//! Demonstrates the slow joiner problem with a publisher that does not wait for its subscriber. Provided code.
 
 pub use crate::deprecated::at_once::*;
 

@@ -1,4 +1,4 @@
-//! The slow joiner problem, and a handshake that confirms subscriptions.
+//! The slow joiner problem, and a handshake that confirms subscriptions. Provided code.
 //!
 //! A publisher sends a message only to subscribers whose subscriptions it has received. When `subscribe`
 //! returns, the subscription is still in flight. The subscriber misses everything that is published until it

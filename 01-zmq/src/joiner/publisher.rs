@@ -1,4 +1,4 @@
-//! A publisher that confirms subscriptions, and can wait for its subscribers.
+//! A publisher that confirms subscriptions, and can wait for its subscribers. Provided code.
 
 use super::gate::Gate;
 use crate::attach;

@@ -1,4 +1,4 @@
-//! A publish-subscribe middleware with a discovery service and an optional broker.
+//! A publish-subscribe middleware with a discovery service and an optional broker. Provided code.
 //!
 //! # Modules, in reading order
 //!

@@ -1,4 +1,4 @@
-//! A socket's connection events, as a typed stream.
+//! A socket's connection events, as a typed stream. Provided code.
 //!
 //! A ZeroMQ socket hides its connections: `send` and `recv` never report that a peer has come or gone. The
 //! socket monitor does. The raw events of `zeromq` identify a connection sometimes by identity and sometimes

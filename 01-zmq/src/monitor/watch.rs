@@ -1,4 +1,4 @@
-//! The stream of a socket's translated events.
+//! The stream of a socket's translated events. Provided code.
 
 use super::ledger::{Event, Ledger};
 use futures_util::{Stream, StreamExt, stream};

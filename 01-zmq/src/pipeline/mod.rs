@@ -1,5 +1,5 @@
 //! The pipeline pattern (PUSH, PULL): a source, which the ZeroMQ guide calls the ventilator, workers and a
-//! sink.
+//! sink. Provided code.
 //!
 //! The source pushes tasks. Workers pull them, execute them and push the results, which the sink pulls. There
 //! are no replies: a PUSH socket sends to its peers round-robin, even to one that is already overloaded.

@@ -1,4 +1,4 @@
-//! The sink, which collects the results of one batch.
+//! The sink, which collects the results of one batch. Provided code.
 
 use super::batch::{Batch, Report, Step};
 use super::worker::read;

@@ -1,4 +1,4 @@
-//! A worker, which executes the tasks that it receives one at a time.
+//! A worker, which executes the tasks that it receives one at a time. Provided code.
 
 use super::message::{Message, NoMessage};
 use std::time::Duration;

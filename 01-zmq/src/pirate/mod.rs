@@ -1,4 +1,4 @@
-//! Reliable request-reply with timeouts and retries: the ZeroMQ guide's Lazy Pirate pattern.
+//! Reliable request-reply with timeouts and retries: the ZeroMQ guide's Lazy Pirate pattern. Provided code.
 //!
 //! A REQ socket cannot send again until it has received a reply. After a timeout, the client therefore drops
 //! the socket and retries with a new one. It gives up after a fixed number of tries.

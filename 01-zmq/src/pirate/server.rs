@@ -1,4 +1,4 @@
-//! A server that simulates crashes and restarts.
+//! A server that simulates crashes and restarts. Provided code.
 
 use crate::attach;
 use crate::endpoint::EndpointError;

@@ -1,4 +1,4 @@
-//! A publish-subscribe proxy (XSUB, XPUB) that can inspect messages.
+//! A publish-subscribe proxy (XSUB, XPUB) that can inspect messages. Provided code.
 //!
 //! Publishers connect to the proxy's XSUB socket and subscribers to its XPUB socket, so neither needs the
 //! other's address. Publications flow downstream, and subscriptions upstream. `zeromq::proxy` forwards both

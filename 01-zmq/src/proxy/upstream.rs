@@ -1,4 +1,4 @@
-//! The proxy's upstream side, which receives publications and sends subscriptions.
+//! The proxy's upstream side, which receives publications and sends subscriptions. Provided code.
 //!
 //! When a publisher connects, the XSUB of `zeromq` sends it the existing subscriptions, and later each new
 //! one. A subscription that is made between these two steps may never reach that publisher, as

@@ -1,4 +1,4 @@
-//! Sockets that reconnect.
+//! Sockets that reconnect. Provided code.
 //!
 //! In `zeromq`, only SUB and XSUB sockets reconnect by themselves. The others behave as follows after their
 //! server restarts:

@@ -1,4 +1,5 @@
 //! The inbound proxy: an in-process relay in front of a listening socket, which validates what peers send.
+//! Provided code.
 //!
 //! It costs one extra copy over loopback in each direction. Sent messages may still be in the proxy, so a
 //! program must drop its socket and await [`Inbound::finish`] before it exits.

@@ -1,4 +1,5 @@
 //! A guard (a filter for a peer's bytes) that limits the size of messages and their number of frames. No I/O.
+//! Provided code.
 //!
 //! `zeromq` buffers a message's frames until the last one arrives, so the whole message must be limited, not
 //! just each frame. Commands after READY are not forwarded, because the crate does not support any.

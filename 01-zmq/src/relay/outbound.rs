@@ -1,6 +1,6 @@
 //! The outbound proxy: an in-process relay between a connecting socket and its peer, which validates what the
 //! peer sends. It normally ends with its connection, but the proxy of a SUB or XSUB lives as long as the
-//! socket, because those reconnect by themselves.
+//! socket, because those reconnect by themselves. Provided code.
 
 use super::lengths::GateError;
 use super::wire::{Listener, Wire, dial};

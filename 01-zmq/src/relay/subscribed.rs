@@ -1,4 +1,4 @@
-//! Filters out the duplicate subscriptions that an XSUB sends to one publisher. No I/O.
+//! Filters out the duplicate subscriptions that an XSUB sends to one publisher. No I/O. Provided code.
 //!
 //! The XSUB of `zeromq` may skip a publisher that is connecting while it subscribes. The pub/sub proxy
 //! therefore resends all subscriptions whenever a publisher connects. This filter drops the duplicates,

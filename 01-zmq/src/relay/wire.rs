@@ -1,4 +1,4 @@
-//! A common interface for TCP and Unix socket connections.
+//! A common interface for TCP and Unix socket connections. Provided code.
 
 use crate::endpoint::{EndpointError, endpoint, listen_ipc};
 use std::io::{self, ErrorKind};

@@ -1,4 +1,4 @@
-//! One subscriber for several publishers, built from a poller and upcalls.
+//! One subscriber for several publishers, built from a poller and upcalls. Provided code.
 //!
 //! The subscriber has one socket per quantity, and connects each to every publisher. A poller waits on all
 //! sockets at once. Each message is delivered by an **upcall**: the library calls the application's code,

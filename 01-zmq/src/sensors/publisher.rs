@@ -1,5 +1,5 @@
 //! Publishes readings. A PUB socket sends to its current subscribers, and does not report whether there are
-//! any.
+//! any. Provided code.
 
 use super::reading::Reading;
 use std::time::Duration;

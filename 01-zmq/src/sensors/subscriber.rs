@@ -1,4 +1,5 @@
 //! The subscriber's event loop, which polls all sockets and passes each message to a callback (an upcall).
+//! Provided code.
 
 use super::poller::Poller;
 use super::reading::Wanted;

@@ -1,4 +1,4 @@
-//! A synchronous client, which sends its requests round-robin to the servers of the first tier.
+//! A synchronous client, which sends its requests round-robin to the servers of the first tier. Provided code.
 
 use super::round::RoundRobin;
 use super::tier::REFUSAL;

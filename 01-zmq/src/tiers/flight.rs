@@ -1,4 +1,4 @@
-//! Counts the requests that a tier has forwarded and that have no reply yet. No I/O.
+//! Counts the requests that a tier has forwarded and that have no reply yet. No I/O. Provided code.
 
 use std::collections::VecDeque;
 use std::time::Duration;

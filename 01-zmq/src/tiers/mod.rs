@@ -1,4 +1,4 @@
-//! A multi-tier service with round-robin load balancing.
+//! A multi-tier service with round-robin load balancing. Provided code.
 //!
 //! A client sends a request to the first tier, each tier forwards it to the next, and the last one replies.
 //! Each prepends its name to the text, so a reply shows its route:

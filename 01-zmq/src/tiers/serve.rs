@@ -1,4 +1,4 @@
-//! A tier's event loop: a ROUTER for its clients, and one DEALER per server of the next tier.
+//! A tier's event loop: a ROUTER for its clients, and one DEALER per server of the next tier. Provided code.
 
 use super::flight::InFlight;
 use super::tier::{Refused, Step, Tier, refusal};

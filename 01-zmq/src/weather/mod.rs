@@ -1,4 +1,4 @@
-//! The publish-subscribe pattern (PUB, SUB), with the weather example of the ZeroMQ guide.
+//! The publish-subscribe pattern (PUB, SUB), with the weather example of the ZeroMQ guide. Provided code.
 //!
 //! A subscription is a message prefix. It is sent to the publisher, which filters messages before sending
 //! them. The publisher stores nothing, so a late subscriber misses all earlier messages.

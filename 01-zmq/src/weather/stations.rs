@@ -1,4 +1,4 @@
-//! Generates random weather reports. The same seed gives the same reports.
+//! Generates random weather reports. The same seed gives the same reports. Provided code.
 
 use super::report::Report;
 use simnet::Random;

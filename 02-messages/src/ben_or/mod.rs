@@ -1,6 +1,6 @@
 //! Part E: randomized consensus for crash failures (Michael Ben-Or, *Another Advantage of Free Choice:
 //! Completely Asynchronous Agreement Protocols*, 1983). The notation follows Aguilera and Toueg, *The
-//! Correctness Proof of Ben-Or's Randomized Consensus Algorithm* (2012).
+//! Correctness Proof of Ben-Or's Randomized Consensus Algorithm* (2012). Provided code.
 //!
 //! Each of *n* processes starts with 0 or 1. Up to *f* < *n*/2 of them may crash, and all others must decide
 //! the same value. Messages can be delayed arbitrarily, but are never lost. Fischer, Lynch and Paterson (FLP)

@@ -1,4 +1,4 @@
-//! Part A: the asynchronous network model, in which the network is a message buffer.
+//! Part A: the asynchronous network model, in which the network is a message buffer. Provided code.
 //!
 //! A [`Buffer`](simnet::buffer::Buffer) has two operations. `send(p, m)` adds message *m* for process *p*.
 //! `recv(p)` either removes and returns a message for *p*, or returns the null message, `None`. The buffer

@@ -1,5 +1,5 @@
 //! Part C: logical clocks (Leslie Lamport, *Time, Clocks, and the Ordering of Events in a Distributed
-//! System*, CACM 1978).
+//! System*, CACM 1978). Provided code.
 //!
 //! The events of one process are ordered, and a message is sent before it is received. The
 //! **happened-before** relation, `a → b`, is the transitive closure of these two orders. Two events are

@@ -1,5 +1,5 @@
 //! Part E: two-phase commit (Bernstein, Hadzilacos and Goodman, *Concurrency Control and Recovery in Database
-//! Systems*, 1987, §7.4).
+//! Systems*, 1987, §7.4). Provided code.
 //!
 //! Several participants have each executed part of one transaction. Either all of them must commit, or none:
 //!

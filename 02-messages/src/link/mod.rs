@@ -1,4 +1,4 @@
-//! Part B: a reliable FIFO link over a network that loses, duplicates and reorders packets.
+//! Part B: a reliable FIFO link over a network that loses, duplicates and reorders packets. Provided code.
 //!
 //! The algorithms of Parts C and D assume that every message is delivered exactly once, in the order in which
 //! it was sent. This module provides that guarantee from one [`sender`] to one [`receiver`], using a sliding

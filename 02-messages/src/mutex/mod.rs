@@ -1,4 +1,5 @@
 //! Part C: Lamport's distributed mutual exclusion algorithm (Lamport 1978, "Ordering the Events Totally").
+//! Provided code.
 //!
 //! Several processes share one resource without a coordinator. Each keeps a queue of requests that is sorted
 //! by Lamport timestamp (the total order `⇒`), so all processes agree on which request is next. The paper's

@@ -1,5 +1,5 @@
 //! Part D: distributed snapshots (K. Mani Chandy and Leslie Lamport, *Distributed Snapshots: Determining
-//! Global States of Distributed Systems*, TOCS 1985).
+//! Global States of Distributed Systems*, TOCS 1985). Provided code.
 //!
 //! No process can pause a distributed computation to read all states at one instant. Instead, markers that
 //! travel on the same FIFO channels as the application messages define a consistent cut: if the snapshot

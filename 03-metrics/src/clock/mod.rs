@@ -1,4 +1,4 @@
-//! Reads the wall clock, and estimates the offset between the clocks of two machines.
+//! Reads the wall clock, and estimates the offset between the clocks of two machines. Provided code.
 //!
 //! | module | purpose |
 //! |---|---|

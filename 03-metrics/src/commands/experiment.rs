@@ -1,5 +1,5 @@
 //! The experiment of `metrics run` and `metrics node`: one publisher, and subscribers that measure the one-way
-//! latency of each message.
+//! latency of each message. Provided code.
 //!
 //! 1. The subscribers join the publisher, which then publishes the port of its time service.
 //! 2. Each subscriber estimates the clock offset, and reports to the time service that it is done.

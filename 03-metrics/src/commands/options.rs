@@ -1,4 +1,4 @@
-//! Flags that several subcommands share: the files and databases that points are written to.
+//! Flags that several subcommands share: the files and databases that points are written to. Provided code.
 
 use super::terminal::shut_down;
 use anyhow::{Context, Result, bail};

@@ -1,4 +1,4 @@
-//! `metrics publish`: publishes messages that carry their send time.
+//! `metrics publish`: publishes messages that carry their send time. Provided code.
 
 use super::options::{Recorders, Sinks};
 use super::terminal::{counted, progress, status_of};

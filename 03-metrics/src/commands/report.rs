@@ -1,4 +1,4 @@
-//! `metrics report`: prints statistics and draws charts for the points in files or in a database.
+//! `metrics report`: prints statistics and draws charts for the points in files or in a database. Provided code.
 
 use super::options::Database;
 use super::terminal::{counted, progress};

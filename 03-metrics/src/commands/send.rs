@@ -1,5 +1,5 @@
 //! `metrics send`: sends the undelivered lines that an earlier run left in its spool file to a database, or
-//! uploads a line protocol file.
+//! uploads a line protocol file. Provided code.
 
 use super::options::{Database, Sending};
 use super::report::left_out as left_out_of;

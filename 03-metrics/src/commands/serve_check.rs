@@ -1,4 +1,4 @@
-//! `metrics serve-check`: checks a database's address, token, bucket and clock.
+//! `metrics serve-check`: checks a database's address, token, bucket and clock. Provided code.
 
 use super::options::Database;
 use super::terminal::status_of;

@@ -1,4 +1,4 @@
-//! `metrics subscribe`: receives messages, and records the one-way latency of each.
+//! `metrics subscribe`: receives messages, and records the one-way latency of each. Provided code.
 
 use super::options::{Recorders, Sinks};
 use super::terminal::{counted, progress, status_of};

@@ -1,4 +1,4 @@
-//! Terminal helpers for all subcommands: progress bars, and waits that Ctrl-C can interrupt.
+//! Terminal helpers for all subcommands: progress bars, and waits that Ctrl-C can interrupt. Provided code.
 
 use anyhow::{Context, Result};
 use indicatif::{ProgressBar, ProgressStyle};

@@ -1,4 +1,4 @@
-//! A client for databases that implement version 2 of InfluxDB's HTTP API.
+//! A client for databases that implement version 2 of InfluxDB's HTTP API. Provided code.
 //!
 //! | module | purpose |
 //! |---|---|

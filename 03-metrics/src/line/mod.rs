@@ -1,4 +1,4 @@
-//! InfluxDB's line protocol (version 2), which encodes a point as one line of text.
+//! InfluxDB's line protocol (version 2), which encodes a point as one line of text. Provided code.
 //!
 //! ```text
 //! measurement,tag=value,tag=value field=1i,field="text" 1556813561098000000

@@ -1,5 +1,5 @@
 //! Traverses a buffer according to its schema, and annotates each value. The work is bounded, and a shared
-//! table, string or vector is visited only once.
+//! table, string or vector is visited only once. Provided code.
 
 use super::{Anatomy, Span};
 use crate::schema::{Enum, Object, Scalar, Schema, Type};

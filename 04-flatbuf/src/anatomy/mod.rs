@@ -1,4 +1,4 @@
-//! Annotated hex dumps of buffers, for `flatbuf show`.
+//! Annotated hex dumps of buffers, for `flatbuf show`. Provided code.
 //!
 //! [`dissect`] traverses a buffer as a reader would, and annotates each value; [`print`](mod@print) formats
 //! the bytes with these annotations. The traversal uses [`wire`](crate::wire), so it works once Part A is

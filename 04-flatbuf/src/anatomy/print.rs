@@ -1,4 +1,4 @@
-//! Formats an annotated buffer as a hex dump.
+//! Formats an annotated buffer as a hex dump. Provided code.
 
 use super::{Anatomy, Span};
 

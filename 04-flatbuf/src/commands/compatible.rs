@@ -1,4 +1,4 @@
-//! `flatbuf compatible`: lists the breaking changes between two versions of a schema.
+//! `flatbuf compatible`: lists the breaking changes between two versions of a schema. Provided code.
 
 use super::file;
 use anyhow::Result;

@@ -1,5 +1,5 @@
 //! The experiment of `flatbuf run` and `flatbuf node`: one publisher, and subscribers that count its samples and
-//! measure their latencies.
+//! measure their latencies. Provided code.
 
 use super::latencies::MAX_LATENCIES;
 use super::terminal::now;

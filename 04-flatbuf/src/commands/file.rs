@@ -1,4 +1,4 @@
-//! Reads the buffers and schemas named on the command line, with a limit on their size.
+//! Reads the buffers and schemas named on the command line, with a limit on their size. Provided code.
 
 use anyhow::{Context, Result, bail};
 use flatbuf::schema::{self, Schema, read::MAX_BYTES};

@@ -1,4 +1,4 @@
-//! Collects sample latencies, and computes their percentiles.
+//! Collects sample latencies, and computes their percentiles. Provided code.
 //!
 //! A latency is the subscriber's arrival time minus the publisher's send time. The two clocks may differ, so
 //! it can be negative. The histogram of lab 03 (metrics) holds only unsigned values, so this module stores

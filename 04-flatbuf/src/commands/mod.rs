@@ -1,4 +1,4 @@
-//! The subcommands of `flatbuf`, one per file.
+//! The subcommands of `flatbuf`, one per file. Provided code.
 
 pub mod compatible;
 pub mod experiment;

@@ -1,4 +1,4 @@
-//! `flatbuf publish`: publishes a series of samples, followed by the END marker.
+//! `flatbuf publish`: publishes a series of samples, followed by the END marker. Provided code.
 
 use super::terminal::{PORT, now};
 use anyhow::{Result, bail};

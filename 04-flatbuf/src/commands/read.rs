@@ -1,4 +1,4 @@
-//! `flatbuf read`: verifies a buffer, and prints its contents or the reason for rejecting it.
+//! `flatbuf read`: verifies a buffer, and prints its contents or the reason for rejecting it. Provided code.
 
 use super::file;
 use anyhow::Result;

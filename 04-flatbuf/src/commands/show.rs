@@ -1,4 +1,4 @@
-//! `flatbuf show`: prints an annotated hex dump of a buffer.
+//! `flatbuf show`: prints an annotated hex dump of a buffer. Provided code.
 
 use super::file;
 use anyhow::Result;

@@ -1,4 +1,4 @@
-//! `flatbuf subscribe`: receives samples and reads each in place, until the END marker arrives.
+//! `flatbuf subscribe`: receives samples and reads each in place, until the END marker arrives. Provided code.
 
 use super::latencies::Latencies;
 use super::terminal::{PORT, now};

@@ -1,4 +1,4 @@
-//! The default port and the clock, which several subcommands share.
+//! The default port and the clock, which several subcommands share. Provided code.
 
 use metrics::clock::wall;
 

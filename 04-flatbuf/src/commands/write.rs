@@ -1,4 +1,4 @@
-//! `flatbuf write`: serializes one sample to a file.
+//! `flatbuf write`: serializes one sample to a file. Provided code.
 
 use anyhow::{Context, Result};
 use clap::Args;

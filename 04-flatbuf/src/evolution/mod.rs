@@ -1,4 +1,4 @@
-//! Schema evolution: changing a schema while programs that use the old version keep running.
+//! Schema evolution: changing a schema while programs that use the old version keep running. Provided code.
 //!
 //! A buffer identifies fields, enum values and union members only by number. It contains no names, types or
 //! defaults. So a change is safe only if programs with either schema still read the values that were written.

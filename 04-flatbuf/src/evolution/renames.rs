@@ -1,4 +1,4 @@
-//! Detects tables, structs, enums and unions that were renamed but are otherwise unchanged.
+//! Detects tables, structs, enums and unions that were renamed but are otherwise unchanged. Provided code.
 //!
 //! Buffers contain no names. So a type with a new name counts as the old type if the old name is gone, the
 //! layout is the same, and it is used by the same field id or union tag.

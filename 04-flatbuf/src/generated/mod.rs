@@ -1,4 +1,5 @@
 //! The accessors, builders and verifiers that flatc generates from `schema/*.fbs`. Do not edit the submodules.
+//! Provided code.
 //!
 //! `schema/regenerate` rewrites them, and `schema/regenerate --check` compares them with flatc's output. They
 //! are exempt from lints, and are the only library code that may use `unsafe`: accessors do no bounds checks,

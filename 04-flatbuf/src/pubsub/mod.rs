@@ -1,4 +1,4 @@
-//! A publisher and a subscriber for samples.
+//! A publisher and a subscriber for samples. Provided code.
 //!
 //! Each message is a single frame that holds only the buffer, as in the Python programs of Vanderbilt's CS
 //! 6381, so the two interoperate. The drawback is that subscribers cannot filter by topic: a ZeroMQ

@@ -1,4 +1,4 @@
-//! An in-memory model of a schema, parsed from the output of `flatc --binary --schema`.
+//! An in-memory model of a schema, parsed from the output of `flatc --binary --schema`. Provided code.
 //!
 //! A binary schema is itself a FlatBuffer, described by flatc's `reflection.fbs`; the
 //! `flatbuffers-reflection` crate has its accessors. In that buffer, types refer to each other by index,

@@ -1,5 +1,5 @@
 //! Parses a binary schema into a [`Schema`]. The file is untrusted input, so it is verified like any other
-//! buffer.
+//! buffer. Provided code.
 
 use super::generated as flat;
 use super::{Enum, EnumValue, Field, Object, Scalar, Schema, Type, WhenAbsent};

@@ -1,4 +1,4 @@
-//! Owned Rust types for the messages of `schema/station.fbs`.
+//! Owned Rust types for the messages of `schema/station.fbs`. Provided code.
 
 /// A message from a weather station.
 #[derive(Clone, Debug, PartialEq, Default)]

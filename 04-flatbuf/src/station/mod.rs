@@ -1,5 +1,5 @@
 //! Weather station messages. Their schema uses most features of FlatBuffers: a union, a struct, an enum,
-//! nested tables, vectors of tables, and optional and required fields.
+//! nested tables, vectors of tables, and optional and required fields. Provided code.
 //!
 //! | module | contents |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! Writes and reads samples with the code that flatc generates from `schema/topic.fbs`.
+//! Writes and reads samples with the code that flatc generates from `schema/topic.fbs`. Provided code.
 //!
 //! [`write`](mod@write) reuses one builder for all samples. [`read`](mod@read) returns a view whose name and
 //! data point into the buffer.

@@ -1,4 +1,4 @@
-//! The errors of the hand-written reader.
+//! The errors of the hand-written reader. Provided code.
 
 use thiserror::Error;
 

@@ -1,4 +1,4 @@
-//! A hand-written reader and writer for `MyPubSub.Topic` buffers, without generated code.
+//! A hand-written reader and writer for `MyPubSub.Topic` buffers, without generated code. Provided code.
 //!
 //! ```text
 //!  at   bytes         meaning

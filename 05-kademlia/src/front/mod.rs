@@ -1,5 +1,5 @@
 //! Runs nodes on real sockets, and implements the `kademlia` commands. The protocol does not depend on this
-//! module.
+//! module. Provided code.
 //!
 //! | module | purpose |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! The client commands. They work with `coordination serve` and with any ZooKeeper server.
+//! The client commands. They work with `coordination serve` and with any ZooKeeper server. Provided code.
 
 use crate::front::remote::Remote;
 use crate::front::shell;

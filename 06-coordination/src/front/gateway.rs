@@ -1,5 +1,5 @@
 //! The gateway for real ZooKeeper clients. It decodes their frames into [`Message`]s, and encodes the
-//! server's messages as frames. [`clients`] manages the sockets and enforces the limits.
+//! server's messages as frames. [`clients`] manages the sockets and enforces the limits. Provided code.
 
 use crate::front::inspect;
 use crate::front::traffic::Traffic;

@@ -1,5 +1,5 @@
 //! The front end: ZooKeeper's wire protocol, and the commands of the `coordination` program. You do not need
-//! to read it for the tasks.
+//! to read it for the tasks. Provided code.
 //!
 //! | module | contents |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! `coordination serve`: runs a server for real ZooKeeper clients.
+//! `coordination serve`: runs a server for real ZooKeeper clients. Provided code.
 
 use crate::front::gateway;
 use crate::front::standalone::StandaloneServer;

@@ -1,4 +1,4 @@
-//! `coordination shell`: an interactive shell for reading and changing znodes.
+//! `coordination shell`: an interactive shell for reading and changing znodes. Provided code.
 
 use crate::acl::Acl;
 use crate::error::Error;

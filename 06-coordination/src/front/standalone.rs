@@ -1,4 +1,4 @@
-//! What a standalone server does about a full disk and about its own pauses.
+//! What a standalone server does about a full disk and about its own pauses. Provided code.
 //!
 //! - While the disk is full, the server rejects writes and takes no snapshot. Deleting znodes is the only way to
 //!   free space without a larger disk, so this process lets deletions through, and then replaces the journal with

@@ -1,4 +1,4 @@
-//! A naive barrier with two bugs. Provided code: run it, watch it hang, and compare it with
+//! A naive barrier with two bugs. Provided code. Run it, watch it hang, and compare it with
 //! [`barrier`](super::barrier).
 //!
 //! One client, the driver, writes the current number of members into the barrier's znode, and each member

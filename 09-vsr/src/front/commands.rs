@@ -1,4 +1,4 @@
-//! The commands `vsr server` and `vsr client`, which run and use a replicated key-value store.
+//! The commands `vsr server` and `vsr client`, which run and use a replicated key-value store. Provided code.
 
 use anyhow::{Context, bail};
 use clap::Parser;

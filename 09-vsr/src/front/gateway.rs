@@ -1,5 +1,5 @@
 //! The gateway, through which external clients exchange [`Message`]s with a replica, as one line of JSON
-//! each.
+//! each. Provided code.
 //!
 //! An invalid request gets the reply `{"error": REASON}`. [`clients`] enforces the limits on connections.
 

@@ -1,4 +1,4 @@
-//! The interface for external clients. The protocol does not depend on this module.
+//! The interface for external clients. The protocol does not depend on this module. Provided code.
 //!
 //! | Module | Contents |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! The protocol of `vsr client`, without any I/O, so that simulations can run it too.
+//! The protocol of `vsr client`, without any I/O, so that simulations can run it too. Provided code.
 //!
 //! A request or its reply may be large, and take seconds on a slow link. So when a request times out, the client
 //! does not retransmit it, but sends a small read, the **probe**, to all servers. Only the primary answers the

@@ -1,4 +1,4 @@
-//! Watches the free space of a member's disk, and tells the member when it is nearly full.
+//! Watches the free space of a member's disk, and tells the member when it is nearly full. Provided code.
 
 use simnet::local::disk_space::{is_nearly_full, keep_reserve};
 use simnet::text::warn;

@@ -1,5 +1,5 @@
 //! The gateway for external clients, which translates between their [frames](crate::front::wire) and
-//! messages.
+//! messages. Provided code.
 //!
 //! The [accept loop](simnet::local::clients) enforces the limits on connections, idle time and memory.
 

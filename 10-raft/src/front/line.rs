@@ -1,4 +1,5 @@
 //! The command language of `raft shell`: parses lines into requests, and formats replies. It does no I/O.
+//! Provided code.
 
 pub use crate::deprecated::line::*;
 use crate::message::{Ask, Change, Reply};

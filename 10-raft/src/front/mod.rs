@@ -1,4 +1,5 @@
 //! Code that serves external clients, and the subcommands of `raft`. The protocol does not depend on it.
+//! Provided code.
 //!
 //! | module | contents |
 //! |---|---|

@@ -1,4 +1,5 @@
 //! A blocking client that finds the leader, and uses a session so that retried commands execute at most once.
+//! Provided code.
 
 #![allow(
     clippy::disallowed_types,

@@ -1,4 +1,4 @@
-//! Runs the nodes of a local cluster as child processes of this program.
+//! Runs the nodes of a local cluster as child processes of this program. Provided code.
 
 use anyhow::Context;
 use serde::de::DeserializeOwned;

@@ -1,4 +1,4 @@
-//! The `--election` and `--heartbeat` flags of a member that serves real clients.
+//! The `--election` and `--heartbeat` flags of a member that serves real clients. Provided code.
 
 use crate::member::Pace;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The wire format between external clients and a member. Each request or reply is one frame.
+//! The wire format between external clients and a member. Each request or reply is one frame. Provided code.
 //!
 //! | bytes | field |
 //! |---|---|

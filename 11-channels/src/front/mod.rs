@@ -1,4 +1,4 @@
-//! The channel API for applications, over gRPC. The protocol does not depend on it.
+//! The channel API for applications, over gRPC. The protocol does not depend on it. Provided code.
 //!
 //! | module | contents |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! Chord, a distributed hash table whose nodes form a ring.
+//! Chord, a distributed hash table whose nodes form a ring. Provided code.
 //!
 //! Lookups follow Stoica et al., *Chord: A Scalable Peer-to-peer Lookup Service for Internet Applications*
 //! (2001). Ring maintenance is modeled on Pamela Zave's corrected protocol (2017); [`ring`] describes the

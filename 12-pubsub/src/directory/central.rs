@@ -1,5 +1,5 @@
 //! The central directory: one server stores all records and runs the lease service, which elects the leading
-//! broker of each group. Provided code, except for the lease service ([`Referee`]).
+//! broker of each group. Provided code. You write the lease service, [`Referee`].
 //!
 //! Every node has a [`Central`]. On the server it stores the records, and elsewhere it is a client. A crash
 //! of the server loses the records until their nodes renew them. The epochs are in stable storage, because an

@@ -1,4 +1,4 @@
-//! The seven figures of `pubsub matrix`.
+//! The seven figures of `pubsub matrix`. Provided code.
 //!
 //! Figures that compare runs are drawn from the CSV tables of studies (experiments repeated over seeds and
 //! parameter values). Three figures need the time of every sample, which the tables lack, so each of their

@@ -1,5 +1,5 @@
 //! Measures lookups in Chord and Kademlia. In both, the hop count is the length of the chain of nodes up to
-//! and including the key's first replica.
+//! and including the key's first replica. Provided code.
 
 use crate::chord::{self, Settings};
 use kademlia::message::Output;

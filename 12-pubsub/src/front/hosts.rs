@@ -1,5 +1,5 @@
 //! `pubsub hosts`, which writes the files that start an experiment's nodes at Mininet's prompt, in the
-//! formats of Vanderbilt's CS 6381.
+//! formats of Vanderbilt's CS 6381. Provided code.
 //!
 //! | File | Contents |
 //! |---|---|

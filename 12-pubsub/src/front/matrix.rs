@@ -1,5 +1,5 @@
 //! `pubsub matrix`, which runs every combination of directory, delivery path and QoS profile under the same
-//! load, and writes tables and figures.
+//! load, and writes tables and figures. Provided code.
 //!
 //! The main table comes from `cargo course run 12 --experiment 12-pubsub/experiments/matrix.toml --csv
 //! matrix.csv`.

@@ -1,5 +1,5 @@
 //! A short timeline of a run: the samples that the first subscriber delivered, lost, or dropped because
-//! another publisher owned the topic.
+//! another publisher owned the topic. Provided code.
 
 use crate::cluster::Roles;
 use crate::node::Output;

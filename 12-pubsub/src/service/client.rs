@@ -1,4 +1,4 @@
-//! The protocol between a client and the gateway, and the limits of the service.
+//! The protocol between a client and the gateway, and the limits of the service. Provided code.
 //!
 //! A client is either a publisher, which starts with [`Request::Offer`], or a subscriber, which starts with
 //! [`Request::Listen`]. Its connection is reliable and ordered.

@@ -1,4 +1,4 @@
-//! Runs one of the lab's nodes inside a server, under its own node ID and with its own storage.
+//! Runs one of the lab's nodes inside a server, under its own node ID and with its own storage. Provided code.
 
 use super::payloads::Payloads;
 use super::retransmission::Retransmissions;

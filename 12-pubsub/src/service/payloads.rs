@@ -1,4 +1,4 @@
-//! The payloads of the latest samples, by publisher, session and sequence number.
+//! The payloads of the latest samples, by publisher, session and sequence number. Provided code.
 
 use super::client::{Bytes, MAX_HISTORY_BYTES, cost};
 use crate::message::{History, Message};

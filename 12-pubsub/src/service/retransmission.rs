@@ -1,4 +1,4 @@
-//! Limits the large histories that a server sends.
+//! Limits the large histories that a server sends. Provided code.
 //!
 //! The lab's protocol answers every `Subscribe` with all the samples that the reader lacks. With payloads, that can be
 //! megabytes, several times per second and topic. Lease renewals would wait behind these copies, and every lease that

@@ -1,4 +1,4 @@
-//! Flow control and acknowledgments for one publisher node in the gateway.
+//! Flow control and acknowledgments for one publisher node in the gateway. Provided code.
 //!
 //! The lab's protocol retransmits a sample only while it is in the publisher's history. The gateway
 //! therefore publishes a sample only if that evicts none that a subscriber still needs. It knows the position

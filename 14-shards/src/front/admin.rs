@@ -1,4 +1,4 @@
-//! The `SHARDS` commands, which show the placement and add and remove groups.
+//! The `SHARDS` commands, which show the placement and add and remove groups. Provided code.
 //!
 //! A shard that starts moving to a group without a leader is unavailable until that group has one. A change is
 //! therefore made only after every group has responded, and it succeeds only when all its moves have finished.

@@ -1,4 +1,4 @@
-//! The Redis commands that the store supports, and their effect on keys.
+//! The Redis commands that the store supports, and their effect on keys. Provided code.
 
 use super::resp::Reply;
 use crate::bytes::{Bytes, Key, Value};

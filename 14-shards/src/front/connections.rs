@@ -1,5 +1,5 @@
 //! Translates between Redis connections and messages. The [accept loop](simnet::local::clients) enforces the
-//! limits on connections, idle time and memory.
+//! limits on connections, idle time and memory. Provided code.
 
 use super::ConnectionId;
 use super::command::{Command, Operation};

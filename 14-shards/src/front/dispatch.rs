@@ -1,5 +1,5 @@
 //! Passes the commands of a gateway's client to the links, and the responses back. On the way, requests for
-//! timestamps go through [`Timestamps`], and those of the mover through the [`MoveGuard`].
+//! timestamps go through [`Timestamps`], and those of the mover through the [`MoveGuard`]. Provided code.
 
 use super::lost_group::Recalls;
 use super::move_guard::MoveGuard;

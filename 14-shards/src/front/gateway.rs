@@ -1,4 +1,4 @@
-//! The gateway process, which runs the commands of all its connections on one [`Client`].
+//! The gateway process, which runs the commands of all its connections on one [`Client`]. Provided code.
 //!
 //! The commands of one connection run in order, and those of different connections concurrently. This file has the
 //! state and the event loop. A request passes through `requests`, then `transactions` or `administration`, and then

@@ -1,4 +1,4 @@
-//! Lets the source of a move show that the destination has never served the shard.
+//! Lets the source of a move show that the destination has never served the shard. Provided code.
 //!
 //! A destination serves writes as soon as it has the last page. If it is lost after that, the source's copy may be
 //! outdated. `Fetch` is a read and leaves no record, so the source **withholds** the last page until a log entry

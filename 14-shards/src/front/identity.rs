@@ -1,4 +1,4 @@
-//! Detects a group whose members have all lost their data, or have the data of another store.
+//! Detects a group whose members have all lost their data, or have the data of another store. Provided code.
 //!
 //! To Raft, such a group looks like a healthy one, and an emptied group would serve empty shards. So every
 //! group gets a random **identity** when a gateway first contacts it, and the directory registers the first

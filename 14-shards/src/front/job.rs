@@ -1,4 +1,4 @@
-//! The Redis commands that run as one transaction, and their replies.
+//! The Redis commands that run as one transaction, and their replies. Provided code.
 
 use super::ConnectionId;
 use super::command::{Command, Operation};

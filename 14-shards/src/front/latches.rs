@@ -1,4 +1,4 @@
-//! Makes a gateway's transactions that write the same key run one after another, like TiKV's latches.
+//! Makes a gateway's transactions that write the same key run one after another, like TiKV's latches. Provided code.
 //!
 //! If n transactions write one key at once, one commits and all others start again, so each commit wastes
 //! n - 1 attempts. Queueing them avoids that. Correctness does not depend on it.

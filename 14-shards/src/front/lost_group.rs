@@ -1,4 +1,5 @@
 //! Cancels the moves to a group that is lost, as far as their sources can [recall](super::handover) the shards.
+//! Provided code.
 
 use crate::client::{Client, RequestId};
 use crate::message::{Command, Response, ServiceCommand};

@@ -1,4 +1,4 @@
-//! Keeps a shard from staying frozen because its destination has no space, or is lost.
+//! Keeps a shard from staying frozen because its destination has no space, or is lost. Provided code.
 //!
 //! A frozen shard is unavailable, and it stops garbage collection in all groups, so deleting keys would not free the
 //! space that its move is waiting for. The guard stands between the mover and the links, and does three things:

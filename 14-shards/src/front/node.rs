@@ -1,4 +1,4 @@
-//! The members and gateways of the service as one [`Process`] type.
+//! The members and gateways of the service as one [`Process`] type. Provided code.
 
 use super::command::Command;
 use super::gateway::Gateway;

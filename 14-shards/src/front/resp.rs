@@ -1,4 +1,5 @@
 //! RESP2, the wire protocol of Redis (<https://redis.io/docs/latest/develop/reference/protocol-spec/>).
+//! Provided code.
 //!
 //! A request is an array of bulk strings, such as `*2\r\n$3\r\nGET\r\n$1\r\nx\r\n`, or an **inline command**,
 //! which is a line of words. The parser allocates nothing for a length that it has only read.

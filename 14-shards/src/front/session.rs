@@ -1,4 +1,4 @@
-//! The `MULTI` and `WATCH` state of one connection, with the semantics of Redis.
+//! The `MULTI` and `WATCH` state of one connection, with the semantics of Redis. Provided code.
 
 use super::command::{Admin, Command, Operation};
 use super::resp::Reply;

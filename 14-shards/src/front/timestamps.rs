@@ -1,4 +1,4 @@
-//! Issues a gateway's timestamps from a block, so that a timestamp usually needs no log entry.
+//! Issues a gateway's timestamps from a block, so that a timestamp usually needs no log entry. Provided code.
 //!
 //! A timestamp must be higher than all that were issued before it was requested, by any gateway. The gateway
 //! therefore reserves a **block** of timestamps, and before it issues one, it asks the directory whether that block

@@ -1,4 +1,4 @@
-//! The state machine that a Raft group replicates: a [`Machine`] that takes its commands in batches.
+//! The state machine that a Raft group replicates: a [`Machine`] that takes its commands in batches. Provided code.
 //!
 //! Replicating a log entry costs several messages and a disk sync on every member, whatever its size. A
 //! transaction needs several commands, so a busy client puts the commands of many transactions in one entry.

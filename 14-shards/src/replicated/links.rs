@@ -1,4 +1,4 @@
-//! Delivers a client's commands to the leaders of the Raft groups.
+//! Delivers a client's commands to the leaders of the Raft groups. Provided code.
 //!
 //! Each group has one batch in flight. Commands that arrive meanwhile form the next batch, so batches grow
 //! with the load, and a command of an idle client does not wait. A batch is one log entry, behind which the leader's

@@ -1,5 +1,5 @@
 //! Presents Raft groups to the [`Invariants`] as if each were one process. Raft's own invariants are lab 10's
-//! concern.
+//! concern. Provided code.
 
 use super::batch::Batched;
 use super::links::Numbering;

@@ -1,4 +1,4 @@
-//! The parameters of Raft groups in a run, and the faults that target their leaders.
+//! The parameters of Raft groups in a run, and the faults that target their leaders. Provided code.
 
 use super::batch::Batched;
 use super::links::Numbering;

@@ -1,4 +1,4 @@
-//! Runs one job with a process for each node.
+//! Runs one job with a process for each node. Provided code.
 //!
 //! `run --on local` also does that, but it records every message for a replay, which suits only small inputs.
 

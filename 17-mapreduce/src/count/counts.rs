@@ -1,4 +1,4 @@
-//! Parses and checks the output files of a word count.
+//! Parses and checks the output files of a word count. Provided code.
 
 use anyhow::{Context, Result, bail};
 use simnet::text;

@@ -1,4 +1,4 @@
-//! Reads the user's files, and cuts their text into splits.
+//! Reads the user's files, and cuts their text into splits. Provided code.
 
 use anyhow::{Context, Result, bail};
 use simnet::text;

@@ -1,4 +1,4 @@
-//! One process of the cluster that `count` starts, and the files through which it receives the input.
+//! One process of the cluster that `count` starts, and the files through which it receives the input. Provided code.
 
 use anyhow::{Context, Result};
 use mapreduce::Roles;

@@ -1,4 +1,4 @@
-//! Collects the outputs of a running job, and shows its progress.
+//! Collects the outputs of a running job, and shows its progress. Provided code.
 
 use mapreduce::{Output, Task};
 use simnet::report::wall_clock;

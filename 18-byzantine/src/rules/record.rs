@@ -1,4 +1,4 @@
-//! Checks the voting rules for one correct replica, against the signatures that it has received.
+//! Checks the voting rules for one correct replica, against the signatures that it has received. Provided code.
 
 use super::{JUSTIFIED, NO_CONFLICT, NO_FORGERY, OUTPUT, goal};
 use crate::config::{Committee, SENDER};

@@ -1,5 +1,5 @@
 //! The application layer, which decides what to do. The middleware, [`super::participant`], executes its
-//! decisions.
+//! decisions. Provided code.
 //!
 //! The middleware calls [`Application::invoke`] and gets an [`Order`]. It reports each result with an
 //! **upcall**, such as [`Application::registered`] or [`Application::ready`]. An application never blocks,

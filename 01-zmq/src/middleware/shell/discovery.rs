@@ -1,4 +1,4 @@
-//! Runs the discovery service on a ROUTER socket.
+//! Runs the discovery service on a ROUTER socket. Provided code.
 
 use super::{ShellError, bind};
 use crate::attach::{self, Events};

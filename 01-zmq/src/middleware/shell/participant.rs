@@ -1,4 +1,4 @@
-//! A participant's sockets: a DEALER for the discovery service, a SUB, and an XPUB if it publishes.
+//! A participant's sockets: a DEALER for the discovery service, a SUB, and an XPUB if it publishes. Provided code.
 
 use super::{ShellError, bind, connect};
 use crate::attach::{self, Events};

@@ -1,4 +1,4 @@
-//! The `--members` flag, which lists the addresses of a cluster.
+//! The `--members` flag, which lists the addresses of a cluster. Provided code.
 
 use anyhow::bail;
 use simnet::local::peers::{Host, PeerList};

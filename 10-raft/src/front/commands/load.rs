@@ -1,4 +1,4 @@
-//! `raft load`: measures the write throughput and latency of a running cluster.
+//! `raft load`: measures the write throughput and latency of a running cluster. Provided code.
 
 #![allow(
     clippy::disallowed_types,

@@ -1,4 +1,4 @@
-//! The subcommands that are specific to this lab.
+//! The subcommands that are specific to this lab. Provided code.
 
 mod cluster;
 mod load;

@@ -1,4 +1,4 @@
-//! `raft serve`: runs one member, which serves clients on real sockets.
+//! `raft serve`: runs one member, which serves clients on real sockets. Provided code.
 
 use super::cluster::Members;
 use anyhow::bail;

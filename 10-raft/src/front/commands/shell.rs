@@ -1,4 +1,4 @@
-//! `raft shell`: an interactive client for a running cluster.
+//! `raft shell`: an interactive client for a running cluster. Provided code.
 
 use super::cluster::Members;
 use raft::front::line::{HELP, Line, parse, show, show_change};

@@ -1,4 +1,4 @@
-//! `raft up`: runs a whole cluster on this machine, with one process per member.
+//! `raft up`: runs a whole cluster on this machine, with one process per member. Provided code.
 
 use super::cluster::Members;
 use anyhow::bail;

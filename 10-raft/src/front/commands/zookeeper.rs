@@ -1,4 +1,4 @@
-//! `raft coordination`: replicates lab 06's service for ZooKeeper clients.
+//! `raft coordination`: replicates lab 06's service for ZooKeeper clients. Provided code.
 
 use super::cluster::Members;
 use super::serve::{MemberArgs, Replicated};

@@ -1,5 +1,6 @@
 //! One end of a ZMTP connection. ZeroMQ programs and the `pubsub` commands use the same port of the gateway.
 //! The commands connect as a DEALER, and send each request and receive each event as one postcard frame.
+//! Provided code.
 
 use anyhow::{Context, bail};
 use pubsub::service::client::{MAX_PAYLOAD_BYTES, MAX_TOPIC_BYTES};

@@ -1,4 +1,4 @@
-//! The flags that several commands share.
+//! The flags that several commands share. Provided code.
 
 use pubsub::contract::{Offer, Ownership, Policy, Reliability, Request};
 use pubsub::service::PACE;

@@ -1,4 +1,4 @@
-//! The data directory of a cluster, and the file that records which cluster it belongs to.
+//! The data directory of a cluster, and the file that records which cluster it belongs to. Provided code.
 //!
 //! | Path | Contents |
 //! |---|---|

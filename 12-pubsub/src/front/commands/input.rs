@@ -1,4 +1,4 @@
-//! Splits the standard input of `pubsub publish` into lines, reading no further ahead than one buffer.
+//! Splits the standard input of `pubsub publish` into lines, reading no further ahead than one buffer. Provided code.
 
 use anyhow::{Context, bail};
 use pubsub::service::client::{Bytes, MAX_PAYLOAD_BYTES};

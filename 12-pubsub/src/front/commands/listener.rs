@@ -1,5 +1,5 @@
 //! The gateway's sockets: translates between client connections and the [`Request`]s and [`Event`]s of the
-//! gateway's process.
+//! gateway's process. Provided code.
 
 use super::connection::{Activity, Connection, HEARTBEAT, MAX_SILENT_HEARTBEATS, decode, ticker};
 use super::flags::{DEFAULT_HISTORY, Qos, explain};

@@ -1,5 +1,5 @@
 //! The commands that run and use the service. They are compiled with the program, and not with the library,
-//! so that the graded tests do not have to build them.
+//! so that the graded tests do not have to build them. Provided code.
 
 mod connection;
 mod flags;

@@ -1,4 +1,4 @@
-//! `pubsub publish`: publishes the lines of standard input.
+//! `pubsub publish`: publishes the lines of standard input. Provided code.
 
 use super::flags::{DEFAULT_HISTORY, Qos, Target, explain, history_depth};
 use super::input::read_lines;

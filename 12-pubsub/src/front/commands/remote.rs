@@ -1,4 +1,4 @@
-//! A command's connection to the gateway.
+//! A command's connection to the gateway. Provided code.
 
 use super::connection::{Activity, Connection, HEARTBEAT, MAX_SILENT_HEARTBEATS, decode, ticker};
 use anyhow::{Context, anyhow, bail};

@@ -1,4 +1,4 @@
-//! `pubsub serve`: runs one server of a cluster that `pubsub up` has created.
+//! `pubsub serve`: runs one server of a cluster that `pubsub up` has created. Provided code.
 
 use super::flags::{DEFAULT_HISTORY, DEFAULT_PORT};
 use super::folder::Identity;

@@ -1,4 +1,4 @@
-//! `pubsub subscribe`: prints the messages of a topic.
+//! `pubsub subscribe`: prints the messages of a topic. Provided code.
 
 use super::flags::{Qos, Target, explain, history_depth};
 use super::remote::Remote;

@@ -1,4 +1,4 @@
-//! `pubsub up`: runs a whole cluster on this machine, with one process per server.
+//! `pubsub up`: runs a whole cluster on this machine, with one process per server. Provided code.
 
 use super::flags::DEFAULT_PORT;
 use super::folder::{Identity, MAX_BROKERS};

@@ -1,4 +1,4 @@
-//! The gateway, which runs publisher and subscriber nodes on behalf of clients.
+//! The gateway, which runs publisher and subscriber nodes on behalf of clients. Provided code.
 
 mod publishing;
 mod subscribing;

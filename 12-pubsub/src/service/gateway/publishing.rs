@@ -1,4 +1,4 @@
-//! The gateway's publishing clients: their queues, and the streams that publish their messages.
+//! The gateway's publishing clients: their queues, and the streams that publish their messages. Provided code.
 
 use super::{FIRST_SUBSCRIBER, Gateway, protocol_topic};
 use crate::contract::{Offer, Ownership, Policy, Reliability};

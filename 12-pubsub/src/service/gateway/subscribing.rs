@@ -1,5 +1,5 @@
 //! The gateway's subscribing clients. Each has one subscriber node for every published topic that its filters
-//! match.
+//! match. Provided code.
 
 use super::{FIRST_SUBSCRIBER, Gateway, protocol_topic};
 use crate::contract::{Reliability, Request};

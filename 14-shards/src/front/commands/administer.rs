@@ -1,4 +1,4 @@
-//! `shards placement`, `add-group` and `remove-group`, which send a `SHARDS` command to a gateway.
+//! `shards placement`, `add-group` and `remove-group`, which send a `SHARDS` command to a gateway. Provided code.
 
 use super::cluster::DEFAULT_PORT;
 use crate::front::admin::Report;

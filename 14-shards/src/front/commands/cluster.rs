@@ -1,4 +1,4 @@
-//! The flags that describe a store, and the names and addresses of its nodes.
+//! The flags that describe a store, and the names and addresses of its nodes. Provided code.
 
 use crate::front::admin::{MAX_GATEWAYS, MAX_GROUP, NUMBERING};
 use crate::placement::Layout;

@@ -1,4 +1,4 @@
-//! `shards serve`: runs one member or gateway on real sockets.
+//! `shards serve`: runs one member or gateway on real sockets. Provided code.
 
 use super::cluster::{ClusterArgs, NODES, find, is_gateway, name};
 use crate::front::admin::{MAX_GATEWAYS, MAX_GROUP, NUMBERING, no_leader, unlisted};

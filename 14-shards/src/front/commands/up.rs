@@ -1,4 +1,4 @@
-//! `shards up`: runs a whole store on this machine, with one process per node.
+//! `shards up`: runs a whole store on this machine, with one process per node. Provided code.
 
 use super::cluster::{ClusterArgs, DEFAULT_PORT, find, name};
 use crate::front::admin::NUMBERING;

@@ -1,4 +1,4 @@
-//! Drives the `SHARDS` commands, including the one with which a new gateway waits for the leaders.
+//! Drives the `SHARDS` commands, including the one with which a new gateway waits for the leaders. Provided code.
 
 use super::{ConnectionId, Gateway};
 use crate::client::TaskId;

@@ -1,4 +1,4 @@
-//! Sends batches to the groups, and handles their replies.
+//! Sends batches to the groups, and handles their replies. Provided code.
 
 use super::Gateway;
 use crate::client::RequestId;

@@ -1,4 +1,4 @@
-//! Queues the requests of each connection, and starts them in order.
+//! Queues the requests of each connection, and starts them in order. Provided code.
 
 use super::{ConnectionId, Gateway};
 use crate::bytes::Key;

@@ -1,4 +1,4 @@
-//! Runs each [`Job`] as a transaction, once it holds its latches and has been admitted.
+//! Runs each [`Job`] as a transaction, once it holds its latches and has been admitted. Provided code.
 
 use super::{ConnectionId, Gateway};
 use crate::bytes::{Key, Value};

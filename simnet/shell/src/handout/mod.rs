@@ -2,8 +2,9 @@
 //! with the documented output, and they check its points, hours and line counts against `lab.toml` and the
 //! sources.
 //!
-//! A handout consists of `README.md` and an optional `APPENDIX.md`. The transcripts within one file run in
-//! order, but the two files run concurrently, so they must not share a file or a fixed port.
+//! A handout consists of `README.md`, the [pages that it lists](page_names) and an optional `APPENDIX.md`.
+//! The transcripts of the pages run in reading order. Those of the appendix run concurrently with them, so
+//! the two groups must not share a file or a fixed port.
 //!
 //! A transcript is a code block marked `console`:
 //!
@@ -29,8 +30,11 @@
 
 #![allow(clippy::disallowed_methods, reason = "real timeouts keep a hung program from hanging the test")]
 
+mod pages;
+
 use crate::ChildGuard;
 pub use crate::deprecated::handout::*;
+pub use pages::{Page, page_names, read_pages};
 use std::fs;
 use std::io::{BufRead, BufReader, Read};
 use std::panic::resume_unwind;
@@ -62,33 +66,40 @@ impl Handout {
         Handout { lab: lab.into(), name: name.to_string(), program: program.into() }
     }
 
-    fn readme(&self) -> String {
-        fs::read_to_string(self.lab.join("README.md")).expect("the lab's README.md should be readable")
+    fn pages(&self) -> Vec<Page> {
+        read_pages(&self.lab).unwrap_or_else(|error| panic!("{error}"))
     }
 
     /// Runs every transcript and returns the number of transcripts.
     ///
     /// # Panics
     /// Panics if any output differs from the handout. The message lists every mismatching command with its
-    /// line number and its actual output.
+    /// page, its line number and its actual output.
     pub fn check_transcripts(&self) -> usize {
         let appendix = fs::read_to_string(self.lab.join("APPENDIX.md")).unwrap_or_default();
-        // A transcript may depend on earlier ones in its file, so only the two files run in parallel.
-        let (readme, appendix) = thread::scope(|scope| {
+        // A transcript may depend on earlier ones, so only the appendix runs in parallel with the pages.
+        let results = thread::scope(|scope| {
             let appendix = scope.spawn(move || self.check_file("APPENDIX.md", &appendix));
-            let readme = self.check_file("README.md", &self.readme());
-            (readme, appendix.join().unwrap_or_else(|panic| resume_unwind(panic)))
+            let mut results = Vec::new();
+            for page in self.pages() {
+                results.push(self.check_file(&page.name, &page.text));
+            }
+            results.push(appendix.join().unwrap_or_else(|panic| resume_unwind(panic)));
+            results
         });
-        let (readme_count, readme_mismatches) = readme;
-        let (appendix_count, appendix_mismatches) = appendix;
 
-        let mismatches = [readme_mismatches, appendix_mismatches].concat();
+        let mut count = 0;
+        let mut mismatches = Vec::new();
+        for (file_count, file_mismatches) in results {
+            count += file_count;
+            mismatches.extend(file_mismatches);
+        }
         assert!(
             mismatches.is_empty(),
             "the handout differs from the actual output:\n\n{}",
             mismatches.join("\n")
         );
-        readme_count + appendix_count
+        count
     }
 
     /// Runs the transcripts in `text`, and returns their number and a description of each mismatch.
@@ -204,26 +215,26 @@ impl Handout {
         (text.lines().map(str::to_string).collect(), status.code().unwrap_or(-1))
     }
 
-    /// Checks the numbers in `README.md` against `lab.toml` and the sources: the points, hours and solution
+    /// Checks the numbers in the handout against `lab.toml` and the sources: the points, hours and solution
     /// size of each part (in the table of parts and under each part's heading), and the number of tests that
     /// pass in a fresh starter.
     ///
     /// # Panics
     /// Panics if a number differs.
     pub fn check_figures(&self) {
-        let text = self.readme();
+        let pages = self.pages();
         let manifest =
             fs::read_to_string(self.lab.join("lab.toml")).expect("the lab's lab.toml should be readable");
         let manifest = tables_of_parts(&manifest);
         for (part, id) in manifest.split("[[part]]").skip(1).zip('A'..) {
-            self.check_part_figures(&text, part, id);
+            self.check_part_figures(&pages, part, id);
         }
-        check_totals(&text, &manifest);
-        check_test_counts(&text, &manifest);
+        check_totals(&pages[0].text, &manifest);
+        check_test_counts(&pages, &manifest);
     }
 
-    /// Checks the figures of part `id` in the handout `text`. `part` is its section of `lab.toml`.
-    fn check_part_figures(&self, text: &str, part: &str, id: char) {
+    /// Checks the figures of part `id`. `part` is its section of `lab.toml`.
+    fn check_part_figures(&self, pages: &[Page], part: &str, id: char) {
         let points = total(part, "points");
         let hours = total(part, "hours");
         // A starter (a student's workspace) has no `// solution:` regions, so the size of the solution
@@ -235,19 +246,26 @@ impl Handout {
 
         let size = if lines.is_empty() { String::new() } else { format!("{lines} |") };
         let cells = format!("| {points} | {hours} |{size}");
-        let row = text
-            .lines()
-            .find(|line| line.starts_with(&format!("| {id} | ")))
-            .expect("the table of parts should have a row for each part");
+        let first_cells = [format!("| [Part {id}]("), format!("| {id} | ")];
+        let mut rows = pages[0].text.lines();
+        let Some(row) = rows.find(|row| first_cells.iter().any(|cell| row.starts_with(cell))) else {
+            panic!("README.md: the table of parts has no row for Part {id}");
+        };
         assert!(row.contains(&cells), "README.md: expected `{cells}` in the row `{row}`");
 
-        // The numbers are repeated under the part's heading, where the text may wrap at any point.
-        let heading = format!("\n### Part {id}: ");
-        let below = text.split(&heading).nth(1).and_then(|below| below.split("\n```").next()).unwrap_or("");
-        let below = below.split_whitespace().collect::<Vec<_>>().join(" ");
+        // The numbers may be repeated under the part's heading, where the text may wrap at any point.
         let expected = format!("{hours} hours · {points} points · our solution:{lines}");
-        let has_numbers = below.contains(" points · our solution:");
-        assert!(!has_numbers || below.contains(&expected), "README.md, Part {id}: expected `{expected}`");
+        for page in pages {
+            let Some((_, below)) = page.text.split_once(&format!("# Part {id}: ")) else { continue };
+            let below = below.split("\n```").next().unwrap_or_default();
+            let below = below.split_whitespace().collect::<Vec<_>>().join(" ");
+            let has_numbers = below.contains(" points · our solution:");
+            assert!(
+                !has_numbers || below.contains(&expected),
+                "{}, Part {id}: expected `{expected}`",
+                page.name
+            );
+        }
     }
 }
 
@@ -269,7 +287,7 @@ fn tables_of_parts(manifest: &str) -> String {
     tables
 }
 
-/// Checks the total points and hours, if the handout `text` has a row for them.
+/// Checks the total points and hours, if the README's `text` has a row for them.
 fn check_totals(text: &str, manifest: &str) {
     let all = format!("| | {} | {} |", total(manifest, "points"), total(manifest, "hours"));
     let row = ["| | total ", "| | all "]
@@ -281,16 +299,17 @@ fn check_totals(text: &str, manifest: &str) {
     );
 }
 
-/// Checks that the handout `text` states how many tests pass and fail in the starter.
-fn check_test_counts(text: &str, manifest: &str) {
+/// Checks that a page states how many tests pass and fail in the starter.
+fn check_test_counts(pages: &[Page], manifest: &str) {
     let count = |what: &str| manifest.lines().filter(|line| *line == what).count();
     let green = count("starter = \"green\"");
     let all = count("[[part.test]]");
 
     let verb = if green == 1 { "passes" } else { "pass" };
     let sentence = |fail: &str| format!("**{green} of {all} tests {verb}, and {} {fail}**", all - green);
-    let is_stated = ["fail", "must be red"].iter().any(|fail| text.contains(&sentence(fail)));
-    assert!(is_stated, "README.md: expected the sentence `{}`", sentence("fail"));
+    let sentences = ["fail", "must be red"].map(sentence);
+    let is_stated = pages.iter().any(|page| sentences.iter().any(|sentence| page.text.contains(sentence)));
+    assert!(is_stated, "README.md: expected the sentence `{}`", sentences[0]);
 }
 
 /// Sums all values of `key` in an excerpt of `lab.toml`.
@@ -604,6 +623,40 @@ mod tests {
             assert!(mismatch.starts_with(&format!("README.md, line {line}: `echo {output}`")), "{mismatch}");
             assert!(mismatch.contains(&format!("--- actual\n{output}\n")), "{mismatch}");
         }
+    }
+
+    /// Creates a lab with one part, whose README has `row` in its table of pages.
+    fn lab_with_row(row: &str) -> tempfile::TempDir {
+        let lab = tempfile::tempdir().unwrap();
+        let readme = format!("## Pages\n\n{row}\n\n**0 of 1 tests pass, and 1 fail**\n");
+        fs::write(lab.path().join("README.md"), readme).unwrap();
+        fs::write(lab.path().join("part-a.md"), "# Part A: Echo\n\n```console\n$ echo a\nb\n```\n").unwrap();
+        fs::write(lab.path().join("lab.toml"), "[[part]]\nhours = 2\n[[part.test]]\npoints = 3\n").unwrap();
+        fs::create_dir(lab.path().join("src")).unwrap();
+        lab
+    }
+
+    #[cfg(unix)]
+    #[test]
+    #[should_panic(expected = "part-a.md, line 4: `echo a`")]
+    fn the_transcripts_of_listed_pages_run() {
+        let lab = lab_with_row("| [Part A](part-a.md) | 3 | 2 |");
+        Handout::new(lab.path(), "echo", "echo").check_transcripts();
+    }
+
+    #[test]
+    fn figures_are_found_in_both_kinds_of_row() {
+        for row in ["| [Part A](part-a.md) | echo | 3 | 2 |", "| A | echo | 3 | 2 |"] {
+            let lab = lab_with_row(row);
+            Handout::new(lab.path(), "echo", "echo").check_figures();
+        }
+    }
+
+    #[test]
+    #[should_panic(expected = "README.md: expected `| 3 | 2 |`")]
+    fn a_wrong_figure_in_the_table_of_pages_is_reported() {
+        let lab = lab_with_row("| [Part A](part-a.md) | echo | 4 | 2 |");
+        Handout::new(lab.path(), "echo", "echo").check_figures();
     }
 
     #[test]

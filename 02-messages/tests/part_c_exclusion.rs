@@ -290,8 +290,11 @@ const DELAYS: Delay = Delay::Uniform { min_us: 100, max_us: 20_000 };
 fn part_c_without_order_two_processes_hold_the_resource_at_once() {
     let roles = contended();
     Campaign::new(this_test!()).seeds(300).run(|trial| {
-        let mut sim =
-            trial.sim(&roles.cluster()).with_hub(Fifo::new(DELAYS)).with_monitor(Exclusion::default());
+        let mut sim = trial
+            .sim(&roles.cluster())
+            .with_hub(Fifo::new(DELAYS))
+            .with_monitor(Exclusion::default())
+            .with_premise();
         sim.must_reach(LIVENESS, roles.patience(), |sim| roles.is_done_in(sim));
         sim
     });
@@ -300,7 +303,8 @@ fn part_c_without_order_two_processes_hold_the_resource_at_once() {
         let mut sim = trial
             .sim(&cluster)
             .with_hub(Reorder::new(DELAYS))
-            .with_monitor(Carried::new(Exclusion::default()));
+            .with_monitor(Carried::new(Exclusion::default()))
+            .with_premise();
         sim.must_reach(LIVENESS, roles.patience(), |sim| roles.is_done_in(sim));
         sim
     });
@@ -343,6 +347,7 @@ fn run_storm_with_fifo_layer(trial: &Trial) -> Sim<InOrder<Mutex>> {
         .with_hub(storm.weather.hub())
         .with_plan(&storm.plan)
         .with_monitor(Carried::new(Exclusion::default()))
+        .with_premise()
         .described(format!("{roles}; {storm}"));
     sim.run_for(length);
     let all: Vec<NodeId> = (0..roles.processes).map(NodeId).collect();

@@ -260,14 +260,21 @@ const DELAYS: Delay = Delay::Uniform { min_us: 100, max_us: 20_000 };
 fn part_d_without_order_money_is_counted_twice_or_not_at_all() {
     let roles = busy();
     Campaign::new(this_test!()).seeds(200).run(|trial| {
-        let mut sim = trial.sim(&roles.cluster()).with_hub(Fifo::new(DELAYS)).with_monitor(roles.rules());
+        let mut sim = trial
+            .sim(&roles.cluster())
+            .with_hub(Fifo::new(DELAYS))
+            .with_monitor(roles.rules())
+            .with_premise();
         sim.must_reach(COMPLETED, roles.patience(), |sim| roles.is_done_in(sim));
         sim
     });
     Campaign::new(this_test!()).seeds(200).firing(&["reorder"]).run(|trial| {
         let cluster = carry(&roles.cluster());
-        let mut sim =
-            trial.sim(&cluster).with_hub(Reorder::new(DELAYS)).with_monitor(Carried::new(roles.rules()));
+        let mut sim = trial
+            .sim(&cluster)
+            .with_hub(Reorder::new(DELAYS))
+            .with_monitor(Carried::new(roles.rules()))
+            .with_premise();
         sim.must_reach(COMPLETED, roles.patience(), |sim| roles.is_done_in(sim));
         sim
     });
@@ -311,6 +318,7 @@ fn part_d_snapshots_add_up_on_channels_put_in_order_in_any_weather_that_loses_no
                 .with_hub(storm.weather.hub())
                 .with_plan(&storm.plan)
                 .with_monitor(Carried::new(Money::new(money)))
+                .with_premise()
                 .described(format!("{roles}; {storm}"));
             sim.run_for(length);
             let all: Vec<NodeId> = (0..roles.branches).map(NodeId).collect();

@@ -17,6 +17,7 @@ use pubsub::chord::{Contact, Id, Item, Message, Node, Output, Settings, Timer};
 use pubsub::liveness::must_converge;
 use simnet::random::Purpose;
 use simnet::rule::{expect, expect_that};
+use simnet::sim::Run;
 use simnet::solo::Sent;
 use simnet::{
     Campaign, Cluster, DiskOutcome, Fault, NodeId, Plan, Random, RandomSource, Sim, Solo, Time, Trial,
@@ -680,8 +681,14 @@ fn periods(count: u32, settings: Settings) -> Duration {
 /// The number of events after which a run counts as endless. A correct run has far fewer.
 const MAX_EVENTS: u64 = 1_000_000;
 
+/// Creates the simulation of a ring with `founders` initial members.
+///
+/// The invariants hold only if the ring can stabilize between crashes. A run that follows a script need not deliver
+/// the messages for that, so it has no monitor, and shrinking removes only faults and nodes.
 fn run(trial: &Trial, cluster: &Cluster<Node>, founders: usize) -> Sim<Node> {
-    trial.sim(cluster).with_monitor(Rules::new(founders)).with_event_limit(MAX_EVENTS)
+    let sim = trial.sim(cluster).with_premise().with_event_limit(MAX_EVENTS);
+    let follows_script = sim.results().taken.is_some();
+    if follows_script { sim } else { sim.with_monitor(Rules::new(founders)) }
 }
 
 #[test]

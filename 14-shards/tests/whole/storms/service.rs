@@ -91,7 +91,7 @@ impl Service {
     /// Starts a store whose gateways have links of `gateway_rate`.
     pub fn start(trial: &Trial, gateways: u32, gateway_rate: Rate) -> Self {
         let sync_delay = Delay::uniform(Duration::from_micros(200), Duration::from_millis(5));
-        let sim = trial.sim(&cluster(gateways, trial.seed));
+        let sim = trial.sim(&cluster(gateways, trial.seed)).with_premise();
         let sim = sim.with_hub(Network::new(gateway_rate)).with_sync_delay(sync_delay).counting_bytes();
         Service { sim, gateways, disks: BTreeMap::new(), last_connection: 0, replies: BTreeMap::new() }
     }

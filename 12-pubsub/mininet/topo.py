@@ -2,7 +2,7 @@
 
     sudo mn --custom 12-pubsub/mininet/topo.py --topo pubsub --switch lxbr --controller none
 
-Build the lab's program with `cargo build` first. The lab's APPENDIX.md has a transcript.
+Build the lab's program with `cargo build` first. The lab's README has a transcript.
 """
 
 import inspect

@@ -2,7 +2,7 @@
 
     sudo mn --custom 14-shards/mininet/topo.py --topo shards --switch lxbr --controller none
 
-Build the lab's program with `cargo build` first. The lab's appendix lists commands to try.
+Build the lab's program with `cargo build` first. The lab's README lists commands to try.
 """
 
 import inspect

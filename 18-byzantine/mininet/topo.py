@@ -4,7 +4,7 @@ Build the lab's program with `cargo build`, and then start Mininet:
 
     sudo mn --custom 18-byzantine/mininet/topo.py --topo byzantine --switch lxbr --controller none
 
-The lab's APPENDIX.md lists the commands to type at Mininet's prompt.
+The lab's README.md lists the commands to type at Mininet's prompt.
 """
 
 import inspect

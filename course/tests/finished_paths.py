@@ -32,6 +32,10 @@ from typing import Any
 
 import tomllib
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "mininet"))
+
+import handout
+
 ROOT = Path(__file__).resolve().parents[2]
 SCRATCH = ROOT / "target" / "finished"
 WORKSPACE = SCRATCH / "workspace"
@@ -271,15 +275,10 @@ def check_main_program(path: CoursePath, lab: Lab) -> None:
             result.expect_missing_part(path)
 
 
-def pages_with(lab: Lab, kind: str) -> list[str]:
-    """Returns the pages that have a code block of this kind, outside the practical's section."""
-    pages = []
-    for page in sorted((WORKSPACE / lab.directory).glob("*.md")):
-        sections = re.split(r"(?m)^(?=## )", page.read_text(encoding="utf-8"))
-        text = "".join(section for section in sections if not section.startswith("## Practical"))
-        if f"\n```{kind}" in text:
-            pages.append(f"{lab.directory}/{page.name}")
-    return pages
+def has_transcripts(lab: Lab, kind: str) -> bool:
+    """Returns whether the lab's handout has a code block of this kind, outside the practical."""
+    pages = handout.pages_and_appendix(WORKSPACE / lab.directory)
+    return any(handout.code_blocks(page, kind, practical=False) for page in pages)
 
 
 def check_transcripts(path: CoursePath, lab: Lab) -> None:
@@ -293,7 +292,7 @@ def check_transcripts(path: CoursePath, lab: Lab) -> None:
     run(f"{command} --no-run").expect()
 
     result = run(f"{command} transcripts")
-    mismatches = re.findall(r"(?m)^\w+\.md, line \d+: `(.*)`$", result.output)
+    mismatches = re.findall(r"(?m)^\S+\.md, line \d+: `(.*)`$", result.output)
     if not mismatches or set(lab.parts) <= path.present:
         result.expect("ok. 1 passed")
     for mismatch in dict.fromkeys(mismatches):
@@ -303,9 +302,9 @@ def check_transcripts(path: CoursePath, lab: Lab) -> None:
             run(command).expect_missing_part(path)
 
 
-def check_mininet(pages: list[str]) -> None:
-    """Runs the Mininet transcripts of these pages."""
-    run(f"/usr/bin/python3 mininet/check.py {' '.join(pages)}").expect(" passed, 0 failed")
+def check_mininet(lab: Lab) -> None:
+    """Runs the Mininet transcripts of the lab's handout."""
+    run(f"/usr/bin/python3 mininet/check.py {lab.directory}").expect(" passed, 0 failed")
 
 
 def check_containers() -> None:
@@ -363,13 +362,13 @@ def check_path(path: CoursePath, report: Report) -> None:
     for lab in path.labs():
         title = f"{path.name}, lab {lab.number}"
         report.step(f"{title}: the main program", check_main_program, path, lab)
-        if pages_with(lab, "console"):
+        if has_transcripts(lab, "console"):
             report.step(f"{title}: transcripts", check_transcripts, path, lab)
         if not path.has_programs_of(lab):
             print(f"     {title}: no Mininet or containers, because the path lacks parts of the programs")
             continue
-        if pages := pages_with(lab, "mininet"):
-            report.step(f"{title}: transcripts on Mininet", check_mininet, pages)
+        if has_transcripts(lab, "mininet"):
+            report.step(f"{title}: transcripts on Mininet", check_mininet, lab)
         if lab.number == "07":
             report.step(f"{title}: a value is chosen in containers", check_containers)
 

@@ -1,4 +1,5 @@
 //! Lab 03's practical: writes a subscriber's latencies with the `influxdb2` crate, and queries them in Flux.
+//! Provided code.
 //!
 //! | module | purpose |
 //! |---|---|

@@ -1,4 +1,5 @@
 //! The code that `build.rs` has generated with flatc, and the version of the runtime that this code uses.
+//! Provided code.
 
 #![allow(warnings, unsafe_code, clippy::all, reason = "flatc wrote this code")]
 

@@ -1,4 +1,5 @@
 //! Lab 04's practical: a sensor publishes readings, and their schema changes while old subscribers still run.
+//! Provided code.
 //!
 //! | module | contents |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! The `sensor` command-line program.
+//! The `sensor` command-line program. Provided code.
 
 use anyhow::{Context, Result, ensure};
 use clap::{Parser, ValueEnum};

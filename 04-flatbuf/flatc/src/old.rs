@@ -1,4 +1,4 @@
-//! The writer and the reader of the programs that are already deployed. Do not change them.
+//! The writer and the reader of the programs that are already deployed. Do not change them. Provided code.
 
 use crate::generated::FlatBufferBuilder;
 use crate::generated::old::sensors as flat;

@@ -1,4 +1,5 @@
 //! A publisher and a subscriber on the loopback interface. Each message is one frame that contains one buffer.
+//! Provided code.
 
 use anyhow::{Context, Result, anyhow, ensure};
 use std::net::{Ipv4Addr, TcpListener};

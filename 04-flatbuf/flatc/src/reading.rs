@@ -1,4 +1,4 @@
-//! The readings of both versions, as ordinary structs that own their data.
+//! The readings of both versions, as ordinary structs that own their data. Provided code.
 
 use std::fmt::{self, Display, Formatter};
 

@@ -1,4 +1,5 @@
 //! Replaces the modules that use generated code, so that the package and its tests build without flatc.
+//! Provided code.
 
 /// Replaces `old.rs`.
 pub mod old {

@@ -1,4 +1,5 @@
 //! Keeps the program building with an older `node.rs`, which `starter --update` leaves unchanged after a conflict.
+//! Provided code.
 
 use crate::node::Node;
 use anyhow::{Result, bail};

@@ -1,4 +1,4 @@
-//! The practical of lab 05: a distributed hash table on libp2p. Your tasks are in [`node`].
+//! The practical of lab 05: a distributed hash table on libp2p. Your tasks are in [`node`]. Provided code.
 
 #[doc(hidden)]
 pub mod deprecated;

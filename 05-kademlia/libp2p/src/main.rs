@@ -1,4 +1,5 @@
 //! `kademlia-libp2p`: lab 05's `set` and `get` commands, built on libp2p's implementation of Kademlia.
+//! Provided code.
 
 use anyhow::{Result, bail};
 use clap::{Args, Parser, Subcommand};

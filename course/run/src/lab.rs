@@ -8,7 +8,7 @@ use crate::workspace::{Workspace, files};
 use anyhow::{Context, Result, anyhow, bail};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use simnet::{nearest, text};
+use simnet::{handout, nearest, text};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -312,6 +312,11 @@ impl Lab {
     /// Returns the contents of a file in the lab, or `None` if it cannot be read.
     pub fn read(&self, file: &str) -> Option<String> {
         text::read(self.folder.path.join(file)).ok()
+    }
+
+    /// Returns the file names of the handout's pages in reading order. The first is `README.md`.
+    pub fn pages(&self) -> Vec<String> {
+        handout::page_names(&self.read("README.md").unwrap_or_default())
     }
 
     /// Returns all graded tests in manifest order.

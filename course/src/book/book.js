@@ -53,7 +53,7 @@ async function show() {
     const small = document.createElement("small");
     link.href = address;
     small.append(...marked(text, words));
-    link.append(section === chapter ? section : `${section} · ${chapter}`, small);
+    link.append(chapter.endsWith(section) ? chapter : `${section} · ${chapter}`, small);
     const item = document.createElement("li");
     item.append(link);
     return item;

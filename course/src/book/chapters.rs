@@ -2,10 +2,10 @@
 
 use super::audience::Audience;
 use super::render;
-use crate::lab;
+use crate::lab::{self, Folder};
 use crate::workspace::{Workspace, files};
 use anyhow::Result;
-use simnet::text;
+use simnet::{handout, text};
 
 /// One Markdown file of the course, which becomes one page of the book.
 #[derive(Debug, Default)]
@@ -16,9 +16,9 @@ pub struct Chapter {
     pub page: String,
     /// The sidebar heading under which this chapter is listed. It is empty for the first chapter.
     pub group: &'static str,
-    /// Whether the sidebar indents this chapter under the previous one.
-    pub is_appendix: bool,
-    /// The Markdown source.
+    /// The lab that this chapter belongs to, if any.
+    pub lab: Option<Folder>,
+    /// The Markdown source, without the links to the previous and the next page.
     pub text: String,
     /// The sections in document order. The first heading is the chapter's title.
     pub sections: Vec<Section>,
@@ -48,6 +48,22 @@ impl Chapter {
         self.sections.first().map_or(&self.file, |section| &section.title)
     }
 
+    /// Returns whether this is a lab's page other than its README, under which it is then listed.
+    pub fn is_nested(&self) -> bool {
+        self.lab.as_ref().is_some_and(|lab| self.file != format!("{}/README.md", lab.name))
+    }
+
+    /// Returns a title that is unique in the book, such as `Lab 07, Part A: The acceptor`.
+    pub fn full_title(&self) -> String {
+        let title = self.title();
+        match &self.lab {
+            Some(lab) if self.is_nested() && !title.starts_with("Lab ") => {
+                format!("Lab {:02}, {title}", lab.number)
+            }
+            _ => title.to_owned(),
+        }
+    }
+
     /// Returns the anchor of a section on the page that holds the whole book. An empty `section` stands for
     /// the start of the chapter.
     pub fn anchor_in_whole_book(&self, section: &str) -> String {
@@ -57,7 +73,7 @@ impl Chapter {
 }
 
 /// The students' reference pages. A file that does not exist is skipped, as some are in a starter.
-const REFERENCE: [&str; 12] = [
+const REFERENCE: [&str; 13] = [
     "docs/commands.md",
     "docs/debugging.md",
     "docs/explorer.md",
@@ -66,6 +82,7 @@ const REFERENCE: [&str; 12] = [
     "docs/experiment-files.md",
     "docs/roles.md",
     "docs/simtest.md",
+    "docs/simtest-check.md",
     "docs/file-formats.md",
     "docs/glossary.md",
     "docker/README.md",
@@ -96,19 +113,34 @@ pub fn all(workspace: &Workspace) -> Result<Vec<Chapter>> {
     for (group, file) in contents(workspace)? {
         let path = workspace.root.join(&file);
         if path.is_file() {
-            let is_appendix = file.ends_with("/APPENDIX.md") || file.ends_with("/experiments/README.md");
-            let page = page_name(&file);
-            chapters.push(Chapter { page, group, is_appendix, ..Chapter::new(&file, text::read(&path)?) });
+            let lab = file.split_once('/').and_then(|(name, _)| Folder::read(&workspace.root.join(name)));
+            let text = without_navigation(&text::read(&path)?).to_owned();
+            chapters.push(Chapter { page: page_name(&file), group, lab, ..Chapter::new(&file, text) });
         }
     }
     Ok(chapters)
+}
+
+/// Returns a page without its closing rule and the line of links to the previous and the next page.
+pub fn without_navigation(page: &str) -> &str {
+    match page.trim_end().rsplit_once("\n---\n") {
+        Some((body, links)) if is_navigation(links.trim_start()) => body,
+        _ => page,
+    }
+}
+
+fn is_navigation(text: &str) -> bool {
+    (text.starts_with("Previous: [") || text.starts_with("Next: [")) && !text.contains("\n\n")
 }
 
 /// Returns the group and the file of each possible chapter.
 fn contents(workspace: &Workspace) -> Result<Vec<(&'static str, String)>> {
     let mut contents = vec![("", "README.md".to_owned())];
     for folder in lab::folders(workspace)? {
-        for file in ["README.md", "APPENDIX.md", "experiments/README.md"] {
+        let readme = text::read(folder.path.join("README.md")).unwrap_or_default();
+        let mut files = handout::page_names(&readme);
+        files.extend(["APPENDIX.md", "experiments/README.md"].map(str::to_owned));
+        for file in files {
             contents.push(("Labs", format!("{}/{file}", folder.name)));
         }
     }

@@ -2,6 +2,7 @@
 
 use super::audience::Audience;
 use super::chapters::Chapter;
+use super::render;
 use simnet::nearest;
 use std::path::{Component, Path};
 
@@ -51,7 +52,8 @@ impl<'a> LinkResolver<'a> {
         };
 
         let ids: Vec<&str> = to.sections.iter().map(|section| section.id.as_str()).collect();
-        if !section.is_empty() && !ids.contains(&section) {
+        let is_heading = section.is_empty() || ids.contains(&section);
+        if !is_heading && !render::anchors(&to.text).iter().any(|id| id == section) {
             return Target::Broken(format!("a heading of {}{}", to.file, nearest::hint(section, ids)));
         }
         if !self.audience.may_read(&to.file) {

@@ -29,7 +29,8 @@ pub fn is_generated(html: &str) -> bool {
 
 /// Returns the full page for `chapters[position]`. Scripts are separate files that work from `file://` URLs.
 pub fn chapter(chapters: &[&Chapter], position: usize, content: &str) -> String {
-    let mut title = chapters[position].title().to_owned();
+    let current = chapters[position];
+    let mut title = current.full_title();
     let mut footer = String::new();
     if position > 0 {
         title = format!("{title} · {}", chapters[0].title());
@@ -39,30 +40,47 @@ pub fn chapter(chapters: &[&Chapter], position: usize, content: &str) -> String 
         footer.push_str(&neighbor(next, "next", "Next"));
     }
 
-    let contents = contents(chapters, |number, chapter| sidebar_entry(chapter, number == position));
+    // The sidebar lists the pages of the current lab only.
+    let mut listed = chapters.to_vec();
+    listed.retain(|chapter| !chapter.is_nested() || chapter.lab == current.lab);
+    let contents = contents(&listed, |chapter| sidebar_entry(chapter, chapter.file == current.file));
+    let breadcrumb = breadcrumb(chapters, current, |readme| readme.page.clone());
     let body = format!(
         "<input type=\"checkbox\" id=\"menu\" hidden>\n<label for=\"menu\">Contents</label>\n\
          <nav aria-label=\"Contents\">\n\
          <input type=\"search\" placeholder=\"Search  /\" aria-label=\"Search the book\" hidden>\n\
          <ol class=\"found\" hidden></ol>\n{contents}\
          <a class=\"print\" href=\"{WHOLE_BOOK}\">The whole book, for printing</a>\n</nav>\n\
-         <main>\n<article>\n{content}</article>\n<footer>{footer}</footer>\n</main>\n\
+         <main>\n<article>\n{breadcrumb}{content}</article>\n<footer>{footer}</footer>\n</main>\n\
          <script src=\"book.js\"></script>\n"
     );
     document(&title, "", "chapter", &body)
 }
 
+/// Returns the link from a lab's page to its README, or nothing for any other chapter. `address` returns the URL
+/// of the README.
+fn breadcrumb(chapters: &[&Chapter], chapter: &Chapter, address: impl Fn(&Chapter) -> String) -> String {
+    match chapters.iter().find(|other| other.lab == chapter.lab) {
+        Some(readme) if chapter.is_nested() => format!(
+            "<p class=\"breadcrumb\"><a href=\"{}\">{}</a></p>\n",
+            escape_html(&address(readme)),
+            escape_html(readme.title())
+        ),
+        _ => String::new(),
+    }
+}
+
 /// Returns the link to the previous or the next chapter.
 fn neighbor(chapter: &Chapter, relation: &str, label: &str) -> String {
     let page = escape_html(&chapter.page);
-    let title = escape_html(chapter.title());
+    let title = escape_html(&chapter.full_title());
     format!("<a class=\"{relation}\" rel=\"{relation}\" href=\"{page}\"><small>{label}</small>{title}</a>")
 }
 
 /// Returns the page with a table of contents and all chapters. `render` returns the HTML of a chapter.
 pub fn whole_book(chapters: &[&Chapter], render: impl Fn(&Chapter) -> String) -> String {
     let title = chapters[0].title();
-    let contents = contents(chapters, |_, chapter| {
+    let contents = contents(chapters, |chapter| {
         let anchor = escape_html(&chapter.anchor_in_whole_book(""));
         format!("<a href=\"#{anchor}\">{}</a>", escape_html(chapter.title()))
     });
@@ -70,7 +88,9 @@ pub fn whole_book(chapters: &[&Chapter], render: impl Fn(&Chapter) -> String) ->
     let mut body = format!("<main>\n<header>\n<h1>{}</h1>\n{contents}</header>\n", escape_html(title));
     for chapter in chapters {
         let anchor = escape_html(&chapter.anchor_in_whole_book(""));
-        body.push_str(&format!("<article id=\"{anchor}\">\n{}</article>\n", render(chapter)));
+        let breadcrumb =
+            breadcrumb(chapters, chapter, |readme| format!("#{}", readme.anchor_in_whole_book("")));
+        body.push_str(&format!("<article id=\"{anchor}\">\n{breadcrumb}{}</article>\n", render(chapter)));
     }
     body.push_str("</main>\n");
     document(title, "", "whole", &body)
@@ -85,17 +105,17 @@ pub fn source(file: &str, text: &str) -> String {
     document(file, &root, "source", &body)
 }
 
-/// Returns the table of contents. `entry` returns the HTML for the chapter at a position.
-fn contents(chapters: &[&Chapter], entry: impl Fn(usize, &Chapter) -> String) -> String {
+/// Returns the table of contents. `entry` returns the HTML for a chapter.
+fn contents(chapters: &[&Chapter], entry: impl Fn(&Chapter) -> String) -> String {
     let mut list = "<ul class=\"chapters\">\n".to_owned();
     let mut group = "";
-    for (position, chapter) in chapters.iter().enumerate() {
+    for chapter in chapters {
         if chapter.group != group {
             group = chapter.group;
             list.push_str(&format!("<li class=\"group\">{group}</li>\n"));
         }
-        let class = if chapter.is_appendix { " class=\"appendix\"" } else { "" };
-        list.push_str(&format!("<li{class}>{}</li>\n", entry(position, chapter)));
+        let class = if chapter.is_nested() { " class=\"nested\"" } else { "" };
+        list.push_str(&format!("<li{class}>{}</li>\n", entry(chapter)));
     }
     list + "</ul>\n"
 }
@@ -129,7 +149,7 @@ pub fn files(chapters: &[&Chapter]) -> [(&'static str, String); 3] {
             let words: Vec<&str> = section.text.split_whitespace().collect();
             [
                 format!("{}#{}", chapter.page, section.id),
-                chapter.title().to_owned(),
+                chapter.full_title(),
                 section.title.clone(),
                 words.join(" "),
             ]

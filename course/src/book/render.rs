@@ -17,6 +17,9 @@ const EXTENSIONS: Options = Options::ENABLE_TABLES
     .union(Options::ENABLE_FOOTNOTES)
     .union(Options::ENABLE_GFM);
 
+/// The start of an HTML element that only defines a link anchor.
+const ANCHOR_TAG: &str = "<a id=\"";
+
 /// How the chapters are distributed over HTML pages.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Layout {
@@ -78,6 +81,18 @@ pub fn sections(text: &str) -> Vec<Section> {
         }
     }
     sections
+}
+
+/// Returns all anchors of a page: those of its headings, and those that `<a id="…">` defines.
+pub fn anchors(text: &str) -> Vec<String> {
+    let mut anchors: Vec<String> = sections(text).into_iter().map(|section| section.id).collect();
+    for event in Parser::new_ext(text, EXTENSIONS) {
+        if let Event::Html(markup) | Event::InlineHtml(markup) = event {
+            let ids = markup.split(ANCHOR_TAG).skip(1).filter_map(|rest| rest.split('"').next());
+            anchors.extend(ids.map(str::to_owned));
+        }
+    }
+    anchors
 }
 
 /// Returns the anchor that GitHub generates for a heading.
@@ -171,12 +186,17 @@ impl<'a> Writer<'a> {
                 }
                 match self.layout {
                     Layout::Pages => to.push(Event::Html(markup)),
-                    // A reader cannot expand anything on paper.
-                    Layout::WholeBook => to.push(raw(markup.replace("<details>", "<details open>"))),
+                    Layout::WholeBook => to.push(raw(self.html_in_whole_book(&markup))),
                 }
             }
             event => to.push(event),
         }
+    }
+
+    /// Makes the anchors in `markup` unique in the book, and expands what a reader could not expand on paper.
+    fn html_in_whole_book(&self, markup: &str) -> String {
+        let prefixed = format!("{ANCHOR_TAG}{}.", escape_html(&self.chapter.anchor_in_whole_book("")));
+        markup.replace(ANCHOR_TAG, &prefixed).replace("<details>", "<details open>")
     }
 
     /// Returns the URL of a link, or `None` if its target has no page. A linked file is recorded, so that it

@@ -100,21 +100,46 @@ fn is_heading_of(line: &str, part: &str) -> bool {
     heading_level(line) > 0 && start.eq_ignore_ascii_case(part) && !rest.starts_with(char::is_alphanumeric)
 }
 
-/// The handout section that describes one part of a lab.
+/// Names what a student reads before the first task, as in `07-paxos/README.md and 07-paxos/background.md`.
+pub fn introduction(lab: &Lab) -> String {
+    let pages = lab.pages();
+    if pages.len() == 1 {
+        return format!("{} up to its first part", lab.file(&pages[0]));
+    }
+
+    let mut files = Vec::new();
+    for page in &pages {
+        if lab.read(page).is_some_and(|text| text.starts_with("# Part ")) {
+            break;
+        }
+        files.push(lab.file(page));
+    }
+    files.join(" and ")
+}
+
+/// The page, or the section of a one-page handout, that describes one part of a lab.
 pub struct Section {
-    /// The handout's path, such as `07-paxos/README.md`.
+    /// The page's path, such as `07-paxos/part-a.md`.
     pub file: String,
     /// The 1-based line number of the heading.
     pub line: usize,
     /// The heading, without its leading `#` characters.
     pub title: String,
+    /// The level of the heading, which is 1 if the section is a whole page.
+    pub level: usize,
     lines: Vec<String>,
 }
 
 impl Section {
-    /// Finds the section whose heading starts with the part's name, if there is one.
+    /// Finds the section whose heading starts with the part's name, if there is one. A page with that title takes
+    /// precedence over a section of another page.
     pub fn of(lab: &Lab, part: &Part) -> Option<Self> {
-        Self::read(&lab.read("README.md")?, &part.name(), lab.file("README.md"))
+        let mut sections = Vec::new();
+        for page in lab.pages() {
+            let text = lab.read(&page).unwrap_or_default();
+            sections.extend(Self::read(&text, &part.name(), lab.file(&page)));
+        }
+        sections.into_iter().min_by_key(|section| section.level)
     }
 
     fn read(text: &str, part: &str, file: String) -> Option<Self> {
@@ -136,10 +161,10 @@ impl Section {
         }
 
         let title = heading.trim_start_matches('#').trim().to_owned();
-        Some(Section { file, line: at + 1, title, lines: body })
+        Some(Section { file, line: at + 1, title, level: heading_level(heading), lines: body })
     }
 
-    /// Formats the section's location: `07-paxos/README.md:40, "Part A: the acceptor"`.
+    /// Formats the section's location: `07-paxos/part-a.md:1, "Part A: The acceptor"`.
     pub fn location(&self) -> String {
         format!("{}:{}, \"{}\"", self.file, self.line, self.title)
     }
@@ -157,12 +182,18 @@ impl Section {
         None
     }
 
-    /// Returns the section's bullet points, each joined into one line.
+    /// Returns the section's bullet points, each joined into one line. The lists of files to edit and to read are
+    /// left out.
     pub fn bullet_points(&self) -> Vec<String> {
         let mut points = Vec::new();
+        let mut lists_files = false;
         // A bullet point continues on indented lines.
         for paragraph in self.lines.chunk_by(|_, next| next.starts_with("  ")) {
-            if paragraph[0].starts_with("- ") {
+            let start = &paragraph[0];
+            if start.starts_with(['#', '*']) {
+                lists_files = start.starts_with("**Edit:") || start.starts_with("**Read:");
+            }
+            if start.starts_with("- ") && !lists_files {
                 let lines: Vec<&str> = paragraph.iter().map(|line| line.trim()).collect();
                 points.push(lines.join(" ").trim_start_matches('-').trim_start().to_owned());
             }
@@ -216,6 +247,13 @@ steps = ["4", "5", "6"]
     fn a_hint_has_three_steps() {
         let error = toml::from_str::<Hints>("[[hint]]\nfor = []\nsteps = [\"1\"]\n").unwrap_err().to_string();
         assert!(error.contains("invalid length 1"), "{error}");
+    }
+
+    #[test]
+    fn files_to_edit_are_not_among_the_bullet_points() {
+        let text =
+            "# Part A\n\n**Edit:**\n\n- [a](a)\n\n**Read:**\n\n- [b](b)\n\n## Common mistakes\n\n- One.\n";
+        assert_eq!(Section::read(text, "Part A", "f".into()).unwrap().bullet_points(), ["One."]);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! `cargo course next`: shows the next step, based on saved test results. It does not build or run anything.
 
 use crate::lab::{self, Lab};
-use crate::learn::hints::STEPS;
+use crate::learn::hints::{self, STEPS};
 use crate::learn::next_failure::View;
 use crate::learn::paths::route::Route;
 use crate::learn::tasks;
@@ -122,7 +122,7 @@ fn next_step(lab: &Lab, results: Option<LabResults>, steps: usize) -> Result<Str
     }
     let mut page = String::new();
     if !started {
-        page.push_str(&format!("read {}/README.md up to its first part, then write:\n\n", lab.folder.name));
+        page.push_str(&format!("read {}, then write:\n\n", hints::introduction(lab)));
     }
     let mut footer = format!("\nnext: {watch}\n");
     if steps < STEPS {

@@ -1,6 +1,7 @@
 //! What `labs`, `next`, `watch` and `test` print about a lab's [practical](crate::lab::Practical).
 
 use crate::lab::{Lab, Practical};
+use crate::learn::hints::Section;
 use crate::testing::needs;
 use crate::testing::results::LabResults;
 use crate::workspace::Workspace;
@@ -54,11 +55,14 @@ pub fn unmet_needs(lab: &Lab, results: &LabResults) -> String {
 /// Returns the lines that lead to the practical, if it is all that remains of `lab`.
 pub fn next_step(lab: &Lab, results: &LabResults) -> Option<String> {
     let part = results.open_practical(lab)?;
+    let page = match Section::of(lab, &part) {
+        Some(section) => section.file,
+        None => lab.file("README.md"),
+    };
     Some(format!(
-        "next: the practical ({}), which carries no points\n  read \"{}\" in {}, then: cargo course watch {} --part {}\n",
+        "next: the practical ({}), which carries no points\n  read \"{}\" in {page}, then: cargo course watch {} --part {}\n",
         part.title,
         Practical::NAME,
-        lab.file("README.md"),
         lab.short(),
         part.id
     ))

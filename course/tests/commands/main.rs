@@ -13,6 +13,7 @@ mod interview;
 mod kill_matrix;
 mod linter;
 mod manifests;
+mod pages;
 mod paths;
 mod pictures;
 mod practical;

@@ -331,6 +331,17 @@ fn check_keeps_the_map_and_the_tables_consistent_with_the_paths() {
     );
     course.course(&["check"]).expect(0, &["no problems found"]);
 
+    let table = course.read("INSTRUCTORS.md");
+    course.write("docs/teaching.md", &table);
+    course.write("INSTRUCTORS.md", "# Teaching\n");
+    course.course(&["check"]).expect(0, &["no problems found"]);
+
+    // A correct table on one page does not excuse an outdated one on the other.
+    course.write("INSTRUCTORS.md", &table);
+    course.replace("docs/teaching.md", "undoing", "redoing");
+    course.course(&["check"]).expect(1, &["docs/teaching.md:1", "an outdated table", ": 1 problem"]);
+    course.write("docs/teaching.md", "# Teaching\n");
+
     course.replace("01-counter/lab.toml", "hours = 1\n", "hours = 2\n");
     course.replace("paths.toml", "knowledge", "recommended");
     let expected =

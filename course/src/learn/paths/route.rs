@@ -2,6 +2,7 @@
 
 use super::{CoursePath, FILE, Paths};
 use crate::lab::{Lab, StarterResult};
+use crate::learn::hints::Section;
 use crate::learn::practical;
 use crate::learn::selection::Selection;
 use crate::testing::results::{self, LabResults};
@@ -147,6 +148,19 @@ impl Route {
         )
     }
 
+    /// Returns the page at which an assignment begins: the lab's README, or the page of the first assigned part if
+    /// an earlier assignment has introduced the lab.
+    pub fn first_page(&self, assignment: &Assignment) -> String {
+        let lab = assignment.lab();
+        let mut earlier = self.assignments.iter().take_while(|other| !std::ptr::eq(*other, assignment));
+        if earlier.any(|other| other.lab().folder == lab.folder)
+            && let Some(section) = Section::of(lab, &lab.sheet.parts[0])
+        {
+            return section.file;
+        }
+        lab.file("README.md")
+    }
+
     /// Returns the lines that name the next step, or say what follows the last one.
     pub fn next_step(&self, workspace: &Workspace) -> String {
         let name = &self.path.name;
@@ -156,7 +170,7 @@ impl Route {
                 let lab = assignment.lab();
                 return format!(
                     "{step}  read {}, then: cargo course watch {}\n",
-                    lab.file("README.md"),
+                    self.first_page(assignment),
                     lab.short()
                 );
             }

@@ -1,11 +1,12 @@
-//! Checks that a lab's README has all required sections, and that its experiment files parse.
+//! Checks that a lab's handout has all required sections, and that its experiment files parse.
 
-use super::Linter;
+use super::{Checked, Linter};
 use crate::book::render;
 use crate::lab::Folder;
 use crate::teach::tree;
 use anyhow::Result;
 use simnet::lab::experiment;
+use simnet::{handout, text};
 
 /// For each required section, a phrase that its heading must contain and a description of its contents.
 const SECTIONS: [(&str, &str); 8] = [
@@ -43,18 +44,16 @@ pub fn check(linter: &mut Linter, folder: &Folder) -> Result<()> {
         );
         return Ok(());
     }
-    for (number, line) in (1..).zip(file.text.clone().lines()) {
-        if ["<<<<<<< ", ">>>>>>> "].iter().any(|marker| line.starts_with(marker)) {
-            let expected = "no merge conflict markers";
-            file.at_line(
-                number,
-                &format!("`{line}`"),
-                expected,
-                "resolve the conflict and remove the markers",
-            );
-        }
+
+    let mut headings = Vec::new();
+    let readme = text::read(folder.path.join("README.md")).unwrap_or_default();
+    for page in handout::page_names(&readme) {
+        let mut page = linter.file(format!("{}/{page}", folder.name));
+        check_conflict_markers(&mut page);
+        headings.extend(self::headings(&page.text));
     }
-    let headings = headings(&file.text);
+
+    let mut file = linter.file(format!("{}/README.md", folder.name));
     for (word, contents) in SECTIONS {
         if !headings.iter().any(|heading| heading.contains(word)) {
             let next = format!("add a heading such as `## {}{}`", word[..1].to_uppercase(), &word[1..]);
@@ -67,6 +66,15 @@ pub fn check(linter: &mut Linter, folder: &Folder) -> Result<()> {
         }
     }
     Ok(())
+}
+
+fn check_conflict_markers(page: &mut Checked) {
+    for (number, line) in (1..).zip(page.text.clone().lines()) {
+        if ["<<<<<<< ", ">>>>>>> "].iter().any(|marker| line.starts_with(marker)) {
+            let next = "resolve the conflict and remove the markers";
+            page.at_line(number, &format!("`{line}`"), "no merge conflict markers", next);
+        }
+    }
 }
 
 /// Returns the headings of a Markdown file in lowercase, ignoring lines in code blocks.

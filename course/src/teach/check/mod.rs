@@ -8,9 +8,11 @@ mod hints;
 mod lab_config;
 mod lab_table;
 mod packages;
+mod pages;
 mod parts;
 mod paths;
 mod practical;
+mod provided;
 mod recorded_times;
 mod solution;
 mod sources;
@@ -21,6 +23,7 @@ use crate::book::finding::Finding;
 use crate::lab::{self, Folder, Lab};
 use crate::show;
 use crate::teach::starter::manifest::line_of;
+use crate::teach::starter::{Solved, derive};
 use crate::workspace::Workspace;
 use anyhow::{Result, bail};
 use std::fs;
@@ -110,6 +113,8 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         let Some(lab) = load(&mut linter, folder) else { continue };
         lab_config::check(&mut linter, &lab);
         lab_table::check(&mut linter, &lab);
+        pages::check(&mut linter, &lab)?;
+        provided::check(&mut linter, &lab)?;
         graded::check(&mut linter, &lab)?;
         practical::check(&mut linter, &lab)?;
         solution::check(&mut linter, &lab.with_practical())?;
@@ -126,7 +131,12 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 
     // This generates a starter, which the problems above can make impossible.
     if linter.findings.is_empty() && !labs.is_empty() {
-        student_pages::check(&mut linter, &labs)?;
+        let folders: Vec<Folder> = labs.iter().map(|lab| lab.folder.clone()).collect();
+        let (_, starter) = derive(workspace, &folders, &Solved::new())?;
+        student_pages::check(&mut linter, &starter)?;
+        for lab in &labs {
+            pages::check_files_to_read(&mut linter, lab, &starter);
+        }
     }
 
     if args.starter {

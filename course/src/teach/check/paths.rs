@@ -1,5 +1,5 @@
 //! Checks the paths in `paths.toml` against the prerequisites, and that the map in `docs/labs.md` and the tables
-//! in `INSTRUCTORS.md` match that file.
+//! in `INSTRUCTORS.md` and `docs/teaching.md` match that file.
 //!
 //! A course without the file passes, and so does a page without a map or tables.
 
@@ -15,6 +15,9 @@ use anyhow::Result;
 
 /// The start of the header row of a path's table. The path's name follows.
 const TABLE_START: &str = "| Step of `";
+
+/// The pages that have the tables. Each path's table is on at least one of them.
+const TABLE_PAGES: [&str; 2] = ["INSTRUCTORS.md", "docs/teaching.md"];
 
 /// The page that has the map.
 const MAP_PAGE: &str = "docs/labs.md";
@@ -57,35 +60,53 @@ fn check_file(linter: &mut Linter, labs: &[Lab]) -> Result<()> {
 }
 
 fn check_tables(linter: &mut Linter, paths: &Paths) -> Result<()> {
-    let workspace = linter.workspace;
-    let mut page = linter.file("INSTRUCTORS.md");
-    let text = page.text.replace("\r\n", "\n");
-    if !text.contains(TABLE_START) {
-        return Ok(());
+    let mut shown = Vec::new();
+    let mut last_page = None;
+    for page in TABLE_PAGES {
+        let names = check_tables_on(linter, page, paths)?;
+        if !names.is_empty() {
+            last_page = Some(page);
+        }
+        shown.extend(names);
     }
 
-    for path in &paths.all {
-        let expected = table(workspace, path)?;
-        if !text.contains(&expected) {
-            let line = page.line(|line| table_name(line) == Some(&path.name));
-            let found = format!("a missing or outdated table for the path `{}`", path.name);
+    let Some(last_page) = last_page else { return Ok(()) };
+    for path in paths.all.iter().filter(|path| !shown.contains(&path.name)) {
+        let found = format!("no table for the path `{}`", path.name);
+        let expected = format!("this table, from {FILE}:\n{}", table(linter.workspace, path)?);
+        let next = format!("copy it into {}", TABLE_PAGES.join(" or "));
+        linter.file(last_page).at_line(1, &found, &expected, &next);
+    }
+    Ok(())
+}
+
+/// Checks the tables that `page` has, and returns the names of their paths.
+fn check_tables_on(linter: &mut Linter, page: &str, paths: &Paths) -> Result<Vec<String>> {
+    let workspace = linter.workspace;
+    let mut page = linter.file(page);
+    let text = page.text.replace("\r\n", "\n");
+    let mut names = Vec::new();
+    for (number, line) in (1..).zip(text.lines()) {
+        let Some(name) = table_name(line) else { continue };
+        names.push(name.to_owned());
+
+        let Ok(path) = paths.find(name) else {
+            let found = format!("a table for the path `{name}`, which {FILE} does not define");
+            page.at_line(number, &found, "tables for existing paths only", "remove the table");
+            continue;
+        };
+        let table = table(workspace, path)?;
+        if !text.contains(&table) {
+            let found = format!("an outdated table for the path `{name}`");
             page.at_line(
-                line,
+                number,
                 &found,
-                &format!("this table, from {FILE}:\n{expected}"),
+                &format!("this table, from {FILE}:\n{table}"),
                 "copy it into the page",
             );
         }
     }
-    for (number, line) in (1..).zip(text.lines()) {
-        if let Some(name) = table_name(line)
-            && paths.find(name).is_err()
-        {
-            let found = format!("a table for the path `{name}`, which {FILE} does not define");
-            page.at_line(number, &found, "tables for existing paths only", "remove the table");
-        }
-    }
-    Ok(())
+    Ok(names)
 }
 
 /// Returns the name of the path whose table starts with `line`, if there is one.

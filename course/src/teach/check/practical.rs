@@ -27,7 +27,8 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
 
     let heading = format!("{}: {}", part.name(), part.title);
     if !Section::of(lab, &part).is_some_and(|section| section.title.starts_with(&heading)) {
-        let next = format!("add the heading `## {heading}`");
+        let addition = if lab.pages().len() > 1 { "a page with the heading `#" } else { "the heading `##" };
+        let next = format!("add {addition} {heading}`");
         linter.file(lab.file("README.md")).at_line(
             1,
             "no section for the practical",

@@ -1,8 +1,7 @@
 //! Checks that a page for students needs nothing that a starter lacks, except where it addresses instructors.
 
 use super::Linter;
-use crate::lab::{Folder, Lab};
-use crate::teach::starter::{self, Solved};
+use crate::lab::Folder;
 use crate::teach::tree::Tree;
 use crate::workspace::files;
 use anyhow::Result;
@@ -16,12 +15,10 @@ use std::path::Path;
 const MARK: &str = "instructor";
 
 /// Reports each file, package or command in the students' pages that only the repository has.
-pub fn check(linter: &mut Linter, labs: &[Lab]) -> Result<()> {
-    let workspace = linter.workspace;
-    let folders: Vec<Folder> = labs.iter().map(|lab| lab.folder.clone()).collect();
-    let (_, tree) = starter::derive(workspace, &folders, &Solved::new())?;
-    let omitted =
-        Omitted { root: &workspace.root, packages: omitted_packages(&workspace.root, &tree)?, tree: &tree };
+/// `tree` is a starter with all labs.
+pub fn check(linter: &mut Linter, tree: &Tree) -> Result<()> {
+    let root = &linter.workspace.root;
+    let omitted = Omitted { root, packages: omitted_packages(root, tree)?, tree };
 
     // A starter has its own README.
     for page in tree.keys().filter(|path| path.ends_with(".md") && *path != "README.md") {

@@ -4,6 +4,7 @@
 
 use super::uploads::numbered;
 use crate::autograde::partial_build::truncated;
+use crate::book::chapters;
 use crate::lab::{Folder, Lab};
 use crate::testing::given;
 use pulldown_cmark::{Options, Parser};
@@ -75,14 +76,19 @@ fn decoded(bytes: &[u8]) -> String {
 
 /// Returns the section "Design rubric" of the lab's handout as HTML, or `None` if there is no such section.
 pub fn rubric_html(lab: &Lab) -> Option<String> {
-    let handout = lab.read("README.md")?;
-    let mut lines = handout.lines();
-    lines.find(|line| line.starts_with('#') && line.trim_start_matches('#').trim() == "Design rubric")?;
-    let section: Vec<&str> = lines.take_while(|line| !line.starts_with('#')).collect();
+    let section = lab.pages().iter().find_map(|page| rubric(&lab.read(page)?))?;
 
     let mut html = String::new();
-    pulldown_cmark::html::push_html(&mut html, Parser::new_ext(&section.join("\n"), Options::ENABLE_TABLES));
+    pulldown_cmark::html::push_html(&mut html, Parser::new_ext(&section, Options::ENABLE_TABLES));
     Some(html)
+}
+
+/// Returns the Markdown of the section "Design rubric", if `page` has it.
+fn rubric(page: &str) -> Option<String> {
+    let mut lines = chapters::without_navigation(page).lines();
+    lines.find(|line| line.starts_with('#') && line.trim_start_matches('#').trim() == "Design rubric")?;
+    let section: Vec<&str> = lines.take_while(|line| !line.starts_with('#')).collect();
+    Some(section.join("\n"))
 }
 
 #[cfg(test)]

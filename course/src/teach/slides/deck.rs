@@ -26,7 +26,8 @@ const LECTURE_SECTIONS: [&str; 9] = [
     "what you will have built",
 ];
 /// The heading prefixes of the hands-on subsections within those sections.
-const HANDS_ON_SUBSECTIONS: [&str; 10] = [
+const HANDS_ON_SUBSECTIONS: [&str; 11] = [
+    "the rust that",
     "task",
     "the task",
     "run the",
@@ -136,7 +137,8 @@ fn is_dependent(sentence: &str) -> bool {
     without_examples.contains(" such ") || sentence.ends_with(" does so.")
 }
 
-fn starts_with_any(title: &str, prefixes: &[&str]) -> bool {
+/// Returns whether `title` starts with one of the lowercase `prefixes`, ignoring case.
+pub fn starts_with_any(title: &str, prefixes: &[&str]) -> bool {
     prefixes.iter().any(|prefix| title.to_lowercase().starts_with(prefix))
 }
 

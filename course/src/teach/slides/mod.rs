@@ -1,13 +1,15 @@
 //! `cargo course slides`: generates lecture slides from a lab's handout, so that there is no second text to
 //! maintain.
 //!
-//! `blocks` splits the handout, `deck` selects the content, `layout` chooses the slide breaks, `slide`
-//! renders a slide, and `figures` animates the diagrams. The result is a single HTML file that works offline.
+//! `blocks` splits each page of the handout, `pages` joins the pages, `deck` selects the content, `layout` chooses
+//! the slide breaks, `slide` renders a slide, and `figures` animates the diagrams. The result is a single HTML file
+//! that works offline.
 
 mod blocks;
 mod deck;
 mod figures;
 mod layout;
+mod pages;
 mod slide;
 
 use crate::book::audience::Audience;
@@ -52,21 +54,29 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let read = |file: &str| Ok(text::read(workspace.root.join(file))?);
     for selection in &selections {
         let lab = &selection.lab;
-        let file = lab.file("README.md");
-        let chapter = chapters.iter().find(|chapter| chapter.file == file);
-        let chapter =
-            chapter.with_context(|| format!("{file} is missing, and the slides are generated from it"))?;
+        let mut handout = Vec::new();
+        for page in lab.pages() {
+            let file = lab.file(&page);
+            let chapter = chapters.iter().find(|chapter| chapter.file == file);
+            handout.push(
+                chapter
+                    .with_context(|| format!("{file} is missing, and the slides are generated from it"))?,
+            );
+        }
 
         let page = match &lab.sheet.picture {
             Some(experiment) if args.explore => Some(write_trace_viewer(workspace, lab, experiment, &out)?),
             _ => None,
         };
 
-        let (events, _) = render::events(chapter, &links, Layout::Pages);
-        let blocks = deck::selected(blocks::read(events, &chapter.sections), selection);
+        let blocks = handout.iter().map(|chapter| {
+            let (events, _) = render::events(chapter, &links, Layout::Pages);
+            blocks::read(events, &chapter.sections)
+        });
+        let blocks = deck::selected(pages::join(blocks), selection);
         let slides = deck::slides(blocks, page.as_deref(), &read)?;
         let path = out.join(format!("{}.html", selection.file_stem()));
-        files::write(&path, html(chapter.title(), &slides))?;
+        files::write(&path, html(handout[0].title(), &slides))?;
         show::out(&format!("{}: {}\n", workspace.shown(&path), show::count(slides.len(), "slide")));
     }
     show::out(

@@ -28,7 +28,7 @@ fn is_dead(tree: &Tree, page: &str, target: &str) -> bool {
     let Some(path) = resolve(page, relative) else { return true };
     match tree.get(&path) {
         Some(file) if path.ends_with(".md") && !anchor.is_empty() => {
-            render::sections(file.text().unwrap_or_default()).iter().all(|section| section.id != anchor)
+            render::anchors(file.text().unwrap_or_default()).iter().all(|id| id != anchor)
         }
         Some(_) => false,
         None => !path.is_empty() && !tree.keys().any(|file| file.starts_with(&format!("{path}/"))),
@@ -36,7 +36,7 @@ fn is_dead(tree: &Tree, page: &str, target: &str) -> bool {
 }
 
 /// Resolves a path that is relative to `page`. Returns `None` if the result is outside the workspace.
-fn resolve(page: &str, relative: &str) -> Option<String> {
+pub fn resolve(page: &str, relative: &str) -> Option<String> {
     let mut components: Vec<&str> = page.split('/').collect();
     components.pop();
     for component in relative.split('/') {

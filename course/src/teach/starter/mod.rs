@@ -1,6 +1,6 @@
 //! `cargo course starter`: generates a student's workspace from the reference solution.
 
-mod dead_links;
+pub mod dead_links;
 mod docker;
 pub mod hint_data;
 pub mod manifest;
@@ -82,7 +82,7 @@ const EDITOR_FILES: [&str; 3] =
     [".devcontainer/Dockerfile", ".devcontainer/devcontainer.json", ".vscode/settings.json"];
 
 /// The reference pages that a starter includes, if they exist, each with its description for the README.
-const STUDENT_DOCS: [(&str, &str); 12] = [
+const STUDENT_DOCS: [(&str, &str); 13] = [
     ("docs/commands.md", "all `cargo course` commands"),
     ("docs/debugging.md", "reading a diagram, replaying a seed, using a debugger"),
     ("docs/explorer.md", "stepping through a run of your own code"),
@@ -93,6 +93,7 @@ const STUDENT_DOCS: [(&str, &str); 12] = [
     ("docs/roles.md", "each lab's keys for its nodes and workload"),
     ("docs/scenarios.md", "the steps of a scenario"),
     ("docs/simtest.md", "testing nodes that are written in any language"),
+    ("docs/simtest-check.md", "checking the recorded history of any system"),
     ("docs/file-formats.md", "the files that the tool reads and writes"),
     ("docs/glossary.md", "the terms used in this course"),
 ];

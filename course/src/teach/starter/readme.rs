@@ -9,7 +9,7 @@ const INTRODUCTION: &str = "\
 # Distributed systems, by building them
 
 The framework (`simnet/`) and the tool (`course/`) are provided. Your tasks are the
-`todo!(\"Part …\")` placeholders in the files that each lab's README names.
+`todo!(\"Part …\")` placeholders in the files that each lab's handout names.
 
 ";
 
@@ -64,7 +64,7 @@ fn steps(route: &Route) -> String {
             assignment.step,
             assignment.topic,
             assignment.selection.title(),
-            assignment.lab().file("README.md"),
+            route.first_page(assignment),
             assignment.lab().hours()
         ));
     }

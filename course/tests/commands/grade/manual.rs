@@ -8,8 +8,10 @@ use std::fs;
 fn report_shows_the_design_with_the_rubric_and_the_manual_points() {
     require_sandbox();
     let class = Class::new();
-    let rubric = "### Design rubric\n\n| Criterion | 4 points |\n|---|---|\n| State | All is explained. |\n\n## Questions";
-    class.course.replace("01-counter/README.md", "## Questions", rubric);
+    let rubric =
+        "### Design rubric\n\n| Criterion | 4 points |\n|---|---|\n| State | All is explained. |\n\n---\n\n";
+    class.course.split_handout();
+    class.course.replace("01-counter/background.md", "---\n\n", rubric);
     let right = class.course.read(FILE);
     class.submit(&format!("anna/{FILE}"), &right);
     class.submit("anna/01-counter/src/design/DESIGN.md", "# Mine\n<script>one</script>\n");
@@ -23,6 +25,7 @@ fn report_shows_the_design_with_the_rubric_and_the_manual_points() {
     let report = |name: &str| class.result(&format!("students/{name}/index.html"));
     assert!(report("anna").contains("<pre># Mine\n&lt;script&gt;one"), "{}", report("anna"));
     assert!(report("anna").contains("<td>All is explained.</td>"));
+    assert!(!report("anna").contains("All pages"), "the rubric includes the page's closing links");
     assert!(report("boben_1002").contains("Second attempt"));
     assert!(report("cy").contains("No DESIGN.md was submitted"));
     class.expect_points(&[("anna", 6), ("boben_1002", 6), ("cy", 6)]);

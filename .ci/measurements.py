@@ -17,6 +17,10 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "mininet"))
+
+import handout
+
 Claims = Iterator[tuple[str, str]]
 
 TASK = re.compile(r"// solution: begin — Part (\w)[^\n]*\n(.*?)// solution: end", re.DOTALL)
@@ -61,12 +65,13 @@ def tasks(source: str) -> list[tuple[str, str]]:
 
 def solution_sizes(_scratch: Path) -> Claims:
     """The lines of each part's reference solution, without comments and blank lines."""
-    for handout in sorted(Path().glob("[0-9][0-9]-*/README.md")):
-        text = handout.read_text()
+    pages = [page for lab in sorted(Path().glob("[0-9][0-9]-*/")) for page in handout.pages(lab)]
+    for page in pages:
+        text = handout.read(page)
         if not re.search(r"\| \d+ lines \|", text):
-            continue  # This handout states no sizes.
+            continue  # This page states no sizes.
         sizes: Counter[str] = Counter()
-        for source in handout.with_name("src").rglob("*.rs"):
+        for source in page.with_name("src").rglob("*.rs"):
             for part, body in tasks(source.read_text()):
                 lines = [line.strip() for line in body.splitlines()]
                 sizes[part] += sum(1 for line in lines if line and not line.startswith("//"))
@@ -74,9 +79,9 @@ def solution_sizes(_scratch: Path) -> Claims:
         if "| total |" in text:
             sizes[""] = sum(sizes.values())  # The row of the total has no part.
         for part, size in sorted(sizes.items()):
-            row = re.search(rf"(?m)^\| ?({part}|\[{part}\]\S+) \|.* \| (?=\d+ lines \|$)", text)
+            row = re.search(rf"(?m)^\| ?({part}|\[Part {part}\]\S+) \|.* \| (?=\d+ lines \|$)", text)
             start = row.group() if row else f"| {part} | … | "
-            yield str(handout), f"{start}{size} lines |"
+            yield str(page), f"{start}{size} lines |"
 
 
 def kademlia_lookups(scratch: Path) -> Claims:

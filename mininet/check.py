@@ -1,14 +1,16 @@
 #!/usr/bin/python3
 """Runs the Mininet transcripts in the labs' handouts, and compares the output with the printed one.
 
-    check.py [--practical] README…
+    check.py [--practical] LAB…
+
+LAB is a lab's directory or its README, and stands for all pages and the appendix. Any other file is
+checked alone.
 
 A transcript is a code block marked `mininet`. Its first line starts Mininet, lines that begin with
 `mininet> ` are commands, and the other lines are the expected output. `…` matches any text, or any number of
 lines if it is alone on its line. Each network runs in private namespaces. SHOW=1 prints the actual output.
 
-A practical has its own build, so the transcripts in its section run only with `--practical`,
-and then no others do.
+A practical has its own build, so its transcripts run only with `--practical`, and then no others do.
 """
 
 from __future__ import annotations
@@ -24,6 +26,9 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator
+from pathlib import Path
+
+import handout
 
 PROMPT = "mininet> "
 # The maximum duration of one command of a transcript.
@@ -120,12 +125,22 @@ def clean(text: str) -> str:
     return re.sub("\x1b\\[[0-9;]*m", "", text)
 
 
-def transcripts(path: str, practical: bool) -> Iterator[tuple[str, list[tuple[str, list[str]]]]]:
+def files(arguments: list[str]) -> list[Path]:
+    """Returns the pages that the arguments stand for, each of them once."""
+    pages: list[Path] = []
+    for path in map(Path, arguments):
+        if path.is_dir():
+            pages += handout.pages_and_appendix(path)
+        elif path.name == "README.md":
+            pages += handout.pages_and_appendix(path.parent)
+        else:
+            pages.append(path)
+    return list(dict.fromkeys(pages))
+
+
+def transcripts(path: Path, practical: bool) -> Iterator[tuple[str, list[tuple[str, list[str]]]]]:
     """Yields each transcript as the command that starts Mininet and a list of (command, expected lines)."""
-    with open(path, encoding="utf-8") as file:
-        sections = re.split(r"(?m)^(?=## )", file.read())
-    text = "".join(section for section in sections if section.startswith("## Practical") == practical)
-    for block in re.findall(r"^```mininet\n(.*?)^```", text, re.M | re.S):
+    for block in handout.code_blocks(path, "mininet", practical):
         first, *lines = block.splitlines()
         steps: list[tuple[str, list[str]]] = []
         for line in lines:
@@ -144,11 +159,17 @@ def pattern(expected: list[str]) -> str:
 
 
 def main() -> None:
-    """Checks the files named on the command line. Fails if they contain no transcript."""
+    """Checks the handouts named on the command line. Fails if they contain no transcript."""
     total = failed = 0
     practical = sys.argv[1:2] == ["--practical"]
-    for path in sys.argv[2 if practical else 1 :]:
-        for start, steps in transcripts(path, practical):
+    try:
+        pages = files(sys.argv[2 if practical else 1 :])
+        found = {path: list(transcripts(path, practical)) for path in pages}
+    except OSError as error:
+        sys.exit(f"cannot read the handout: {error}")
+
+    for path in pages:
+        for start, steps in found[path]:
             prompt = Prompt(start)
             try:
                 for command, expected in steps:

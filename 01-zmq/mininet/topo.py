@@ -4,7 +4,7 @@ Build the lab's program with `cargo build`, and then start Mininet:
 
     sudo mn --custom 01-zmq/mininet/topo.py --topo zmq --switch lxbr --controller none
 
-The lab's README.md lists the commands to type at Mininet's prompt.
+The lab's handout lists the commands to type at Mininet's prompt.
 """
 
 import inspect

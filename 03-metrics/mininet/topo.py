@@ -2,7 +2,7 @@
 
     sudo mn --custom 03-metrics/mininet/topo.py --topo metrics --switch lxbr --controller none
 
-Build the lab's program with `cargo build` first. The lab's README lists the
+Build the lab's program with `cargo build` first. The lab's handout lists the
 commands to enter at Mininet's prompt.
 """
 

@@ -2,7 +2,7 @@
 
     sudo mn --custom 04-flatbuf/mininet/topo.py --topo flatbuf --switch lxbr --controller none
 
-Build the lab's program with `cargo build` first. The lab's README.md lists the
+Build the lab's program with `cargo build` first. The lab's handout lists the
 commands to type at Mininet's prompt.
 """
 

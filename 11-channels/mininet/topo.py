@@ -2,7 +2,7 @@
 
     sudo mn --custom 11-channels/mininet/topo.py --topo channels --switch lxbr --controller none
 
-Build the lab's program with `cargo build` first. The lab's README lists commands to try.
+Build the lab's program with `cargo build` first. The lab's handout lists commands to try.
 """
 
 import inspect

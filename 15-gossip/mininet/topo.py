@@ -2,7 +2,7 @@
 
     sudo mn --custom 15-gossip/mininet/topo.py --topo gossip --switch lxbr --controller none
 
-Build the lab's program with `cargo build` first. The lab's README lists commands to try.
+Build the lab's program with `cargo build` first. The lab's handout lists commands to try.
 """
 
 import inspect

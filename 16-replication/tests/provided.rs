@@ -6,6 +6,7 @@ use replication::history::{INITIAL, Key, Kind, Operation};
 use replication::rules::Model;
 use replication::setup::{AbdSetup, CausalSetup, QuorumSetup};
 use serde_json::{Value, json};
+use simnet::handout::read_pages;
 use simnet::lab::{Setup, conformance};
 use simnet::random::Purpose;
 use simnet::{Chance, Judgement, Random};
@@ -199,9 +200,9 @@ fn experiments_have_the_results_that_the_handout_states() {
 
     let (status, report) = run("experiments/inversion.toml");
     assert_eq!(status, Some(1), "{report}");
-    let handout = std::fs::read_to_string("README.md").expect("the handout should be readable");
+    let pages = read_pages(env!("CARGO_MANIFEST_DIR")).expect("the handout should be readable");
     for line in report["violations"][0]["got"].as_str().expect("there should be a violation").lines() {
-        assert!(handout.contains(line), "the handout does not quote `{line}`");
+        assert!(pages.iter().any(|page| page.text.contains(line)), "the handout does not quote `{line}`");
     }
 }
 

@@ -7,6 +7,7 @@ use byzantine::setup::{BrachaSetup, SimplexSetup};
 use byzantine::signature::{Key, Signed};
 use byzantine::statement::Statement;
 use serde_json::{Value, json};
+use simnet::handout::read_pages;
 use simnet::lab::{Setup, conformance};
 use simnet::{Coverage, Monitor, MonitorEvent, Nodes, Sim, Time, Violation};
 use std::collections::BTreeSet;
@@ -159,9 +160,9 @@ fn experiments_have_the_results_that_the_handout_states() {
     assert_eq!(report["outcome"]["decided"], json!({"r2": "A", "r3": "B"}));
     let violation: Violation =
         serde_json::from_value(report["violations"][0].clone()).expect("there should be a violation");
-    let handout = std::fs::read_to_string("README.md").expect("the handout should be readable");
+    let pages = read_pages(env!("CARGO_MANIFEST_DIR")).expect("the handout should be readable");
     for line in violation.to_string().lines() {
-        assert!(handout.contains(line), "the handout does not quote `{line}`");
+        assert!(pages.iter().any(|page| page.text.contains(line)), "the handout does not quote `{line}`");
     }
 }
 

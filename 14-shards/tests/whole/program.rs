@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 use shards::setup::Roles;
+use simnet::handout::read_pages;
 use std::process::Command;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_shards");
@@ -33,8 +34,8 @@ fn handout_shows_the_cycle_that_the_write_skew_experiment_prints() {
     assert_eq!(status, Some(1), "{report}");
     let cycle = report["violations"][0]["got"].as_str().expect("the violation should describe the history");
     assert!(cycle.contains("G2"), "{cycle}");
-    let handout = include_str!("../../README.md");
+    let pages = read_pages(env!("CARGO_MANIFEST_DIR")).expect("the handout should be readable");
     for line in cycle.lines() {
-        assert!(handout.contains(line.trim()), "the handout lacks `{line}`");
+        assert!(pages.iter().any(|page| page.text.contains(line.trim())), "the handout lacks `{line}`");
     }
 }

@@ -1,7 +1,9 @@
 //! Checks the figures that lab 13 prints and documents for its reference solution. The test is not in the lab,
 //! because a student's design has other costs.
 
-const HANDOUT: &str = include_str!("../../../13-multipaxos/README.md");
+use simnet::handout::read_pages;
+
+const LAB: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../13-multipaxos");
 
 /// The costs in the order of the handout's table.
 const COSTS: [&str; 8] = [
@@ -17,7 +19,9 @@ const COSTS: [&str; 8] = [
 
 /// Returns the last column of the handout's table of costs, without units and thousands separators.
 fn documented_figures() -> Vec<String> {
-    let table = HANDOUT.lines().skip_while(|line| !line.starts_with("| Cost | Budget |"));
+    let pages = read_pages(LAB).expect("the handout should be readable");
+    let lines = pages.iter().flat_map(|page| page.text.lines());
+    let table = lines.skip_while(|line| !line.starts_with("| Cost | Budget |"));
     let rows = table.skip(2).take_while(|line| line.starts_with('|'));
     let mut figures = Vec::new();
     for row in rows {
@@ -37,5 +41,5 @@ fn cost_tables_have_the_figures_of_the_reference_solution() {
     );
 
     let measured = COSTS.map(|cost| rows[cost]["yours"].to_string());
-    assert_eq!(documented_figures(), measured, "the table in 13-multipaxos/README.md (left) is outdated");
+    assert_eq!(documented_figures(), measured, "the table of costs in lab 13's handout (left) is outdated");
 }

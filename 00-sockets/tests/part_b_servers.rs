@@ -205,7 +205,7 @@ fn part_b_a_client_that_does_not_read_is_not_read_from() {
         let mut replies = BufReader::new(greedy.stream);
         let whole_requests = sent / request(34).len();
         for number in 0..whole_requests {
-            let reply = test_server::next_reply(&mut replies);
+            let reply = test_server::next_reply(model, &mut replies);
             let rule = format_args!(
                 "{model}: no reply is lost after a short write (reply {number} of {whole_requests})"
             );

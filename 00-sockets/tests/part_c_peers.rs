@@ -1,6 +1,7 @@
 //! Part C: slow, crashed, overloaded and malicious peers, and UDP.
 
 #![allow(clippy::disallowed_methods, reason = "scripted servers run on real threads")]
+#![allow(clippy::disallowed_types, reason = "a failure says how long a client has waited")]
 
 mod test_server;
 
@@ -17,11 +18,12 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::sync::mpsc::channel;
 use std::thread;
-use std::time::Duration;
-use test_server::{TEST_TIMEOUT, TestServer, request};
+use std::time::{Duration, Instant};
+use test_server::{TEST_TIMEOUT, TestServer, is_timeout, request, timed_out};
 
 const LOCALHOST: &str = "127.0.0.1";
 const SHORT_TIMEOUT: Duration = Duration::from_millis(100);
+const RETRANSMITS: &str = "the client retransmits until it gets a reply";
 
 fn any_port() -> SocketAddr {
     (Ipv4Addr::LOCALHOST, 0).into()
@@ -35,6 +37,40 @@ fn closed_port() -> ([TcpStream; 2], SocketAddr) {
     let listener = TcpListener::bind(any_port()).unwrap();
     let address = listener.local_addr().unwrap();
     ([TcpStream::connect(address).unwrap(), listener.accept().unwrap().0], address)
+}
+
+/// Asks for 5!, and fails the test if the client waits for `awaited` until it times out.
+///
+/// An immediate `Silent` is returned to the caller, because it is a wrong classification and not a timeout.
+#[track_caller]
+fn ask(client: &mut Client, awaited: &str) -> Result<Reply, ClientError> {
+    let begun = Instant::now();
+    let answer = client.ask(5);
+    if matches!(answer, Err(ClientError::Silent(_))) && begun.elapsed() > TEST_TIMEOUT / 2 {
+        timed_out("the client notices a reply or EOF immediately", "the client", begun.elapsed(), awaited);
+    }
+    answer
+}
+
+/// Like [`ask`], but sends a datagram of `length` bytes, and fails the test with `rule`.
+#[track_caller]
+fn count(rule: &str, client: &mut CountClient, length: usize) -> Result<Counted, CountError> {
+    let begun = Instant::now();
+    let counted = client.count(length);
+    if matches!(counted, Err(CountError::Silent(..))) && begun.elapsed() > TEST_TIMEOUT / 4 {
+        timed_out(rule, "the client", begun.elapsed(), "a reply to its datagram");
+    }
+    counted
+}
+
+/// Receives a datagram for a scripted server, and fails the test with `rule` if none arrives.
+#[track_caller]
+fn receive_datagram(rule: &str, socket: &UdpSocket, buffer: &mut [u8]) -> (usize, SocketAddr) {
+    let received = socket.recv_from(buffer);
+    if received.as_ref().is_err_and(is_timeout) {
+        timed_out(rule, "the test's server", TEST_TIMEOUT, "a datagram from the client");
+    }
+    expect_ok(rule, "a datagram", received)
 }
 
 /// The first write to a closed connection succeeds, because it only copies the bytes into the send buffer. A
@@ -60,7 +96,7 @@ fn part_c_a_write_that_succeeds_says_nothing() {
     let mut client = expect_ok(rule, "a connection", Client::connect(LOCALHOST, port, TEST_TIMEOUT));
     drop(listener.accept().unwrap());
     for _ in 0..3 {
-        let answer = client.ask(5);
+        let answer = ask(&mut client, "a server that had closed the connection");
         let rule = "a connection that the server closed is reported as Closed, whichever OS error reveals it";
         expect_that(rule, "Err(Closed(0))", matches!(answer, Err(ClientError::Closed(0))), answer);
     }
@@ -70,8 +106,12 @@ fn part_c_a_write_that_succeeds_says_nothing() {
     let (mut server, _) = listener.accept().unwrap();
     sockets::stream::write_frame(&mut server, &Reply::Factorial(120).to_bytes()).unwrap();
     server.shutdown(Shutdown::Write).unwrap();
-    expect_ok("a reply that precedes EOF is returned", "120", client.ask(5));
-    let answer = client.ask(5);
+    expect_ok(
+        "a reply that precedes EOF is returned",
+        "120",
+        ask(&mut client, "a reply that the server had already sent"),
+    );
+    let answer = ask(&mut client, "a server that had half-closed the connection");
     let holds = matches!(answer, Err(ClientError::Closed(1)));
     expect_that(
         "the client counts the replies that it received in `answers`",
@@ -158,7 +198,8 @@ fn part_c_a_server_that_speaks_something_else_is_told_from_ours() {
         });
         let connected = Client::connect(LOCALHOST, port, TEST_TIMEOUT);
         let mut client = expect_ok("the client connects to a listening server", "a connection", connected);
-        let answer = client.ask(5).map_err(|error| error.to_string());
+        let answer = ask(&mut client, "a server that had replied and closed the connection")
+            .map_err(|error| error.to_string());
         let holds = answer.as_ref().is_err_and(|result| result.contains(expected_text));
         expect_that(
             "the error for an invalid reply describes what was received",
@@ -254,7 +295,15 @@ fn part_c_a_client_that_is_refused_is_not_held_for_ever() {
             server.ending_within(peer.address(), pause)
         });
         let rule = format!("{model}: a lingering close has one deadline, even if the client keeps sending");
-        expect_that(rule, "Refused", matches!(ending, Some(Ending::Refused(_))), ending);
+        let Some(ending) = ending else {
+            timed_out(
+                &rule,
+                "the test",
+                TEST_TIMEOUT,
+                "the server to end the session of a client that keeps sending",
+            )
+        };
+        expect_that(rule, "Refused", matches!(ending, Ending::Refused(_)), ending);
     }
 }
 
@@ -351,7 +400,7 @@ fn part_c_a_lost_datagram_is_sent_again_and_a_late_answer_is_ignored() {
         let mut buffer = vec![0; LONGEST];
         let mut counter = Counter::default();
         let mut receive = || {
-            let (length, peer) = socket.recv_from(&mut buffer).expect("the client should retransmit");
+            let (length, peer) = receive_datagram(RETRANSMITS, &socket, &mut buffer);
             (counter.count(&buffer[..length]).unwrap(), peer)
         };
         let (lost, _) = receive();
@@ -377,7 +426,7 @@ fn part_c_a_lost_datagram_is_sent_again_and_a_late_answer_is_ignored() {
         socket.send_to(&next.to_bytes(), peer).unwrap();
     });
     let mut client = CountClient::new(LOCALHOST, port, SHORT_TIMEOUT, 100).unwrap();
-    let first = expect_ok("the client retransmits until it gets a reply", "a reply", client.count(500));
+    let first = expect_ok(RETRANSMITS, "a reply", count(RETRANSMITS, &mut client, 500));
     let rule = "a reply with another sequence number is ignored (the stale reply has length 1)";
     // The total is 1000, because the server counts the retransmission too.
     expect(rule, Counted { length: 500, total: 1000, ..first }, first);
@@ -387,7 +436,7 @@ fn part_c_a_lost_datagram_is_sent_again_and_a_late_answer_is_ignored() {
         client.resent > 0,
         client.resent,
     );
-    let second = expect_ok("the client retransmits until it gets a reply", "a reply", client.count(20));
+    let second = expect_ok(RETRANSMITS, "a reply", count(RETRANSMITS, &mut client, 20));
     let rule = "a duplicate of the first reply is not accepted for the second request";
     expect(rule, Counted { sequence: first.sequence.wrapping_add(1), length: 20, ..second }, second);
     server.join().unwrap();
@@ -403,26 +452,24 @@ fn part_c_a_server_of_datagrams_that_is_not_there_is_noticed() {
     // A connected UDP socket receives only from its peer. Connecting this one to itself keeps the port
     // reserved, but makes it look closed to the client.
     silent.connect(silent.local_addr().unwrap()).unwrap();
-    let counted = CountClient::new(LOCALHOST, port, TEST_TIMEOUT, 1).unwrap().count(10);
+    let rule = "ConnectionRefused from a closed port is reported immediately";
+    let counted = count(rule, &mut CountClient::new(LOCALHOST, port, TEST_TIMEOUT, 1).unwrap(), 10);
     let holds = matches!(counted, Err(CountError::Unreachable(..)));
-    expect_that(
-        "ConnectionRefused from a closed port is reported immediately",
-        "Unreachable",
-        holds,
-        counted,
-    );
+    expect_that(rule, "Unreachable", holds, counted);
     // A name can have several addresses, and the server may listen on only one. `localhost` often has two.
     let server = UdpSocket::bind(any_port()).unwrap();
     server.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
     let closed_port = silent.local_addr().unwrap();
     let open_port = server.local_addr().unwrap();
     let answering = thread::spawn(move || {
-        let (_, peer) = server.recv_from(&mut [0; 10]).unwrap();
+        let (_, peer) = receive_datagram("the client falls back to the next address", &server, &mut [0; 10]);
         server.send_to(&Counted { sequence: 1, length: 10, total: 10 }.to_bytes(), peer).unwrap();
     });
-    let counted = CountClient::at(vec![closed_port, open_port], TEST_TIMEOUT, 1).unwrap().count(10);
-    let counted = expect_ok("the client falls back to the next address", "an answer", counted);
-    expect("the client falls back to the next address", 10, counted.length);
+    let rule = "the client falls back to the next address";
+    let mut client = CountClient::at(vec![closed_port, open_port], TEST_TIMEOUT, 1).unwrap();
+    let counted = count(rule, &mut client, 10);
+    let counted = expect_ok(rule, "an answer", counted);
+    expect(rule, 10, counted.length);
     answering.join().unwrap();
     let counted = CountClient::new(LOCALHOST, port, SHORT_TIMEOUT, 5).unwrap().count(LONGEST + 1);
     let result = counted.map_err(|error| error.to_string());

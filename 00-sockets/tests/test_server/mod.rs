@@ -7,10 +7,10 @@ use socket2::{Domain, Socket, Type};
 use sockets::frame;
 use sockets::message::{Reply, Request};
 use sockets::serve::{Ending, Event, House, Model, Observer, Running, Settings};
-use sockets::stream::read_frame;
-use std::io::{Read, Write};
+use sockets::stream::{StreamError, read_frame};
+use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
-use std::sync::mpsc::{Receiver, channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -20,11 +20,24 @@ pub const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// The size of a deliberately small socket buffer. The OS may double it.
 pub const SMALL_BUFFER_BYTES: usize = 16 * 1024;
 
+/// Fails the test with `rule`, because `waiter` has waited in vain for `awaited`.
+#[track_caller]
+pub fn timed_out(rule: &str, waiter: &str, waited: Duration, awaited: &str) -> ! {
+    let got = format!("timed out: {waiter} waited {waited:.0?} for {awaited}");
+    panic!("rule broken: {rule}\n  expected: no timeout\n  got: {got}")
+}
+
+/// Returns whether `error` means that a socket's timeout has expired. The kind depends on the OS.
+pub fn is_timeout(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut)
+}
+
 /// A running server and its events.
 pub struct TestServer {
     /// Declared first, so that the server is dropped before the receiver of its events.
     pub server: Running,
     events: Receiver<Event>,
+    model: Model,
 }
 
 /// Returns an observer, and the channel to which it forwards events.
@@ -42,7 +55,7 @@ fn observer() -> (Observer, Receiver<Event>) {
 impl TestServer {
     pub fn start(model: Model, settings: Settings) -> Self {
         let (observer, events) = observer();
-        TestServer { server: Running::start(model, settings, observer).expect("a free port"), events }
+        TestServer { server: Running::start(model, settings, observer).expect("a free port"), events, model }
     }
 
     /// Connects a client and sends `bytes`, and only then starts the server. A short idle timeout therefore cannot
@@ -50,11 +63,11 @@ impl TestServer {
     pub fn start_after_sending(model: Model, settings: Settings, bytes: &[u8]) -> (Self, Peer) {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
         let mut peer =
-            Self::peer(TcpStream::connect(listener.local_addr().unwrap()).expect("the port listens"));
+            Self::peer(model, TcpStream::connect(listener.local_addr().unwrap()).expect("the port listens"));
         peer.send(bytes);
         let (observer, events) = observer();
         let server = Running::on(listener, model, House::new(settings, observer));
-        (TestServer { server: server.expect("the listener should have an address"), events }, peer)
+        (TestServer { server: server.expect("the listener should have an address"), events, model }, peer)
     }
 
     /// Starts a server with small socket buffers, which connections inherit from the listener. The buffers
@@ -67,19 +80,30 @@ impl TestServer {
         socket.listen(128).unwrap();
         let (observer, events) = observer();
         let server = Running::on(socket.into(), model, House::new(Settings::default(), observer));
-        TestServer { server: server.expect("the listener should have an address"), events }
+        TestServer { server: server.expect("the listener should have an address"), events, model }
     }
 
     /// Returns the next event, skipping `Event::Answered`.
     #[track_caller]
     pub fn next(&self) -> Event {
+        self.next_event("accept or close a connection")
+    }
+
+    /// Like [`TestServer::next`]. After a timeout, the failure says that the server did not do `action`.
+    #[track_caller]
+    fn next_event(&self, action: &str) -> Event {
+        let rule = "the server reports each accepted and each closed connection";
         loop {
             let event = self.events.recv_timeout(TEST_TIMEOUT);
-            match expect_ok(
-                "the server reports each accepted and each closed connection",
-                &format!("an event within {TEST_TIMEOUT:?}"),
-                event,
-            ) {
+            if let Err(RecvTimeoutError::Timeout) = event {
+                timed_out(
+                    rule,
+                    "the test",
+                    TEST_TIMEOUT,
+                    &format!("the `{}` server to {action}", self.model),
+                );
+            }
+            match expect_ok(rule, "an event", event) {
                 Event::Answered(_) => {}
                 event => return event,
             }
@@ -90,7 +114,7 @@ impl TestServer {
     #[track_caller]
     pub fn ending(&self, peer: SocketAddr) -> Ending {
         loop {
-            match self.next() {
+            match self.next_event("end the client's session") {
                 Event::Closed(address, ending) if address == peer => return ending,
                 _ => {}
             }
@@ -109,7 +133,7 @@ impl TestServer {
     }
 
     pub fn connect(&self) -> Peer {
-        Self::peer(TcpStream::connect(self.server.address).expect("the server listens"))
+        Self::peer(self.model, TcpStream::connect(self.server.address).expect("the server listens"))
     }
 
     /// Connects a client with small socket buffers. They are set before connecting, because a sender that has
@@ -119,20 +143,22 @@ impl TestServer {
         socket.set_recv_buffer_size(SMALL_BUFFER_BYTES).unwrap();
         socket.set_send_buffer_size(SMALL_BUFFER_BYTES).unwrap();
         socket.connect(&self.server.address.into()).expect("the server listens");
-        Self::peer(socket.into())
+        Self::peer(self.model, socket.into())
     }
 
-    fn peer(stream: TcpStream) -> Peer {
+    fn peer(model: Model, stream: TcpStream) -> Peer {
         stream.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
         stream.set_write_timeout(Some(TEST_TIMEOUT)).unwrap();
         stream.set_nodelay(true).unwrap();
-        Peer { stream }
+        Peer { stream, model }
     }
 }
 
 /// A client that sends raw bytes, so that a test controls exactly what the server receives.
 pub struct Peer {
     pub stream: TcpStream,
+    /// The model of the server, for failure messages.
+    model: Model,
 }
 
 impl Peer {
@@ -142,26 +168,32 @@ impl Peer {
 
     #[track_caller]
     pub fn send(&mut self, bytes: &[u8]) {
-        expect_ok(
-            "the server keeps reading from the client",
-            "the write succeeds",
-            self.stream.write_all(bytes),
-        );
+        let rule = "the server keeps reading from the client";
+        let written = self.stream.write_all(bytes);
+        if written.as_ref().is_err_and(is_timeout) {
+            let awaited = format!("the `{}` server to read what it had sent", self.model);
+            timed_out(rule, "the test's client", TEST_TIMEOUT, &awaited);
+        }
+        expect_ok(rule, "the write succeeds", written.map_err(|error| error.to_string()));
     }
 
     /// Returns the next reply, or `None` if the server has closed the connection.
     #[track_caller]
     pub fn reply(&mut self) -> Option<Reply> {
-        next_reply(&mut self.stream)
+        next_reply(self.model, &mut self.stream)
     }
 }
 
-/// Reads the next reply from `stream`, or returns `None` at EOF.
+/// Reads the next reply of a `model` server from `stream`, or returns `None` at EOF.
 #[track_caller]
-pub fn next_reply(stream: &mut impl Read) -> Option<Reply> {
+pub fn next_reply(model: Model, stream: &mut impl Read) -> Option<Reply> {
+    let rule = "the server answers each request, and closes cleanly";
     let frame = read_frame(stream, 1024);
-    let expected = format!("a complete frame or EOF within {TEST_TIMEOUT:?} (WouldBlock means a timeout)");
-    let payload = expect_ok("the server answers each request, and closes cleanly", &expected, frame)?;
+    if matches!(&frame, Err(StreamError::Io(error)) if is_timeout(error)) {
+        let awaited = format!("the `{model}` server to send a complete reply or close the connection");
+        timed_out(rule, "the test's client", TEST_TIMEOUT, &awaited);
+    }
+    let payload = expect_ok(rule, "a complete frame or EOF", frame.map_err(|error| error.to_string()))?;
     Some(expect_ok("each frame from the server holds a reply", "a valid reply", Reply::from_bytes(&payload)))
 }
 

@@ -94,9 +94,11 @@ fn part_a_who_comes_again_under_its_name_is_one_connection() {
     expect("an identity has at most one open connection", 1, ledger.connected());
 }
 
+/// Returns the next event, which `cause` should produce, and the number of open connections.
 async fn next(
     events: &mut (impl Stream<Item = (Event, usize)> + Unpin),
     socket: &mut PullSocket,
+    cause: &str,
 ) -> (Event, usize) {
     let waiting = async {
         loop {
@@ -106,9 +108,8 @@ async fn next(
             }
         }
     };
-    with_timeout(waiting).await.unwrap_or_else(|_| {
-        panic!("rule broken: the monitor reports every connection event\n  expected: an event\n  got: none within {TIMEOUT:?}")
-    })
+    let rule = "the monitor reports every connection event";
+    with_timeout(rule, "the test", &format!("the monitor's event for {cause}"), waiting).await
 }
 
 #[tokio::test]
@@ -119,7 +120,7 @@ async fn part_a_a_sockets_life_is_told_in_order() {
     expect(
         "a bound socket reports its endpoint, with 0 open connections",
         (Event::Listening(here.clone()), 0),
-        next(&mut events, &mut socket).await,
+        next(&mut events, &mut socket, "the `bind`").await,
     );
     let mut addresses = Vec::new();
     let mut peers = Vec::new();
@@ -127,7 +128,7 @@ async fn part_a_a_sockets_life_is_told_in_order() {
         let mut peer = PushSocket::new();
         connect(&mut peer, &here, TIMEOUT).await.unwrap();
         peers.push(peer);
-        let (event, connected) = next(&mut events, &mut socket).await;
+        let (event, connected) = next(&mut events, &mut socket, "a new connection").await;
         let Event::Accepted(connection, from) = event.clone() else {
             panic!("rule broken: a new connection is reported\n  expected: Accepted\n  got: {event:?}")
         };
@@ -138,7 +139,7 @@ async fn part_a_a_sockets_life_is_told_in_order() {
     for number in [2_u32, 1, 3] {
         let index = number as usize - 1;
         drop(std::mem::replace(&mut peers[index], PushSocket::new()));
-        let (event, _) = next(&mut events, &mut socket).await;
+        let (event, _) = next(&mut events, &mut socket, "a disconnection").await;
         let expected = Event::Disconnected(Connection(number), addresses[index].clone());
         expect("a disconnection reports its connection's number and address", expected, event);
     }
@@ -150,20 +151,20 @@ async fn part_a_who_is_no_peer_is_refused_and_told() {
     let mut socket = PullSocket::new();
     let mut events = watch(&mut socket);
     let here = bind(&mut socket, "tcp://127.0.0.1:0").await.unwrap();
-    next(&mut events, &mut socket).await;
+    next(&mut events, &mut socket, "the `bind`").await;
     let mut bad_peer = TcpStream::connect(here.strip_prefix("tcp://").unwrap()).unwrap();
     bad_peer.write_all(&[b'G'; 64]).unwrap();
-    let (event, connected) = next(&mut events, &mut socket).await;
+    let (event, connected) = next(&mut events, &mut socket, "a non-ZMTP peer").await;
     let holds = matches!(event, Event::Refused(_)) && connected == 0;
     expect_that("a peer that does not speak ZMTP is reported as refused", "Refused", holds, event);
     let wrong = connect(&mut ReqSocket::new(), &here, TIMEOUT).await;
     expect_that("a REQ cannot connect to a PULL", "an error", wrong.is_err(), wrong);
-    let (event, connected) = next(&mut events, &mut socket).await;
+    let (event, connected) = next(&mut events, &mut socket, "an incompatible peer").await;
     let holds = matches!(event, Event::Refused(_)) && connected == 0;
     expect_that("a peer with an incompatible socket type is reported as refused", "Refused", holds, event);
     let mut peer = PushSocket::new();
     connect(&mut peer, &here, TIMEOUT).await.unwrap();
-    let (event, connected) = next(&mut events, &mut socket).await;
+    let (event, connected) = next(&mut events, &mut socket, "a new connection").await;
     let holds = matches!(event, Event::Accepted(Connection(1), _)) && connected == 1;
     expect_that("a valid peer is accepted after invalid ones", "Accepted, connection 1", holds, event);
 }

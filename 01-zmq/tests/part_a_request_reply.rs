@@ -2,8 +2,8 @@
 
 mod background;
 
-use background::{TIMEOUT, spawn_background, with_timeout};
-use simnet::rule::{expect, expect_ok, expect_that};
+use background::{TIMEOUT, expect_success, spawn_background, with_timeout};
+use simnet::rule::{expect, expect_that};
 use std::time::Duration;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::AbortHandle;
@@ -35,10 +35,9 @@ impl Server {
     }
 
     async fn next(&mut self) -> Event {
-        let event = with_timeout(self.events.recv()).await.ok().flatten();
-        event.unwrap_or_else(|| {
-            panic!("rule broken: the server reports each reply\n  expected: an event\n  got: none within {TIMEOUT:?}")
-        })
+        let awaited = "the server to pass its next event to `observe`";
+        let receiving = async { self.events.recv().await.ok_or("`serve` has returned") };
+        expect_success("the server reports each reply", "the test", awaited, receiving).await
     }
 }
 
@@ -57,10 +56,14 @@ async fn client(at: &str) -> ReqSocket {
 /// Sends an arbitrary request, and returns the single-frame reply.
 async fn send_request(socket: &mut ReqSocket, message: ZmqMessage) -> String {
     socket.send(message).await.expect("the REQ should be ready to send");
-    let reply = with_timeout(socket.recv()).await;
     let rule = "each request gets one reply, even a malformed one";
-    let reply = expect_ok(rule, "a reply", reply).expect("a message");
+    let reply = expect_success(rule, "the test's client", "the server's reply", socket.recv()).await;
     String::try_from(reply).expect("the reply should be one text frame")
+}
+
+/// Calls `ask`, and fails the test with `rule` unless that succeeds.
+async fn expect_world(rule: &str, socket: &mut ReqSocket) {
+    expect_success(rule, "the client", "the server's reply `World`", ask(socket, TIMEOUT)).await;
 }
 
 #[test]
@@ -90,7 +93,7 @@ async fn part_a_each_request_gets_its_reply_over_tcp_and_ipc() {
         let mut client = client(&server.at).await;
         for number in 1..=10 {
             let rule = format!("{at}: request {number} of 10 is answered");
-            expect_ok(rule, "World", ask(&mut client, TIMEOUT).await);
+            expect_world(&rule, &mut client).await;
             expect(
                 "the server reports each reply",
                 Event::Answered("World".to_string()),
@@ -115,11 +118,7 @@ async fn part_a_a_bad_request_is_answered_and_the_next_one_served() {
             &reply,
         );
         expect("the server reports each reply", Event::Answered(reply), server.next().await);
-        expect_ok(
-            "the server keeps serving after a malformed request",
-            "World",
-            ask(&mut client, TIMEOUT).await,
-        );
+        expect_world("the server keeps serving after a malformed request", &mut client).await;
         expect("the server reports each reply", Event::Answered("World".to_string()), server.next().await);
     }
 }
@@ -133,11 +132,7 @@ async fn part_a_a_client_that_has_gone_stops_nobody() {
         departing.send(ZmqMessage::from("Hello")).await.expect("the REQ should be ready to send");
         let mut remaining = client(&server.at).await;
         drop(departing);
-        expect_ok(
-            "a disconnected client does not affect other clients",
-            "World",
-            ask(&mut remaining, TIMEOUT).await,
-        );
+        expect_world("a disconnected client does not affect other clients", &mut remaining).await;
     }
     let mut answered = 0;
     while answered < 20 {
@@ -151,15 +146,12 @@ async fn part_a_many_clients_are_each_answered() {
     let clients = (0..8).map(|_| async {
         let mut client = client(&server.at).await;
         for _ in 0..25 {
-            expect_ok(
-                "each of 8 concurrent clients gets 25 replies",
-                "World",
-                ask(&mut client, TIMEOUT).await,
-            );
+            expect_world("each of 8 concurrent clients gets 25 replies", &mut client).await;
         }
     });
-    let all = with_timeout(futures_util::future::join_all(clients)).await;
-    expect_ok("each of 8 concurrent clients gets 25 replies", "200 replies", all);
+    let rule = "each of 8 concurrent clients gets 25 replies";
+    let all = futures_util::future::join_all(clients);
+    with_timeout(rule, "the 8 clients", "25 replies each from the server", all).await;
 }
 
 /// The server accepts requests but never replies.
@@ -169,11 +161,13 @@ async fn part_a_a_silent_server_is_given_up() {
     let at = bind(&mut silent, "tcp://127.0.0.1:0").await.unwrap();
     let mut client = client(&at).await;
     let timeout = Duration::from_millis(30);
-    let got = with_timeout(ask(&mut client, timeout)).await;
-    let got = expect_ok("every wait has a timeout", "a timeout error", got);
+    let rule = "every wait has a timeout";
+    let awaited = "`ask` to return an error after its timeout of 30ms";
+    let got = with_timeout(rule, "the test", awaited, ask(&mut client, timeout)).await;
     let holds = matches!(got, Err(HelloError::Silent(reported)) if reported == timeout);
     expect_that("the error reports the timeout that expired", "Silent(30ms)", holds, got);
-    let again = ask(&mut client, timeout).await;
+    let awaited = "the second call of `ask` to return an error";
+    let again = with_timeout(rule, "the test", awaited, ask(&mut client, timeout)).await;
     let holds = matches!(again, Err(HelloError::Broken(_)));
     expect_that("a REQ cannot send again until it has received a reply", "Broken(…)", holds, again);
 }
@@ -192,9 +186,11 @@ async fn part_a_a_reply_that_is_none_is_not_taken_for_one() {
     let mut client = client(&at).await;
     for expected in [NoReply::Malformed("`Wurld`".to_string()), NoReply::Refused("closed today".to_string())]
     {
-        let got = ask(&mut client, TIMEOUT).await;
+        let rule = "the client checks the reply";
+        let awaited = "`ask` to send a request and return an error for the wrong reply";
+        let got = with_timeout(rule, "the test", awaited, ask(&mut client, TIMEOUT)).await;
         let holds = matches!(&got, Err(HelloError::NoReply(why)) if *why == expected);
-        expect_that("the client checks the reply", &format!("{expected:?}"), holds, got);
+        expect_that(rule, &format!("{expected:?}"), holds, got);
     }
     drop(answering.await);
 }
@@ -202,7 +198,9 @@ async fn part_a_a_reply_that_is_none_is_not_taken_for_one() {
 /// Shows a difference from libzmq: without a peer, a REQ fails immediately instead of blocking.
 #[tokio::test]
 async fn part_a_a_req_without_a_peer_fails_at_once() {
-    let sent = with_timeout(ReqSocket::new().send(ZmqMessage::from("Hello"))).await;
-    let holds = matches!(sent, Ok(Err(ZmqError::ReturnToSender { .. })));
-    expect_that("a REQ without a peer returns the message", "ReturnToSender", holds, sent);
+    let rule = "a REQ without a peer returns the message";
+    let mut socket = ReqSocket::new();
+    let sent = with_timeout(rule, "the test", "`send` to fail", socket.send(ZmqMessage::from("Hello"))).await;
+    let holds = matches!(sent, Err(ZmqError::ReturnToSender { .. }));
+    expect_that(rule, "ReturnToSender", holds, sent);
 }

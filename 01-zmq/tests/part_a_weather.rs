@@ -3,9 +3,10 @@
 mod background;
 mod readable;
 
-use background::{TIMEOUT, spawn_background, with_timeout};
+use background::{TIMEOUT, expect_success, spawn_background, with_timeout};
+use futures_util::future::join;
 use readable::{expect, show};
-use simnet::rule::{expect_ok, expect_that};
+use simnet::rule::expect_that;
 use std::time::Duration;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::AbortHandle;
@@ -110,18 +111,16 @@ impl Publisher {
         Publisher { at, events, task: spawn_background(publishing) }
     }
 
-    /// Returns the next event, skipping `Broken`: a subscriber that disconnects with unread reports causes
-    /// one.
-    async fn next(&mut self) -> Heard {
+    /// Returns the next event, which the message `cause` should produce. Skips `Broken`: a subscriber that
+    /// disconnects with unread reports causes one.
+    async fn next(&mut self, cause: &str) -> Heard {
+        let rule = "the publisher reports each subscription";
+        let awaited = format!("the publisher to receive {cause} and pass it to `observe`");
         loop {
-            match with_timeout(self.events.recv()).await.ok().flatten() {
-                Some(Heard::Broken(_)) => {}
-                Some(event) => return event,
-                None => {
-                    panic!(
-                        "rule broken: the publisher reports each subscription\n  expected: a subscription or unsubscription\n  got: none within {TIMEOUT:?}"
-                    )
-                }
+            let receiving = async { self.events.recv().await.ok_or("`publish` has returned") };
+            match expect_success(rule, "the test", &awaited, receiving).await {
+                Heard::Broken(_) => {}
+                event => return event,
             }
         }
     }
@@ -154,15 +153,17 @@ async fn part_a_the_first_reports_of_a_prefix_are_averaged_over_tcp_and_ipc() {
         let mut publisher = Publisher::start(at, seed, pace(1)).await;
         let mut socket = SubSocket::new();
         connect(&mut socket, &publisher.at, TIMEOUT).await.expect("a publisher");
-        let got = with_timeout(average(&mut socket, prefix, 10, TIMEOUT)).await;
-        let got = expect_ok("a subscriber receives the reports that match its prefix", "ten reports", got);
-        let got = expect_ok("a subscriber receives the reports that match its prefix", "ten reports", got);
+        let rule = "a subscriber receives the reports that match its prefix";
+        let awaited = format!("10 reports with prefix `{prefix}` from the publisher");
+        let got =
+            expect_success(rule, "the subscriber", &awaited, average(&mut socket, prefix, 10, TIMEOUT)).await;
         let rule = format!("seed {seed}: the average covers the first 10 reports with prefix `{prefix}`");
         expect(rule, mean(&expected), got);
-        for subscription in [Subscription::Begin(prefix.into()), Subscription::End(prefix.into())] {
-            let rule = "the subscriber subscribes and then unsubscribes, and the publisher reports both";
-            expect(rule, Heard::Subscription(subscription), publisher.next().await);
-        }
+        let rule = "the subscriber subscribes and then unsubscribes, and the publisher reports both";
+        let event = publisher.next("the subscription that `average` must send").await;
+        expect(rule, Heard::Subscription(Subscription::Begin(prefix.into())), event);
+        let event = publisher.next("the unsubscription that `average` must send").await;
+        expect(rule, Heard::Subscription(Subscription::End(prefix.into())), event);
     }
 }
 
@@ -173,18 +174,18 @@ async fn part_a_nothing_is_published_before_the_subscribers_are_there() {
     let mut early = SubSocket::new();
     connect(&mut early, &publisher.at, TIMEOUT).await.unwrap();
     early.subscribe("").await.unwrap();
-    publisher.next().await;
+    publisher.next("the first subscription").await;
     // An unsubscription must not count as a subscription.
     early.unsubscribe("nothing").await.unwrap();
-    publisher.next().await;
+    publisher.next("an unsubscription").await;
     let mut late = SubSocket::new();
     connect(&mut late, &publisher.at, TIMEOUT).await.unwrap();
     late.subscribe("").await.unwrap();
     let first = Stations::new(7).next().unwrap().to_string();
     for (who, socket) in [("early", &mut early), ("late", &mut late)] {
-        let message = with_timeout(socket.recv()).await;
-        let message =
-            expect_ok("publishing starts once both subscriptions have arrived", "a report", message).unwrap();
+        let rule = "publishing starts once both subscriptions have arrived";
+        let waiter = format!("the {who} subscriber");
+        let message = expect_success(rule, &waiter, "the publisher's first report", socket.recv()).await;
         let rule = format!("the {who} subscriber receives the first report");
         expect(rule, first.clone(), String::try_from(message).unwrap());
     }
@@ -198,17 +199,21 @@ async fn part_a_a_publisher_publishes_on_whoever_comes_and_goes() {
         connect(&mut gone, &publisher.at, TIMEOUT).await.unwrap();
         gone.subscribe("").await.unwrap();
         let rule = "the publisher receives subscriptions while it publishes at full speed";
-        expect(rule, Heard::Subscription(Subscription::Begin(Vec::new())), publisher.next().await);
+        expect(
+            rule,
+            Heard::Subscription(Subscription::Begin(Vec::new())),
+            publisher.next("a new subscription").await,
+        );
         drop(gone);
         let mut socket = SubSocket::new();
         connect(&mut socket, &publisher.at, TIMEOUT).await.unwrap();
-        let got = with_timeout(average(&mut socket, "2", 10, TIMEOUT)).await;
-        let holds = matches!(&got, Ok(Ok(average)) if average.count() == 10);
         let rule = format!("a disconnected subscriber does not affect others (round {} of 5)", round + 1);
-        expect_that(rule, "the average of 10 reports", holds, got);
-        for _ in 0..2 {
-            publisher.next().await;
-        }
+        let awaited = "10 reports with prefix `2` from the publisher";
+        let got =
+            expect_success(&rule, "the subscriber", awaited, average(&mut socket, "2", 10, TIMEOUT)).await;
+        expect_that(rule, "the average of 10 reports", got.count() == 10, got);
+        publisher.next("the subscription that `average` must send").await;
+        publisher.next("the unsubscription that `average` must send").await;
     }
 }
 
@@ -219,18 +224,21 @@ async fn part_a_a_subscriber_asks_for_its_prefix_and_no_more() {
     let at = bind(&mut publisher, "tcp://127.0.0.1:0").await.unwrap();
     let mut socket = SubSocket::new();
     connect(&mut socket, &at, TIMEOUT).await.unwrap();
-    let asking = tokio::spawn(async move { (average(&mut socket, "10001", 3, TIMEOUT).await, socket) });
-    let asked = with_timeout(publisher.recv()).await;
-    let asked = expect_ok("the subscriber sends a subscription", "a subscription", asked).unwrap();
-    let rule = "the subscription is the prefix, so that the publisher does the filtering";
-    expect(rule, Subscription::Begin(b"10001".to_vec()).to_bytes(), Vec::try_from(asked).unwrap());
-    for temperature in [10, 20, 60, 1000] {
-        publisher.send(ZmqMessage::from(format!("10001 {temperature} 50"))).await.unwrap();
-    }
-    let (got, socket) = with_timeout(asking).await.expect("it ends").unwrap();
-    let got = expect_ok("three reports are averaged", "30.0", got);
+    let publishing = async {
+        let rule = "the subscriber sends a subscription";
+        let awaited = "a subscription from `average`";
+        let asked = expect_success(rule, "the test's publisher", awaited, publisher.recv()).await;
+        let rule = "the subscription is the prefix, so that the publisher does the filtering";
+        expect(rule, Subscription::Begin(b"10001".to_vec()).to_bytes(), Vec::try_from(asked).unwrap());
+        for temperature in [10, 20, 60, 1000] {
+            publisher.send(ZmqMessage::from(format!("10001 {temperature} 50"))).await.unwrap();
+        }
+    };
+    let awaited = "`average` to return the mean of 3 of the 4 reports that the test sent";
+    let averaging = average(&mut socket, "10001", 3, TIMEOUT);
+    let averaging = expect_success("three reports are averaged", "the test", awaited, averaging);
+    let ((), got) = join(publishing, averaging).await;
     expect("exactly the first `samples` reports are averaged", mean(&[10, 20, 60]), got);
-    drop(socket);
 }
 
 #[tokio::test]
@@ -239,15 +247,24 @@ async fn part_a_no_report_and_what_is_none_are_told_apart() {
     let at = bind(&mut publisher, "tcp://127.0.0.1:0").await.unwrap();
     let mut socket = SubSocket::new();
     connect(&mut socket, &at, TIMEOUT).await.unwrap();
-    let got = with_timeout(average(&mut socket, "1", 10, Duration::from_millis(30))).await;
-    let got = expect_ok("every wait has a timeout", "a timeout error", got);
+    let awaited = "`average` to return an error after its timeout of 30ms";
+    let averaging = average(&mut socket, "1", 10, Duration::from_millis(30));
+    let got = with_timeout("every wait has a timeout", "the test", awaited, averaging).await;
     let holds = matches!(&got, Err(WeatherError::Silent(..)));
     expect_that("a silent publisher causes a timeout error", "Silent", holds, got);
-    let asking = tokio::spawn(async move { average(&mut socket, "1", 10, TIMEOUT).await });
-    with_timeout(publisher.recv()).await.expect("a subscription").unwrap();
-    with_timeout(publisher.recv()).await.expect("a subscription").unwrap();
-    publisher.send(ZmqMessage::from("10001 warm 50")).await.unwrap();
-    let got = with_timeout(asking).await.expect("it ends").unwrap();
+
+    let publishing = async {
+        let rule = "the subscriber sends a subscription";
+        for call in ["first", "second"] {
+            let awaited = format!("a subscription from the {call} call of `average`");
+            expect_success(rule, "the test's publisher", &awaited, publisher.recv()).await;
+        }
+        publisher.send(ZmqMessage::from("10001 warm 50")).await.unwrap();
+    };
+    let rule = "a malformed report causes an error";
+    let awaited = "`average` to return an error for the report `10001 warm 50`";
+    let averaging = with_timeout(rule, "the test", awaited, average(&mut socket, "1", 10, TIMEOUT));
+    let ((), got) = join(publishing, averaging).await;
     let holds = matches!(&got, Err(WeatherError::NoReport(_)));
-    expect_that("a malformed report causes an error", "NoReport", holds, got);
+    expect_that(rule, "NoReport", holds, got);
 }

@@ -3,7 +3,7 @@
 mod background;
 mod readable;
 
-use background::{TIMEOUT, spawn_background, with_timeout};
+use background::{TIMEOUT, expect_success, spawn_background, with_timeout};
 use readable::{expect, show};
 use simnet::local::zmtp::handshake;
 use simnet::rule::{expect_ok, expect_that};
@@ -302,13 +302,13 @@ impl TestProxy {
 
     /// Returns the proxy's next event, skipping broken connections.
     async fn next_event(&mut self) -> Seen {
+        let rule = "the proxy reports each message from either side";
+        let awaited = "the proxy to pass its next event to `observe`";
         loop {
-            match with_timeout(self.seen.recv()).await.ok().flatten() {
-                Some(Seen::Broken(_)) => {}
-                Some(seen) => return seen,
-                None => panic!(
-                    "rule broken: the proxy reports each message from either side\n  expected: an event\n  got: none within {TIMEOUT:?}"
-                ),
+            let receiving = async { self.seen.recv().await.ok_or("`proxy` has returned") };
+            match expect_success(rule, "the test", awaited, receiving).await {
+                Seen::Broken(_) => {}
+                seen => return seen,
             }
         }
     }
@@ -322,9 +322,9 @@ impl Drop for TestProxy {
 
 /// Checks the next subscription that reaches `publisher`.
 async fn expect_subscription(publisher: &mut XPubSocket, expected: Subscription) {
-    let got = with_timeout(publisher.recv()).await;
-    let got = expect_ok("subscriptions are forwarded to the publishers", &format!("{expected}"), got)
-        .expect("a message");
+    let rule = "subscriptions are forwarded to the publishers";
+    let awaited = format!("the proxy to forward the subscription message `{expected}`");
+    let got = expect_success(rule, "the test's publisher", &awaited, publisher.recv()).await;
     let got = Vec::try_from(got).expect("one frame");
     expect(
         "a publisher receives one subscription and one unsubscription per topic",
@@ -334,14 +334,10 @@ async fn expect_subscription(publisher: &mut XPubSocket, expected: Subscription)
 }
 
 async fn expect_publication(subscriber: &mut SubSocket, expected: &str) {
-    let got = with_timeout(subscriber.recv()).await;
-    let got = expect_ok("a subscriber receives the publications that match its prefix", expected, got)
-        .expect("a message");
-    expect(
-        "a subscriber receives the publications that match its prefix",
-        expected,
-        String::try_from(got).expect("text").as_str(),
-    );
+    let rule = "a subscriber receives the publications that match its prefix";
+    let awaited = format!("the proxy to forward the publication `{expected}`");
+    let got = expect_success(rule, "the test's subscriber", &awaited, subscriber.recv()).await;
+    expect(rule, expected, String::try_from(got).expect("text").as_str());
 }
 
 #[tokio::test]
@@ -422,8 +418,10 @@ async fn part_b_each_gets_what_it_wants_of_what_everybody_publishes() {
     let mut publishers = Vec::new();
     for number in 0..3 {
         let mut publisher = test_proxy.publisher().await;
-        for _ in 0..3 {
-            with_timeout(publisher.recv()).await.expect("three subscriptions").expect("a message");
+        for count in 1..=3 {
+            let rule = "subscriptions are forwarded to the publishers";
+            let awaited = format!("the proxy to forward subscription {count} of 3");
+            expect_success(rule, "the test's publisher", &awaited, publisher.recv()).await;
         }
         publishers.push((number, publisher));
     }
@@ -440,10 +438,10 @@ async fn part_b_each_gets_what_it_wants_of_what_everybody_publishes() {
             .filter(|sent| sent.starts_with(*topic))
             .collect();
         while got.len() < wanted.len() {
-            let message = with_timeout(subscriber.recv()).await;
-            let message =
-                expect_ok("each subscriber receives all matching publications", "a message", message)
-                    .expect("a message");
+            let rule = "each subscriber receives all matching publications";
+            let waiter = format!("the test's subscriber to `{topic}`");
+            let awaited = format!("the proxy to forward publication {} of {}", got.len() + 1, wanted.len());
+            let message = expect_success(rule, &waiter, &awaited, subscriber.recv()).await;
             got.push(String::try_from(message).expect("text"));
         }
         got.sort();
@@ -485,29 +483,29 @@ async fn part_b_strangers_stop_nobody() {
         let mut bad_peer = TcpStream::connect(at.strip_prefix("tcp://").unwrap()).unwrap();
         bad_peer.write_all(&[b'G'; 100]).unwrap();
     }
-    let why = with_timeout(test_proxy.away.recv()).await.ok().flatten();
+    let rule = "the reason for disconnecting a peer is reported";
+    let why =
+        with_timeout(rule, "the test", "the proxy to reject a non-ZMTP peer", test_proxy.away.recv()).await;
     let holds = why.as_ref().is_some_and(|why| why.starts_with("the peer sent `GGG"));
-    expect_that("the reason for disconnecting a peer is reported", "the peer sent `GGG…` …", holds, why);
+    expect_that(rule, "the peer sent `GGG…` …", holds, why);
     let mut hostile = TcpStream::connect(test_proxy.down.strip_prefix("tcp://").unwrap()).unwrap();
     hostile.set_read_timeout(Some(TIMEOUT)).unwrap();
     let huge = [&subscriber(&[begin("hostile")])[..], &[2], &u64::MAX.to_be_bytes()].concat();
     hostile.write_all(&huge).unwrap();
-    let ended = tokio::task::spawn_blocking(move || hostile.read_to_end(&mut Vec::new()));
-    let ended = with_timeout(ended).await.expect("it ends").unwrap();
+    let rule = "a peer that announces an oversized frame is disconnected";
+    let reading = async { tokio::task::spawn_blocking(move || hostile.read_to_end(&mut Vec::new())).await };
+    let ended = expect_success(rule, "the test's peer", "the proxy to close the connection", reading).await;
     let holds = ended.is_ok()
         || ended.as_ref().is_err_and(|error| error.kind() == std::io::ErrorKind::ConnectionReset);
-    expect_that(
-        "a peer that announces an oversized frame is disconnected",
-        "a closed connection",
-        holds,
-        ended,
-    );
+    expect_that(rule, "a closed connection", holds, ended);
     test_proxy.publisher().await;
     publisher.send("a1".into()).await.unwrap();
     expect_publication(&mut wants, "a1").await;
     let mut two = ZmqMessage::from("a2");
     two.push_back("part".into());
     publisher.send(two).await.unwrap();
-    let got = with_timeout(wants.recv()).await.expect("a message").unwrap();
-    expect("a multipart message is forwarded with all of its frames", 2, got.len());
+    let rule = "a multipart message is forwarded with all of its frames";
+    let awaited = "the proxy to forward a publication of 2 frames";
+    let got = expect_success(rule, "the test's subscriber", awaited, wants.recv()).await;
+    expect(rule, 2, got.len());
 }

@@ -2,7 +2,7 @@
 
 mod background;
 
-use background::{TIMEOUT, with_timeout};
+use background::{TIMEOUT, expect_success, with_timeout};
 use simnet::rule::{expect, expect_ok, expect_that};
 use std::collections::{BTreeMap, VecDeque};
 use std::pin::Pin;
@@ -131,8 +131,9 @@ async fn part_b_a_busy_socket_keeps_no_other_waiting() {
     let mut served = BTreeMap::<usize, u32>::new();
     let mut order = Vec::new();
     for _ in 0..41 {
-        let polled = with_timeout(poller.poll(&mut sockets)).await;
-        let (index, message) = expect_ok("the poller returns a waiting message", "a message", polled);
+        let rule = "the poller returns a waiting message";
+        let awaited = "`poll` to return a message that is already queued";
+        let (index, message) = with_timeout(rule, "the test", awaited, poller.poll(&mut sockets)).await;
         expect_ok("the poller returns the socket's message", "a message", message);
         *served.entry(index).or_default() += 1;
         order.push(index);
@@ -146,6 +147,11 @@ async fn part_b_a_busy_socket_keeps_no_other_waiting() {
     );
     let left: Vec<usize> = sockets.iter().map(|socket| socket.0.len()).collect();
     expect("unserved messages stay in their sockets (values are queue lengths)", vec![80, 0, 80, 0], left);
+}
+
+async fn next_subscription(station: &mut XPubSocket) -> ZmqMessage {
+    let rule = "each publisher receives the subscriptions";
+    expect_success(rule, "the test's station", "the subscriber's 3 subscriptions", station.recv()).await
 }
 
 /// The test acts as two stations, so it sees their subscriptions and chooses their readings.
@@ -162,9 +168,7 @@ async fn part_b_readings_of_all_stations_reach_their_calls() {
         for station in &mut stations {
             let mut topics = Vec::new();
             for _ in 0..3 {
-                let received = with_timeout(station.recv()).await;
-                let received =
-                    expect_ok("each publisher receives the subscriptions", "3 topics", received).unwrap();
+                let received = next_subscription(station).await;
                 let received = Subscription::from_frames(&[received.get(0).unwrap()]).unwrap();
                 topics.push(String::from_utf8(received.topic().to_vec()).unwrap());
             }
@@ -187,9 +191,10 @@ async fn part_b_readings_of_all_stations_reach_their_calls() {
         }
         let mut application = Application::default();
         let count = expected.len() as u64;
-        let ran = with_timeout(run(&mut sockets, &wanted, count, TIMEOUT, &mut application)).await;
         let rule = "every matching reading of every station reaches its upcall";
-        expect_ok(rule, "one upcall per reading", expect_ok(rule, "one upcall per reading", ran));
+        let awaited = format!("the {count} matching readings that the test sent");
+        let running = run(&mut sockets, &wanted, count, TIMEOUT, &mut application);
+        expect_success(rule, "the subscriber", &awaited, running).await;
         expected.sort();
         application.0.sort();
         assert!(count > 20, "expected more than 20 matching readings, got {count}");
@@ -204,12 +209,13 @@ async fn part_b_silence_and_strange_readings_are_told() {
     let at = bind(&mut station, "tcp://127.0.0.1:0").await.unwrap();
     let mut sockets = open(&[at], &wanted, TIMEOUT).await.expect("a publisher");
     for _ in 0..3 {
-        with_timeout(station.recv()).await.expect("a subscription").unwrap();
+        next_subscription(&mut station).await;
     }
     let mut application = Application::default();
     let timeout = Duration::from_millis(30);
-    let ran = with_timeout(run(&mut sockets, &wanted, 1, timeout, &mut application)).await;
-    let ran = expect_ok("every wait has a timeout", "a timeout error", ran);
+    let awaited = "`run` to return an error after its timeout of 30ms";
+    let running = run(&mut sockets, &wanted, 1, timeout, &mut application);
+    let ran = with_timeout("every wait has a timeout", "the test", awaited, running).await;
     let holds = matches!(ran, Err(SensorsError::Silent(..)));
     expect_that("silent publishers cause a timeout error", "Silent", holds, ran);
     station.send(ZmqMessage::from("temp:7x s1")).await.unwrap();
@@ -217,7 +223,9 @@ async fn part_b_silence_and_strange_readings_are_told() {
     parts.push_back("and more".into());
     station.send(parts).await.unwrap();
     station.send(ZmqMessage::from("temp:7 s1")).await.unwrap();
-    run(&mut sockets, &wanted, 3, TIMEOUT, &mut application).await.expect("three messages");
+    let rule = "each message reaches an upcall, even a malformed one";
+    let running = run(&mut sockets, &wanted, 3, TIMEOUT, &mut application);
+    expect_success(rule, "the subscriber", "the 3 messages that the test sent", running).await;
     let reported: Vec<char> = application.0.iter().map(|called| called.chars().next().unwrap()).collect();
     expect(
         "malformed readings go to `unexpected` (?), and the next valid one to `temperature` (T)",

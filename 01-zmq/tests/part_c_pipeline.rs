@@ -3,8 +3,8 @@
 mod background;
 mod stepped_clock;
 
-use background::{TIMEOUT, with_timeout};
-use simnet::rule::{expect, expect_ok, expect_that};
+use background::{TIMEOUT, expect_success, with_timeout};
+use simnet::rule::{expect, expect_that};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use stepped_clock::use_stepped_clock;
@@ -236,20 +236,22 @@ async fn run(at: (&str, &str), workers: u32, batch: Vec<Task>) -> (Report, Vec<W
             (worked, results)
         }));
     }
-    wait_for_workers(&mut events, workers as usize, TIMEOUT).await.expect("all workers");
-    send_batch(&mut to_workers, &mut to_sink, 7, batch, workers).await.expect("workers and a sink");
+    let rule = "the barrier opens when enough workers connect";
+    let awaited = format!("its barrier to count {workers} connected workers");
+    expect_success(rule, "the source", &awaited, wait_for_workers(&mut events, workers as usize, TIMEOUT))
+        .await;
+    let sending = send_batch(&mut to_workers, &mut to_sink, 7, batch, workers);
+    expect_success("the source sends its batch", "the test", "`send_batch` to return", sending).await;
     let on_ignored = |why| panic!("the sink should receive only messages of the batch: {why}");
-    let report = with_timeout(collect(&mut sink, TIMEOUT, |_| (), on_ignored)).await;
     let rule = "the sink receives `begin` and a result for every task";
-    let report = expect_ok(rule, "all results", expect_ok(rule, "all results", report));
+    let awaited = "the source's `begin` and the workers' results to complete its batch";
+    let report =
+        expect_success(rule, "the sink", awaited, collect(&mut sink, TIMEOUT, |_| (), on_ignored)).await;
     let mut worked = Vec::new();
     for working in working {
-        let finished = expect_ok(
-            "each worker receives an `end` message",
-            "the worker finishes",
-            with_timeout(working).await,
-        );
-        let (by_one, _results) = finished.expect("the worker should not panic");
+        let rule = "each worker receives an `end` message";
+        let (by_one, _results) =
+            expect_success(rule, "a worker", "the source's `end` message", working).await;
         worked.push(by_one);
     }
     (report, worked)
@@ -302,7 +304,9 @@ async fn part_c_no_task_is_dealt_before_all_workers_are_there() {
     let at = bind(&mut to_workers, "tcp://127.0.0.1:0").await.unwrap();
     let mut first = PullSocket::new();
     connect(&mut first, &at, TIMEOUT).await.unwrap();
-    let waited = wait_for_workers(&mut events, 2, Duration::from_millis(50)).await;
+    let awaited = "`wait_for_workers` to return an error after its timeout of 50ms";
+    let waiting = wait_for_workers(&mut events, 2, Duration::from_millis(50));
+    let waited = with_timeout("every wait has a timeout", "the test", awaited, waiting).await;
     let holds = matches!(waited, Err(SourceError::TooFew(0 | 1, 2, _)));
     expect_that("the source times out if too few workers connect", "TooFew(1, 2, 50ms)", holds, waited);
     let mut events = watch(&mut to_workers);
@@ -310,12 +314,9 @@ async fn part_c_no_task_is_dealt_before_all_workers_are_there() {
     for other in &mut others {
         connect(other, &at, TIMEOUT).await.unwrap();
     }
-    let waited = with_timeout(wait_for_workers(&mut events, 2, TIMEOUT)).await;
-    expect_ok(
-        "the barrier opens when enough workers connect",
-        "open",
-        expect_ok("the barrier opens in time", "open", waited),
-    );
+    let rule = "the barrier opens when enough workers connect";
+    let awaited = "its barrier to count 2 connected workers";
+    expect_success(rule, "the source", awaited, wait_for_workers(&mut events, 2, TIMEOUT)).await;
 }
 
 /// The sink receives nothing at first, and then too few results and a malformed one.
@@ -368,9 +369,10 @@ async fn part_c_a_push_deals_blindly() {
     }
     for (index, pull) in pulls.iter_mut().enumerate() {
         for round in 0..3 {
-            let got = with_timeout(pull.recv()).await.expect("a message").unwrap();
+            let rule = "a PUSH sends round-robin in connection order";
+            let got = expect_success(rule, "a PULL", "its next message from the PUSH", pull.recv()).await;
             let expected = (round * 3 + index).to_string();
-            expect("a PUSH sends round-robin in connection order", expected, String::try_from(got).unwrap());
+            expect(rule, expected, String::try_from(got).unwrap());
         }
     }
 }
@@ -381,5 +383,6 @@ async fn wait_until_accepted(
 ) {
     use futures_util::StreamExt;
     let waiting = async { while events.next().await.expect("a monitor").1 < connected {} };
-    with_timeout(waiting).await.expect("the connection should be accepted");
+    let awaited = format!("the monitor to count connection {connected}");
+    with_timeout("the monitor reports every connection event", "the test", &awaited, waiting).await;
 }

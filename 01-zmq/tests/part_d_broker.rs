@@ -3,7 +3,7 @@
 mod harness;
 mod readable;
 
-use harness::{ANY_PORT, TIMEOUT, Tasks, run_test, watch_tasks};
+use harness::{ANY_PORT, TIMEOUT, Tasks, run_test, waiting, watch_tasks};
 use readable::expect;
 use simnet::delay::Delay;
 use simnet::rule::{expect_ok, expect_that};
@@ -152,7 +152,8 @@ fn part_d_many_requests_of_two_clients_are_each_answered_once() {
             (expect_ok("all requests are answered", "a summary", summary), replies)
         };
         let both = async { tokio::join!(client("C1"), client("C2")) };
-        let (first, second) = watch_tasks(&mut tasks, both).await;
+        let (first, second) =
+            watch_tasks(&mut tasks, "at least one client", "its 200 replies from the broker", both).await;
         for ((summary, replies), name) in [(first, "C1"), (second, "C2")] {
             let once: BTreeMap<_, _> = requests(name, 200).into_iter().map(|asked| (asked, 1)).collect();
             expect("each request is answered exactly once (request: replies)", once, replies);
@@ -172,7 +173,9 @@ fn part_d_replies_in_the_opposite_order_find_their_requests() {
         tasks.spawn(async move {
             let mut held = Vec::new();
             for _ in 0..20 {
-                held.push(frames(server.recv().await.unwrap()));
+                held.push(frames(
+                    waiting("the test's server", "20 requests from the broker", server.recv()).await.unwrap(),
+                ));
             }
             for request in held.into_iter().rev() {
                 // Send each reply twice; the client must ignore the duplicates.
@@ -185,7 +188,8 @@ fn part_d_replies_in_the_opposite_order_find_their_requests() {
         let observe = |reply: &Reply| {
             expect("each reply is matched with its own request", reply.asked.clone(), reply.text.clone());
         };
-        let summary = watch_tasks(&mut tasks, client.ask_all(requests("C1", 20), 20, observe)).await;
+        let asking = client.ask_all(requests("C1", 20), 20, observe);
+        let summary = watch_tasks(&mut tasks, "the client", "its 20 replies from the broker", asking).await;
         let answered = 20;
         let most_in_flight = 20;
         let overtakings = 19;
@@ -203,11 +207,12 @@ fn part_d_without_a_server_requests_wait_at_the_client() {
         let mut at = broker(&mut tasks, ANY_PORT, ANY_PORT, 5).await;
         let mut client = Client::connect(&at.clients, TIMEOUT).await.unwrap();
         let asking = tokio::spawn(async move { client.ask_all(requests("C1", 20), 20, |_| {}).await });
-        let event = watch_tasks(&mut tasks, at.events.recv()).await;
+        let event = watch_tasks(&mut tasks, "the test", "the broker's `Full` event", at.events.recv()).await;
         let full = matches!(event, Some(Event::Full(5)));
         expect_that("the broker stops reading when its queue is full", "Full(5)", full, event);
         server(&mut tasks, "S1", &at.servers, Delay::NONE).await;
-        let summary = watch_tasks(&mut tasks, asking).await.unwrap();
+        let summary =
+            watch_tasks(&mut tasks, "the client", "its 20 replies from the broker", asking).await.unwrap();
         let answered = summary.map(|summary| summary.answered).ok();
         expect("all 20 requests are answered once a server connects", Some(20), answered);
     });
@@ -220,7 +225,9 @@ fn part_d_a_client_of_a_silent_broker_says_what_it_waits_for() {
         let at = broker(&mut tasks, ANY_PORT, ANY_PORT, 5).await;
         let mut client = Client::connect(&at.clients, TIMEOUT).await.unwrap();
         client.patience = Duration::from_millis(200);
-        let got = watch_tasks(&mut tasks, client.ask_all(requests("C1", 20), 4, |_| {})).await;
+        let awaited = "`ask_all` to return an error after its timeout of 200ms";
+        let got =
+            watch_tasks(&mut tasks, "the test", awaited, client.ask_all(requests("C1", 20), 4, |_| {})).await;
         let holds = matches!(got, Err(ClientError::Silent { count: 4, first: 1, .. }));
         expect_that(
             "the client times out and reports its unanswered requests",
@@ -242,14 +249,18 @@ fn part_d_a_broker_that_comes_back_is_asked_again() {
         let mut silent = raw_server(&at.servers).await;
         let mut client = Client::connect(&at.clients, TIMEOUT).await.unwrap();
         let asking = tokio::spawn(async move { client.ask_all(requests("C1", 8), 8, |_| {}).await });
-        for _ in 0..8 {
-            watch_tasks(&mut first_incarnation, silent.recv()).await.unwrap();
+        for number in 1..=8 {
+            let awaited = format!("request {number} of 8 from the broker");
+            watch_tasks(&mut first_incarnation, "the test's server", &awaited, silent.recv()).await.unwrap();
         }
         first_incarnation.shutdown().await;
         drop(silent);
         let at = broker(&mut tasks, &at.clients, &at.servers, 100).await;
         server(&mut tasks, "S1", &at.servers, Delay::NONE).await;
-        let summary = watch_tasks(&mut tasks, asking).await.unwrap();
+        let summary =
+            watch_tasks(&mut tasks, "the client", "its 8 replies from the restarted broker", asking)
+                .await
+                .unwrap();
         let holds = matches!(summary, Ok(Summary { answered: 8, again: 8, .. }));
         expect_that(
             "unanswered requests are resent after a reconnect",

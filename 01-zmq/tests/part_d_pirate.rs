@@ -4,7 +4,7 @@ mod harness;
 mod readable;
 mod stepped_clock;
 
-use harness::{ANY_PORT, TIMEOUT, Tasks, run_test, unused_port, watch_tasks};
+use harness::{ANY_PORT, TIMEOUT, Tasks, run_test, unused_port, waiting, watch_tasks};
 use readable::{expect, show};
 use simnet::random::{Purpose, Random};
 use simnet::rule::{expect_ok, expect_that};
@@ -131,12 +131,18 @@ fn part_d_a_late_reply_is_never_taken_for_another() {
         });
         let mut client = Client::new(&endpoint, Duration::from_secs(1), 10).unwrap();
         let mut events = Vec::new();
-        let answer = watch_tasks(&mut tasks, client.ask("a", |event| events.push(event))).await;
+        let answer = watch_tasks(
+            &mut tasks,
+            "the client",
+            "the reply to request 1",
+            client.ask("a", |event| events.push(event)),
+        )
+        .await;
         expect("a request is retried after a timeout", Ok("one".to_string()), answer);
         let tried = vec![Event::Asked(1, 1), Event::Silent(1, 1), Event::Asked(1, 2)];
         expect("each try and each timeout is reported as (request, try)", tried, events);
-        let first = identities.recv().await;
-        let second = identities.recv().await;
+        let first = waiting("the test's server", "the first try of request 1", identities.recv()).await;
+        let second = waiting("the test's server", "the second try of request 1", identities.recv()).await;
         expect_that(
             "a retry uses a new socket",
             "two different socket identities",
@@ -144,7 +150,13 @@ fn part_d_a_late_reply_is_never_taken_for_another() {
             (first, second),
         );
         let mut events = Vec::new();
-        let answer = watch_tasks(&mut tasks, client.ask("b", |event| events.push(event))).await;
+        let answer = watch_tasks(
+            &mut tasks,
+            "the client",
+            "the reply to request 2",
+            client.ask("b", |event| events.push(event)),
+        )
+        .await;
         expect(
             "a late reply is not mistaken for the reply to another request",
             Ok("two".to_string()),
@@ -171,7 +183,9 @@ fn part_d_a_server_that_dies_and_returns_is_asked_until_it_answers() {
             .await;
             expect_ok("the server can bind its port again", "a server that keeps running", served);
         });
-        let Some(server::Event::Listens(endpoint)) = watch_tasks(&mut tasks, events.recv()).await else {
+        let Some(server::Event::Listens(endpoint)) =
+            watch_tasks(&mut tasks, "the test", "the server's `Listens` event", events.recv()).await
+        else {
             panic!("the server should report its endpoint first");
         };
         let mut client = Client::new(&endpoint, 2 * SHORT_TIMEOUT, 50).unwrap();
@@ -179,7 +193,13 @@ fn part_d_a_server_that_dies_and_returns_is_asked_until_it_answers() {
         for number in 1..=6 {
             let text = format!("request {number}");
             let observe = |event| silent += u32::from(matches!(event, Event::Silent(..)));
-            let answer = watch_tasks(&mut tasks, client.ask(&text, observe)).await;
+            let answer = watch_tasks(
+                &mut tasks,
+                "the client",
+                &format!("the reply to {text}"),
+                client.ask(&text, observe),
+            )
+            .await;
             expect(
                 "each request gets its own reply, despite server crashes",
                 Ok(format!("done: {text}")),
@@ -201,11 +221,13 @@ fn part_d_a_client_gives_up_and_says_so_in_one_line() {
         use_stepped_clock();
         let (mut server, endpoint) = router().await;
         let mut client = Client::new(&endpoint, SHORT_TIMEOUT, 3).unwrap();
-        let asked = client.ask("a", |_| {});
+        let asked = waiting("the test", "`ask` to give up after 3 tries", client.ask("a", |_| {}));
         let tries = async {
             let mut identities = BTreeSet::new();
-            for _ in 0..3 {
-                identities.insert(frames(server.recv().await.unwrap())[0].clone());
+            for number in 1..=3 {
+                let awaited = format!("the client's try {number} of 3");
+                let request = waiting("the test's server", &awaited, server.recv()).await;
+                identities.insert(frames(request.unwrap())[0].clone());
             }
             identities.len()
         };
@@ -239,14 +261,16 @@ fn part_d_a_client_gives_up_and_says_so_in_one_line() {
         });
         let mut client = Client::new(&endpoint, SHORT_TIMEOUT, 2).unwrap();
         let begun = tokio::time::Instant::now();
-        let _ = watch_tasks(&mut tasks, client.ask("a", |_| {})).await;
+        let _ =
+            watch_tasks(&mut tasks, "the test", "`ask` to give up after 2 tries", client.ask("a", |_| {}))
+                .await;
         let rule = "a try that fails early waits out its timeout, so that the server can restart";
         let took = begun.elapsed();
         expect_that(rule, "100ms or more for two tries", took >= SHORT_TIMEOUT, took);
 
         let (_taken, at) = unused_port();
         let mut client = Client::new(&at, SHORT_TIMEOUT, 2).unwrap();
-        let answer = client.ask("a", |_| {}).await;
+        let answer = waiting("the test", "`ask` to give up after 2 tries", client.ask("a", |_| {})).await;
         let holds = matches!(&answer, Err(GaveUp::Tries { tries: 2, .. }));
         expect_that("the client also gives up if no server listens", "after 2 tries", holds, answer);
         let none = Client::new("nonsense", SHORT_TIMEOUT, 2).err().map(|error| error.to_string());
@@ -421,12 +445,19 @@ fn part_d_a_peer_that_hangs_is_found_and_found_again() {
         endpoint::connect(&mut peer, &endpoint, TIMEOUT).await.unwrap();
         for _ in 0..2 {
             let lost = async { while events.recv().await != Some(watch::Event::Lost) {} };
-            watch_tasks(&mut tasks, lost).await;
+            watch_tasks(&mut tasks, "the test", "a `Lost` event for the silent peer", lost).await;
             peer.send("".into()).await.unwrap();
-            let event = watch_tasks(&mut tasks, events.recv()).await;
+            let event = watch_tasks(
+                &mut tasks,
+                "the test",
+                "a `There` event after the peer sent a message",
+                events.recv(),
+            )
+            .await;
             expect("a peer that sends again is reported as alive", Some(watch::Event::There), event);
         }
-        let beat = frames(watch_tasks(&mut tasks, peer.recv()).await.unwrap());
+        let beat =
+            frames(watch_tasks(&mut tasks, "the test's peer", "a heartbeat", peer.recv()).await.unwrap());
         expect("the peer receives heartbeats", frames_of(&[""]), beat);
         let (end, endpoint) = End::bind(ANY_PORT).await.unwrap();
         let other = End::connect(&endpoint, TIMEOUT).await.unwrap();
@@ -438,9 +469,9 @@ fn part_d_a_peer_that_hangs_is_found_and_found_again() {
                 let _ = sender.send((name, event));
             }));
         }
-        let first =
-            (watch_tasks(&mut tasks, events.recv()).await, watch_tasks(&mut tasks, events.recv()).await);
-        let both: BTreeSet<_> = [first.0, first.1].into_iter().flatten().map(|(name, _)| name).collect();
+        let first = watch_tasks(&mut tasks, "the test", "an event from either end", events.recv()).await;
+        let second = watch_tasks(&mut tasks, "the test", "an event from the other end", events.recv()).await;
+        let both: BTreeSet<_> = [first, second].into_iter().flatten().map(|(name, _)| name).collect();
         expect("both ends report that their peer is alive", BTreeSet::from(["bound", "connected"]), both);
     });
 }

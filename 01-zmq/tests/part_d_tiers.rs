@@ -3,7 +3,7 @@
 mod harness;
 mod readable;
 
-use harness::{ANY_PORT, TIMEOUT, Tasks, run_test, unused_port, watch_tasks};
+use harness::{ANY_PORT, TIMEOUT, Tasks, run_test, unused_port, waiting, watch_tasks};
 use readable::expect;
 use simnet::rule::{expect_ok, expect_that};
 use std::collections::BTreeMap;
@@ -52,7 +52,8 @@ async fn routes(tasks: &mut Tasks, first: &[String], count: u64) -> BTreeMap<Str
     );
     let mut routes = BTreeMap::new();
     for number in 1..=count {
-        let reply = watch_tasks(tasks, client.ask(number)).await;
+        let awaited = format!("the first tier's reply to request {number} of {count}");
+        let reply = watch_tasks(tasks, "the client", &awaited, client.ask(number)).await;
         let reply = expect_ok("each request is answered", "a reply", reply);
         let asked = format!("C1 request# {number}");
         let route = reply.strip_suffix(&asked).map(str::to_string);
@@ -214,13 +215,17 @@ fn part_d_a_second_request_does_not_wait_for_the_first_reply() {
             endpoint::connect(&mut client, &endpoint, TIMEOUT).await.unwrap();
             client.send(message(frames_of(&["", name]))).await.unwrap();
             clients.push(client);
-            held.push(frames(watch_tasks(&mut tasks, behind.recv()).await.unwrap()));
+            let awaited = format!("the tier to forward the {name} request");
+            let request = watch_tasks(&mut tasks, "the test's server", &awaited, behind.recv()).await;
+            held.push(frames(request.unwrap()));
         }
         for request in held.into_iter().rev() {
             behind.send(message(request)).await.unwrap();
         }
         for (client, name) in clients.iter_mut().zip(["first", "second"]) {
-            let reply = frames(watch_tasks(&mut tasks, client.recv()).await.unwrap());
+            let waiter = format!("the {name} client");
+            let reply =
+                frames(watch_tasks(&mut tasks, &waiter, "the tier's reply", client.recv()).await.unwrap());
             let rule = "each reply reaches its own client, in any order";
             expect(rule, frames_of(&["", &format!("tier->{name}")]), reply);
         }
@@ -235,7 +240,7 @@ fn part_d_a_request_that_is_none_costs_nobody_else_anything() {
         let mut bad_peer = DealerSocket::new();
         endpoint::connect(&mut bad_peer, &endpoint, TIMEOUT).await.unwrap();
         bad_peer.send("no envelope".into()).await.unwrap();
-        let event = watch_tasks(&mut tasks, events.recv()).await;
+        let event = watch_tasks(&mut tasks, "the test", "the tier's `Refused` event", events.recv()).await;
         let refused = matches!(&event, Some(Event::Refused(Refused::NoEnvelope(NoEnvelope { frames: 2 }))));
         expect_that("a request without an envelope is refused", "Refused", refused, event);
         let tier_at = endpoint.clone();
@@ -249,7 +254,9 @@ fn part_d_a_request_that_is_none_costs_nobody_else_anything() {
             ["a malformed request gets an error reply", "the client can send again after an error reply"]
         {
             departing.send(message(frames_of(&["one", "two"]))).await.unwrap();
-            let reply = frames(watch_tasks(&mut tasks, departing.recv()).await.unwrap());
+            let reply =
+                watch_tasks(&mut tasks, "the client", "the tier's error reply", departing.recv()).await;
+            let reply = frames(reply.unwrap());
             let why = format!("error: {}", Refused::NotOneText { frames: 2 });
             expect(rule, frames_of(&[&why]), reply);
         }
@@ -269,13 +276,21 @@ fn part_d_a_tier_that_is_lost_is_passed_over_until_it_returns() {
         expect("both servers get requests", even.clone(), routes(&mut tasks, first, 4).await);
 
         first_incarnation.shutdown().await;
-        while !matches!(watch_tasks(&mut tasks, events.recv()).await, Some(Event::Lost(1))) {}
+        let awaited = "the tier's `Lost` event for the stopped server";
+        while !matches!(
+            watch_tasks(&mut tasks, "the test", awaited, events.recv()).await,
+            Some(Event::Lost(1))
+        ) {}
         let got = routes(&mut tasks, first, 4).await;
         expect("a disconnected server gets no requests", counts(&[("kept->tier->", 4)]), got);
 
         let again = Settings { listen: lost, ..settings("lost", &[]) };
         tier(&mut tasks, again).await;
-        while !matches!(watch_tasks(&mut tasks, events.recv()).await, Some(Event::Back(1))) {}
+        let awaited = "the tier's `Back` event for the restarted server";
+        while !matches!(
+            watch_tasks(&mut tasks, "the test", awaited, events.recv()).await,
+            Some(Event::Back(1))
+        ) {}
         expect("a restarted server gets requests again", even, routes(&mut tasks, first, 4).await);
     });
 }
@@ -297,9 +312,12 @@ fn part_d_a_tier_takes_in_no_more_than_it_can_hold() {
         }
         let mut held = Vec::new();
         while held.len() < HELD {
-            held.push(frames(watch_tasks(&mut tasks, behind.recv()).await.expect("a request")));
+            let awaited = format!("the tier to forward request {} of {HELD}", held.len() + 1);
+            let request = watch_tasks(&mut tasks, "the test's server", &awaited, behind.recv()).await;
+            held.push(frames(request.expect("a request")));
         }
-        let more = timeout(Duration::from_millis(200), watch_tasks(&mut tasks, behind.recv())).await;
+        let receiving = watch_tasks(&mut tasks, "the test's server", "a further request", behind.recv());
+        let more = timeout(Duration::from_millis(200), receiving).await;
         expect_that(
             format!("at most {HELD} requests are in flight"),
             "no further request",
@@ -311,8 +329,9 @@ fn part_d_a_tier_takes_in_no_more_than_it_can_hold() {
         }
         for number in 1..=HELD {
             let rule = format!("each reply lets one more request through (request {number})");
-            let got = timeout(TIMEOUT, watch_tasks(&mut tasks, behind.recv())).await;
-            expect_that(rule, "a request", matches!(got, Ok(Ok(_))), &got);
+            let awaited = format!("the tier to forward request {} after {HELD} replies", HELD + number);
+            let got = watch_tasks(&mut tasks, "the test's server", &awaited, behind.recv()).await;
+            expect_ok(rule, "a request", got);
         }
     });
 }
@@ -325,7 +344,8 @@ fn part_d_a_reply_that_does_not_come_is_not_waited_for_for_ever() {
         let timeout = Duration::from_millis(200);
         let mut client = Client::connect("C1", std::slice::from_ref(&endpoint), TIMEOUT).await.unwrap();
         client.patience = timeout;
-        let got = client.ask(7).await;
+        let got =
+            waiting("the test", "`ask` to return an error after its timeout of 200ms", client.ask(7)).await;
         let holds =
             matches!(&got, Err(ClientError::Silent { number: 7, endpoint: at, .. }) if *at == endpoint);
         expect_that("the client times out and names the request", "Silent, request# 7", holds, got);

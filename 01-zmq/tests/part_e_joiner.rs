@@ -4,7 +4,7 @@ mod harness;
 mod raw;
 mod readable;
 
-use harness::{ANY_PORT, TIMEOUT, Tasks, run_test, watch_tasks};
+use harness::{ANY_PORT, TIMEOUT, Tasks, run_test, run_test_within, waiting, watch_tasks};
 use raw::Raw;
 use readable::expect;
 use simnet::rule::{expect_ok, expect_that};
@@ -25,6 +25,10 @@ fn numbered(number: u64) -> Frames {
 
 fn topics() -> Vec<String> {
     vec!["n".to_string()]
+}
+
+async fn join(endpoint: &str, topics: &[String]) -> Result<Subscriber, SubscribeError> {
+    waiting("a subscriber", "the publisher's welcome", Subscriber::join(endpoint, topics, TIMEOUT)).await
 }
 
 /// Demonstrates the slow joiner problem: messages that are published before a subscription arrives are lost.
@@ -85,7 +89,8 @@ fn part_e_nothing_is_published_before_all_have_joined() {
         publisher.patience = SHORT_TIMEOUT;
         let mut held = Raw::connect(&publisher.endpoint).await;
         held.handshake("SUB").await;
-        let waited = publisher.wait_for(1).await;
+        let waited =
+            waiting("the test", "`wait_for` to return an error after 100ms", publisher.wait_for(1)).await;
         let missing = matches!(waited, Err(PublishError::Missing { joined: 0, expected: 1, .. }));
         let rule = "a subscriber that has only connected has not joined";
         expect_that(rule, "0 of 1 have joined", missing, waited.map_err(|error| error.to_string()));
@@ -95,18 +100,22 @@ fn part_e_nothing_is_published_before_all_have_joined() {
         expect_ok(
             "a subscriber joins by subscribing to a join topic",
             "1 of 1 has joined",
-            publisher.wait_for(1).await,
+            waiting("the publisher", "its gate to count the subscriber", publisher.wait_for(1)).await,
         );
         for number in 1..=3 {
             publisher.publish(numbered(number)).await.unwrap();
         }
         let welcome = vec![b"join/me".to_vec()];
-        expect("the welcome precedes later publications", Some(welcome), held.recv().await);
+        expect(
+            "the welcome precedes later publications",
+            Some(welcome),
+            waiting("the test's subscriber", "the publisher's welcome", held.recv()).await,
+        );
         for number in 1..=3 {
             expect(
                 "every publication after the welcome arrives, in order",
                 Some(numbered(number)),
-                held.recv().await,
+                waiting("the test's subscriber", &format!("publication {number} of 3"), held.recv()).await,
             );
         }
     });
@@ -121,9 +130,15 @@ fn part_e_what_comes_before_the_welcome_is_kept() {
         let publish = async {
             let mut publisher = Raw::accept(&listener).await;
             publisher.handshake("XPUB").await;
-            let first = publisher.recv().await.expect("a subscription");
+            let first =
+                waiting("the test's publisher", "the subscription to the topic `n`", publisher.recv())
+                    .await
+                    .expect("a subscription");
             expect("the application's topics are subscribed to first", vec![b"\x01n".to_vec()], first);
-            let own = publisher.recv().await.expect("a subscription").remove(0);
+            let own = waiting("the test's publisher", "the subscription to a join topic", publisher.recv())
+                .await
+                .expect("a subscription")
+                .remove(0);
             expect_that(
                 "the join topic is subscribed to last",
                 "the byte 1, then join/…",
@@ -138,10 +153,11 @@ fn part_e_what_comes_before_the_welcome_is_kept() {
             publisher
         };
         let topics = topics();
-        let (joined, _publisher) = tokio::join!(Subscriber::join(&endpoint, &topics, TIMEOUT), publish);
+        let (joined, _publisher) = tokio::join!(join(&endpoint, &topics), publish);
         let mut subscriber = expect_ok("joining succeeds when the welcome arrives", "a subscriber", joined);
         for number in 1..=3 {
-            let got = subscriber.recv().await;
+            let got =
+                waiting("the subscriber", &format!("publication {number} of 3"), subscriber.recv()).await;
             expect(
                 "messages that arrive before the welcome are kept, in order",
                 Some(numbered(number)),
@@ -159,7 +175,9 @@ fn part_e_a_publisher_that_does_not_confirm_is_not_waited_for_for_ever() {
         // Connect separately with the long timeout, because the machine may be busy.
         let mut socket = SubSocket::new();
         endpoint::connect(&mut socket, &endpoint, TIMEOUT).await.unwrap();
-        let joined = Subscriber::join_on(socket, &endpoint, &topics(), SHORT_TIMEOUT).await;
+        let topics = topics();
+        let joining = Subscriber::join_on(socket, &endpoint, &topics, SHORT_TIMEOUT);
+        let joined = waiting("the test", "`join_on` to return an error after 100ms", joining).await;
         let none = matches!(&joined, Err(SubscribeError::NoWelcome { .. }));
         let error = joined.err().map(|error| error.to_string());
         expect_that("joining times out if the publisher sends no welcome", "NoWelcome", none, error);
@@ -181,12 +199,15 @@ fn part_e_who_joins_a_running_publisher_misses_nothing_from_then_on() {
         });
         for _ in 0..10 {
             let topics = topics();
-            let joined = watch_tasks(&mut tasks, Subscriber::join(&endpoint, &topics, TIMEOUT)).await;
+            let joining = Subscriber::join(&endpoint, &topics, TIMEOUT);
+            let joined = watch_tasks(&mut tasks, "the subscriber", "the publisher's welcome", joining).await;
             let mut subscriber =
                 expect_ok("a subscriber can join a running publisher", "a subscriber", joined);
             let mut expected = None;
             for _ in 0..200 {
-                let got = watch_tasks(&mut tasks, subscriber.recv()).await.unwrap();
+                let got = watch_tasks(&mut tasks, "the subscriber", "a publication", subscriber.recv())
+                    .await
+                    .unwrap();
                 let number: u64 = str::from_utf8(&got[0][2..]).unwrap().parse().unwrap();
                 expect("message numbers after the first have no gaps", expected.unwrap_or(number), number);
                 expected = Some(number + 1);
@@ -197,13 +218,14 @@ fn part_e_who_joins_a_running_publisher_misses_nothing_from_then_on() {
 
 /// Starts `count` publishers one after another, each with three subscribers and ten messages.
 fn start_ups(count: u64, endpoint: impl Fn(u64) -> String) {
-    run_with_timeout(TIMEOUT * (1 + count as u32 / 500), async {
+    run_test_within(TIMEOUT * (1 + count as u32 / 500), async {
         for start_up in 0..count {
             let mut publisher = Publisher::bind(&endpoint(start_up), TIMEOUT).await.unwrap();
             let at = publisher.endpoint.clone();
             let topics = topics();
-            let join = || Subscriber::join(&at, &topics, TIMEOUT);
-            let (waited, a, b, c) = tokio::join!(publisher.wait_for(3), join(), join(), join());
+            let counting = waiting("the publisher", "its gate to count 3 subscribers", publisher.wait_for(3));
+            let (waited, a, b, c) =
+                tokio::join!(counting, join(&at, &topics), join(&at, &topics), join(&at, &topics));
             expect_ok("all three subscribers join", "3 of 3 have joined", waited);
             for number in 1..=10 {
                 publisher.publish(numbered(number)).await.unwrap();
@@ -213,23 +235,13 @@ fn start_ups(count: u64, endpoint: impl Fn(u64) -> String) {
                     expect_ok("each subscriber receives its welcome", "a subscriber", joined);
                 for number in 1..=10 {
                     let rule = format!("startup {start_up}: every message arrives, starting with the first");
-                    expect(rule, Some(numbered(number)), subscriber.recv().await.ok());
+                    let awaited = format!("publication {number} of 10 in startup {start_up} of {count}");
+                    let got = waiting("a subscriber", &awaited, subscriber.recv()).await;
+                    expect(rule, Some(numbered(number)), got.ok());
                 }
             }
         }
     });
-}
-
-fn run_with_timeout(bound: Duration, test: impl Future<Output = ()>) {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let done = runtime.block_on(async { tokio::time::timeout(bound, test).await.is_ok() });
-    runtime.shutdown_background();
-    expect_that(
-        "every wait has a timeout",
-        "all startups finish in time",
-        done,
-        format!("still running after {bound:?}"),
-    );
 }
 
 /// Returns how many times the test starts a publisher and its subscribers: 200, unless `ZMQ_START_UPS` is set

@@ -27,6 +27,17 @@ async fn bound<S: Socket>() -> (S, String) {
     (socket, endpoint)
 }
 
+/// Waits for `work`, and fails the test with `rule` after half of [`TIMEOUT`].
+async fn expect_in_time<T>(rule: &str, awaited: &str, work: impl Future<Output = T>) -> T {
+    let limit = TIMEOUT / 2;
+    let Ok(done) = timeout(limit, work).await else {
+        panic!(
+            "rule broken: {rule}\n  expected: {awaited}\n  got: timed out: the test waited {limit:?} for {awaited}"
+        )
+    };
+    done
+}
+
 /// Sends a bound socket a message, a PING and another message, from a raw peer of type `kind`. Returns
 /// whether each `recv` succeeded, whether the socket disconnected, the socket and the peer.
 async fn pinged<S: Socket + SocketRecv>(kind: &str) -> (String, S, Raw) {
@@ -48,11 +59,7 @@ async fn pinged<S: Socket + SocketRecv>(kind: &str) -> (String, S, Raw) {
             }
         }
     };
-    expect_ok(
-        "the socket reacts to a PING",
-        "three results of `recv`, or a disconnection",
-        timeout(TIMEOUT / 2, all).await,
-    );
+    expect_in_time("the socket reacts to a PING", "three results of `recv`, or a disconnection", all).await;
     disconnected = disconnected || timeout(3 * SHORT_TIMEOUT, peer.recv()).await == Ok(None);
     while got.len() < 3
         && let Ok(received) = timeout(3 * SHORT_TIMEOUT, socket.recv()).await
@@ -300,8 +307,8 @@ fn part_e_a_server_that_has_gone_is_noticed_late_or_never() {
                 }
             }
         };
-        let noticed = timeout(TIMEOUT / 2, disconnected).await;
-        expect_ok("the monitor reports the disconnection after a write has failed", "Disconnected", noticed);
+        let rule = "the monitor reports the disconnection after a write has failed";
+        expect_in_time(rule, "the monitor's `Disconnected` event", disconnected).await;
         let sent = push.send("late".into()).await;
         expect_that("sends fail after the disconnection is reported", "an error", sent.is_err(), sent);
 
@@ -322,7 +329,8 @@ fn part_e_a_server_that_has_gone_is_noticed_late_or_never() {
             }
             "an error"
         };
-        expect("requests to a closed server fail", Ok("an error"), timeout(TIMEOUT / 2, failed).await);
+        let rule = "requests to a closed server fail";
+        expect(rule, "an error", expect_in_time(rule, "a request to fail", failed).await);
         let event = events.next().now_or_never();
         expect_that(
             "the monitor of a REQ does not report the disconnection",

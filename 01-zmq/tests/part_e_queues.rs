@@ -4,14 +4,13 @@ mod harness;
 mod raw;
 mod readable;
 
-use harness::{ANY_PORT, TIMEOUT, run_test};
+use harness::{ANY_PORT, TIMEOUT, run_test, waiting};
 use raw::Raw;
 use readable::expect;
 use simnet::rule::{expect_ok, expect_that};
 use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::runtime::Builder;
-use tokio::time::timeout;
 use zeromq::{DealerSocket, PushSocket, RouterSocket, Socket, SocketRecv, SocketSend};
 use zmq::attach::{frames, message};
 use zmq::bounded::credit::Credit;
@@ -52,8 +51,12 @@ fn part_e_a_push_finds_the_receiver_that_came_back() {
         let (listener, endpoint) = raw::listen().await;
         let (push, mut first) = tokio::join!(Push::connect(&endpoint, TIMEOUT), pull(&listener));
         let mut push = push.unwrap();
-        push.send(&numbered(0)).await.unwrap();
-        expect("the connected receiver gets the message", Some(numbered(0)), first.recv().await);
+        waiting("the test", "`Push::send` to return", push.send(&numbered(0))).await.unwrap();
+        expect(
+            "the connected receiver gets the message",
+            Some(numbered(0)),
+            waiting("the test's receiver", "the first message", first.recv()).await,
+        );
         drop(first);
         // An unknown number of messages to the closed connection is lost. After the first one that arrives,
         // none may be missing.
@@ -72,10 +75,12 @@ fn part_e_a_push_finds_the_receiver_that_came_back() {
             (sent, push.returns())
         };
         let receiving = async {
-            let mut second = pull(&listener).await;
+            let mut second = waiting("the test's receiver", "the `Push` to reconnect", pull(&listener)).await;
             let mut got = Vec::new();
             loop {
-                match second.recv().await {
+                match waiting("the test's receiver", "a message on the second connection", second.recv())
+                    .await
+                {
                     Some(frames) if frames != frames_of(&["end"]) => {
                         got.push(str::from_utf8(&frames[0]).unwrap().parse::<usize>().unwrap());
                     }
@@ -84,6 +89,7 @@ fn part_e_a_push_finds_the_receiver_that_came_back() {
                 }
             }
         };
+        let sending = waiting("the test", "the `Push` to reconnect once and send 1000 messages", sending);
         let ((sent, returns), (got, _second)) = tokio::join!(sending, receiving);
         expect("the number of reconnects is counted", 1, returns);
         let gapless: Vec<_> = (got.first().copied().unwrap_or(sent + 1)..=sent).collect();
@@ -105,12 +111,15 @@ fn part_e_a_push_whose_receiver_stays_away_says_so() {
         let mut push = push.unwrap();
         push.patience = SHORT_TIMEOUT;
         drop((listener, receiver));
-        let failed = loop {
-            match push.send(&numbered(1)).await {
-                Ok(()) => tokio::task::yield_now().await,
-                Err(error) => break error,
+        let sending = async {
+            loop {
+                match push.send(&numbered(1)).await {
+                    Ok(()) => tokio::task::yield_now().await,
+                    Err(error) => break error,
+                }
             }
         };
+        let failed = waiting("the test", "`Push::send` to fail after its timeout of 100ms", sending).await;
         let holds = matches!(failed, EndpointError::Unreachable(..));
         expect_that("a send times out if the receiver does not return", "Unreachable", holds, failed);
     });
@@ -214,9 +223,9 @@ fn part_e_a_send_that_succeeds_says_nothing_of_the_queue() {
         let (connected, _peer) = tokio::join!(dealer.connect(&endpoint), accepting);
         connected.unwrap();
         for _ in 0..50_000 {
-            let sent = timeout(TIMEOUT, dealer.send(vec![0; 1024].into())).await;
-            let holds = matches!(sent, Ok(Ok(())));
-            expect_that("every send succeeds while 50 MB pile up in memory", "Ok", holds, sent);
+            let sent =
+                waiting("the test", "a DEALER to queue a message", dealer.send(vec![0; 1024].into())).await;
+            expect_ok("every send succeeds while 50 MB pile up in memory", "Ok", sent);
         }
     });
 }
@@ -228,25 +237,41 @@ fn part_e_without_credit_a_sender_waits_or_is_refused() {
         let (mut receiver, endpoint) = bound::<RouterSocket>(ANY_PORT).await;
         let mut sender = Sender::connect(&endpoint, TIMEOUT).await.unwrap();
         sender.patience = SHORT_TIMEOUT;
-        let hello = frames(receiver.recv().await.unwrap());
+        let hello = waiting("the test's receiver", "the sender's request for credit", receiver.recv()).await;
+        let hello = frames(hello.unwrap());
         expect("a new sender requests credit with an empty body", frames_of(&[""]), hello[1..].to_vec());
         let identity = hello[0].clone();
         let none = NotSent::NoCredit { on_the_way: 0 };
         expect(
             "`try_send` fails without credit",
             Err(none.clone()),
-            sender.try_send(&frames_of(&["a"])).await,
+            waiting("the test", "`try_send` to fail", sender.try_send(&frames_of(&["a"]))).await,
         );
-        expect("`send` times out without credit", Err(none), sender.send(&frames_of(&["a"])).await);
+        expect(
+            "`send` times out without credit",
+            Err(none),
+            waiting("the test", "`send` to fail after its timeout of 100ms", sender.send(&frames_of(&["a"])))
+                .await,
+        );
         sender.patience = TIMEOUT;
         let grant = |count: &str| message(vec![identity.clone(), Vec::new(), count.as_bytes().to_vec()]);
         receiver.send(grant("3")).await.unwrap();
         for number in 0..3 {
-            expect("`send` succeeds with credit", Ok(()), sender.send(&numbered(number)).await);
+            let sent = waiting(
+                "the sender",
+                "the credit of 3 that the test granted",
+                sender.send(&numbered(number)),
+            )
+            .await;
+            expect("`send` succeeds with credit", Ok(()), sent);
         }
         let spent = NotSent::NoCredit { on_the_way: 3 };
         sender.patience = SHORT_TIMEOUT;
-        expect("`send` times out after the credit is spent", Err(spent), sender.send(&numbered(3)).await);
+        expect(
+            "`send` times out after the credit is spent",
+            Err(spent),
+            waiting("the test", "`send` to fail after its timeout of 100ms", sender.send(&numbered(3))).await,
+        );
         sender.patience = TIMEOUT;
         receiver.send(message(vec![identity.clone(), b"nonsense".to_vec()])).await.unwrap();
         receiver.send(grant("nonsense")).await.unwrap();
@@ -254,19 +279,23 @@ fn part_e_without_credit_a_sender_waits_or_is_refused() {
         expect(
             "`send` waits for the next grant, and ignores malformed ones",
             Ok(()),
-            sender.send(&numbered(3)).await,
+            waiting("the sender", "the credit of 1 that the test granted", sender.send(&numbered(3))).await,
         );
         for number in 0..4 {
-            let got = frames(receiver.recv().await.unwrap());
+            let awaited = format!("the sender's message {} of 4", number + 1);
+            let got = frames(waiting("the test's receiver", &awaited, receiver.recv()).await.unwrap());
             expect("every accepted message arrives, in order", numbered(number), got[2..].to_vec());
         }
         receiver.close().await;
-        let gone = loop {
-            match sender.try_send(&numbered(4)).await {
-                Err(NotSent::NoCredit { .. }) => tokio::task::yield_now().await,
-                other => break other,
+        let sending = async {
+            loop {
+                match sender.try_send(&numbered(4)).await {
+                    Err(NotSent::NoCredit { .. }) => tokio::task::yield_now().await,
+                    other => break other,
+                }
             }
         };
+        let gone = waiting("the test", "`try_send` to return `Gone`", sending).await;
         let rule = "a disconnected receiver is distinguished from a slow one";
         expect(rule, Err(NotSent::Gone { on_the_way: 3 }), gone);
     });
@@ -280,7 +309,8 @@ fn part_e_whatever_the_window_all_arrives_in_order() {
             let mut sender = Sender::connect(&receiver.endpoint, TIMEOUT).await.unwrap();
             let mut sending = tokio::spawn(async move {
                 for number in 0..500 {
-                    let sent = sender.send(&numbered(number)).await;
+                    let awaited = format!("credit for message {} of 500 (window {window})", number + 1);
+                    let sent = waiting("the sender", &awaited, sender.send(&numbered(number))).await;
                     expect("`send` waits while the receiver consumes messages", Ok(()), sent);
                     let rule =
                         format!("the number of messages in flight never exceeds the window of {window}");
@@ -291,13 +321,13 @@ fn part_e_whatever_the_window_all_arrives_in_order() {
                         sender.on_the_way(),
                     );
                 }
-                sender.finish().await
+                waiting("the sender", "the receiver to return all credit", sender.finish()).await
             });
             let mut got = Vec::new();
             let finished = loop {
                 tokio::select! {
                     finished = &mut sending => break finished,
-                    received = receiver.recv() => got.push(received.unwrap()),
+                    received = waiting("the receiver", "a message", receiver.recv()) => got.push(received.unwrap()),
                 }
             };
             let finished = finished.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()));

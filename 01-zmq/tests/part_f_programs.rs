@@ -16,6 +16,21 @@ fn start(args: &[&str]) -> TestProcess {
     TestProcess::spawn(command.arg("middleware").args(args).args(["--within", "20"]))
 }
 
+/// Waits for `program` to exit, and returns its output and status. Fails the test if `--within` stopped it.
+#[track_caller]
+fn finish(program: TestProcess) -> (Vec<String>, i32) {
+    let (lines, status) = program.finish();
+    for line in &lines {
+        if let Some((_, awaited)) = line.split_once("not finished within 20s; still waiting for ") {
+            let got = format!(
+                "timed out: after 20s, a program was still waiting for {awaited}; its output: {lines:?}"
+            );
+            panic!("rule broken: a program makes progress\n  expected: it exits within 20s\n  got: {got}");
+        }
+    }
+    (lines, status)
+}
+
 /// Starts a discovery service on a free port, and returns it with its address.
 fn discovery(args: &[&str]) -> (TestProcess, String) {
     let mut process = start(&[&["discovery", "-p", "0"], args].concat());
@@ -46,7 +61,7 @@ fn check_all_samples_arrive(config: &str, broker: bool) -> Vec<String> {
     let passing = broker.then(|| with(&["broker", "-n", "b", "-p", "0"]));
     let late = with(&["subscriber", "-n", "sub2", "-T", "9"]);
     for (name, program) in ["sub1", "sub2"].into_iter().zip([early, late]) {
-        let (lines, status) = program.finish();
+        let (lines, status) = finish(program);
         let rule =
             "a subscriber to all topics receives every sample (2 publishers × 4 topics × 25 measurements)";
         let heard = format!("{name} received 200 samples and missed 0");
@@ -58,7 +73,7 @@ fn check_all_samples_arrive(config: &str, broker: bool) -> Vec<String> {
         expect("a subscriber exits with status 0", 0, status);
     }
     for publisher in publishers.into_iter().chain(passing) {
-        let (lines, status) = publisher.finish();
+        let (lines, status) = finish(publisher);
         expect_that(
             "publishers and the broker exit when all participants are done",
             "status 0",
@@ -66,7 +81,7 @@ fn check_all_samples_arrive(config: &str, broker: bool) -> Vec<String> {
             Exited { status, output: &lines },
         );
     }
-    let (lines, status) = service.finish();
+    let (lines, status) = finish(service);
     expect_that(
         "the discovery service exits when all participants are done",
         "status 0",
@@ -104,7 +119,7 @@ fn part_f_a_frequency_on_the_command_line_may_be_a_fraction() {
     let more = ["-d", &at, "-c", CONFIG];
     let slow =
         start(&[&["publisher", "-n", "p", "-p", "0", "-f", "2.5", "-i", "2", "-T", "9"], &more[..]].concat());
-    let (lines, status) = start(&[&["subscriber", "-n", "s", "-T", "1"], &more[..]].concat()).finish();
+    let (lines, status) = finish(start(&[&["subscriber", "-n", "s", "-T", "1"], &more[..]].concat()));
     let heard = lines.iter().any(|line| line == "s received 2 samples and missed 0");
     expect_that(
         "the subscriber receives both measurements",
@@ -112,7 +127,7 @@ fn part_f_a_frequency_on_the_command_line_may_be_a_fraction() {
         heard && status == 0,
         Exited { status, output: &lines },
     );
-    expect("the publisher exits with status 0", 0, slow.finish().1);
+    expect("the publisher exits with status 0", 0, finish(slow).1);
 }
 
 /// How a program ended, with labels for failure messages.
@@ -125,7 +140,7 @@ struct Exited<'a> {
 
 /// Checks that a command exits with status 2 and prints one error line that contains all of `fragments`.
 fn refused(args: &[&str], fragments: &[&str]) {
-    let (lines, status) = start(args).finish();
+    let (lines, status) = finish(start(args));
     let errors: Vec<&String> = lines.iter().filter(|line| line.starts_with("error: ")).collect();
     let holds = matches!(&errors[..], [line] if fragments.iter().all(|word| line.contains(word)));
     let rule = format!("`zmq middleware {}` prints one error line and exits with status 2", args.join(" "));
@@ -169,7 +184,7 @@ fn part_f_when_one_dies_the_others_are_told() {
     two.wait_for("two DISSEMINATE");
     drop(two);
     for program in [one, subscriber, service] {
-        let (lines, status) = program.finish();
+        let (lines, status) = finish(program);
         let reported = lines
             .iter()
             .any(|line| line.starts_with("error: ") && line.contains("two has gone before all were done"));

@@ -6,25 +6,16 @@
 use futures_util::FutureExt;
 use std::any::Any;
 use std::cell::RefCell;
-use std::fmt;
+use std::fmt::Display;
 use std::future::poll_fn;
 use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::task::{Poll, Waker};
 use std::time::Duration;
 use tokio::task::AbortHandle;
-use tokio::time::timeout;
+use tokio::time::sleep;
 
 /// The timeout for each wait in a test. A passing test never comes close to it.
 pub const TIMEOUT: Duration = Duration::from_secs(20);
-
-/// The error of [`with_timeout`]. Failure messages print its `Debug` form.
-pub struct TimedOut;
-
-impl fmt::Debug for TimedOut {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "nothing within {TIMEOUT:?}")
-    }
-}
 
 /// The panic of a background task, and the waker of the waiting test. It is thread-local, because each test
 /// has its own thread and runtime.
@@ -52,8 +43,9 @@ pub fn spawn_background(task: impl Future<Output = ()> + Send + 'static) -> Abor
     tokio::spawn(watched).abort_handle()
 }
 
-/// Waits for `work` for at most [`TIMEOUT`]. If a background task panics, resumes that panic instead.
-pub async fn with_timeout<T>(work: impl Future<Output = T>) -> Result<T, TimedOut> {
+/// Waits for `work`, in which `waiter` waits for `awaited`, and fails the test with `rule` after [`TIMEOUT`].
+/// If a background task panics, resumes that panic instead.
+pub async fn with_timeout<T>(rule: &str, waiter: &str, awaited: &str, work: impl Future<Output = T>) -> T {
     let failed = poll_fn(|context| {
         FAILURE.with_borrow_mut(|failure| {
             failure.waiting = Some(context.waker().clone());
@@ -63,6 +55,23 @@ pub async fn with_timeout<T>(work: impl Future<Output = T>) -> Result<T, TimedOu
     tokio::select! {
         biased;
         panic = failed => resume_unwind(panic),
-        done = timeout(TIMEOUT, work) => done.map_err(|_| TimedOut),
+        // This comes before `work`, so that it also reports a function that was given the same timeout.
+        () = sleep(TIMEOUT) => panic!(
+            "rule broken: {rule}\n  expected: {awaited}\n  got: timed out: {waiter} waited {TIMEOUT:?} for {awaited}"
+        ),
+        done = work => done,
+    }
+}
+
+/// Like [`with_timeout`], but also fails the test if `work` returns an error.
+pub async fn expect_success<T, E: Display>(
+    rule: &str,
+    waiter: &str,
+    awaited: &str,
+    work: impl Future<Output = Result<T, E>>,
+) -> T {
+    match with_timeout(rule, waiter, awaited, work).await {
+        Ok(value) => value,
+        Err(error) => panic!("rule broken: {rule}\n  expected: {awaited}\n  got: an error: {error}"),
     }
 }

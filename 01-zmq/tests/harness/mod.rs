@@ -3,7 +3,9 @@
 
 #![allow(dead_code, reason = "each test file uses only some of these helpers")]
 
+use std::cell::RefCell;
 use std::future::Future;
+use std::pin::pin;
 use std::time::Duration;
 use tokio::net::TcpSocket;
 use tokio::runtime::Builder;
@@ -30,17 +32,68 @@ pub type Tasks = JoinSet<()>;
 /// Runs a test on its own runtime, and fails it after [`TIMEOUT`]. All of its tasks and sockets are dropped
 /// afterwards.
 pub fn run_test(test: impl Future<Output = ()>) {
-    let runtime = Builder::new_current_thread().enable_all().build().expect("a runtime");
-    let done = runtime.block_on(async { tokio::time::timeout(TIMEOUT, test).await });
-    runtime.shutdown_background();
-    assert!(
-        done.is_ok(),
-        "rule broken: every wait has a timeout\n  expected: the test finishes within {TIMEOUT:?}\n  got: it is still waiting for a message or an event"
-    );
+    run_test_within(TIMEOUT, test);
 }
 
-/// Waits for `future`. If one of `tasks` panics first, resumes that panic instead.
-pub async fn watch_tasks<T>(tasks: &mut Tasks, future: impl Future<Output = T>) -> T {
+/// Like [`run_test`], but fails the test after `limit`.
+pub fn run_test_within(limit: Duration, test: impl Future<Output = ()>) {
+    let runtime = Builder::new_current_thread().enable_all().build().expect("could not start the runtime");
+    runtime.block_on(async {
+        // `select!` only borrows the test, so that its waits still exist when the timeout is reported.
+        let mut test = pin!(test);
+        tokio::select! {
+            biased;
+            // This comes before `test`, so that it also reports a function that was given the same timeout.
+            () = tokio::time::sleep(limit) => report_timeout(limit),
+            () = &mut test => {}
+        }
+    });
+    runtime.shutdown_background();
+}
+
+thread_local! {
+    /// A description of each wait that is in progress. Each test has its own thread and runtime.
+    static WAITS: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
+}
+
+/// An entry of [`WAITS`], which is removed when the wait ends or is canceled.
+struct Wait(String);
+
+impl Drop for Wait {
+    fn drop(&mut self) {
+        WAITS.with_borrow_mut(|waits| {
+            if let Some(index) = waits.iter().position(|wait| *wait == self.0) {
+                waits.remove(index);
+            }
+        });
+    }
+}
+
+/// Awaits `future`. If the test times out meanwhile, its failure says that `waiter` was waiting for `awaited`.
+pub async fn waiting<T>(waiter: &str, awaited: &str, future: impl Future<Output = T>) -> T {
+    let wait = Wait(format!("{waiter} was still waiting for {awaited}"));
+    WAITS.with_borrow_mut(|waits| waits.push(wait.0.clone()));
+    future.await
+}
+
+/// Fails the test, and names the waits that are in progress.
+fn report_timeout(limit: Duration) -> ! {
+    let mut waits = WAITS.with_borrow(|waits| waits.join(", and "));
+    if waits.is_empty() {
+        waits = "the test was still waiting for one of its own sockets".to_string();
+    }
+    panic!(
+        "rule broken: every wait has a timeout\n  expected: the test finishes within {limit:?}\n  got: timed out: after {limit:?}, {waits}"
+    )
+}
+
+/// Like [`waiting`], but if one of `tasks` panics first, resumes that panic instead.
+pub async fn watch_tasks<T>(
+    tasks: &mut Tasks,
+    waiter: &str,
+    awaited: &str,
+    future: impl Future<Output = T>,
+) -> T {
     let watch = async {
         loop {
             match tasks.join_next().await {
@@ -53,6 +106,6 @@ pub async fn watch_tasks<T>(tasks: &mut Tasks, future: impl Future<Output = T>) 
     tokio::select! {
         biased;
         never = watch => never,
-        got = future => got,
+        got = waiting(waiter, awaited, future) => got,
     }
 }

@@ -10,7 +10,9 @@ use metrics::histogram::{LONGEST_NS, Latencies};
 use metrics::queue::{Counts, bounded};
 use metrics::recorder::{MAX_METERS, MeterError};
 use metrics::stamp::Stamps;
-use metrics::{Delivered, MemorySink, Options, Point, Recorder, Sink, SinkError, Summary, Taken, Value};
+use metrics::{
+    Delivered, Drain, MemorySink, Options, Point, Recorder, Sink, SinkError, Summary, Taken, Value,
+};
 use simnet::rule::{expect, expect_ok, expect_that};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
@@ -20,8 +22,30 @@ use std::time::{Duration, Instant};
 const TIMEOUT: Duration = Duration::from_secs(20);
 const NO_WAIT: Duration = Duration::ZERO;
 
-/// Runs `act` on another thread, and fails the test with `rule` if it blocks. A panic is propagated.
-fn without_blocking<T: Send + 'static>(rule: &str, act: impl FnOnce() -> T + Send + 'static) -> T {
+/// Fails the test with `rule`, because it has waited in vain for `awaited`.
+#[track_caller]
+fn timed_out(rule: &str, awaited: &str) -> ! {
+    let got = format!("timed out: the test waited {TIMEOUT:?} for {awaited}");
+    panic!("rule broken: {rule}\n  expected: no timeout\n  got: {got}")
+}
+
+/// Shuts a recorder down, and fails the test if that times out.
+#[track_caller]
+fn finish(drain: Drain) -> Summary {
+    let summary = drain.finish(TIMEOUT);
+    if !summary.in_time {
+        timed_out("a recorder shuts down in time", "the background thread to empty the queue and exit");
+    }
+    summary
+}
+
+/// Runs `act`, which calls `function`, on another thread, and fails the test with `rule` if it blocks. A panic is
+/// propagated.
+fn without_blocking<T: Send + 'static>(
+    rule: &str,
+    function: &str,
+    act: impl FnOnce() -> T + Send + 'static,
+) -> T {
     let (result_tx, result_rx) = channel();
     let thread = thread::spawn(move || {
         let _ = result_tx.send(act());
@@ -31,9 +55,7 @@ fn without_blocking<T: Send + 'static>(rule: &str, act: impl FnOnce() -> T + Sen
         Err(_) if thread.is_finished() => {
             std::panic::resume_unwind(thread.join().expect_err("the thread should have panicked"))
         }
-        Err(_) => panic!(
-            "rule broken: {rule}\n  expected: the call returns\n  got: still blocked after {TIMEOUT:?}"
-        ),
+        Err(_) => timed_out(rule, &format!("{function} to return")),
     }
 }
 
@@ -41,7 +63,7 @@ fn without_blocking<T: Send + 'static>(rule: &str, act: impl FnOnce() -> T + Sen
 fn part_b_what_has_no_room_is_dropped_and_counted() {
     let (offer, take) = bounded(3);
     let offers = offer.clone();
-    let room = without_blocking("`offer` never blocks", move || {
+    let room = without_blocking("`offer` never blocks", "`offer`", move || {
         (0..5).map(|number| offers.offer(number)).collect::<Vec<_>>()
     });
     expect(
@@ -57,19 +79,22 @@ fn part_b_what_has_no_room_is_dropped_and_counted() {
     expect(
         "accepted items are taken in FIFO order",
         vec![0, 1, 2],
-        without_blocking("`take` does not block when items are queued", move || take.take(10, NO_WAIT)),
+        without_blocking("`take` does not block when items are queued", "`take`", move || {
+            take.take(10, NO_WAIT)
+        }),
     );
 }
 
 #[test]
 fn part_b_what_is_taken_makes_room() {
     let (offer, take) = bounded(2);
-    let (first, second) = without_blocking("`take` does not block when items are queued", move || {
-        assert!(offer.offer(1) && offer.offer(2), "an empty queue of capacity 2 should accept 2 items");
-        let first = take.take(1, TIMEOUT);
-        let room = (offer.offer(3), offer.offer(4));
-        (first, (room.0, room.1, take.take(5, TIMEOUT)))
-    });
+    let (first, second) =
+        without_blocking("`take` does not block when items are queued", "`offer` or `take`", move || {
+            assert!(offer.offer(1) && offer.offer(2), "an empty queue of capacity 2 should accept 2 items");
+            let first = take.take(1, TIMEOUT);
+            let room = (offer.offer(3), offer.offer(4));
+            (first, (room.0, room.1, take.take(5, TIMEOUT)))
+        });
     expect("`take(1, ..)` returns one item", vec![1], first);
     expect_labeled(
         "taking 1 from [1, 2] leaves 2 in the queue and frees one slot",
@@ -83,14 +108,16 @@ fn part_b_what_is_taken_makes_room() {
 fn part_b_to_take_waits_for_the_first_and_no_longer_than_its_bound() {
     let (offer, take) = bounded::<u32>(2);
     const WAIT: Duration = Duration::from_millis(20);
-    let (nothing, took, take) = without_blocking("`take` returns when its wait has elapsed", move || {
-        let begun = Instant::now();
-        (take.take(5, WAIT), begun.elapsed(), take)
-    });
+    let (nothing, took, take) =
+        without_blocking("`take` returns when its wait has elapsed", "`take`", move || {
+            let begun = Instant::now();
+            (take.take(5, WAIT), begun.elapsed(), take)
+        });
     expect("`take` on an empty queue returns no items", Vec::<u32>::new(), nothing);
     expect_that("`take` waits for the first item", "a wait of at least 20 ms", took >= WAIT, took);
     let offers = thread::spawn(move || offer.offer(7));
-    let taken = without_blocking("an offer wakes a waiting `take`", move || take.take(5, 2 * TIMEOUT));
+    let taken =
+        without_blocking("an offer wakes a waiting `take`", "`take`", move || take.take(5, 2 * TIMEOUT));
     expect("an item that arrives during the wait is returned", vec![7], taken);
     expect("`offer` returns true for an accepted item", Some(true), offers.join().ok());
 }
@@ -118,18 +145,19 @@ fn part_b_nothing_is_counted_twice_by_many_threads() {
             thread::spawn(move || (0..EACH).filter(|number| offer.offer(*number)).count() as u64)
         })
         .collect();
-    let (taken, accepted) = without_blocking("`take` returns when its wait has elapsed", move || {
-        let mut taken = 0;
-        while threads.iter().any(|thread| !thread.is_finished()) {
-            taken += take.take(1000, Duration::from_millis(1)).len() as u64;
-        }
-        taken += take.take(1000, NO_WAIT).len() as u64;
-        let accepted: u64 = threads
-            .into_iter()
-            .map(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
-            .sum();
-        (taken, accepted)
-    });
+    let (taken, accepted) =
+        without_blocking("`take` returns when its wait has elapsed", "`offer` or `take`", move || {
+            let mut taken = 0;
+            while threads.iter().any(|thread| !thread.is_finished()) {
+                taken += take.take(1000, Duration::from_millis(1)).len() as u64;
+            }
+            taken += take.take(1000, NO_WAIT).len() as u64;
+            let accepted: u64 = threads
+                .into_iter()
+                .map(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+                .sum();
+            (taken, accepted)
+        });
     expect("the number of items taken equals the number of accepted offers", accepted, taken);
     expect(
         "every concurrent offer is counted exactly once",
@@ -300,18 +328,19 @@ fn part_b_a_sink_that_hangs_stops_nobody() {
     let (recorder, drain) =
         Recorder::start(BlockingSink { blocked_tx, release, held: false, inner: inner.clone() }, options(10));
     recorder.point(point(0));
-    expect_ok(
-        "the background thread takes an offered point",
-        "a write to the sink",
-        blocked_rx.recv_timeout(TIMEOUT),
-    );
+    if blocked_rx.recv_timeout(TIMEOUT).is_err() {
+        let awaited = "the background thread to take the point from the queue and write it to the sink";
+        timed_out("the background thread takes an offered point", awaited);
+    }
     let offers = recorder.clone();
-    let room = without_blocking("recording does not block while the sink is blocked", move || {
-        (1..=100).filter(|number| offers.point(point(*number))).count()
-    });
+    let room = without_blocking(
+        "recording does not block while the sink is blocked",
+        "`Recorder::point`",
+        move || (1..=100).filter(|number| offers.point(point(*number))).count(),
+    );
     expect("a queue of capacity 10 accepts 10 points", 10, room);
     let _ = go.send(());
-    let summary = drain.finish(TIMEOUT);
+    let summary = finish(drain);
     let complete = (summary.points, summary.written, summary.dropped, summary.in_time);
     expect_labeled(
         "every point is written or counted as dropped",
@@ -326,13 +355,8 @@ fn part_b_a_sink_that_hangs_stops_nobody() {
 fn part_b_what_comes_after_the_end_is_dropped_and_counted() {
     let (recorder, drain) = Recorder::start(MemorySink::default(), options(10));
     let latency = expect_ok("a latency meter can be registered", "Ok", recorder.latency("l", &[]));
-    let summary = drain.finish(TIMEOUT);
-    expect_labeled(
-        "an idle recorder shuts down in time",
-        "dropped, in_time",
-        (0, true),
-        (summary.dropped, summary.in_time),
-    );
+    let summary = finish(drain);
+    expect("an idle recorder drops nothing", 0, summary.dropped);
     expect_labeled(
         "nothing is accepted after shutdown",
         "point accepted, latency accepted",
@@ -434,8 +458,7 @@ fn part_b_there_are_so_many_meters_and_each_is_of_one_kind() {
         Some(MeterError::TooMany),
         recorder.counter("c", &[]).err(),
     );
-    let summary = drain.finish(TIMEOUT);
-    expect_that("an idle recorder shuts down in time", "in_time: true", summary.in_time, &summary);
+    finish(drain);
 }
 
 /// A sink whose writes fail or, if `hangs` is set, block forever.
@@ -467,7 +490,7 @@ fn part_b_what_a_sink_cannot_take_is_counted_as_lost() {
     for number in 0..5 {
         recorder.point(point(number));
     }
-    let summary = drain.finish(TIMEOUT);
+    let summary = finish(drain);
     let wanted = Summary {
         points: 5,
         lost: 5,
@@ -483,9 +506,10 @@ fn part_b_an_end_is_bounded_also_where_the_sink_hangs() {
     let (_never, hangs) = channel();
     let (recorder, drain) = Recorder::start(FailingSink { hangs: Some(hangs) }, options(10));
     recorder.point(point(1));
-    let summary = without_blocking("shutdown returns even if the sink is blocked", move || {
-        drain.finish(Duration::from_millis(50))
-    });
+    let summary =
+        without_blocking("shutdown returns even if the sink is blocked", "`Drain::finish`", move || {
+            drain.finish(Duration::from_millis(50))
+        });
     expect_labeled(
         "a point in a blocked sink is reported as waiting",
         "in_time, waiting, written",

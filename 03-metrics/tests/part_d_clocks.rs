@@ -6,7 +6,7 @@ use labeled::expect_labeled;
 use metrics::clock::message::{Reply, Request};
 use metrics::clock::offset::{Exchange, Offset, best, one_way_ns, throughout};
 use metrics::clock::same::{machine, same_clock};
-use metrics::clock::service::{Asker, Clock};
+use metrics::clock::service::{Asker, Clock, ClockError};
 use metrics::sample::{LONGEST, Sample};
 use simnet::Random;
 use simnet::random::Purpose;
@@ -214,9 +214,15 @@ fn part_d_a_clock_of_this_machine_is_asked_and_is_ours() {
         let mut asker = Asker::connect(&clock.endpoint, TIMEOUT).await?;
         let answer = asker.ask(8).await?;
         asker.done().await?;
-        Ok::<_, metrics::clock::service::ClockError>(answer)
+        Ok::<_, ClockError>(answer)
     });
-    let answer = expect_ok("the time server replies", "an estimate", answer);
+    let rule = "the time server replies";
+    if let Err(ClockError::Silent(..)) = answer {
+        let got =
+            format!("timed out: the client waited {TIMEOUT:?} for the time server's reply to its request");
+        panic!("rule broken: {rule}\n  expected: an estimate\n  got: {got}");
+    }
+    let answer = expect_ok(rule, "an estimate", answer);
     expect("the server counts its one finished client", 1, clock.wait_for(1, TIMEOUT));
     expect(
         "`same` is true for a local server, if the system provides a machine id",

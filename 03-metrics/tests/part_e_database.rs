@@ -803,8 +803,22 @@ fn write(sink: &mut InfluxSink, numbers: std::ops::Range<i64>) {
     expect("every point is counted as taken", points.len() as u64, taken.taken);
 }
 
+/// Closes a sink that should empty its spool, and fails the test if that times out.
+#[track_caller]
 fn close(sink: &mut InfluxSink) -> Delivered {
-    expect_ok("the sink closes", "the outcome of all points", sink.close(TIMEOUT))
+    let begun = Instant::now();
+    let delivered = expect_ok("the sink closes", "the outcome of all points", sink.close(TIMEOUT));
+    if delivered.spooled > 0 && begun.elapsed() >= TIMEOUT {
+        let Delivered { written, spooled, reason, .. } = delivered;
+        let reason = reason.as_deref().unwrap_or("none");
+        let got =
+            format!("timed out: `close` waited {TIMEOUT:?} for the sender to deliver {spooled} more lines");
+        let state = format!("written: {written}; last error: {reason}");
+        panic!(
+            "rule broken: the sink delivers every line\n  expected: an empty spool\n  got: {got} ({state})"
+        );
+    }
+    delivered
 }
 
 /// Returns the timestamps of the points that the server acknowledged, after checking each point's contents.
@@ -1017,7 +1031,7 @@ fn part_e_a_refusal_ends_the_wait_and_does_not_show_the_token() {
     options.bounds.settle_us = 0;
     let mut sink = start(&server.url(), &options);
     write(&mut sink, 0..10);
-    let delivered = close(&mut sink);
+    let delivered = expect_ok("the sink closes", "the outcome of all points", sink.close(TIMEOUT));
     expect_labeled(
         "lines stay in the spool when the token is refused",
         "written, spooled, rejected",

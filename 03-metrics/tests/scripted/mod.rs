@@ -124,9 +124,12 @@ impl Server {
     pub fn next_request(&self) -> Received {
         match self.requests.recv_timeout(TIMEOUT) {
             Ok(request) => request,
-            Err(_) => panic!(
-                "rule broken: undelivered lines are sent to the server\n  expected: a request\n  got: none within {TIMEOUT:?}"
-            ),
+            Err(_) => {
+                let rule = "undelivered lines are sent to the server";
+                let got =
+                    format!("timed out: the test's server waited {TIMEOUT:?} for a request from the sink");
+                panic!("rule broken: {rule}\n  expected: a request\n  got: {got}")
+            }
         }
     }
 

@@ -17,13 +17,14 @@ use flatbuf::gate::{GateError, LONGEST_FRAME};
 use flatbuf::limits::Limits;
 use flatbuf::pubsub::subscriber::{SubscribeError, Subscriber};
 use flatbuf::topic::{read::read, write::Writer};
-use harness::{TIMEOUT, Tasks, await_or_task_panic, run_test};
+use harness::{TIMEOUT, Tasks, await_or_task_panic, run_test, timed_out, waiting};
 use report::text;
 use simnet::rule::{expect, expect_that};
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::io::AsyncWriteExt;
+use zeromq::ZmqMessage;
 
 /// The size of the largest allocation on any thread, in bytes.
 static LARGEST: AtomicUsize = AtomicUsize::new(0);
@@ -60,6 +61,19 @@ unsafe impl GlobalAlloc for TrackingAllocator {
 #[global_allocator]
 static ALLOCATOR: TrackingAllocator = TrackingAllocator;
 
+/// Returns the result of the subscriber's next `recv`, and fails the test if that times out.
+async fn receive(
+    tasks: &mut Tasks,
+    subscriber: &mut Subscriber,
+    awaited: &str,
+) -> Result<ZmqMessage, SubscribeError> {
+    let received = await_or_task_panic(tasks, waiting("the subscriber", awaited, subscriber.recv())).await;
+    if let Err(SubscribeError::Silent(_)) = received {
+        timed_out("the gate forwards, truncates or rejects each frame", "the subscriber", awaited);
+    }
+    received
+}
+
 #[test]
 fn part_c_nine_bytes_of_a_stranger_take_no_memory() {
     run_test(async {
@@ -83,13 +97,15 @@ fn part_c_nine_bytes_of_a_stranger_take_no_memory() {
             await_or_task_panic(&mut tasks, Subscriber::connect(&endpoint, limits, TIMEOUT)).await;
         let mut subscriber = connected.expect("the test's publisher is listening");
         let mut lengths = Vec::new();
-        for _ in 0..3 {
-            let message = await_or_task_panic(&mut tasks, subscriber.recv()).await;
+        for number in 1..=3 {
+            let message =
+                receive(&mut tasks, &mut subscriber, &format!("frame {number} of 3 to pass the gate")).await;
             lengths.push(message.map(|message| message.get(0).map_or(0, |frame| frame.len())).unwrap_or(0));
         }
         let rule = "a 64 MiB frame is cut to the limit plus 1 byte, and its neighbors arrive intact (lengths of the 3 frames)";
         expect(rule, vec![golden::DATA.len(), limits.longest + 1, golden::END.len()], lengths);
-        let got = await_or_task_panic(&mut tasks, subscriber.recv()).await.map(|_| "a message");
+        let awaited = "the gate to reject a header that announces 2^62 bytes";
+        let got = receive(&mut tasks, &mut subscriber, awaited).await.map(|_| "a message");
         let why = GateError::TooLong { bytes: 1 << 62, most: LONGEST_FRAME };
         let is_reported = matches!(&got, Err(SubscribeError::SentAway(sent)) if *sent == why);
         expect_that(

@@ -23,7 +23,13 @@ fn part_d_two_programs_and_every_sample() {
         .to_string();
     let subscriber = program::start(&["subscribe", &endpoint, "--timeout", "30s"]);
     let (output, status) = subscriber.finish();
-    expect_status("the subscriber exits successfully", 0, status, &output);
+    let rule = "the subscriber exits successfully";
+    if status != 0 && output.iter().any(|line| line.contains("no message arrived within")) {
+        let last_lines = &output[output.len().saturating_sub(3)..];
+        let got = "timed out: the subscriber waited 30s for another message from the publisher";
+        panic!("rule broken: {rule}\n  expected: status 0\n  got: {got}; its last lines: {last_lines:?}");
+    }
+    expect_status(rule, 0, status, &output);
     let samples: Vec<&String> =
         output.iter().filter(|line| line.contains(" DATA [0, 1, 2, 3, 4] ")).collect();
     expect("the subscriber prints one line per sample", 200, samples.len());

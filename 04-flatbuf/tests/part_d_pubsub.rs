@@ -14,7 +14,7 @@ use flatbuf::sample::{END, Sample};
 use flatbuf::stamp::stamp;
 use flatbuf::topic::read::to_sample;
 use flatbuf::topic::write::Writer;
-use harness::{ANY_PORT, ClosedPort, TIMEOUT, Tasks, await_or_task_panic, run_test};
+use harness::{ANY_PORT, ClosedPort, TIMEOUT, Tasks, await_or_task_panic, run_test, timed_out, waiting};
 use report::{Text, text};
 use simnet::rule::{expect, expect_ok, expect_that};
 use std::cell::Cell;
@@ -146,8 +146,53 @@ fn part_d_a_message_is_one_frame_as_it_lies() {
 /// Subscribes to `endpoint` and passes each event to `on_event`, until the stream ends. The clock always
 /// returns 0.
 async fn follow(endpoint: &str, on_event: impl FnMut(Told<'_>)) -> Result<Stream, SubscribeError> {
+    follow_with_clock(endpoint, || 0, on_event).await
+}
+
+/// Like [`follow`], with the clock `now`. Fails the test if the subscriber times out.
+async fn follow_with_clock(
+    endpoint: &str,
+    now: impl Fn() -> u64,
+    mut on_event: impl FnMut(Told<'_>),
+) -> Result<Stream, SubscribeError> {
     let mut subscriber = Subscriber::connect(endpoint, Limits::default(), TIMEOUT).await?;
-    subscriber.follow(|| 0, on_event).await
+    let mut events = 0;
+    let following = subscriber.follow(now, |event| {
+        events += 1;
+        on_event(event);
+    });
+    let stream = waiting("the test", "the subscriber's `follow` to return", following).await;
+    if let Err(SubscribeError::Silent(_)) = stream {
+        let awaited = format!("another message from the publisher, after {events} calls of its callback");
+        timed_out("the subscriber follows the stream until END", "the subscriber", &awaited);
+    }
+    stream
+}
+
+/// Waits until `publisher` has received `count` subscriptions in total.
+async fn wait_for_subscribers(publisher: &mut Publisher, count: usize) {
+    let rule = "the publisher sees each subscription";
+    let awaited = format!("subscription {count}");
+    match waiting("the publisher", &awaited, publisher.wait_for(count)).await {
+        Ok(()) => {}
+        Err(PublishError::Missing { .. }) => timed_out(rule, "the publisher", &awaited),
+        Err(error) => panic!("rule broken: {rule}\n  expected: {awaited}\n  got: an error: {error}"),
+    }
+}
+
+const SENDS_ALL: &str = "the publisher sends all samples";
+
+/// Publishes the samples of `plan` with the clock `now`, and fails the test with `rule` unless that succeeds.
+async fn publish_all(rule: &str, publisher: &mut Publisher, plan: &Plan, now: impl Fn() -> u64) {
+    match waiting("the test", "the publisher's `publish` to return", publisher.publish(plan, now, |_| {}))
+        .await
+    {
+        Ok(()) => {}
+        Err(PublishError::Stalled(_)) => {
+            timed_out(rule, "the publisher", "a subscriber to read its messages")
+        }
+        Err(error) => panic!("rule broken: {rule}\n  expected: Ok(())\n  got: an error: {error}"),
+    }
 }
 
 #[test]
@@ -163,11 +208,10 @@ fn part_d_a_thousand_samples_and_the_end() {
         });
         let plan = plan(1000);
         let publish = async {
-            expect_ok("the publisher sees the subscription", "1 subscription", publisher.wait_for(1).await);
-            publisher.publish(&plan, || 1_500_000_000, |_| {}).await
+            wait_for_subscribers(&mut publisher, 1).await;
+            publish_all(SENDS_ALL, &mut publisher, &plan, || 1_500_000_000).await;
         };
-        let (stream, published) = tokio::join!(listen, publish);
-        expect_ok("the publisher sends all samples", "Ok(())", published);
+        let (stream, ()) = tokio::join!(listen, publish);
         let stream = expect_ok("the subscriber follows the stream until END", "the final counters", stream);
         let counts = |received: u64, missed: u64, again: u64, refused: u64| {
             text(format!("received {received}, missed {missed}, restarts {again}, rejected {refused}"))
@@ -224,7 +268,7 @@ fn part_d_what_a_view_shows_lies_in_the_frame() {
         // Vary the length of the name, so that frames start at different addresses in the socket's read
         // buffer.
         let publish = async {
-            publisher.wait_for(1).await.unwrap();
+            wait_for_subscribers(&mut publisher, 1).await;
             for number in 0..40 {
                 let name = "x".repeat(number as usize % 7);
                 publisher.send(Bytes::from(generated_buffer(number, &name))).await.unwrap();
@@ -256,18 +300,19 @@ fn part_d_a_sample_is_stamped_as_it_leaves() {
         };
         let mut latencies = Vec::new();
         let listen = async {
-            let mut subscriber = Subscriber::connect(&endpoint, Limits::default(), TIMEOUT).await?;
             let on_event = |event: Told<'_>| {
                 if let Told::Sample { latency, topic, .. } = event {
                     latencies.push((topic.ts(), latency));
                 }
             };
-            subscriber.follow(|| ticks(&arrived, 4_000_000_000).saturating_sub(7_500_000_000), on_event).await
+            let now = || ticks(&arrived, 4_000_000_000).saturating_sub(7_500_000_000);
+            follow_with_clock(&endpoint, now, on_event).await
         };
         let plan = plan(4);
         let publish = async {
-            publisher.wait_for(1).await.unwrap();
-            publisher.publish(&plan, || ticks(&sent, 1_000_000_000) - 1_000_000_000, |_| {}).await.unwrap();
+            wait_for_subscribers(&mut publisher, 1).await;
+            let now = || ticks(&sent, 1_000_000_000) - 1_000_000_000;
+            publish_all(SENDS_ALL, &mut publisher, &plan, now).await;
         };
         let (stream, ()) = tokio::join!(listen, publish);
         expect_ok("the subscriber follows the stream until END", "the final counters", stream);
@@ -374,7 +419,7 @@ fn part_d_who_comes_late_knows_what_it_has_missed() {
             publisher.send(Bytes::from(generated_buffer(number, "DATA"))).await.unwrap();
         }
         let publish = async {
-            publisher.wait_for(1).await.unwrap();
+            wait_for_subscribers(&mut publisher, 1).await;
             for number in 25..40 {
                 publisher.send(Bytes::from(generated_buffer(number, "DATA"))).await.unwrap();
             }
@@ -436,17 +481,16 @@ fn part_d_a_subscriber_that_vanishes_stops_nobody() {
         let endpoint = publisher.endpoint.clone();
         for round in 1..=5 {
             let gone = Subscriber::connect(&endpoint, Limits::default(), TIMEOUT);
-            let (gone, waited) = tokio::join!(gone, publisher.wait_for(round));
-            expect_ok("the publisher sees each subscription", "Ok(())", waited);
+            let (gone, ()) = tokio::join!(gone, wait_for_subscribers(&mut publisher, round));
             drop(gone);
         }
         let plan = plan(100);
         let publish = async {
-            publisher.wait_for(6).await.unwrap();
-            publisher.publish(&plan, || 0, |_| {}).await
+            wait_for_subscribers(&mut publisher, 6).await;
+            let rule = "subscribers that have disconnected do not block the publisher";
+            publish_all(rule, &mut publisher, &plan, || 0).await;
         };
-        let (stream, published) = tokio::join!(follow(&endpoint, |_| {}), publish);
-        expect_ok("subscribers that have disconnected do not block the publisher", "Ok(())", published);
+        let (stream, ()) = tokio::join!(follow(&endpoint, |_| {}), publish);
         let stream = expect_ok("the subscriber follows the stream until END", "the final counters", stream);
         expect(
             "the remaining subscriber receives every sample",
@@ -464,17 +508,20 @@ fn part_d_plain_sockets_of_zeromq_understand_both() {
         let mut plain_subscriber = SubSocket::new();
         plain_subscriber.connect(&publisher.endpoint).await.unwrap();
         plain_subscriber.subscribe("").await.unwrap();
-        publisher.wait_for(1).await.unwrap();
+        wait_for_subscribers(&mut publisher, 1).await;
         let plan = plan(3);
         let nanoseconds = 2_500_000_000;
-        let (published, got) = tokio::join!(publisher.publish(&plan, || nanoseconds, |_| {}), async {
+        let publish = publish_all(SENDS_ALL, &mut publisher, &plan, || nanoseconds);
+        let listen = async {
             let mut got = Vec::new();
-            for _ in 0..4 {
-                got.push(plain_subscriber.recv().await.unwrap().into_vec().concat());
+            for number in 1..=4 {
+                let awaited = format!("the publisher's message {number} of 4 (3 samples and END)");
+                let message = waiting("a plain SUB socket", &awaited, plain_subscriber.recv()).await;
+                got.push(message.unwrap().into_vec().concat());
             }
             got
-        });
-        published.unwrap();
+        };
+        let ((), got) = tokio::join!(publish, listen);
         let ts = stamp(nanoseconds);
         let mut expected: Vec<Vec<u8>> =
             (0..3).map(|number| written(&Sample { ts, ..Sample::numbered(number, "DATA", 5) })).collect();

@@ -2,8 +2,10 @@
 
 #![allow(dead_code, reason = "each test file uses only some of these items")]
 
+use std::cell::RefCell;
 use std::future::Future;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::pin::pin;
 use std::time::Duration;
 use tokio::runtime::Builder;
 use tokio::task::JoinSet;
@@ -49,13 +51,59 @@ pub type Tasks = JoinSet<()>;
 /// Runs an async test with a timeout. Its background tasks are dropped when it ends.
 pub fn run_test(test: impl Future<Output = ()>) {
     let runtime = Builder::new_current_thread().enable_all().build().expect("could not start the runtime");
-    let done = runtime.block_on(async { tokio::time::timeout(TIMEOUT * 2, test).await });
+    runtime.block_on(async {
+        // `select!` only borrows the test, so that its waits still exist when the timeout is reported.
+        let mut test = pin!(test);
+        tokio::select! {
+            biased;
+            () = tokio::time::sleep(TIMEOUT * 2) => report_timeout(TIMEOUT * 2),
+            () = &mut test => {}
+        }
+    });
     runtime.shutdown_background();
-    assert!(
-        done.is_ok(),
-        "rule broken: every wait has a timeout\n  expected: the test finishes within {:?}\n  got: it is still waiting",
-        TIMEOUT * 2
-    );
+}
+
+thread_local! {
+    /// A description of each wait that is in progress. Each test has its own thread and runtime.
+    static WAITS: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
+}
+
+/// An entry of [`WAITS`], which is removed when the wait ends or is canceled.
+struct Wait(String);
+
+impl Drop for Wait {
+    fn drop(&mut self) {
+        WAITS.with_borrow_mut(|waits| {
+            if let Some(index) = waits.iter().position(|wait| *wait == self.0) {
+                waits.remove(index);
+            }
+        });
+    }
+}
+
+/// Awaits `future`. If the test times out meanwhile, its failure says that `waiter` was waiting for `awaited`.
+pub async fn waiting<T>(waiter: &str, awaited: &str, future: impl Future<Output = T>) -> T {
+    let wait = Wait(format!("{waiter} was still waiting for {awaited}"));
+    WAITS.with_borrow_mut(|waits| waits.push(wait.0.clone()));
+    future.await
+}
+
+/// Fails the test, and names the waits that are in progress.
+fn report_timeout(limit: Duration) -> ! {
+    let mut waits = WAITS.with_borrow(|waits| waits.join(", and "));
+    if waits.is_empty() {
+        waits = "the test was still waiting for one of its own sockets".to_string();
+    }
+    panic!(
+        "rule broken: every wait has a timeout\n  expected: the test finishes within {limit:?}\n  got: timed out: after {limit:?}, {waits}"
+    )
+}
+
+/// Fails the test with `rule`, because `waiter` returned its timeout error while it waited for `awaited`.
+#[track_caller]
+pub fn timed_out(rule: &str, waiter: &str, awaited: &str) -> ! {
+    let got = format!("timed out: {waiter} waited {TIMEOUT:?} for {awaited}");
+    panic!("rule broken: {rule}\n  expected: no timeout\n  got: {got}")
 }
 
 /// Awaits `future`, but fails at once if one of the background `tasks` panics.

@@ -22,12 +22,18 @@ fn part_a_distance_is_the_exclusive_or_as_a_number() {
     }
     let mut last = Id::default();
     last.0[19] = 9;
-    expect_labeled(
+    let distance = last.distance(Id::default());
+    let label = "distance(00…09, 00…00)";
+    let got = format!("{label} = {}", hex(distance));
+    let is_nonzero = distance != Distance(0, 0);
+    expect_that(
         "the distance includes the last byte",
-        "distance(00…09, 00…00)",
-        format!("{:040x}", 9),
-        hex(last.distance(Id::default())),
+        "a distance above 0",
+        is_nonzero,
+        format_args!("{got}"),
     );
+    let rule = "the distance between two ids is their XOR, as a big-endian integer";
+    expect_labeled(rule, label, format!("{:040x}", 9), hex(distance));
     // Ids are big-endian, so 0x0100… is farther from 0 than 0x00ff….
     let near = id(&[0x00, 0xff]);
     let far = id(&[0x01, 0x00]);

@@ -42,6 +42,13 @@ fn expect_tail(rule: &str, contact: Contact, seconds: u32, bucket: &Bucket) {
     expect_labeled(rule, "last entry", Some(&expected), bucket.entries().last());
 }
 
+/// Checks that `got`, a result of `closest`, contains none of `omitted`.
+#[track_caller]
+fn expect_omitted(rule: &str, omitted: &[Contact], got: &[Contact]) {
+    let wrong: Vec<Contact> = got.iter().filter(|contact| omitted.contains(contact)).copied().collect();
+    expect_contacts(rule, "such contacts in closest()", &[], &wrong);
+}
+
 #[test]
 fn part_b_bucket_has_the_least_recently_seen_contact_first() {
     let mut bucket = bucket(3);
@@ -51,11 +58,11 @@ fn part_b_bucket_has_the_least_recently_seen_contact_first() {
     expect_labeled("a contact that is in the bucket is reported as known", "heard()", Heard::Known, heard);
     let rule = "a contact that is seen again moves to the tail";
     expect_contacts(rule, "entries", &[member(2), member(3), member(1)], &contacts(&bucket));
-    expect_tail("a contact that is seen again is seen `now`", member(1), 4, &bucket);
+    expect_tail("a contact that is seen again is seen `now`, and is not stale", member(1), 4, &bucket);
     let mut bucket = Bucket::default();
     let heard = bucket.heard(member(1), at(5), K, QUIET);
     expect_labeled("a new contact that fits is reported as added", "heard()", Heard::Added, heard);
-    expect_tail("a new contact is seen `now`", member(1), 5, &bucket);
+    expect_tail("a new contact is seen `now`, and is not stale", member(1), 5, &bucket);
 }
 
 #[test]
@@ -140,7 +147,12 @@ fn part_b_silent_contact_makes_room_for_the_newest_spare() {
     expect_labeled(rule, "entries", before.entries(), bucket.entries());
     expect_contacts(rule, "spares", &[member(4), member(6)], bucket.spares());
     bucket.failed(member(1).id, at(9));
-    expect_tail("a replacement that enters the bucket is seen `now`", member(6), 9, &bucket);
+    expect_tail(
+        "a replacement that enters the bucket is seen `now`, and is not stale",
+        member(6),
+        9,
+        &bucket,
+    );
     expect_contacts(
         "a replacement that enters the bucket leaves the cache",
         "spares",
@@ -204,13 +216,21 @@ fn part_b_table_finds_the_k_nearest_contacts() {
         table.heard(contact, at(1));
     }
     let known: Vec<Contact> = table.contacts().copied().collect();
-    for target in random_contacts(300).iter().map(|contact| contact.id).chain([me]) {
-        let others: Vec<Contact> = known.iter().filter(|contact| contact.id != target).copied().collect();
+    let targets: Vec<Id> = random_contacts(300).iter().map(|contact| contact.id).chain([me]).collect();
+    for &target in &targets {
         let label = format!("closest({target:.8})");
         let rule = "closest returns the k closest contacts, closest first";
         expect_contacts(rule, &label, &k_closest(&known, target, 20), &table.closest(target, me));
-        let rule = "closest omits the requester";
-        expect_contacts(rule, &label, &k_closest(&others, target, 20), &table.closest(target, target));
+    }
+
+    // Now each target is also the requester.
+    for &target in &targets {
+        let (requester, others): (Vec<Contact>, Vec<Contact>) =
+            known.iter().partition(|contact| contact.id == target);
+        let got = table.closest(target, target);
+        expect_omitted("closest omits the requester", &requester, &got);
+        let rule = "closest returns the k closest contacts other than the requester, closest first";
+        expect_contacts(rule, &format!("closest({target:.8})"), &k_closest(&others, target, 20), &got);
     }
 }
 
@@ -221,11 +241,15 @@ fn part_b_table_names_silent_contacts_only_when_it_has_no_others() {
     table.heard(near, at(1));
     table.heard(far, at(1));
     table.failed(near.id, at(2));
-    let rule = "closest omits stale contacts while there is a live one";
-    expect_contacts(rule, "closest()", &[far], &table.closest(near.id, Id::default()));
+    let got = table.closest(near.id, Id::default());
+    expect_omitted("closest omits stale contacts while there is a live one", &[near], &got);
+    expect_contacts("closest returns all live contacts if there are fewer than k", "closest()", &[far], &got);
     table.failed(far.id, at(2));
     let rule = "closest falls back to the stale contacts when there is no live one";
-    expect_contacts(rule, "closest()", &[near, far], &table.closest(near.id, Id::default()));
+    let got = table.closest(near.id, Id::default());
+    expect_that(rule, "the stale contacts", !got.is_empty(), &got);
+    let stale_order = "without a live contact, closest returns the k closest stale ones, closest first";
+    expect_contacts(stale_order, "closest()", &[near, far], &got);
     table.heard(near, Time::ZERO + HOUR);
     expect_labeled(
         "stale contacts are still in the table an hour later",
@@ -244,22 +268,26 @@ fn part_b_table_names_silent_contacts_only_when_it_has_no_others() {
     for contact in all[..3].iter() {
         table.failed(contact.id, at(2));
     }
+    let got = table.closest(target, target);
+    expect_omitted("closest omits stale contacts while there is a live one", &all[..3], &got);
+    expect_labeled("stale contacts do not count toward k", "contacts in closest()", K, got.len());
     expect_contacts(
-        "stale contacts do not count toward k",
+        "closest returns the k closest live contacts, closest first",
         "closest()",
         &all[3..],
-        &table.closest(target, target),
+        &got,
     );
     for contact in all[3..5].iter() {
         table.failed(contact.id, at(2));
     }
-    let rule = "if the only live contact is the requester, the k closest stale ones are returned";
-    expect_contacts(rule, "closest()", &all[..3], &table.closest(target, all[5].id));
+    let got = table.closest(target, all[5].id);
+    expect_omitted("closest omits the requester", &all[5..], &got);
+    let rule = "if the only live contact is the requester, closest falls back to the stale contacts";
+    expect_that(rule, "the k closest stale contacts", !got.is_empty(), &got);
+    expect_contacts(stale_order, "closest()", &all[..3], &got);
     table.failed(all[5].id, at(2));
-    expect_contacts(
-        "a stale requester is omitted too",
-        "closest()",
-        &all[1..4],
-        &table.closest(target, all[0].id),
-    );
+    let got = table.closest(target, all[0].id);
+    expect_omitted("a stale requester is omitted too", &all[..1], &got);
+    let rule = "closest returns the k closest stale contacts other than the requester, closest first";
+    expect_contacts(rule, "closest()", &all[1..4], &got);
 }

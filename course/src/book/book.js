@@ -1,5 +1,6 @@
 "use strict";
-// Search, and highlighting of the current section in the sidebar. The rest of the book works without scripts.
+// Search, highlighting of the current section in the sidebar, and tables for phones. The rest of the book works
+// without scripts.
 
 const field = document.querySelector("nav input");
 const found = document.querySelector(".found");
@@ -86,6 +87,21 @@ document.addEventListener("keydown", (event) => {
   document.getElementById("menu").checked = true;
   field.focus();
 });
+
+/** A table with a longer cell than this, in characters, has sentences, which are unreadable in a narrow column. */
+const MAX_CELL_LENGTH = 40;
+
+/** Labels the cells of a table with sentences, so that the style sheet can stack them on a phone. */
+function makeStackable(table) {
+  const cells = [...table.querySelectorAll("td")];
+  if (cells.every((cell) => cell.textContent.length <= MAX_CELL_LENGTH)) return;
+  table.classList.add("stackable");
+  for (const cell of cells) {
+    const label = table.rows[0].cells[cell.cellIndex].textContent;
+    if (cell.cellIndex > 0 && label) cell.dataset.label = label;
+  }
+}
+document.querySelectorAll("article table").forEach(makeStackable);
 
 /** The sidebar's section links. `mark` highlights the one that the reader has scrolled to. */
 const links = [...document.querySelectorAll(".sections a")];

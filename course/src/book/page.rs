@@ -123,7 +123,7 @@ fn contents(chapters: &[&Chapter], entry: impl Fn(&Chapter) -> String) -> String
 /// Returns the sidebar's link to a chapter, followed by links to its sections if it is the current one.
 fn sidebar_entry(chapter: &Chapter, is_current: bool) -> String {
     let page = escape_html(&chapter.page);
-    let title = escape_html(chapter.title());
+    let title = escape_html(without_hours(chapter.title()));
     if !is_current {
         return format!("<a href=\"{page}\">{title}</a>");
     }
@@ -138,6 +138,14 @@ fn sidebar_entry(chapter: &Chapter, is_current: bool) -> String {
         }
     }
     entry + "</ul>\n"
+}
+
+/// Removes the estimate from a title such as `Part A: The acceptor (2 hours)`.
+fn without_hours(title: &str) -> &str {
+    match title.rsplit_once(" (") {
+        Some((start, end)) if end.ends_with(" hours)") || end.ends_with(" hour)") => start,
+        _ => title,
+    }
 }
 
 /// Returns the name and contents of each asset that all pages share.

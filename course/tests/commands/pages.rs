@@ -106,8 +106,8 @@ fn book_nests_the_pages_under_their_lab() {
     for expected in [
         "<title>Lab 01, Part A: Counting · The course</title>",
         "<p class=\"breadcrumb\"><a href=\"01-counter.html\">Lab 01: A counter</a></p>",
-        "<li class=\"nested\"><a href=\"01-counter-background.html\">Background</a>",
-        "href=\"01-counter-part-b.html\"><small>Next</small>Lab 01, Part B: Undoing</a>",
+        "<li class=\"nested\"><a href=\"01-counter-part-b.html\">Part B: Undoing</a>",
+        "href=\"01-counter-part-b.html\"><small>Next</small>Lab 01, Part B: Undoing (1 hour)</a>",
     ] {
         assert!(page.contains(expected), "no {expected} in {page}");
     }

@@ -44,10 +44,18 @@ fn lower_headings(page: &mut [Block<'_>]) {
         if *level == 1 {
             page_title = title.to_lowercase();
         }
-        let is_separate = page_title.starts_with("questions")
-            || (page_title.starts_with("background") && starts_with_any(title, &SEPARATE_SECTIONS));
+        let is_separate = is_separate_section(&page_title, title);
         if *level != 2 || !is_separate {
             *level += 1;
         }
     }
+}
+
+/// Returns whether the section `title` stands on its own, as all sections of the closing page do. `page_title` is
+/// in lowercase.
+fn is_separate_section(page_title: &str, title: &str) -> bool {
+    if page_title.starts_with("background") {
+        return starts_with_any(title, &SEPARATE_SECTIONS);
+    }
+    page_title.contains("questions") && !page_title.starts_with("part ")
 }

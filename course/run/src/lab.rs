@@ -1,6 +1,7 @@
 //! Finds the lab directories and parses their `lab.toml` manifests.
 
 mod practical;
+pub mod primer;
 
 pub use practical::{Need, Practical};
 
@@ -93,9 +94,15 @@ pub struct Part {
     pub hours: f64,
     /// The files that the student edits in this part.
     pub files: Vec<String>,
+    /// The chapters of the [primer] that this part needs, such as `async`.
+    #[serde(default)]
+    pub primer: Vec<String>,
     /// The graded tests, in the order in which they are listed.
     #[serde(rename = "test", default)]
     pub tests: Vec<Test>,
+    /// Whether this is a chapter of the [primer]. Its ID is then a word.
+    #[serde(skip)]
+    pub is_chapter: bool,
 }
 
 /// A graded test.
@@ -150,14 +157,26 @@ impl Part {
         self.id == Practical::ID
     }
 
-    /// Returns the display name, such as `Part B` or `Practical`.
+    /// Returns the display name, such as `Part B`, `Practical` or `Chapter bytes`.
     pub fn name(&self) -> String {
-        if self.is_practical() { self.label() } else { format!("Part {}", self.label()) }
+        if self.is_practical() {
+            self.label()
+        } else if self.is_chapter {
+            format!("{} {}", primer::CHAPTER, self.label())
+        } else {
+            format!("Part {}", self.label())
+        }
     }
 
-    /// Returns the name for tables, such as `B` or `Practical`.
+    /// Returns the name for tables, such as `B`, `Practical` or `bytes`.
     pub fn label(&self) -> String {
-        if self.is_practical() { Practical::NAME.to_owned() } else { self.id.to_uppercase() }
+        if self.is_practical() {
+            Practical::NAME.to_owned()
+        } else if self.is_chapter {
+            self.id.clone()
+        } else {
+            self.id.to_uppercase()
+        }
     }
 }
 
@@ -197,7 +216,12 @@ impl Folder {
 
     /// Returns the Cargo package name, such as `lab-paxos`.
     pub fn package(&self) -> String {
-        format!("lab-{}", self.topic)
+        if self.is_primer() { self.name.clone() } else { format!("lab-{}", self.topic) }
+    }
+
+    /// Returns whether this is the directory of the [primer], and not that of a lab.
+    pub fn is_primer(&self) -> bool {
+        self.name == primer::NAME
     }
 }
 
@@ -221,8 +245,12 @@ impl Lab {
         if default.is_file() { Some(default) } else { None }
     }
 
-    /// Reads and parses the `lab.toml` in `folder`.
+    /// Reads and parses the manifest in `folder`.
     pub fn load(folder: Folder) -> Result<Self> {
+        if folder.is_primer() {
+            return primer::load(folder);
+        }
+
         let path = folder.path.join("lab.toml");
         let text = text::read(&path).with_context(|| {
             format!(
@@ -275,13 +303,26 @@ impl Lab {
         self.folder.package()
     }
 
-    /// Returns the two-digit number that identifies the lab in commands, such as `07`.
+    /// Returns whether this is the [primer], and not a lab.
+    pub fn is_primer(&self) -> bool {
+        self.folder.is_primer()
+    }
+
+    /// Returns the path of the manifest, relative to the workspace root.
+    pub fn manifest_file(&self) -> String {
+        self.file(if self.is_primer() { primer::MANIFEST } else { "lab.toml" })
+    }
+
+    /// Returns the two-digit number that identifies the lab in commands, such as `07`, or else `primer`.
     pub fn short(&self) -> String {
-        format!("{:02}", self.folder.number)
+        if self.is_primer() { self.folder.name.clone() } else { format!("{:02}", self.folder.number) }
     }
 
     /// Returns the heading for the lab's output, such as `Lab 07: Single-decree Paxos`.
     pub fn title(&self) -> String {
+        if self.is_primer() {
+            return self.sheet.title.clone();
+        }
         format!("Lab {}: {}", self.short(), self.sheet.title)
     }
 
@@ -403,7 +444,7 @@ pub fn all(workspace: &Workspace) -> Result<Vec<Lab>> {
 /// Finds a lab's directory by any of its names: `7`, `07`, `07-paxos`, `07-paxos/`, `paxos` or `lab-paxos`.
 pub fn find_folder(workspace: &Workspace, query: &str) -> Result<Folder> {
     let folders = folders(workspace)?;
-    let wanted = query.trim_end_matches('/').trim_start_matches("./").to_lowercase();
+    let wanted = normalize(query);
     let topic = wanted.strip_prefix("lab-").unwrap_or(&wanted);
     let number = wanted.parse::<u32>().ok();
     let is_match = |folder: &Folder| {
@@ -411,6 +452,12 @@ pub fn find_folder(workspace: &Workspace, query: &str) -> Result<Folder> {
     };
     if let Some(folder) = folders.iter().find(|folder| is_match(folder)) {
         return Ok(folder.clone());
+    }
+    if wanted == primer::NAME {
+        if primer::folder(workspace).is_none() {
+            bail!("this workspace has no primer; next: ask your instructor for an updated starter");
+        }
+        bail!("this command needs a lab, and the primer is not one; next: cargo course watch primer");
     }
     if folders.is_empty() {
         bail!(
@@ -429,6 +476,19 @@ pub fn find_folder(workspace: &Workspace, query: &str) -> Result<Folder> {
 /// Loads a lab by any of the names that [`find_folder`] accepts.
 pub fn find(workspace: &Workspace, query: &str) -> Result<Lab> {
     Lab::load(find_folder(workspace, query)?)
+}
+
+/// Like [`find`], but also accepts `primer`.
+pub fn find_or_primer(workspace: &Workspace, query: &str) -> Result<Lab> {
+    match primer::folder(workspace) {
+        Some(folder) if folder.name == normalize(query) => Lab::load(folder),
+        _ => find(workspace, query),
+    }
+}
+
+/// Converts a name to lowercase, and removes what a shell's completion adds to the name of a directory.
+fn normalize(query: &str) -> String {
+    query.trim_end_matches('/').trim_start_matches("./").to_lowercase()
 }
 
 /// Returns the labs in `requested` and the labs that they depend on, transitively, sorted by number.

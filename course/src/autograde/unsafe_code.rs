@@ -17,6 +17,10 @@ pub fn first_line(text: &str) -> Option<usize> {
 
 /// Returns the `file:line` of the first unsafe code in a student's workspace that the compiler would accept.
 pub fn find(workspace: &Workspace, lab: &Lab) -> Option<String> {
+    // The primer is not graded.
+    if lab.is_primer() {
+        return None;
+    }
     // Cargo reports an invalid manifest, and the compiler reports a file with invalid tokens.
     if is_forbidden(workspace, lab).ok()? {
         return None;

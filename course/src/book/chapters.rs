@@ -2,7 +2,7 @@
 
 use super::audience::Audience;
 use super::render;
-use crate::lab::{self, Folder};
+use crate::lab::{self, Folder, primer};
 use crate::workspace::{Workspace, files};
 use anyhow::Result;
 use simnet::{handout, text};
@@ -16,7 +16,7 @@ pub struct Chapter {
     pub page: String,
     /// The sidebar heading under which this chapter is listed. It is empty for the first chapter.
     pub group: &'static str,
-    /// The lab that this chapter belongs to, if any.
+    /// The lab or the primer that this chapter belongs to, if any.
     pub lab: Option<Folder>,
     /// The Markdown source, without the links to the previous and the next page.
     pub text: String,
@@ -57,6 +57,7 @@ impl Chapter {
     pub fn full_title(&self) -> String {
         let title = self.title();
         match &self.lab {
+            Some(lab) if self.is_nested() && lab.is_primer() => format!("Rust primer, {title}"),
             Some(lab) if self.is_nested() && !title.starts_with("Lab ") => {
                 format!("Lab {:02}, {title}", lab.number)
             }
@@ -113,7 +114,11 @@ pub fn all(workspace: &Workspace) -> Result<Vec<Chapter>> {
     for (group, file) in contents(workspace)? {
         let path = workspace.root.join(&file);
         if path.is_file() {
-            let lab = file.split_once('/').and_then(|(name, _)| Folder::read(&workspace.root.join(name)));
+            let lab = match file.split_once('/') {
+                Some((primer::NAME, _)) => primer::folder(workspace),
+                Some((name, _)) => Folder::read(&workspace.root.join(name)),
+                None => None,
+            };
             let text = without_navigation(&text::read(&path)?).to_owned();
             chapters.push(Chapter { page: page_name(&file), group, lab, ..Chapter::new(&file, text) });
         }
@@ -136,7 +141,7 @@ fn is_navigation(text: &str) -> bool {
 /// Returns the group and the file of each possible chapter.
 fn contents(workspace: &Workspace) -> Result<Vec<(&'static str, String)>> {
     let mut contents = vec![("", "README.md".to_owned())];
-    for folder in lab::folders(workspace)? {
+    for folder in primer::folder(workspace).into_iter().chain(lab::folders(workspace)?) {
         let readme = text::read(folder.path.join("README.md")).unwrap_or_default();
         let mut files = handout::page_names(&readme);
         files.extend(["APPENDIX.md", "experiments/README.md"].map(str::to_owned));

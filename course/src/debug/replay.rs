@@ -56,6 +56,9 @@ const UNDECIDED: u8 = 3;
 
 /// Returns the command that reruns `test`, and shows all its output.
 pub fn command(lab: &Lab, test: &Test) -> String {
+    if lab.is_primer() {
+        return format!("cargo test -p {} {}", lab.package(), test.name);
+    }
     format!("cargo course replay {} --test {}", lab.short(), test.name)
 }
 

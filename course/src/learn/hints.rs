@@ -131,13 +131,14 @@ pub struct Section {
 }
 
 impl Section {
-    /// Finds the section whose heading starts with the part's name, if there is one. A page with that title takes
-    /// precedence over a section of another page.
+    /// Finds the section whose heading starts with the part's name or the chapter's title, if there is one. A page
+    /// with that heading takes precedence over a section of another page.
     pub fn of(lab: &Lab, part: &Part) -> Option<Self> {
+        let heading = if part.is_chapter { part.title.clone() } else { part.name() };
         let mut sections = Vec::new();
         for page in lab.pages() {
             let text = lab.read(&page).unwrap_or_default();
-            sections.extend(Self::read(&text, &part.name(), lab.file(&page)));
+            sections.extend(Self::read(&text, &heading, lab.file(&page)));
         }
         sections.into_iter().min_by_key(|section| section.level)
     }

@@ -8,6 +8,7 @@ pub mod next;
 pub mod next_failure;
 pub mod paths;
 pub mod practical;
+pub(crate) mod primer;
 pub mod progress;
 #[allow(dead_code, reason = "only the instructor commands use some methods")]
 pub mod selection;

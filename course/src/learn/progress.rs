@@ -80,6 +80,11 @@ pub fn parts(lab: &Lab, results: &LabResults) -> String {
 
 /// Formats the header of a screen: the lab's title, a progress bar, and the passing tests per part.
 pub fn head(lab: &Lab, results: &LabResults) -> String {
+    // The primer has no points, and so no progress bar.
+    if lab.is_primer() {
+        return format!("{}\n{}\n", lab.title(), parts(lab, results));
+    }
+
     let earned = results.points(lab);
     let all = lab.points();
     let points = show::count(all as usize, "point");

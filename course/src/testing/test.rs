@@ -4,7 +4,7 @@ use crate::debug::replay;
 use crate::lab::{Lab, Part, Test};
 use crate::learn::paths::route::Route;
 use crate::learn::solved::Solved;
-use crate::learn::{leftovers, practical, tasks};
+use crate::learn::{leftovers, practical, primer, tasks};
 use crate::limits;
 use crate::testing::failure::Failure;
 use crate::testing::graded::{Graded, Report, TestRun, Verdict};
@@ -20,9 +20,9 @@ use std::time::Duration;
 /// The arguments of `test`.
 #[derive(clap::Args)]
 pub struct Args {
-    /// The lab: `7`, `07-paxos` or `paxos`
+    /// The lab: `7`, `07-paxos` or `paxos`; or `primer`
     lab: String,
-    /// Run only this part, such as `b` or `practical`
+    /// Run only this part, such as `b` or `practical`, or this chapter of the primer
     #[arg(long, value_name = "LETTER")]
     part: Option<String>,
     /// Try this many seeds in each simulated test instead of the test's default
@@ -46,7 +46,7 @@ const INDENT: &str = "  ";
 /// Runs the tests and prints the score. Returns exit status 1 if a test fails, and otherwise 3 if one lacks
 /// software that it needs.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
-    let lab = lab::find(workspace, &args.lab)?;
+    let lab = lab::find_or_primer(workspace, &args.lab)?;
     let with_practical = lab.with_practical();
     let part = args.part.as_deref().map(|id| with_practical.part(id)).transpose()?;
     let tested = if part.is_some_and(Part::is_practical) { &with_practical } else { &lab };
@@ -86,6 +86,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 
     let results = LabResults::update(workspace, &lab, &tests)?;
     let next = match route {
+        _ if lab.is_primer() => primer::next_step(&lab, part, &results),
         _ if part.is_some_and(|part| {
             part.is_practical() && part.tests.iter().any(|test| results.is_open(test))
         }) =>
@@ -98,7 +99,9 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let mut footer = not_run_note(tested, &tests);
     footer.push_str(&format!("\n{}\n", next.trim_end()));
     footer.push_str(&compiler::first_warning(&leftovers::warnings(tested)));
-    footer.push_str(&discarded_changes_warning(&given::lost(workspace, &lab)));
+    if !lab.is_primer() {
+        footer.push_str(&discarded_changes_warning(&given::lost(workspace, &lab)));
+    }
 
     let solved = Solved::read(workspace);
     show::out(&page(tested, part, &solved, &tests, took));
@@ -126,11 +129,17 @@ fn page(lab: &Lab, part: Option<&Part>, solved: &Solved, tests: &[Graded], took:
     let untouched = untouched_parts(lab, solved);
 
     let mut page = format!("\n{}\n\n", lab.title());
-    match part {
-        Some(part) if part.is_practical() => {
-            page.push_str(&practical_table(part, tests, untouched.contains(&*part.id), took));
-        }
-        _ => page.push_str(&score_table(&parts, tests, &untouched, took)),
+    if lab.is_primer() || part.is_some_and(Part::is_practical) {
+        page.push_str(&ungraded_tables(&parts, tests, &untouched));
+        let passed = tests.iter().filter(|test| test.verdict == Verdict::Passed).count();
+        page.push_str(&format!(
+            "{passed} of {} passed in {}; {} carries no points\n",
+            show::count(tests.len(), "test"),
+            limits::format_duration(took),
+            if lab.is_primer() { "the primer" } else { "a practical" }
+        ));
+    } else {
+        page.push_str(&score_table(&parts, tests, &untouched, took));
     }
     for test in tests {
         if let Verdict::Skipped(reason) = &test.verdict {
@@ -193,19 +202,19 @@ fn solved_parts_note(lab: &Lab, solved: &Solved, tests: &[Graded]) -> String {
     format!("\n{}", show::wrap(&note, 0, table::width()))
 }
 
-/// Formats the result of each test of a practical. `tests` has the order of the practical's tests.
-fn practical_table(practical: &Part, tests: &[Graded], is_untouched: bool, took: Duration) -> String {
-    let mut table = table::with_header(&[&format!("{}: {}", practical.name(), practical.title), ""]);
-    for (test, graded) in practical.tests.iter().zip(tests) {
-        table.add_row([table_cell(test), status_label(&graded.verdict, is_untouched).to_owned()]);
+/// Formats one table for each of `parts`, which carry no points. `tests` has the order of the parts' tests.
+fn ungraded_tables(parts: &[&Part], tests: &[Graded], untouched: &BTreeSet<&str>) -> String {
+    let mut results = tests.iter();
+    let mut tables = String::new();
+    for part in parts {
+        let mut table = table::with_header(&[&format!("{}: {}", part.name(), part.title), ""]);
+        for (test, graded) in part.tests.iter().zip(&mut results) {
+            let status = status_label(&graded.verdict, untouched.contains(&*part.id));
+            table.add_row([table_cell(test), status.to_owned()]);
+        }
+        tables.push_str(&format!("{}\n", table::text(&table)));
     }
-    let passed = tests.iter().filter(|test| test.verdict == Verdict::Passed).count();
-    format!(
-        "{}\n{passed} of {} passed in {}; a practical carries no points\n",
-        table::text(&table),
-        show::count(tests.len(), "test"),
-        limits::format_duration(took)
-    )
+    tables
 }
 
 /// Formats the points of each test and their sum. `untouched` holds the IDs of the parts that are not started.

@@ -17,6 +17,7 @@ mod pages;
 mod paths;
 mod pictures;
 mod practical;
+mod primer;
 mod reference;
 mod schedule;
 mod score;

@@ -21,6 +21,9 @@ pub struct Practical {
     pub package: String,
     /// The files that the student edits, relative to the lab's directory.
     pub files: Vec<String>,
+    /// The chapters of the [primer](super::primer) that the practical needs.
+    #[serde(default)]
+    pub primer: Vec<String>,
     /// The software that some tests need, by name.
     #[serde(default)]
     pub needs: BTreeMap<String, Need>,
@@ -84,7 +87,9 @@ impl Practical {
             title: self.title.clone(),
             hours: self.hours,
             files: self.files.clone(),
+            primer: self.primer.clone(),
             tests,
+            is_chapter: false,
         }
     }
 

@@ -12,6 +12,7 @@ mod pages;
 mod parts;
 mod paths;
 mod practical;
+mod primer;
 mod provided;
 mod recorded_times;
 mod solution;
@@ -23,7 +24,7 @@ use crate::book::finding::Finding;
 use crate::lab::{self, Folder, Lab};
 use crate::show;
 use crate::teach::starter::manifest::line_of;
-use crate::teach::starter::{Solved, derive};
+use crate::teach::starter::{Solved, derive_for_students};
 use crate::workspace::Workspace;
 use anyhow::{Result, bail};
 use std::fs;
@@ -124,6 +125,8 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         labs.push(lab);
     }
 
+    let primer = primer::check(&mut linter, &labs)?;
+
     // An invalid `lab.toml` has been reported, and would cause further findings in every path that has its lab.
     if labs.len() == folders.len() {
         paths::check(&mut linter, &labs);
@@ -132,7 +135,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     // This generates a starter, which the problems above can make impossible.
     if linter.findings.is_empty() && !labs.is_empty() {
         let folders: Vec<Folder> = labs.iter().map(|lab| lab.folder.clone()).collect();
-        let (_, starter) = derive(workspace, &folders, &Solved::new())?;
+        let (_, starter) = derive_for_students(workspace, &folders, &Solved::new(), None)?;
         student_pages::check(&mut linter, &starter)?;
         for lab in &labs {
             pages::check_files_to_read(&mut linter, lab, &starter);
@@ -143,7 +146,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         if labs.is_empty() {
             bail!("{} contains no labs to generate a starter from", workspace.root.display());
         }
-        starter::check(&mut linter, &labs)?;
+        starter::check(&mut linter, &labs, primer.as_ref())?;
     }
     if let Some(requested) = &args.parts {
         let requested = requested.iter().map(|lab| lab::find(workspace, lab)).collect::<Result<Vec<_>>>()?;

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 
 /// Checks the solution regions (the marked code that students must write) in every source file of `lab`.
 pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
-    let sheet = lab.file("lab.toml");
+    let sheet = lab.manifest_file();
     let mut tasks = BTreeSet::new();
     let whole_files = whole_file::files(lab);
     for (path, text) in tree::task_sources(&tree::read_dir(&linter.workspace.root, &lab.folder.name)?, lab) {
@@ -58,13 +58,15 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
                 let next = format!("add \"{relative_path}\" to {key} in {sheet}, or remove the markers");
                 file.at_line(begin, found, &format!("regions in {key} only"), &next);
             } else if !lab.sheet.parts.iter().any(|listed| listed.id == part && is_listed_in(&listed.files)) {
-                let expected = "a part in lab.toml that lists this file in its `files`";
-                file.at_line(
-                    begin,
-                    &format!("\"{task}\""),
-                    expected,
-                    "correct the part's letter, or its `files`",
-                );
+                let (expected, next) = if lab.is_primer() {
+                    ("a chapter in primer.toml with this `file`", "correct the chapter's ID, or its `file`")
+                } else {
+                    (
+                        "a part in lab.toml that lists this file in its `files`",
+                        "correct the part's letter, or its `files`",
+                    )
+                };
+                file.at_line(begin, &format!("\"{task}\""), expected, next);
             }
             tasks.insert(task);
         }

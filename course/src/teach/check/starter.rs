@@ -16,11 +16,12 @@ use std::time::Duration;
 const TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Generates the starter (the student's workspace, without solutions) for `labs`, builds it and runs its
-/// tests.
-pub fn check(linter: &mut Linter, labs: &[Lab]) -> Result<()> {
+/// tests, including those of the primer.
+pub fn check(linter: &mut Linter, labs: &[Lab], primer: Option<&Lab>) -> Result<()> {
     let workspace = linter.workspace;
     let folders: Vec<Folder> = labs.iter().map(|lab| lab.folder.clone()).collect();
-    let (labs, files) = match starter::derive(workspace, &folders, &starter::Solved::new()) {
+    let (labs, files) = match starter::derive_for_students(workspace, &folders, &starter::Solved::new(), None)
+    {
         Ok(derived) => derived,
         Err(error) => {
             let next = "correct it; then: cargo course check --starter";
@@ -40,9 +41,9 @@ pub fn check(linter: &mut Linter, labs: &[Lab]) -> Result<()> {
     let _lock = crate::teach::bugs::lock(&base, "check --starter")?;
     tree::write(&root, &files)?;
     builds(&mut linter.file("course/Cargo.toml"), "course", &root, &target)?;
-    for lab in &labs {
+    for lab in labs.iter().chain(primer) {
         warn(format_args!("{:>12} {} in {}", "Starter", lab.folder.name, workspace.shown(&root)));
-        check_lab(linter.file(lab.file("lab.toml")), lab, &root, &target)?;
+        check_lab(linter.file(lab.manifest_file()), lab, &root, &target)?;
     }
     Ok(())
 }

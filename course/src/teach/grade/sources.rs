@@ -4,7 +4,7 @@
 use super::archive::{self, Found, MAX_ENTRIES};
 use super::design::{self, Document};
 use super::uploads::{self, Upload, UploadedFile, name_of};
-use crate::lab::Folder;
+use crate::lab::{Folder, primer};
 use crate::testing::external;
 use anyhow::{Context, Result, bail};
 use std::fs::{self, File};
@@ -162,8 +162,8 @@ impl Contents {
     }
 }
 
-/// Whether `path` may be a student's work: a Rust file that is not a test or a part of the framework, a part of an
-/// external program, or a design document.
+/// Whether `path` may be a student's work: a Rust file that is not a test or a part of the framework or the primer, a
+/// part of an external program, or a design document.
 fn is_wanted(path: &str) -> bool {
     let parts: Vec<&str> = path.split('/').collect();
     // Only the components below the lab matter, because the workspace's directory can have any name.
@@ -174,7 +174,10 @@ fn is_wanted(path: &str) -> bool {
     };
     (path.ends_with(".rs") || is_external(path) || design::is_document(path))
         && !parts.iter().any(|part| IGNORED_DIRS.contains(part))
-        && !inside.iter().take_while(|part| **part != "src").any(|part| ["simnet", "tests"].contains(part))
+        && !inside
+            .iter()
+            .take_while(|part| **part != "src")
+            .any(|part| ["simnet", "tests", primer::NAME].contains(part))
 }
 
 /// Whether `path` is in a directory of external programs, of any lab, and is not hidden there.
@@ -246,6 +249,10 @@ mod tests {
         }
         assert!(is_wanted("15-gossip/external/lib/a.py") && is_wanted("external/commands.toml"));
         for path in ["external/__pycache__/a.pyc", "external/.DS_Store", "15-gossip/a.py", "x/external"] {
+            assert!(!is_wanted(path), "{path}");
+        }
+        assert!(is_wanted("primer/07-paxos/src/a.rs") && is_wanted("07-paxos/src/primer/a.rs"));
+        for path in ["primer/src/a.rs", "my-labs/primer/src/a.rs", "07-paxos/primer/src/a.rs"] {
             assert!(!is_wanted(path), "{path}");
         }
         for path in ["simnet/src/a.rs", "07-paxos/tests/a.rs", "x/target/a.rs", "a.txt"] {

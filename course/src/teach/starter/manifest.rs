@@ -146,6 +146,15 @@ pub fn set_members(manifest: &mut DocumentMut, members: &[String]) -> Result<()>
     Ok(())
 }
 
+/// Leaves `member` out of the Cargo commands that select no package.
+pub fn remove_default_member(manifest: &mut DocumentMut, member: &str) -> Result<()> {
+    let workspace = ensure_table(manifest, "workspace")?;
+    let mut members = strings(workspace.get("members"));
+    members.retain(|path| path != member);
+    workspace.insert("default-members", value(Array::from_iter(members)));
+    Ok(())
+}
+
 /// Returns the package name of a member: `lab-paxos` for `07-paxos`, and `course-run` for `course/run`.
 fn package_name(member: &str) -> String {
     match Folder::read(Path::new(member)) {

@@ -14,7 +14,7 @@ pub mod update;
 pub mod whole_file;
 
 use crate::cargo;
-use crate::lab::{self, Folder, Lab};
+use crate::lab::{self, Folder, Lab, primer};
 use crate::learn::paths::route::Route;
 use crate::learn::paths::{self, Paths};
 use crate::learn::selection::Selection;
@@ -127,7 +127,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     }
 
     check_output_dir(&args.out, workspace)?;
-    let (labs, mut tree) = derive_on_route(workspace, &requested, &solved, route.as_ref())?;
+    let (labs, mut tree) = derive_for_students(workspace, &requested, &solved, route.as_ref())?;
     ensure_solved_labs_included(&solved, &labs)?;
     warn_about_unsolved_dependencies(workspace, &solved, &labs, route.as_ref())?;
 
@@ -328,21 +328,33 @@ pub fn without_solutions(path: &str, text: String) -> Result<String> {
         .map_err(|syntax_errors| anyhow::anyhow!("{path}: {}; next: cargo course check", syntax_errors[0]))
 }
 
-/// Generates a starter in memory. Returns the requested labs with their dependencies, and all files.
+/// Generates a starter for grading, in memory. Returns the requested labs with their dependencies, and all files.
 pub fn derive(workspace: &Workspace, requested: &[Folder], solved: &Solved) -> Result<(Vec<Lab>, Tree)> {
-    derive_on_route(workspace, requested, solved, None)
+    derive_with(workspace, requested, solved, None, None)
 }
 
-/// Like [`derive()`], but the starter follows `route` if there is one.
-pub fn derive_on_route(
+/// Like [`derive()`], but the starter includes the primer, and follows `route` if there is one.
+pub fn derive_for_students(
     workspace: &Workspace,
     requested: &[Folder],
     solved: &Solved,
     route: Option<&Route>,
 ) -> Result<(Vec<Lab>, Tree)> {
+    derive_with(workspace, requested, solved, route, primer::find(workspace)?.as_ref())
+}
+
+fn derive_with(
+    workspace: &Workspace,
+    requested: &[Folder],
+    solved: &Solved,
+    route: Option<&Route>,
+    primer: Option<&Lab>,
+) -> Result<(Vec<Lab>, Tree)> {
     let labs: Vec<Lab> =
         lab::with_imports(workspace, requested)?.into_iter().map(Lab::load).collect::<Result<_>>()?;
-    let mut tree = subset::read(workspace, requested, true)?;
+    let mut members = requested.to_vec();
+    members.extend(primer.map(|primer| primer.folder.clone()));
+    let mut tree = subset::read(workspace, &members, true)?;
     remove_instructor_files(&mut tree)?;
     // `mininet/` holds the Python driver of `run --on mininet`, and is not a workspace member.
     if workspace.root.join("mininet").is_dir() {
@@ -357,6 +369,13 @@ pub fn derive_on_route(
     tree.extend(tree::read_existing(&workspace.root, EDITOR_FILES)?);
     for lab in &labs {
         remove_solution(lab, solved, &mut tree)?;
+    }
+    if let Some(primer) = primer {
+        remove_solution(primer, solved, &mut tree)?;
+        // Otherwise, an exercise that does not compile would stop a plain `cargo test` of the labs.
+        manifest::edit(&mut tree, manifest::ROOT, |root| {
+            manifest::remove_default_member(root, primer::NAME)
+        })?;
     }
 
     let first_lab = match route {
@@ -443,7 +462,8 @@ fn remove_solution(lab: &Lab, solved: &Solved, tree: &mut Tree) -> Result<()> {
     let leaked = tree::task_sources(tree, lab).find(|(_, text)| regions::any(text));
     if let Some((path, _)) = leaked {
         bail!(
-            "{path} has a solution region but is not in student_files of {name}/lab.toml; next: cargo course check"
+            "{path} has a solution region but is not in student_files of {}; next: cargo course check",
+            lab.manifest_file()
         );
     }
     Ok(())

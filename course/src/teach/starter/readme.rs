@@ -13,6 +13,15 @@ The framework (`simnet/`) and the tool (`course/`) are provided. Your tasks are 
 
 ";
 
+const PREREQUISITE: &str = "\
+You need chapters 1 to 11, 13 and 19 of [the Rust book](https://doc.rust-lang.org/book/).
+";
+
+const PRIMER: &str = "\
+The [primer](primer/README.md) teaches the rest of the Rust that the labs need, and carries no points.
+`cargo course watch` offers each chapter before the first part that needs it, and you can skip it.
+";
+
 const SETUP: &str = "
 ## Editor and dev container
 
@@ -25,7 +34,12 @@ in rust-analyzer's settings. Otherwise the tests wait for its checks, and print 
 
 /// Returns the README of a starter whose other files are `tree`. Its examples use `first_lab`.
 pub fn write(labs: &[Lab], first_lab: &Lab, route: Option<&Route>, tree: &Tree) -> String {
-    let mut page = INTRODUCTION.to_owned();
+    let mut page = INTRODUCTION.to_owned() + PREREQUISITE;
+    if tree.contains_key("primer/README.md") {
+        page.push_str(PRIMER);
+    }
+
+    page.push('\n');
     for lab in labs {
         page.push_str(&format!(
             "- [{0}]({0}/README.md): {1}. {2}\n",
@@ -102,7 +116,7 @@ fn hand_in(lab: &Lab) -> String {
 ## Hand in
 
 Unless your instructor says otherwise, upload one archive of the lab's directory. Include the parts that came solved, and
-leave out every `target` directory. Practicals are not graded.
+leave out every `target` directory. Practicals and the primer are not graded.
 
 ```
 tar --exclude=target -czf {name}.tar.gz {name}

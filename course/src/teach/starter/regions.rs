@@ -10,7 +10,7 @@
 //! `todo!("Part B: answer a Prepare")`, so a run that reaches it names the missing task. A region can also be a
 //! [whole file](super::whole_file).
 
-use crate::lab::Practical;
+use crate::lab::{Practical, primer};
 use crate::learn::leftovers::NOTE;
 pub use crate::syntax::code;
 use std::cell::LazyCell;
@@ -24,7 +24,7 @@ pub struct Region {
     pub begin: usize,
     /// The 1-based line of the end marker.
     pub end: usize,
-    /// The part's letter in lowercase, such as `b`, or else `practical`.
+    /// The part's letter in lowercase, such as `b`, or else `practical` or the ID of a primer's chapter.
     pub part: String,
     /// The task's title, such as `Part B: answer a Prepare`.
     pub task: String,
@@ -107,8 +107,8 @@ fn marker(line: &str) -> Option<Result<Marker, String>> {
     Some(Err(expected))
 }
 
-/// Returns `b` for a title such as `Part B: answer a Prepare`, `practical` for `Practical: find a value`, and
-/// `None` if the title has another form.
+/// Returns `b` for a title such as `Part B: answer a Prepare`, `practical` for `Practical: find a value`, `bytes`
+/// for `Chapter bytes: write a GIF header`, and `None` if the title has another form.
 pub fn part_of_task(title: &str) -> Option<String> {
     let (name, description) = title.split_once(": ")?;
     if description.trim().is_empty() {
@@ -116,6 +116,10 @@ pub fn part_of_task(title: &str) -> Option<String> {
     }
     if name == Practical::NAME {
         return Some(Practical::ID.to_owned());
+    }
+    if let Some((primer::CHAPTER, chapter)) = name.split_once(' ') {
+        let is_word = chapter.len() > 1 && chapter.bytes().all(|byte| byte.is_ascii_lowercase());
+        return if is_word { Some(chapter.to_owned()) } else { None };
     }
     let letter = name.strip_prefix("Part ")?;
     let is_letter = letter.len() == 1 && letter.bytes().all(|byte| byte.is_ascii_uppercase());

@@ -1,7 +1,7 @@
 //! `cargo course starter --update`: merges changes to the course into a starter or a student's workspace,
 //! keeping the student's code.
 
-use crate::lab::{self, Folder, Lab};
+use crate::lab::{self, Folder, Lab, primer};
 use crate::learn::paths::route;
 use crate::learn::tasks::{self, Task};
 use crate::show;
@@ -86,7 +86,7 @@ pub fn run(out: &Path, changes: Changes, workspace: &Workspace) -> Result<u8> {
     let mut requested =
         existing_labs.iter().map(|name| lab::find_folder(workspace, name)).collect::<Result<Vec<_>>>()?;
     requested.extend(added);
-    let (labs, mut tree) = starter::derive_on_route(workspace, &requested, &all_solved, route.as_ref())?;
+    let (labs, mut tree) = starter::derive_for_students(workspace, &requested, &all_solved, route.as_ref())?;
     starter::ensure_solved_labs_included(&all_solved, &labs)?;
     starter::warn_about_unsolved_dependencies(workspace, &all_solved, &labs, route.as_ref())?;
     if assigned_labs.len() == labs.len() {
@@ -95,12 +95,18 @@ pub fn run(out: &Path, changes: Changes, workspace: &Workspace) -> Result<u8> {
     manifest::set_starter_list(&mut tree, "labs", &assigned_labs)?;
 
     let before_solving = files_before_solving(&labs, &already_solved, &tree)?;
-    let summary = Merge::of(&existing, &labs, &tree, before_solving)?.write(&existing)?;
+    let primer = primer::find(workspace)?;
+    let had_primer = primer::folder(&existing).is_some();
+    let with_primer: Vec<Lab> = labs.iter().chain(&primer).cloned().collect();
+    let summary = Merge::of(&existing, &with_primer, &tree, before_solving)?.write(&existing)?;
     tree.remove(LOCK_FILE);
     tree::write(&existing.root.join(given::FOLDER), &tree)?;
     starter::prune_lock(&existing.root);
 
-    let new: Vec<&Lab> = labs.iter().filter(|lab| !existing_labs.contains(&lab.folder.name)).collect();
+    let mut new: Vec<&Lab> = labs.iter().filter(|lab| !existing_labs.contains(&lab.folder.name)).collect();
+    if !had_primer {
+        new.extend(&primer);
+    }
     let mut page = if new.is_empty() { String::new() } else { format!("\nadded to {out_name}:\n") };
     page.extend(new.iter().map(|lab| format!("  {}  {}\n", lab.folder.name, lab.sheet.title)));
     page.push_str(&summary);

@@ -69,3 +69,20 @@ fn test_that_was_not_run_after_a_timeout_loses_its_earlier_points() {
     let saved = fs::read_to_string(student.join("target/course/01-counter.json")).unwrap();
     assert!(!saved.contains("\"part_b_undo_is_exact\": true"), "{saved}");
 }
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
+fn primer_in_a_submission_is_ignored() {
+    require_sandbox();
+    let class = Class::new();
+    class.course.add_primer();
+    for (student, lab_file) in [("ada", FILE), ("ben", "counter.rs")] {
+        class.submit(&format!("{student}/{lab_file}"), &class.course.read(FILE));
+        class.submit(&format!("{student}/primer/src/lib.rs"), "this is not Rust");
+        class.submit(&format!("{student}/primer/src/counter.rs"), "this is not Rust");
+    }
+
+    class.grade(&[]).expect(0, &[]);
+    class.expect_points(&[("ada", 6), ("ben", 6)]);
+    assert!(!class.result("results.json").contains("primer"), "{}", class.result("results.json"));
+}

@@ -111,6 +111,53 @@ fn a_failure_that_needs_a_wrong_clock_has_a_scenario() {
     assert!(text.contains("it needs 1 of 60 messages and 0 of 1 crash."), "{text}");
 }
 
+/// Returns the report of a failing test whose run need not have a scenario.
+fn report_text(name: &str, test: impl Fn(&Trial) -> Sim<Node> + Sync) -> String {
+    let id = TestId { lab: "shrinking".into(), test: name.into() };
+    panic_text(|| drop(Campaign::new(id).seeds(1).run(test)))
+}
+
+#[test]
+fn a_check_with_a_premise_keeps_its_faults_and_messages() {
+    let assertion = report_text("assertion", |trial| {
+        let mut sim = sim(trial).with_premise();
+        sim.crash(SERVER, DiskOutcome::Keep);
+        sim.restart(SERVER);
+        sim.run_for(Duration::from_secs(1));
+        if sim.outputs().len() < 100 {
+            sim.violate(Violation::new("100 operations follow a restart", "100", "fewer"));
+        }
+        sim
+    });
+    let deadline = report_text("deadline", |trial| {
+        let mut sim = sim(trial).with_premise();
+        sim.begin(Fault::Clock { node: "s".into(), ahead_us: 5_000_000, drift_ppm: 0 });
+        sim.must_reach("the wrong clock is detected", Duration::from_secs(1), |_| false);
+        sim
+    });
+    for text in [assertion, deadline] {
+        assert!(text.contains("  trace: "), "{text}");
+        assert!(!text.contains("  shortened: ") && !text.contains("  scenario: "), "{text}");
+    }
+}
+
+#[test]
+fn a_check_with_a_premise_does_not_affect_the_shrinking_of_an_invariant() {
+    let (text, _) = report("invariant", |trial| {
+        let mut sim = sim(trial).with_premise();
+        sim.run_for(Duration::from_secs(1));
+        // This holds in the seeded run, but not once messages have been removed.
+        if sim.outputs().len() < 30 {
+            sim.violate(Violation::new("all operations are executed", "30", "fewer"));
+        }
+        if sim.outputs().iter().any(|timed| timed.output.0 == 4) {
+            sim.conclude(simnet::Judgement::Broken(Violation::new("4 is never executed", "no 4", "4")));
+        }
+        sim
+    });
+    assert!(text.contains("4 is never executed") && text.contains("it needs 1 of 60 messages."), "{text}");
+}
+
 fn trace_that_fails_with(got: &str) -> Trace {
     let mut sim = sim(&Trial::new(0, true));
     sim.run_for(Duration::from_secs(1));

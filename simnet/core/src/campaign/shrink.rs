@@ -12,7 +12,9 @@
 //! sequence number. Finally, the remaining steps are spaced 1 ms apart if the violation does not depend on timing.
 //!
 //! A finite schedule cannot violate a liveness property, which only requires that something happens
-//! eventually. For such a failure, faults and nodes are removed from the seeded run instead.
+//! eventually. For such a failure, faults and nodes are removed from the seeded run instead. A rule that holds only
+//! under the test's own faults ([`Sim::with_premise`](crate::Sim::with_premise)) is not shrunk at all, because a
+//! correct solution could violate it in the shorter run too.
 //!
 //! Shrinking uses at most [`MAX_RUNS`] runs and [`MAX_EVENTS`] events, so its result is the same on every
 //! machine. A wall-clock limit is only a backstop for very slow events.
@@ -150,7 +152,7 @@ impl Budget {
 }
 
 /// Shrinks the run of `seed` while it still violates the invariant named `rule`. `attempt` runs the test
-/// once, and returns `None` if the test panics.
+/// once, and returns `None` if the test panics. Returns `None` if the run cannot be shrunk.
 pub(crate) fn shrink(
     seed: u64,
     rule: &str,
@@ -160,6 +162,9 @@ pub(crate) fn shrink(
     let trial = |mode: RunMode| Trial { seed, record: false, mode };
     let logged_run = attempt(trial(RunMode::Logged))?;
     let original = logged_run.results();
+    if original.needs_premise {
+        return None;
+    }
     let before = original.size();
 
     let max_events = 2 * original.events + 1_000;

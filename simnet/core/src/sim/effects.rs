@@ -120,7 +120,7 @@ impl<P: Process> Sim<P> {
         }
         if may_be_long && bytes > self.limits.max_message_bytes as u64 && self.uses_transport(from, to) {
             let (expected, got) = too_long(message.name(), bytes as usize, self.limits.max_message_bytes);
-            self.violate(Violation::new(FITS, expected, got));
+            self.stop_with(Violation::new(FITS, expected, got));
             return;
         }
 

@@ -259,6 +259,18 @@ impl<P: Process> Sim<P> {
         self
     }
 
+    /// Declares that the checks that the test makes itself, with [`Sim::violate`] and [`Sim::must_reach`], have a
+    /// premise: they hold only under the faults and the network that the test sets up. An example is "no task is
+    /// executed twice", which a correct solution violates too if its heartbeats are lost.
+    ///
+    /// A run that fails such a check is not shrunk, and a scenario skips the check. After [`Sim::stop_faults`],
+    /// shrinking may still remove faults. Monitors and [`Sim::conclude`] check invariants of every run, and are not
+    /// affected.
+    pub fn with_premise(mut self) -> Self {
+        self.checks.has_premise = true;
+        self
+    }
+
     /// Makes the [`Tally`] count the bytes of each message, as the real transports would encode it.
     pub fn counting_bytes(mut self) -> Self {
         self.recording.counts_bytes = true;
@@ -477,8 +489,25 @@ impl<P: Process> Sim<P> {
         self.transmit(from, to, message);
     }
 
-    /// Reports a violation and stops the run. Does nothing if the run already has a violation.
+    /// Reports a violation and stops the run. Does nothing if the run already has a violation, or if it follows a
+    /// script and was created [`with_premise`](Sim::with_premise).
     pub fn violate(&mut self, violation: Violation) {
+        if self.checks.has_premise && self.checks.violation.is_none() {
+            if self.script.playback.is_some() {
+                return;
+            }
+            // The premise of a check in the fault-free phase is only that the faults have stopped.
+            if self.faults.stopped {
+                self.checks.liveness_failed = true;
+            } else {
+                self.checks.needs_premise = true;
+            }
+        }
+        self.stop_with(violation);
+    }
+
+    /// Records a violation of an invariant that must hold in every run, unless the run already has one.
+    fn stop_with(&mut self, violation: Violation) {
         if self.checks.violation.is_some() {
             return;
         }
@@ -495,7 +524,7 @@ impl<P: Process> Sim<P> {
         }
         match found {
             Judgement::Held => {}
-            Judgement::Broken(violation) => self.violate(violation),
+            Judgement::Broken(violation) => self.stop_with(violation),
             Judgement::Unknown(reason) => {
                 if self.checks.unknown.is_none() {
                     self.checks.unknown = Some(reason);
@@ -540,7 +569,7 @@ impl<P: Process> Sim<P> {
         let Some(node) = self.handler.node else { resume_unwind(panic) };
 
         let violation = crate::panics::violation(self.name(node), &*panic);
-        self.violate(violation);
+        self.stop_with(violation);
         self.handler.node = None;
         false
     }
@@ -770,7 +799,7 @@ impl<P: Process> Sim<P> {
             if let Err(violation) = checked
                 && !violation.is_ignored()
             {
-                self.violate(violation);
+                self.stop_with(violation);
                 return;
             }
         }

@@ -32,6 +32,8 @@ pub struct Results<'a> {
     pub events: u64,
     /// Whether the violation is of a liveness property.
     pub liveness_failed: bool,
+    /// Whether the violated rule holds only under the faults and the network of this run.
+    pub(crate) needs_premise: bool,
     pub faults: &'a [FaultState],
     /// The steps of the run, if logging was on.
     pub logged: &'a [Step],
@@ -80,6 +82,7 @@ impl<P: Process> Sim<P> {
             unknown: self.unknown(),
             events: self.events,
             liveness_failed: self.checks.liveness_failed,
+            needs_premise: self.checks.needs_premise,
             operations: self.script.playback.as_ref().map_or(&[], |playback| &playback.operations.begun),
             alarms: self.timers.fired,
             // Starts and crashes alternate, and each increments the incarnation.

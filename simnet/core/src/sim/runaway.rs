@@ -37,7 +37,7 @@ impl<P: Process> Sim<P> {
             self.check_in_flight();
         }
         if self.events >= self.limits.max_events {
-            self.violate(Violation::new(
+            self.stop_with(Violation::new(
                 "the run ends within the event limit",
                 format!("at most {} events", self.limits.max_events),
                 format!("still running after {} events, at virtual time {}", self.events, self.now),
@@ -66,7 +66,7 @@ impl<P: Process> Sim<P> {
             }
         }
         if let Some(violation) = too_many(count, bytes, nodes, example) {
-            self.violate(violation);
+            self.stop_with(violation);
         }
     }
 

@@ -119,6 +119,10 @@ pub(super) struct Checks<P: Process> {
     pub unread: UnreadViolation,
     /// Whether `violation` is of a liveness property.
     pub liveness_failed: bool,
+    /// Whether the test's own checks hold only under the faults and the network that it sets up.
+    pub has_premise: bool,
+    /// Whether `violation` is of such a check.
+    pub needs_premise: bool,
     /// Why a check was undecided.
     pub unknown: Option<String>,
 }
@@ -131,6 +135,8 @@ impl<P: Process> Checks<P> {
             violation: None,
             unread: UnreadViolation::default(),
             liveness_failed: false,
+            has_premise: false,
+            needs_premise: false,
             unknown: None,
         }
     }

@@ -54,7 +54,8 @@ impl<S: Setup> TestCase<S> {
         TestCase { setup, storm, length: Duration::from_secs(10) }
     }
 
-    /// Creates the simulation with all invariants attached, without running it.
+    /// Creates the simulation with all invariants attached, without running it. The checks that the caller adds
+    /// have this test case's faults and network as their [premise](Sim::with_premise).
     pub fn begin(&self, trial: &Trial) -> Sim<S::Node> {
         self.begin_with(self.setup.rules(), trial)
     }
@@ -67,6 +68,7 @@ impl<S: Setup> TestCase<S> {
             .with_sync_delay(self.storm.sync_delay)
             .with_plan(&self.storm.plan)
             .with_monitor(rules)
+            .with_premise()
             .with_max_message_bytes(self.setup.longest_message(S::TRANSPORT))
             .described(self.to_string())
     }

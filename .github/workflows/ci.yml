@@ -16,6 +16,10 @@ jobs:
   ci:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        slice: [style, readme, lints, teaching, programs, clients, worlds]
     steps:
       - uses: actions/checkout@v5
       - name: Install Rust
@@ -24,4 +28,4 @@ jobs:
           rustup default 1.95.0
       # The suites install Debian packages and create network namespaces, so they run as root.
       - name: Run the suites
-        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run
+        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run ${{ matrix.slice }}

@@ -13,12 +13,14 @@ use std::process::{Command, Stdio};
 use std::sync::LazyLock;
 use tempfile::TempDir;
 
-/// The `simtest` program, built on its own with only its own features, as `cargo install` builds it.
-static SIMTEST: LazyLock<PathBuf> = LazyLock::new(|| executable(&[]));
+/// The `simtest` program.
+static SIMTEST: LazyLock<PathBuf> = LazyLock::new(|| executable(&["--bin", "simtest"]));
 
-/// Builds the package `simtest` with these additional flags, and returns the path of the program.
+/// Builds the target that `flags` select, and returns its path. It is selected from the whole workspace, so that it
+/// shares the build of `cargo test`.
 fn executable(flags: &[&str]) -> PathBuf {
-    cargo_build(&[&["-p", "simtest"], flags].concat())
+    let workspace = concat!(env!("CARGO_MANIFEST_DIR"), "/../Cargo.toml");
+    cargo_build(&[&["--manifest-path", workspace], flags].concat())
 }
 
 /// Runs `simtest test` with `flags` in the directory `nodes/`, and returns its exit status and its stdout.

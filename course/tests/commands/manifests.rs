@@ -59,10 +59,15 @@ fn starter_omits_repository_settings_and_their_comments() {
     assert_eq!(read(&starter, "simnet/Cargo.toml"), kept_simnet);
     assert_eq!(read(&starter, "course/Cargo.toml"), kept_tool);
     let root = read(&starter, "Cargo.toml");
-    for removed in ["incremental", "course-check", "About the linter"] {
+    for removed in ["incremental = false", "course-check", "About the linter"] {
         assert!(!root.contains(removed), "{removed:?} was not removed:\n{root}");
     }
-    for kept in ["[profile.dev]\ndebug = false\n", "simnet-shell = { debug = false }", "starter = true"] {
+    for kept in [
+        "[profile.dev]\ndebug = false\n",
+        "lab-counter = { incremental = true, codegen-units = 256 }",
+        "simnet-shell = { debug = false }",
+        "starter = true",
+    ] {
         assert!(root.contains(kept), "{kept:?} is missing:\n{root}");
     }
 }

@@ -6,7 +6,7 @@ use crate::lab::Folder;
 use crate::teach::tree::{self, Tree};
 use anyhow::{Context, Result, ensure};
 use std::path::Path;
-use toml_edit::{Array, DocumentMut, Item, Table, TableLike, value};
+use toml_edit::{Array, DocumentMut, InlineTable, Item, Table, TableLike, value};
 
 /// The path of the workspace manifest in a [`Tree`].
 pub const ROOT: &str = "Cargo.toml";
@@ -176,6 +176,23 @@ pub fn disable_debug_info(manifest: &mut DocumentMut) -> Result<()> {
     Ok(())
 }
 
+/// Cargo's default for incremental builds. An edit recompiles each codegen unit that it touches, so they must be small.
+const INCREMENTAL_CODEGEN_UNITS: i64 = 256;
+
+/// Makes the packages of `labs` quick to rebuild after an edit. All other packages keep their settings, so that the
+/// repository's builds of them remain valid.
+pub fn build_labs_incrementally(manifest: &mut DocumentMut, labs: &[Folder]) -> Result<()> {
+    for lab in labs {
+        let overrides = ensure_table(manifest, "profile.dev.package")?;
+        let package = overrides.entry(&lab.package()).or_insert(value(InlineTable::new()));
+        let settings = package.as_table_like_mut().context("a package's profile is not a table")?;
+        settings.insert("incremental", value(true));
+        settings.insert("codegen-units", value(INCREMENTAL_CODEGEN_UNITS));
+        settings.fmt();
+    }
+    Ok(())
+}
+
 /// Removes the dependencies listed in `package.metadata.course.instructor-dependencies`, and that list.
 pub fn remove_instructor_dependencies(manifest: &mut DocumentMut) -> Result<()> {
     let list = remove(manifest.as_table_mut(), "package.metadata.course.instructor-dependencies");
@@ -287,6 +304,19 @@ debug = true
 
     fn edited(text: &str, change: impl FnOnce(&mut DocumentMut) -> Result<()>) -> Result<String> {
         changed(text, |tree| edit(tree, ROOT, change))
+    }
+
+    #[test]
+    fn only_labs_get_small_codegen_units_and_they_keep_their_other_settings() {
+        let labs = ["07-paxos", "08-mcast"].map(|name| Folder::read(Path::new(name)).unwrap());
+        let text = edited(WORKSPACE, |manifest| build_labs_incrementally(manifest, &labs)).unwrap();
+        for line in [
+            "lab-paxos = { opt-level = 0, incremental = true, codegen-units = 256 }\n",
+            "lab-mcast = { incremental = true, codegen-units = 256 }\n",
+            "serde_json = { opt-level = 1 }\n",
+        ] {
+            assert!(text.contains(line), "no {line:?} in:\n{text}");
+        }
     }
 
     #[test]

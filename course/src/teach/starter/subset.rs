@@ -35,6 +35,8 @@ const REPOSITORY_CONFIG_KEYS: [&str; 1] = ["env.RUST_TEST_THREADS"];
 pub fn read(workspace: &Workspace, labs: &[Folder], include_tool: bool) -> Result<Tree> {
     let mut tree = read_with_repository_settings(workspace, labs, include_tool)?;
     manifest::remove_keys(&mut tree, manifest::ROOT, &REPOSITORY_PROFILE_KEYS)?;
+    let all_labs = lab::with_imports(workspace, labs)?;
+    manifest::edit(&mut tree, manifest::ROOT, |root| manifest::build_labs_incrementally(root, &all_labs))?;
     manifest::remove_keys(&mut tree, manifest::CARGO_CONFIG, &REPOSITORY_CONFIG_KEYS)?;
     Ok(tree)
 }

@@ -293,6 +293,7 @@ fn part_c_without_order_two_processes_hold_the_resource_at_once() {
         let mut sim = trial
             .sim(&roles.cluster())
             .with_hub(Fifo::new(DELAYS))
+            .assuming_reliable_fifo_links()
             .with_monitor(Exclusion::default())
             .with_premise();
         sim.must_reach(LIVENESS, roles.patience(), |sim| roles.is_done_in(sim));

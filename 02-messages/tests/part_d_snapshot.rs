@@ -263,6 +263,7 @@ fn part_d_without_order_money_is_counted_twice_or_not_at_all() {
         let mut sim = trial
             .sim(&roles.cluster())
             .with_hub(Fifo::new(DELAYS))
+            .assuming_reliable_fifo_links()
             .with_monitor(roles.rules())
             .with_premise();
         sim.must_reach(COMPLETED, roles.patience(), |sim| roles.is_done_in(sim));

@@ -9,8 +9,8 @@ use simnet::delay::Micros;
 use simnet::lab::{Bounds, Outputs, Progress, Setup, facts, in_range};
 use simnet::trace::Name;
 use simnet::{
-    Chance, Cluster, Coverage, Fault, Judgement, Monitor, MonitorEvent, NodeId, Nodes, Random, Storm, Swarm,
-    Time, Violation,
+    Chance, Cluster, Coverage, Fault, Judgement, Monitor, MonitorEvent, NodeId, Nodes, Random, Sim, Storm,
+    Swarm, Time, Violation,
 };
 use simtest::{Case, Event, Node, Options};
 use std::fmt;
@@ -151,6 +151,16 @@ impl Setup for Roles {
 
     fn patience(&self) -> Duration {
         Duration::from_micros(self.duration.0 + self.recovery.0) + Duration::from_secs(30)
+    }
+
+    /// Also judges the outputs here, as a check of the fault-free phase. The checkers demand convergence, so a run
+    /// may be shrunk only by removing faults, not by dropping messages.
+    fn recover(&self, sim: &mut Sim<Self::Node>, done: &mut dyn FnMut(&Sim<Self::Node>) -> bool) {
+        if sim.must_reach(Self::GOAL, self.patience(), done)
+            && let Judgement::Broken(violation) = self.judge(sim.outputs())
+        {
+            sim.violate(violation);
+        }
     }
 
     fn is_done(&self, progress: &Progress<'_, Self::Node>) -> bool {

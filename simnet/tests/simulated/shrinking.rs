@@ -158,6 +158,24 @@ fn a_check_with_a_premise_does_not_affect_the_shrinking_of_an_invariant() {
     assert!(text.contains("4 is never executed") && text.contains("it needs 1 of 60 messages."), "{text}");
 }
 
+#[test]
+fn shrinking_keeps_the_earlier_messages_of_a_reliable_fifo_link() {
+    let (_, scenario) = report("fifo", |trial| {
+        let fifo = simnet::NetworkConditions { fifo: true, ..Default::default() };
+        let mut sim = sim(trial).with_hub(fifo.hub()).assuming_reliable_fifo_links();
+        sim.inject(NodeId(1), SERVER, Echo { padding: String::new(), operation: 99 });
+        sim.run_for(Duration::from_secs(1));
+        let executed: Vec<u64> = sim.outputs().iter().map(|timed| timed.output.0).collect();
+        if executed.contains(&99) {
+            sim.violate(Violation::new("99 is never executed", "no 99", format!("{executed:?}")));
+        }
+        sim
+    });
+    let delivers = scenario.lines().filter(|line| line.starts_with("deliver ")).count();
+    // The client's first operation is on the link before 99.
+    assert_eq!(delivers, 2, "{scenario}");
+}
+
 fn trace_that_fails_with(got: &str) -> Trace {
     let mut sim = sim(&Trial::new(0, true));
     sim.run_for(Duration::from_secs(1));

@@ -56,10 +56,11 @@ impl Request {
 
         if self.with_assertions && position.violation.is_none() {
             let replayed = attempt(test, trial(RunMode::Scripted(script)));
-            position.violation = match replayed {
-                Ok(sim) => sim.results().violation.cloned(),
-                Err(violation) => Some(violation),
-            };
+            // A panic in the test's own code is never shrunk to a schedule. Here it only means that the schedule
+            // omits steps that the test expects.
+            if let Ok(sim) = replayed {
+                position.violation = sim.results().violation.cloned();
+            }
         }
         Ok(position)
     }

@@ -23,8 +23,17 @@ impl Campaign<'_> {
         }
 
         let mode = RunMode::Scripted(Arc::new(scenario.script.clone()));
-        let sim = attempt(trial, Trial { seed: scenario.seed, record: true, mode })
-            .unwrap_or_else(|violation| panic!("{violation}\n  scenario: {shown}"));
+        let is_shrunk = text.lines().any(|line| line.starts_with("# rule broken: "));
+        let sim = match attempt(trial, Trial { seed: scenario.seed, record: true, mode }) {
+            Ok(sim) => sim,
+            // The test's own assertions describe its whole run, of which a shrunk run is only a part.
+            Err(_) if is_shrunk => match Request::default().answer(&scenario, trial) {
+                Ok(Position { violation: None, .. }) => return Report::of_one_seed(),
+                Ok(Position { violation: Some(violation), .. }) => panic!("{violation}\n  scenario: {shown}"),
+                Err(deviation) => panic!("{deviation}\n  scenario: {shown}"),
+            },
+            Err(violation) => panic!("{violation}\n  scenario: {shown}"),
+        };
         let results = sim.results();
         // If the scenario names no campaign, its nodes identify the campaign.
         if results.names != scenario.nodes {

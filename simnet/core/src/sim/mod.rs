@@ -271,6 +271,13 @@ impl<P: Process> Sim<P> {
         self
     }
 
+    /// Declares that the invariants assume reliable FIFO links. Shrinking then never delivers a message while an
+    /// earlier one on its link is missing.
+    pub fn assuming_reliable_fifo_links(mut self) -> Self {
+        self.checks.assumes_reliable_fifo = true;
+        self
+    }
+
     /// Makes the [`Tally`] count the bytes of each message, as the real transports would encode it.
     pub fn counting_bytes(mut self) -> Self {
         self.recording.counts_bytes = true;

@@ -574,6 +574,15 @@ impl<P: Process> Sim<P> {
         if self.are_partitioned(sender, receiver) {
             return Err(format!("a partition separates {from} from {to}"));
         }
+        let playback = self.script.playback.as_ref().expect("a script is being played");
+        let is_being_shrunk = playback.script.lenient;
+        if is_being_shrunk && self.checks.assumes_reliable_fifo {
+            let oldest =
+                playback.in_flight().position(|(sent, _)| (sent.from, sent.to) == (sender, receiver));
+            if verb != Verb::Deliver || oldest != Some(index) {
+                return Err(format!("the link from {from} to {to} is reliable and FIFO"));
+            }
+        }
 
         let StoredMessage { id, message: stored_index, .. } = self.playback().take(verb, index);
         let message = self.network.stored[stored_index].clone().expect("a script keeps its messages");

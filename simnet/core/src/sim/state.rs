@@ -123,6 +123,8 @@ pub(super) struct Checks<P: Process> {
     pub has_premise: bool,
     /// Whether `violation` is of such a check.
     pub needs_premise: bool,
+    /// Whether the invariants hold only if no link loses or reorders a message.
+    pub assumes_reliable_fifo: bool,
     /// Why a check was undecided.
     pub unknown: Option<String>,
 }
@@ -137,6 +139,7 @@ impl<P: Process> Checks<P> {
             liveness_failed: false,
             has_premise: false,
             needs_premise: false,
+            assumes_reliable_fifo: false,
             unknown: None,
         }
     }

@@ -4,9 +4,9 @@ use super::bounds::reliable_fifo;
 use super::setup::Setup;
 use simnet_core::campaign::Trial;
 use simnet_core::delay::Delay;
-use simnet_core::fault::Fault;
+use simnet_core::fault::{Fault, Scheduled};
 use simnet_core::random::{Chance, Purpose, Random, RandomSource};
-use simnet_core::sim::Sim;
+use simnet_core::sim::{Run, Sim};
 use simnet_core::storage::DiskOutcome;
 use simnet_core::swarm::{NetworkConditions, Storm, Swarm};
 use simnet_core::{Name, NodeId};
@@ -62,9 +62,11 @@ impl<S: Setup> TestCase<S> {
 
     /// Creates the simulation with `rules` as its invariant monitor, without running it.
     pub(super) fn begin_with(&self, rules: S::Rules, trial: &Trial) -> Sim<S::Node> {
-        trial
-            .sim(&self.setup.cluster())
-            .with_hub(self.storm.weather.hub())
+        let mut sim = trial.sim(&self.setup.cluster());
+        if self.has_reliable_fifo_links() && self.storm.plan.faults.iter().all(only_delays) {
+            sim = sim.assuming_reliable_fifo_links();
+        }
+        sim.with_hub(self.storm.weather.hub())
             .with_sync_delay(self.storm.sync_delay)
             .with_plan(&self.storm.plan)
             .with_monitor(rules)
@@ -164,7 +166,10 @@ impl<S: Setup> TestCase<S> {
 
     /// Checks the end-of-run invariant ([`Setup::judge`]) on the outputs of a finished run.
     pub fn judge(&self, sim: &mut Sim<S::Node>) {
-        sim.conclude(self.setup.judge_with_delay(self.longest_delay(), sim.outputs()));
+        // A script can delay a message for any time.
+        let is_scripted = sim.results().taken.is_some();
+        let longest_delay = if is_scripted { None } else { self.longest_delay() };
+        sim.conclude(self.setup.judge_with_delay(longest_delay, sim.outputs()));
     }
 
     /// Returns the maximum message delay, or `None` if messages can be lost or delayed without bound.
@@ -207,6 +212,11 @@ impl<S: Setup> fmt::Display for TestCase<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}; {}", self.setup, self.storm)
     }
+}
+
+/// Returns whether a fault can delay messages, but not lose them.
+fn only_delays(scheduled: &Scheduled) -> bool {
+    matches!(scheduled.fault, Fault::Slow { .. } | Fault::Pause { .. } | Fault::Clock { .. })
 }
 
 /// Returns the maximum message delay under the network conditions and faults of `storm`, or `None` if

@@ -138,11 +138,13 @@ impl TestProcess {
     fn fail(&self, expected: &str, reason: RecvTimeoutError) -> ! {
         self.propagate_todo();
         let state = match reason {
-            RecvTimeoutError::Timeout => format!("printed nothing for {:?}", self.timeout),
-            RecvTimeoutError::Disconnected => "exited".to_string(),
+            RecvTimeoutError::Timeout => {
+                format!("timed out: the test waited {:?} for the program's output", self.timeout)
+            }
+            RecvTimeoutError::Disconnected => "it exited".to_string(),
         };
         panic!(
-            "rule broken: a program makes progress\n  expected: `{}` {expected}\n  got: it {state}; output so far: {:?}",
+            "rule broken: a program makes progress\n  expected: `{}` {expected}\n  got: {state}; output so far: {:?}",
             self.program.command_line(),
             self.output
         )

@@ -17,7 +17,7 @@ use course_run::{
 };
 use debug::{explore, merge, replay, search};
 use experiment::{deploy, installed, study, topo};
-use learn::{labs, next, progress, watch};
+use learn::{hint, labs, next, progress, reset, watch};
 use simnet::lab::result::{outcome, table, terminal};
 use simnet::text::warn;
 use std::process::ExitCode;
@@ -44,6 +44,10 @@ enum Command {
     Watch(watch::Args),
     /// Show the next task or failing test, optionally with a hint
     Next(next::Args),
+    /// Show the hints of the current task, or of a task that you name
+    Hint(hint::Args),
+    /// Restore a file as it was handed out, and keep your version
+    Reset(reset::Args),
     /// Show your progress in every lab, part by part
     Progress(progress::Args),
     /// Run a lab in simulation or on a real network and draw a space-time diagram
@@ -106,6 +110,8 @@ pub fn main() -> ExitCode {
         Command::Score(args) => score::run(&args, &workspace),
         Command::Watch(args) => watch::run(&args, &workspace),
         Command::Next(args) => next::run(&args, &workspace),
+        Command::Hint(args) => hint::run(&args, &workspace),
+        Command::Reset(args) => reset::run(&args, &workspace),
         Command::Progress(args) => progress::run(&args, &workspace),
         Command::Run(args) => match run::Request::read(&args, &workspace)? {
             request if request.is_study() => study::run(&request),

@@ -1,5 +1,8 @@
-//! Working through the labs: `labs`, `next`, `watch` and `progress`, with their paths, tasks and hints.
+//! Working through the labs: `labs`, `next`, `watch`, `hint`, `reset` and `progress`, with their paths, tasks and hints.
 
+mod calls;
+mod diagnosis;
+pub mod hint;
 pub mod hints;
 pub mod labs;
 pub mod leftovers;
@@ -10,6 +13,7 @@ pub mod paths;
 pub mod practical;
 pub(crate) mod primer;
 pub mod progress;
+pub mod reset;
 #[allow(dead_code, reason = "only the instructor commands use some methods")]
 pub mod selection;
 pub mod solved;

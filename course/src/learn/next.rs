@@ -6,6 +6,7 @@ use crate::learn::next_failure::View;
 use crate::learn::paths::route::Route;
 use crate::learn::tasks;
 use crate::learn::{practical, progress};
+use crate::testing::discarded;
 use crate::testing::results::{self, LabResults};
 use crate::workspace::Workspace;
 use crate::{show, table};
@@ -24,13 +25,55 @@ pub struct Args {
 
 /// Prints the student's progress and the next step.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
-    if let Some(route) = Route::of(workspace)? {
-        show::out(&page_on_route(args, workspace, &route)?);
+    let route = Route::of(workspace)?;
+    let Some(lab) = lab_to_work_on(workspace, args.lab.as_deref())? else {
+        show::out(&match route {
+            Some(route) => route.next_step(workspace),
+            None => {
+                "every lab is done; next: cargo course run 07 --on local, and each lab's \"Going further\"\n"
+                    .to_owned()
+            }
+        });
         return Ok(0);
+    };
+    let results = LabResults::read(workspace, &lab);
+    let saved = results.clone().unwrap_or_default();
+
+    let mut page = progress::head(&lab, &saved);
+    match &route {
+        Some(route) => {
+            if let Some(assignment) = route.current(workspace) {
+                let position = format!("{}: {}", route.heading(), route.describe(assignment));
+                page.push_str(&show::wrap(&position, 0, table::width()));
+            }
+        }
+        None => page.push_str(&progress::all_labs(workspace)?),
+    }
+    page.push_str(&practical::unmet_needs(&lab, &saved));
+    page.push('\n');
+    match &route {
+        Some(route) if saved.next_part(&lab).is_none() => page.push_str(&route.next_step(workspace)),
+        _ => page.push_str(&next_step(workspace, &lab, results, usize::from(args.hint))?),
+    }
+    page.push_str(&discarded::warning(workspace, &lab::find(workspace, &lab.folder.name)?));
+    show::out(&page);
+    Ok(0)
+}
+
+/// Returns the lab `name`, or else the student's current lab, with the parts that they have reached. Returns `None`
+/// if nothing is left to do.
+pub fn lab_to_work_on(workspace: &Workspace, name: Option<&str>) -> Result<Option<Lab>> {
+    if let Some(route) = Route::of(workspace)? {
+        let lab = match (name, route.current(workspace)) {
+            (Some(name), _) => lab::find(workspace, name)?,
+            (None, Some(assignment)) => Lab::load(assignment.lab().folder.clone())?,
+            (None, None) => return Ok(None),
+        };
+        return Ok(Some(route.reached_parts(workspace, &lab)));
     }
 
     let all = lab::all(workspace)?;
-    let lab = match &args.lab {
+    let lab = match name {
         Some(name) => lab::find(workspace, name)?,
         None if all.is_empty() => {
             bail!(
@@ -40,91 +83,61 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         }
         None => match results::current_lab(workspace, &all) {
             Some(lab) => lab.clone(),
-            None => {
-                show::out(
-                    "every lab is done; next: cargo course run 07 --on local, and each lab's \"Going further\"\n",
-                );
-                return Ok(0);
-            }
+            None => return Ok(None),
         },
     };
-    let results = LabResults::read(workspace, &lab);
-    let saved = results.clone().unwrap_or_default();
-    let lab = if saved.next_part(&lab).is_none() { lab.with_practical() } else { lab };
-    let mut page = progress::head(&lab, &saved);
-    page.push_str(&progress::all_labs(workspace)?);
-    page.push_str(&practical::unmet_needs(&lab, &saved));
-    page.push('\n');
-    page.push_str(&next_step(&lab, results, usize::from(args.hint))?);
-    show::out(&page);
-    Ok(0)
+    let is_finished = LabResults::read(workspace, &lab).unwrap_or_default().next_part(&lab).is_none();
+    Ok(Some(if is_finished { lab.with_practical() } else { lab }))
 }
 
-/// Returns the page for a workspace that follows a path. It shows only the parts that the student has reached.
-fn page_on_route(args: &Args, workspace: &Workspace, route: &Route) -> Result<String> {
-    let current = route.current(workspace);
-    let whole_lab = match (&args.lab, current) {
-        (Some(name), _) => lab::find(workspace, name)?,
-        (None, Some(assignment)) => Lab::load(assignment.lab().folder.clone())?,
-        (None, None) => return Ok(route.next_step(workspace)),
+/// Returns the lab's first test that has not passed. Unless the student `has_started`, the tests that pass in a new
+/// starter do not count.
+pub fn first_open<'a>(lab: &'a Lab, results: &'a LabResults, has_started: bool) -> Result<Option<View<'a>>> {
+    let mut open = lab.graded().filter(|test| results.is_open(test));
+    let Some(first) = open.find(|test| has_started || test.starter == lab::StarterResult::Red) else {
+        return Ok(None);
     };
-    let lab = route.reached_parts(workspace, &whole_lab);
-    let results = LabResults::read(workspace, &lab);
-    let saved = results.clone().unwrap_or_default();
 
-    let mut page = progress::head(&lab, &saved);
-    if let Some(assignment) = current {
-        let position = format!("{}: {}", route.heading(), route.describe(assignment));
-        page.push_str(&show::wrap(&position, 0, table::width()));
+    // Ignore a saved failure at a task's `todo!` if the student has implemented that task since.
+    let mut failure = results.last_failure(&first.name);
+    if let Some(saved) = failure
+        && let Some(title) = &saved.unwritten
+        && tasks::all(lab).iter().any(|task| task.has_title(title) && task.location(lab).written)
+    {
+        failure = None;
     }
-    page.push_str(&practical::unmet_needs(&lab, &saved));
-    page.push('\n');
-    if saved.next_part(&lab).is_some() {
-        page.push_str(&next_step(&lab, results, usize::from(args.hint))?);
-    } else {
-        page.push_str(&route.next_step(workspace));
-    }
-    Ok(page)
+    View::of(lab, &first.name, failure, results).map(Some)
 }
 
 /// Describes the lab's first test that has not passed, with `steps` steps of its hint.
-fn next_step(lab: &Lab, results: Option<LabResults>, steps: usize) -> Result<String> {
-    let started = results.is_some();
+fn next_step(workspace: &Workspace, lab: &Lab, results: Option<LabResults>, steps: usize) -> Result<String> {
+    let has_started = results.is_some();
     let results = results.unwrap_or_default();
-    let first = lab
-        .tests()
-        .find(|(_, test)| results.is_open(test) && (started || test.starter == lab::StarterResult::Red));
-    let Some((part, first)) = first else {
+    let Some(view) = first_open(lab, &results, has_started)? else {
         return Ok(format!("all {} points; next: cargo course run {}\n", lab.points(), lab.short()));
     };
 
     let mut watch = format!("cargo course watch {}", lab.short());
-    if part.is_practical() {
-        watch.push_str(&format!(" --part {}", part.id));
+    if view.part.is_practical() {
+        watch.push_str(&format!(" --part {}", view.part.id));
     }
-
-    // Ignore a saved failure at a task's `todo!` if the student has implemented that task since.
-    let tasks = tasks::all(lab);
-    let mut failure = results.last_failure(&first.name);
-    if let Some(saved) = failure
-        && let Some(title) = &saved.unwritten
-        && tasks.iter().any(|task| task.has_title(title) && task.location(lab).written)
-    {
-        failure = None;
-    }
-
-    let view = View::of(lab, &first.name, failure, &results)?;
     if view.task.is_none() && view.failure.is_none() {
         return Ok(format!(
             "{} has no `todo!` left; run its tests to check it\nnext: {watch}\n",
-            part.name()
+            view.part.name()
         ));
     }
+
     let mut page = String::new();
-    if !started {
+    if !has_started {
         page.push_str(&format!("read {}, then write:\n\n", hints::introduction(lab)));
     }
-    let mut footer = format!("\nnext: {watch}\n");
+    let mut footer = "\n".to_owned();
+    let is_failure_shown = view.failure.is_some_and(|failure| failure.unwritten.is_none());
+    if is_failure_shown && results.is_stale(workspace, lab, view.test) {
+        footer.push_str("This failure is from before your last change, which may have fixed it.\n");
+    }
+    footer.push_str(&format!("next: {watch}\n"));
     if steps < STEPS {
         footer.push_str(&format!("hint: cargo course next {} --hint={}\n", lab.short(), steps + 1));
     }

@@ -2,19 +2,19 @@
 
 use crate::debug::replay;
 use crate::lab::{Lab, Part, Test};
+use crate::learn::diagnosis::TaskFinder;
+use crate::learn::hint;
 use crate::learn::hints::{self, Hints, STEPS, Section};
-use crate::learn::mistakes::{self, Mistake};
+use crate::learn::mistakes::Mistake;
 use crate::learn::tasks::{self, Task};
 use crate::testing::failure::Failure;
 use crate::testing::graded::Graded;
+use crate::testing::hang;
 use crate::testing::results::LabResults;
 use crate::testing::screen::{self, Room};
 use crate::{show, table};
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
-
-/// The maximum number of tasks that are named besides the most likely one.
-const MAX_OTHER_TASKS: usize = 3;
 
 /// A graded test that failed in its most recent run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,11 +64,8 @@ impl<'a> View<'a> {
         })?;
         let hints = hints::read(lab)?;
         let tasks = tasks::all(lab);
-        let finder = TaskFinder { lab, part, test, tasks: &tasks };
-        let diagnosis = match failure {
-            Some(failure) => finder.diagnose(failure, &hints, results),
-            None => Diagnosis { task: finder.first_unwritten(), mistakes: Vec::new() },
-        };
+        let finder = TaskFinder { lab, part, test, tasks: &tasks, results };
+        let diagnosis = finder.diagnose(failure, &hints);
         let other_tasks = match (failure, diagnosis.task) {
             (Some(failure), Some(task)) => finder.other_causes(failure, task),
             _ => Vec::new(),
@@ -97,10 +94,13 @@ impl<'a> View<'a> {
         page.push_str(&show::wrap(&format!("{} ({}, {points})", self.test.name, self.part.name()), 2, width));
         page.push('\n');
 
-        let mut advice = self.locations();
+        let mut advice = String::new();
+        if let Some(failure) = self.failure {
+            advice.push_str(&hang::usual_causes(self.lab, self.test, failure));
+        }
+        advice.push_str(&self.locations());
         for (number, step) in (1..).zip(self.steps().iter().take(steps)) {
-            advice.push_str(&format!("\nhint {number} of {STEPS}\n"));
-            advice.extend(step.lines().map(|line| show::wrap(line, 2, width)));
+            advice.push_str(&hint::format_step(number, step));
         }
         if let Some(failure) = self.failure
             && failure.unwritten.is_none()
@@ -148,9 +148,12 @@ impl<'a> View<'a> {
                 out.push_str(&format!("look at{doubt}:\n{}", files.collect::<String>()));
             }
         }
-        if !self.other_tasks.is_empty() {
-            let titles: Vec<&str> = self.other_tasks.iter().map(Task::short_title).collect();
-            out.push_str(&show::wrap(&format!("or at: {}", titles.join("; ")), 0, table::width()));
+        for task in &self.other_tasks {
+            let line = format!("or at: {}, {}", task.short_title(), task.place(self.lab));
+            out.push_str(&show::wrap(&line, 0, table::width()));
+        }
+        if let Some(task) = self.other_tasks.first() {
+            out.push_str(&format!("  for the hints of such a task: {}\n", hint::command(self.lab, task)));
         }
         out.push_str(&format!("test: {}\n", self.lab.file_of(self.test)));
         if let Some(section) = Section::of(self.lab, self.part) {
@@ -211,128 +214,5 @@ impl<'a> View<'a> {
                 test.name
             ),
         ]
-    }
-}
-
-/// The most likely cause of a failure.
-struct Diagnosis<'a> {
-    task: Option<&'a Task>,
-    /// The known mistakes that cause the same failure.
-    mistakes: Vec<Mistake>,
-}
-
-/// Finds the task that a failing test points to.
-struct TaskFinder<'a> {
-    lab: &'a Lab,
-    part: &'a Part,
-    test: &'a Test,
-    /// All tasks of the lab.
-    tasks: &'a [Task],
-}
-
-impl<'a> TaskFinder<'a> {
-    fn diagnose(&self, failure: &Failure, hints: &Hints, results: &LabResults) -> Diagnosis<'a> {
-        if let Some(title) = &failure.unwritten {
-            return Diagnosis { task: self.named(title), mistakes: Vec::new() };
-        }
-
-        // For most tests, `lab.toml` names the task.
-        let subject = self.test.task.as_deref().and_then(|title| self.named(title));
-        let hint_of_rule = failure.rule.as_ref().and_then(|rule| hints.of_rule(rule));
-        // Blame the task that contains the panic, unless the failure is an invariant with its own hint. Such
-        // a panic is in the code that checks the invariant, not in the faulty task.
-        let panicked = if hint_of_rule.is_none() { self.containing_panic(failure) } else { None };
-
-        // If the student has not started this part, the failure is expected. Point to an unimplemented task.
-        if panicked.is_none() && tasks::is_untouched(self.lab, self.part) {
-            let task = match subject {
-                Some(task) if !self.is_written(&task.task) => Some(task),
-                _ => self.first_unwritten(),
-            };
-            return Diagnosis { task, mistakes: Vec::new() };
-        }
-
-        let all = mistakes::all(self.lab);
-        let explaining = mistakes::explaining(&all, &self.test.name, failure, |title| self.is_written(title));
-        let mut mistakes: Vec<Mistake> = explaining.into_iter().cloned().collect();
-        if let Some(task) = panicked.or(subject) {
-            mistakes::retain_in_task(&mut mistakes, &task.task, failure);
-            return Diagnosis { task: Some(task), mistakes };
-        }
-
-        // The mistakes of a whole-file task are not listed, so a similar invariant alone would blame the wrong task.
-        if self.tasks.iter().any(|task| task.part == self.part.id && task.is_whole_file) {
-            mistakes.retain(|mistake| mistake.tests.contains(&self.test.name));
-        }
-        let hint = hint_of_rule.or_else(|| hints.of_name(&self.test.name));
-        let hinted = hint.and_then(|hint| hint.task.as_ref());
-        let task = self.guess(&mistakes, hinted, results).or_else(|| self.only_written());
-        Diagnosis { task, mistakes }
-    }
-
-    /// Returns the implemented tasks, other than `blamed`, in which a known mistake causes such a failure. A test
-    /// usually runs the code of several tasks, and naming only one would keep a student from looking elsewhere.
-    fn other_causes(&self, failure: &Failure, blamed: &Task) -> Vec<Task> {
-        if failure.unwritten.is_some() || !self.is_written(&blamed.task) {
-            return Vec::new();
-        }
-
-        let all = mistakes::all(self.lab);
-        let mut others: Vec<Task> = Vec::new();
-        for title in mistakes::suspected_tasks(&all, &self.test.name, failure) {
-            let Some(task) = self.named(title) else { continue };
-            let is_new = task.task != blamed.task && others.iter().all(|other| other.task != task.task);
-            if is_new && self.is_written(title) {
-                others.push(task.clone());
-            }
-        }
-        others.truncate(MAX_OTHER_TASKS);
-        others
-    }
-
-    /// Guesses the task from the known mistakes, the task of the hint, and the `todo!` at which the test last stopped.
-    fn guess(&self, mistakes: &[Mistake], hinted: Option<&String>, results: &LabResults) -> Option<&'a Task> {
-        let last_stop = results.stopped.get(&self.test.name).and_then(|title| self.named(title));
-        let mut candidates: Vec<&String> = mistakes.iter().flat_map(|mistake| &mistake.tasks).collect();
-        if let Some(task) = last_stop
-            && candidates.contains(&&task.task)
-        {
-            // The student has implemented this task since, so it most likely contains the bug.
-            candidates.insert(0, &task.task);
-        }
-        candidates.extend(hinted);
-        candidates.extend(last_stop.map(|task| &task.task));
-
-        // The test did not reach a `todo!`, so an unimplemented task cannot be the cause.
-        candidates.retain(|title| self.is_written(title));
-        candidates.into_iter().find_map(|title| self.named(title))
-    }
-
-    fn named(&self, title: &str) -> Option<&'a Task> {
-        self.tasks.iter().find(|task| task.has_title(title))
-    }
-
-    fn is_written(&self, title: &str) -> bool {
-        self.named(title).is_none_or(|task| task.location(self.lab).written)
-    }
-
-    fn containing_panic(&self, failure: &Failure) -> Option<&'a Task> {
-        let (file, line) = failure.place.as_ref()?.rsplit_once(':')?;
-        tasks::at(self.lab, self.tasks, file, line.parse().ok()?)
-    }
-
-    /// Returns the part's first task that is not implemented.
-    fn first_unwritten(&self) -> Option<&'a Task> {
-        self.tasks.iter().find(|task| task.part == self.part.id && !task.location(self.lab).written)
-    }
-
-    /// Returns the part's implemented task, if there is exactly one.
-    fn only_written(&self) -> Option<&'a Task> {
-        let own = self.tasks.iter().filter(|task| task.part == self.part.id);
-        let written: Vec<&Task> = own.filter(|task| task.location(self.lab).written).collect();
-        match written[..] {
-            [only] => Some(only),
-            _ => None,
-        }
     }
 }

@@ -123,6 +123,14 @@ impl Task {
         iter::once(&self.task).chain(&self.former_titles)
     }
 
+    /// Formats the task's file and its current line, as in `07-paxos/src/acceptor.rs:42`.
+    pub fn place(&self, lab: &Lab) -> String {
+        match self.location(lab) {
+            Location { file, line: Some(line), .. } => format!("{file}:{line}"),
+            Location { file, .. } => file,
+        }
+    }
+
     /// Finds the task in the current contents of its file.
     pub fn location(&self, lab: &Lab) -> Location {
         locate(self, lab.file(&self.file), &lab.read(&self.file).unwrap_or_default())

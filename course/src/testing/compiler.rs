@@ -29,12 +29,26 @@ pub fn first_error(output: &str) -> String {
     }
 }
 
-/// Shortens a compiler's warning to its message and its location. Any other warning is returned unchanged.
-pub fn without_source(warning: &str) -> String {
-    match warning.lines().position(|line| line.contains("--> ")) {
-        Some(location) => warning.split_inclusive('\n').take(location + 1).collect(),
-        None => warning.to_owned(),
+/// Shortens the compiler's warning in a paragraph to its message, its location and its notes.
+pub fn without_source(paragraph: &str) -> String {
+    let mut kept = String::new();
+    let mut is_after_location = false;
+    for line in paragraph.split_inclusive('\n') {
+        let uncolored = console::strip_ansi_codes(line);
+        // A note about `#[warn(…)]` says only which lint is on.
+        let is_note = uncolored.trim_start().starts_with("= note: ") && !uncolored.contains("#[warn(");
+        if !is_after_location || is_note {
+            kept.push_str(line);
+        }
+        is_after_location |= uncolored.contains("--> ");
     }
+    kept
+}
+
+/// Moves the warnings that are most likely to explain a failure to the front: those about async code, and then those
+/// about the lab in `folder`.
+pub fn sort_warnings(warnings: &mut [String], folder: &str) {
+    warnings.sort_by_key(|warning| (!warning.contains("`.await`"), !warning.contains(&format!("{folder}/"))));
 }
 
 /// Returns a paragraph with the first warning and a count of the others, or an empty string if there are none.
@@ -56,6 +70,21 @@ pub fn is_error_summary(error: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_shortened_warning_keeps_the_note_that_explains_it() {
+        let warning = "\
+warning: unused `Future` that must be used
+ --> a.rs:1:5
+  |
+1 |     socket.send(message);
+  |
+  = note: futures do nothing unless you `.await` or poll them
+  = note: `#[warn(unused_must_use)]` on by default
+";
+        let lines: Vec<&str> = warning.lines().collect();
+        assert_eq!(without_source(warning), format!("{}\n{}\n{}\n", lines[0], lines[1], lines[5]));
+    }
 
     #[test]
     fn the_first_error_is_shown_and_the_others_are_counted() {

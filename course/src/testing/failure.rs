@@ -81,6 +81,11 @@ impl Failure {
         self.rule.as_deref().or(self.unwritten.as_deref()).unwrap_or_else(first)
     }
 
+    /// Returns whether the test waited in vain, or was stopped at its time limit.
+    pub fn is_timeout(&self) -> bool {
+        self.text.starts_with(TIMEOUT_MESSAGE) || self.text.contains("got: timed out")
+    }
+
     /// Returns the path of the shrunk trace, or else of the full trace. `None` if the test wrote neither.
     pub fn shortest_trace(&self) -> Option<&str> {
         let path =
@@ -144,6 +149,15 @@ impl Failure {
         let mut report = without_repeats(&earlier.split_off(start));
         trim_trailing_blank_lines(&mut earlier);
 
+        // A panic in another thread, such as a server's, is the cause of the violation that the test reports later.
+        if let (Some(place), Some(_)) = (&self.place, &self.rule)
+            && self.seed.is_none()
+            && self.lines_before_panic < earlier.len()
+        {
+            let message = earlier.remove(self.lines_before_panic);
+            let position = report.len().min(self.rule_lines().len());
+            report.insert(position, format!("  earlier, a thread panicked at {place}: {message}"));
+        }
         // Without a named invariant or task, the panic location is the most useful first line.
         if let (Some(place), None, None) = (&self.place, &self.rule, &self.unwritten) {
             report.insert(0, format!("panicked at {place}"));
@@ -305,6 +319,20 @@ fn panicked_at(line: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn panic_in_another_thread_is_shown_with_its_place_below_the_violation() {
+        let failure = Failure::read(
+            "a print\n\nthread '<unnamed>' (7) panicked at 00-x/src/serve.rs:12:5:\nindex out of bounds\n\n\
+             thread 'part_b' (6) panicked at 00-x/tests/part_b.rs:3:5:\nrule broken: a reply\n  expected: one\n  got: none",
+        );
+        let Sections { earlier, report } = failure.sections();
+        assert_eq!(earlier, ["a print"]);
+        assert_eq!(
+            report[3..],
+            ["  earlier, a thread panicked at 00-x/src/serve.rs:12: index out of bounds"]
+        );
+    }
 
     #[test]
     fn parses_a_violation() {

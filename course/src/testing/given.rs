@@ -277,68 +277,6 @@ pub fn restore(workspace: &Workspace, lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-/// Returns the `file:line` of the first change that grading would discard in each provided file. The result
-/// is empty if the workspace has no copy of the original files.
-pub fn lost(workspace: &Workspace, lab: &Lab) -> Vec<String> {
-    let originals = workspace.root.join(FOLDER).join(&lab.folder.name);
-    let mut files = given_files(&originals, lab).unwrap_or_default();
-    // No graded test depends on the practical.
-    files.retain(|file| !lab.is_in_practical(file));
-
-    let mut places = Vec::new();
-    for file in files {
-        let Ok(given) = files::read(&originals.join(&file)) else { continue };
-        let Some(own) = lab.read(&file) else {
-            places.push(lab.file(&file));
-            continue;
-        };
-
-        let merged = merge(&given, &own);
-        let line = match merged.lost {
-            Some(line) => line,
-            // Grading keeps additions only in `src/`.
-            None if merged.added > 0 && !file.starts_with("src/") => 1,
-            None => continue,
-        };
-        places.push(format!("{}:{line}", lab.file(&file)));
-    }
-    places.extend(changed_framework_files(workspace));
-    places.extend(needed_files_outside_submission(workspace, lab));
-    places
-}
-
-/// Returns the source files of simnet whose code the student has changed.
-fn changed_framework_files(workspace: &Workspace) -> Vec<String> {
-    let originals = workspace.root.join(FOLDER);
-    let mut changed = Vec::new();
-    for file in files::list_recursive(&originals.join("simnet")).unwrap_or_default() {
-        let path = format!("simnet/{file}");
-        if file.ends_with(".rs")
-            && let Ok(given) = files::read(&originals.join(&path))
-            && let Ok(own) = files::read(&workspace.root.join(&path))
-            && given != own
-            && additions::count(&given, &own) != Some(0)
-        {
-            changed.push(path);
-        }
-    }
-    changed
-}
-
-/// Returns the new files that the student's build seems to use, but that grading does not take.
-fn needed_files_outside_submission(workspace: &Workspace, lab: &Lab) -> Vec<String> {
-    let sources = own_sources(workspace, lab);
-    let mut needed = Vec::new();
-    for file in new_files(workspace, lab) {
-        let name = file.rsplit('/').next().unwrap_or(&file);
-        let is_named = sources.values().any(|text| text.contains(&format!("{name}\"")));
-        if !sources.contains_key(&file) && (is_named || file == "build.rs") {
-            needed.push(lab.file(&file));
-        }
-    }
-    needed
-}
-
 /// Returns the text of the student files and of the new Rust files in `src/`, by their path within the lab.
 pub fn own_sources(workspace: &Workspace, lab: &Lab) -> BTreeMap<String, String> {
     let mut own = new_files(workspace, lab);
@@ -348,7 +286,7 @@ pub fn own_sources(workspace: &Workspace, lab: &Lab) -> BTreeMap<String, String>
 }
 
 /// Returns the files that the student has added to `lab`, or none if the workspace has no copy of the original files.
-fn new_files(workspace: &Workspace, lab: &Lab) -> Vec<String> {
+pub fn new_files(workspace: &Workspace, lab: &Lab) -> Vec<String> {
     let originals = workspace.root.join(FOLDER).join(&lab.folder.name);
     if !originals.is_dir() {
         return Vec::new();
@@ -366,7 +304,7 @@ pub fn differs(lab: &Lab, file: &str) -> bool {
 }
 
 /// Returns the provided files that the lab's tests depend on, relative to the lab's directory.
-fn given_files(originals: &Path, lab: &Lab) -> Result<BTreeSet<String>> {
+pub fn given_files(originals: &Path, lab: &Lab) -> Result<BTreeSet<String>> {
     let affects_tests =
         |file: &String| file.ends_with(".rs") || ["Cargo.toml", "lab.toml"].contains(&&**file);
     let all = files::list_recursive(originals)?.into_iter();

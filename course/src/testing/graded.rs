@@ -17,6 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
@@ -46,6 +47,9 @@ pub struct TestRun<'a> {
     pub memory_mb: u64,
     /// Whether to print build and test progress.
     pub verbose: bool,
+    /// Called once the first failure in the order of `lab.toml` is known, if later tests have not finished by then. It
+    /// receives the results up to that failure.
+    pub on_first_failure: Option<&'a (dyn Fn(Report) + Sync)>,
 }
 
 /// The result of a test.
@@ -155,6 +159,7 @@ impl<'a> TestRun<'a> {
             limit_each_test: true,
             memory_mb: limits::DEFAULT_MEMORY_MB,
             verbose: true,
+            on_first_failure: None,
         }
     }
 
@@ -202,13 +207,17 @@ impl<'a> TestRun<'a> {
             builds.push((built, files));
         }
 
-        let state = RunState::begin(self.lab, false);
-        let mut warnings = Vec::new();
+        let warnings: Vec<String> = builds.iter().flat_map(|(built, _)| built.warnings.clone()).collect();
+        let mut state = RunState::begin(self.lab, false);
+        state.warnings.clone_from(&warnings);
+        state.finished = Mutex::new(tests.clone());
         for (built, files) in builds {
+            // The first failure is known soonest if the files run in the order of `lab.toml`.
+            let mut files: Vec<(&str, Vec<&Test>)> = files.into_iter().collect();
+            files.sort_by_key(|(file, _)| self.selected().position(|test| test.file == *file));
             for (file, selected) in files {
                 tests.extend(self.run_file(file, &built.program("test", file)?, selected, &state)?);
             }
-            warnings.extend(built.warnings);
         }
         tests.sort_by_key(|graded| self.selected().position(|test| test.name == graded.name));
         Ok(Report::Ran { tests, took: state.clock.elapsed(), warnings })
@@ -274,7 +283,31 @@ impl<'a> TestRun<'a> {
     fn run_timed(&self, program: &Path, test: &Test, state: &RunState) -> Result<Graded> {
         let clock = Clock::start();
         let verdict = self.run_test(program, test, state)?;
-        Ok(Graded { name: test.name.clone(), verdict, took: clock.elapsed() })
+        let graded = Graded { name: test.name.clone(), verdict, took: clock.elapsed() };
+        if let Some(notify) = self.on_first_failure
+            && let Some(tests) = self.up_to_first_failure(&graded, state)
+        {
+            notify(Report::Ran { tests, took: state.clock.elapsed(), warnings: state.warnings.clone() });
+        }
+        Ok(graded)
+    }
+
+    /// Records the result `latest`. Returns the results up to the first failure, if `latest` was the last of them to
+    /// finish and other tests remain.
+    fn up_to_first_failure(&self, latest: &Graded, state: &RunState) -> Option<Vec<Graded>> {
+        let mut finished = state.finished.lock().unwrap_or_else(PoisonError::into_inner);
+        finished.push(latest.clone());
+
+        let mut results = Vec::new();
+        for test in self.selected() {
+            let graded = finished.iter().find(|graded| graded.name == test.name)?;
+            results.push(graded.clone());
+            if graded.verdict.failure().is_some() {
+                let is_new = results.iter().any(|graded| graded.name == latest.name);
+                return if is_new && finished.len() < self.tests.len() { Some(results) } else { None };
+            }
+        }
+        None
     }
 
     /// Runs one test in its package's directory, as cargo would. Each test has its own process, so that a crash
@@ -389,11 +422,21 @@ struct RunState {
     hung: AtomicBool,
     /// Whether the binary contains each test file as a module, which prefixes the test names.
     in_modules: bool,
+    /// The compiler's warnings and the results so far, for [`TestRun::on_first_failure`].
+    warnings: Vec<String>,
+    finished: Mutex<Vec<Graded>>,
 }
 
 impl RunState {
     fn begin(lab: &Lab, in_modules: bool) -> Self {
-        RunState { clock: Clock::start(), times: times::read(lab), hung: AtomicBool::new(false), in_modules }
+        RunState {
+            clock: Clock::start(),
+            times: times::read(lab),
+            hung: AtomicBool::new(false),
+            in_modules,
+            warnings: Vec::new(),
+            finished: Mutex::default(),
+        }
     }
 }
 

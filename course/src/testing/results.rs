@@ -198,6 +198,18 @@ impl LabResults {
         lab.graded().all(|test| test.package.is_some() || self.current.contains(&test.name))
     }
 
+    /// Returns whether the student has changed their code since `test` last ran.
+    pub fn is_stale(&self, workspace: &Workspace, lab: &Lab, test: &Test) -> bool {
+        if test.package.is_none() {
+            return !self.current.contains(&test.name)
+                || self.code != fingerprint(&lab.folder.path.join("src"));
+        }
+        // The fingerprint does not cover the practical.
+        let tested = last_tested(workspace, lab);
+        let mut files = lab.sheet.student_files.iter().map(|file| fs::metadata(lab.folder.path.join(file)));
+        files.any(|metadata| metadata.and_then(|metadata| metadata.modified()).ok() > tested)
+    }
+
     /// Returns the lab's practical if it is the only part with [open](Self::is_open) tests.
     pub fn open_practical(&self, lab: &Lab) -> Option<Part> {
         self.next_part(&lab.with_practical()).filter(|part| part.is_practical()).cloned()

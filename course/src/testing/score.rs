@@ -6,10 +6,10 @@ mod transcript;
 
 use crate::lab::{self, Lab, Test};
 use crate::learn::selection::Selection;
-use crate::testing::given;
+use crate::testing::discarded;
 use crate::testing::graded::TestRun;
 use crate::testing::libtest::Ended;
-use crate::testing::test::{discarded_changes_warning, table_cell};
+use crate::testing::test::table_cell;
 use crate::workspace::Workspace;
 use crate::{show, table};
 use anyhow::{Context, Result, bail};
@@ -74,7 +74,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         if not_run > 0 {
             show::out(&not_run_note(lab, not_run));
         }
-        show::out(&discarded_changes_warning(&given::lost(workspace, lab)));
+        show::out(&discarded::warning(workspace, lab));
     }
     Ok(u8::from(!has_all_points))
 }

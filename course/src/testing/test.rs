@@ -10,7 +10,7 @@ use crate::testing::failure::Failure;
 use crate::testing::graded::{Graded, Report, TestRun, Verdict};
 use crate::testing::results::LabResults;
 use crate::testing::screen::{self, Room};
-use crate::testing::{compiler, given, needs};
+use crate::testing::{build_advice, compiler, discarded, given, hang, needs};
 use crate::workspace::Workspace;
 use crate::{lab, show, table};
 use anyhow::Result;
@@ -75,11 +75,12 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 
     let (tests, took) = match test_run.run()? {
         Report::Ran { tests, took, .. } => (tests, took),
-        Report::NotBuilt(_) => {
+        Report::NotBuilt(errors) => {
             show::out(&format!(
                 "\n{} does not build, so no test ran. See the compiler errors above, starting with the first.\n",
                 lab.folder.name
             ));
+            show::out(&build_advice::paragraph(workspace, &lab, &errors));
             return Ok(1);
         }
     };
@@ -98,10 +99,9 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     };
     let mut footer = not_run_note(tested, &tests);
     footer.push_str(&format!("\n{}\n", next.trim_end()));
-    footer.push_str(&compiler::first_warning(&leftovers::warnings(tested)));
-    if !lab.is_primer() {
-        footer.push_str(&discarded_changes_warning(&given::lost(workspace, &lab)));
-    }
+    let warnings = [hang::blocking_calls(tested), leftovers::warnings(tested)].concat();
+    footer.push_str(&compiler::first_warning(&warnings));
+    footer.push_str(&discarded::warning(workspace, &lab));
 
     let solved = Solved::read(workspace);
     show::out(&page(tested, part, &solved, &tests, took));
@@ -260,18 +260,6 @@ pub fn failure_heading(lab: &Lab, test: &Test) -> String {
     checked + &identifier
 }
 
-/// Formats a warning about changes to provided files that grading will discard.
-pub fn discarded_changes_warning(places: &[String]) -> String {
-    if places.is_empty() {
-        return String::new();
-    }
-    let listed: String = places.iter().map(|place| format!("  {place}\n")).collect();
-    let warning = "warning: you have changed provided files. Grading restores them, so your graded score may differ from this one. \
-     Grading keeps your new Rust files in src/, and any fields, `mod` lines and `use` lines that you add to provided files. \
-     Move these other changes into the files that the handout names:";
-    format!("\n{}{listed}", show::wrap(warning, 0, table::width()))
-}
-
 fn status_label(verdict: &Verdict, untouched: bool) -> &'static str {
     match verdict {
         Verdict::Passed => "ok",
@@ -328,9 +316,11 @@ fn failures(lab: &Lab, tests: &[Graded], untouched: &BTreeSet<&str>, footer: &st
         let Ok(graded) = lab.test(&test.name) else { continue };
         let Some(failure @ Failure { unwritten: None, .. }) = test.verdict.failure() else { continue };
         let heading = failure_heading(lab, graded);
-        let mut room = Room::besides(&format!("{heading}{footer}"));
+        let is_detailed = detailed == Some(test.name.as_str());
+        let causes = if is_detailed { hang::usual_causes(lab, graded, &failure) } else { String::new() };
+        let mut room = Room::besides(&format!("{heading}{causes}{footer}"));
         room.width = room.width.saturating_sub(INDENT.len());
-        if detailed != Some(test.name.as_str()) {
+        if !is_detailed {
             room.height = screen::MIN_HEIGHT;
         }
 
@@ -339,6 +329,7 @@ fn failures(lab: &Lab, tests: &[Graded], untouched: &BTreeSet<&str>, footer: &st
             out.push_str(format!("{INDENT}{line}").trim_end());
             out.push('\n');
         }
+        out.push_str(&causes);
     }
     out
 }
@@ -348,7 +339,7 @@ fn failures(lab: &Lab, tests: &[Graded], untouched: &BTreeSet<&str>, footer: &st
 fn failure_to_detail<'a>(tests: &[&'a Graded]) -> Option<&'a str> {
     let mut first = None;
     for &test in tests {
-        if let Verdict::Failed(failure) = &test.verdict
+        if let Some(failure) = test.verdict.failure()
             && failure.unwritten.is_none()
         {
             if failure.drawn {
@@ -385,6 +376,13 @@ fn next(lab: &Lab, results: &LabResults) -> String {
             Some(step) => format!("all {} points; {step}", lab.points()),
             None => format!("all {} points; next: cargo course run {}", lab.points(), lab.short()),
         },
+        Some(part) if is_untested(lab, part, results) => {
+            format!(
+                "next: run the tests of {}, which has no `todo!` left: cargo course test {}",
+                part.name(),
+                lab.short()
+            )
+        }
         Some(part) => format!(
             "next: {} ({}), open {}; then: cargo course test {} --part {}",
             part.name(),
@@ -394,6 +392,13 @@ fn next(lab: &Lab, results: &LabResults) -> String {
             part.id
         ),
     }
+}
+
+/// Returns whether all tasks of `part` are written, but none of its tests has run.
+fn is_untested(lab: &Lab, part: &Part, results: &LabResults) -> bool {
+    let has_run = part.tests.iter().any(|test| results.tests.contains_key(&test.name));
+    let mut own = tasks::all(lab).into_iter().filter(|task| task.part == part.id);
+    !has_run && own.all(|task| task.location(lab).written)
 }
 
 #[cfg(test)]

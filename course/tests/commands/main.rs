@@ -22,6 +22,7 @@ mod reference;
 mod schedule;
 mod score;
 mod starter;
+mod stuck;
 mod student;
 mod tasks_and_parts;
 mod teaching_material;

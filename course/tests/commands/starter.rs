@@ -524,7 +524,7 @@ fn test_command_warns_about_changes_that_grading_discards() {
     let test = out.join("01-counter/tests/part_b_undo.rs");
     let text = fs::read_to_string(&test).unwrap().replace("got == 0", "got < 9");
     fs::write(&test, text).unwrap();
-    let warning = "warning: you have changed provided files";
+    let warning = "warning: grading discards these changes";
     course_in(&out, &["test", "01"])
         .expect(0, &[warning, "  01-counter/tests/part_b_undo.rs:"])
         .expect_narrow();

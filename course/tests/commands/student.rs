@@ -286,7 +286,7 @@ fn labs_command_shows_the_points_earned_by_tests() {
             &[
                 "Each step counts once, whatever the seed.     2/2  ok\n         part_a_counts_every_step\n",
                 "3/3",
-                "next: Part B (Undoing), open 01-counter/src/counter.rs",
+                "next: run the tests of Part B, which has no `todo!` left",
             ],
         )
         .expect_narrow();

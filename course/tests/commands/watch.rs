@@ -38,6 +38,17 @@ impl Student {
         self.watch.stdout.read_through(text).join("\n") + "\n"
     }
 
+    /// Returns the next screen whose current part has been tested completely.
+    #[track_caller]
+    fn screen(&self) -> String {
+        loop {
+            let screen = self.wait_for("h: hint");
+            if !screen.contains("the later tests are still running") {
+                return screen;
+            }
+        }
+    }
+
     fn type_line(&mut self, line: &str) {
         self.watch.write_line(line);
     }
@@ -82,7 +93,7 @@ const COUNT: &str = "todo!(\"Part A: count a step\")";
 #[ignore = "slow; `.ci/run tool` runs it"]
 fn fixing_a_test_advances_to_the_next_failure() {
     let mut student = Student::new(&[], None);
-    let screen = student.wait_for("h: hint");
+    let screen = student.screen();
     for text in [
         "Lab 01: A counter\n[###.................] 1/6 points   A 1/2  B 0/1\n",
         "This test checks: Each step counts once, whatever the seed.\n  part_a_counts_every_step (Part A, 2 points)\n",
@@ -96,12 +107,12 @@ fn fixing_a_test_advances_to_the_next_failure() {
         [(1, "A step is one more."), (2, "The field is `steps`."), (3, "Add 1, and return the sum.")]
     {
         student.type_line("h");
-        let screen = student.wait_for("h: hint");
+        let screen = student.screen();
         assert!(screen.contains(&format!("hint {step} of 3\n  {text}\n")), "{screen}");
     }
 
     student.edit_source(COUNT, "self.steps += 2; self.steps");
-    let screen = student.wait_for("h: hint");
+    let screen = student.screen();
     for text in [
         "rule broken: a step counts once\n  expected: 1\n  got: 2\n  seed: 1 (tried 2 of 20)\n",
         "look at: count a step\n  01-counter/src/counter.rs:15, in `step`\n",
@@ -111,16 +122,16 @@ fn fixing_a_test_advances_to_the_next_failure() {
     }
     assert!(!screen.contains("hint 2"), "step 2 has changed, so it must be closed:\n{screen}");
     student.type_line("h");
-    let screen = student.wait_for("h: hint");
+    let screen = student.screen();
     let second = "hint 2 of 3\n  The field is `steps`.\n  These known mistakes can cause such a failure:\n  a step counts twice\n";
     assert!(screen.contains(second), "{screen}");
 
     student.edit_source("self.steps += 2; self.steps", "self.steps += 1; self.step");
-    let screen = student.wait_for("h: hint");
+    let screen = student.screen();
     assert!(screen.contains("01-counter does not build, so no test ran:\n\nerror[E0615]"), "{screen}");
 
     student.edit_source("self.steps += 1; self.step", "self.steps += 1; self.steps");
-    let screen = student.wait_for("h: hint");
+    let screen = student.screen();
     for text in [
         "  now passing: Each step counts once, whatever the seed. (part_a_counts_every_step)\n",
         "part_b_undo_is_exact (Part B, 3 points)\n",
@@ -149,31 +160,63 @@ fn watch_follows_the_path_and_shows_a_warning_about_the_students_code() {
         &format!("[[path]]\nname = \"p\"\ntitle = \"P\"\n[[path.stage]]\nsteps = {steps}\n"),
     );
     let student = Student::of(&course, &["--path", "p"], &[], None);
-    let screen = student.wait_for("h: hint");
+    let screen = student.screen();
     assert!(screen.contains("1/3 points   A 1/2\n") && !screen.contains("warning"), "{screen}");
 
     student.edit_source(COUNT, "let ballot = 1; self.steps += 1; self.steps");
-    let screen = student.wait_for("h: hint");
-    for text in
-        ["all 3 points", "next: step 2 of 2, tallying", "cargo course watch 02", "unused variable: `ballot`"]
-    {
+    let screen = student.screen();
+    for text in ["all 3 points; moving on", "unused variable: `ballot`"] {
         assert!(screen.contains(text), "no {text:?} in:\n{screen}");
     }
+    let screen = student.screen();
+    for text in ["Your tests of lab 01 pass. Now: step 2 of 2, tallying", "02-tally/src/tally.rs:16"] {
+        assert!(screen.contains(text), "no {text:?} in:\n{screen}");
+    }
+}
+
+#[test]
+fn watch_does_not_report_success_while_grading_would_discard_a_change() {
+    let student = Student::of(&Fixture::new(), &["--solved", "01"], &["01"], None);
+    assert!(student.screen().contains("all 6 points"));
+
+    let provided = student.root.join("01-counter/src/lib.rs");
+    let edited = student.root.join("edited");
+    fs::write(&edited, fs::read_to_string(&provided).unwrap() + "pub fn helper() {}\n").unwrap();
+    fs::rename(edited, provided).unwrap();
+    let screen = student.screen();
+    assert!(screen.contains("you are not done") && screen.contains("01-counter/src/lib.rs:11\n"), "{screen}");
+    assert!(!screen.contains("all 6 points"), "{screen}");
+}
+
+#[test]
+fn first_failure_is_shown_while_a_later_test_hangs() {
+    let course = Fixture::new();
+    course.replace("01-counter/tests/part_a_counting.rs", "default().steps(), 0)", "default().steps(), 7)");
+    course.replace(
+        "01-counter/tests/part_a_counting.rs",
+        "    let number = ",
+        "    while std::hint::black_box(true) { std::thread::park() }\n    let number = ",
+    );
+    let mut student = Student::of(&course, &[], &["01"], None);
+    let screen = student.wait_for("h: hint");
+    assert!(screen.contains("the later tests are still running") && screen.contains("right: 7"), "{screen}");
+    student.type_line("q");
+    assert_eq!(student.wait_for_exit(), Some(0));
 }
 
 #[test]
 #[ignore = "slow; `.ci/run tool` runs it"]
 fn watch_hides_open_hints_when_it_moves_to_the_next_task() {
     let mut student = Student::new(&["--part", "b"], None);
-    let screen = student.wait_for("h: hint");
+    let screen = student.screen();
     assert!(screen.contains("write: count a step\n"), "{screen}");
     for _ in 0..3 {
         student.type_line("h");
-        student.wait_for("h: hint");
+        student.screen();
     }
     student.edit_source(COUNT, "self.steps += 1; self.steps");
     // The same test now stops at the next task.
-    let screen = student.wait_for("h: hint");
+    let screen = student.screen();
     assert!(screen.contains("write: take a step back\n") && !screen.contains("hint 1"), "{screen}");
 }
 
@@ -181,21 +224,21 @@ fn watch_hides_open_hints_when_it_moves_to_the_next_task() {
 #[ignore = "slow; `.ci/run tool` runs it"]
 fn passing_tests_are_rerun_after_the_failing_part() {
     let mut student = Student::new(&[], None);
-    student.wait_for("h: hint");
+    student.screen();
     student.edit_source(COUNT, "self.steps += 1; self.steps");
-    let screen = student.wait_for("h: hint");
+    let screen = student.screen();
     assert!(screen.contains("A 2/2  B 0/1\n  now passing: Each step counts once, whatever the seed. (part_a_counts_every_step)\n\n"), "{screen}");
 
     student.edit_source("self.steps += 1; self.steps", "self.steps += 2; self.steps");
     // The result of Part B is shown first.
-    let screen = student.wait_for("h: hint");
+    let screen = student.screen();
     assert!(
         screen.contains(
             "A 2/2  B 0/1\n  from an earlier run: Part A; rerunning now\n\nThis test checks: A step"
         ),
         "{screen}"
     );
-    let screen = student.wait_for("h: hint");
+    let screen = student.screen();
     assert!(screen.contains("A 1/2  B 0/1\n  now failing: Each step counts once, whatever the seed. (part_a_counts_every_step)\n\nThis test checks: Each"), "{screen}");
     student.type_line("q");
     assert_eq!(student.wait_for_exit(), Some(0));
@@ -234,7 +277,7 @@ pub fn assert_gone(mut stream: TcpStream) {
 fn save_and_ctrl_c_both_kill_hanging_tests() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let mut student = Student::new(&[], Some(listener.local_addr().unwrap().port()));
-    student.wait_for("h: hint");
+    student.screen();
     student.edit_source(COUNT, HANGS);
     let hanging = connected(&listener);
     student.edit_source(HANGS, "self.steps += 1; self.steps");
@@ -252,7 +295,7 @@ fn save_and_ctrl_c_both_kill_hanging_tests() {
 #[ignore = "slow; `.ci/run tool` runs it"]
 fn poll_flag_detects_changes_without_notifications() {
     let student = Student::new(&["--poll", "--hint=1", "--part", "a"], None);
-    assert!(student.wait_for("h: hint").contains("hint 1 of 3\n  A step is one more.\n"));
+    assert!(student.screen().contains("hint 1 of 3\n  A step is one more.\n"));
     student.edit_source(COUNT, "self.steps += 1; self.steps");
     student.wait_for("Part A passes; next: cargo course watch 01");
 }

@@ -92,7 +92,8 @@ fn commands(lab: &str) -> String {
 
 ```
 cargo course watch {lab}          rerun the tests on every save, and show what to do next
-cargo course next --hint       show the next task, with a hint
+cargo course next              show the next task
+cargo course hint [TASK]       show the hints of that task, or of the function or file that you name
 cargo course labs              list the labs and your progress
 cargo course test {lab}           run the tests of a lab, and print your score
 cargo course test {lab} --part a  run the tests of one part
@@ -100,10 +101,13 @@ cargo course run {lab}            run the lab's default experiment
 cargo course replay FILE       draw a recorded run
 ```
 
+The first command in a new clone builds the framework and the tool, which takes about 5 minutes on 2 cores. The first test of each lab
+then takes up to 2 minutes, and a later save a few seconds.
+
 A failing test prints the invariant that was violated, and the command that replays the run.
 
 You may add source files, and you may add fields, `mod` and `use` lines to provided files. Grading
-ignores other changes to provided files, and `cargo course test` warns about them.
+ignores other changes to provided files, and `watch` and `test` warn about them.
 [Grading rules](docs/commands.md#grading-rules) lists everything that can cost points.
 "
     )
@@ -131,11 +135,14 @@ fn reset(lab: &Lab) -> String {
         "
 ## Reset a file
 
-`.given/` holds every file as it was handed out; do not edit it. To discard your changes to a file, copy it from there:
+This restores a file as it was handed out, and keeps your version under `.replaced/`:
 
 ```
-cp .given/{file} {file}
+cargo course reset {file}
 ```
+
+The originals are in `.given/`; do not edit them. If a damaged `Cargo.toml` or a missing `src/lib.rs` stops `cargo course` itself, copy that file
+from there by hand.
 "
     )
 }

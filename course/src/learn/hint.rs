@@ -1,0 +1,220 @@
+//! `cargo course hint`: shows the hints of the current task, or of a task that the student names.
+
+use crate::lab::{self, Lab};
+use crate::learn::hints::{self, STEPS};
+use crate::learn::next;
+use crate::learn::next_failure::View;
+use crate::learn::tasks::{self, Task};
+use crate::testing::results::LabResults;
+use crate::workspace::Workspace;
+use crate::{show, table};
+use anyhow::{Result, bail};
+use std::io::{IsTerminal, stdin, stdout};
+use std::path::Path;
+
+/// The maximum number of tasks that the error about an ambiguous name lists.
+const MAX_LISTED: usize = 12;
+
+/// The arguments of `hint`.
+#[derive(clap::Args)]
+pub struct Args {
+    /// A task's title or a part of it, its function, its file, or a lab [default: the task that `next` shows]
+    task: Vec<String>,
+}
+
+/// A task, and the lab that it belongs to.
+struct Found<'a> {
+    lab: &'a Lab,
+    task: Task,
+}
+
+/// Prints the hints. On a terminal, it waits for Enter before each further step.
+pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
+    let query = args.task.join(" ");
+    if query.trim().is_empty() {
+        return show_current(workspace, None);
+    }
+
+    let labs: Vec<Lab> = lab::all(workspace)?.iter().map(Lab::with_practical).collect();
+    let current = next::lab_to_work_on(workspace, None)?;
+    let mut found = search(&labs, query.trim(), matches_exactly);
+    if found.is_empty() {
+        if lab::find(workspace, &query).is_ok() {
+            return show_current(workspace, Some(&query));
+        }
+        found = search(&labs, query.trim(), matches_words);
+    }
+    // Several labs have functions and files of the same name.
+    let is_current = |found: &Found| current.as_ref().is_some_and(|lab| lab.folder == found.lab.folder);
+    if found.iter().any(is_current) {
+        found.retain(is_current);
+    }
+
+    match &found[..] {
+        [] => bail!(
+            "no task has the title, function or file `{query}`; next: `cargo course hint` shows the current task"
+        ),
+        [only] => reveal(&heading(only.lab, &only.task), &steps_of(only)?),
+        [first, ..] if found.iter().all(|other| other.path() == first.path()) => show_first_steps(&found)?,
+        _ => bail!("`{query}` matches {} tasks; expected one of:\n{}", found.len(), list(&found)),
+    }
+    Ok(0)
+}
+
+/// Shows the hints that `next` and `watch` have for the first open test.
+fn show_current(workspace: &Workspace, lab: Option<&str>) -> Result<u8> {
+    let Some(lab) = next::lab_to_work_on(workspace, lab)? else {
+        show::out("no task is open; name one to see its hints, as in: cargo course hint FUNCTION\n");
+        return Ok(0);
+    };
+    let results = LabResults::read(workspace, &lab);
+    let saved = results.clone().unwrap_or_default();
+    let Some(view) = next::first_open(&lab, &saved, results.is_some())? else {
+        show::out(&format!(
+            "lab {} has no open task; name one to see its hints, as in: cargo course hint FUNCTION\n",
+            lab.short()
+        ));
+        return Ok(0);
+    };
+
+    let heading = match &view.task {
+        Some(task) => heading(&lab, task),
+        None => format!("{}\n  {}\n", view.test.name, lab.file_of(view.test)),
+    };
+    reveal(&heading, &view.steps());
+    Ok(0)
+}
+
+fn search<'a>(labs: &'a [Lab], query: &str, matches: fn(&Found, &str) -> bool) -> Vec<Found<'a>> {
+    let mut all: Vec<Found> = Vec::new();
+    for lab in labs {
+        for task in tasks::all(lab) {
+            let found = Found { lab, task };
+            // A task may have a region in each of several functions.
+            let is_new =
+                all.iter().all(|other| other.lab.folder != lab.folder || other.task.task != found.task.task);
+            if is_new && matches(&found, query) {
+                all.push(found);
+            }
+        }
+    }
+    all
+}
+
+/// Returns whether `query` is the task's title, its function as in `prepare` or `Acceptor::prepare`, or its file
+/// with an optional line.
+fn matches_exactly(found: &Found, query: &str) -> bool {
+    let Found { lab, task } = found;
+    let query = query.trim_matches('`');
+    if task.has_title(query)
+        || [&*task.task, task.short_title()].iter().any(|title| title.eq_ignore_ascii_case(query))
+    {
+        return true;
+    }
+
+    let function = query.trim_end_matches("()");
+    if let Some((owner, name)) = function.rsplit_once("::") {
+        let owner = owner.rsplit("::").next().unwrap_or(owner);
+        let is_owner = task.within.as_ref().is_some_and(|within| within.contains(owner));
+        return name == task.function && (is_owner || task.file.contains(owner));
+    }
+    if function == task.function {
+        return true;
+    }
+
+    let query = query.replace('\\', "/");
+    let mut pieces = query.trim_start_matches("./").split(':');
+    let file = Path::new(pieces.next().unwrap_or_default());
+    if !Path::new(&found.path()).ends_with(file) && !file.ends_with(found.path()) {
+        return false;
+    }
+    let Some(line) = pieces.next().and_then(|line| line.parse().ok()) else { return true };
+    tasks::at(lab, &tasks::all(lab), &found.path(), line).is_none_or(|at| at.function == task.function)
+}
+
+/// Returns whether the task's title or the name of its file contains every word of `query`.
+fn matches_words(found: &Found, query: &str) -> bool {
+    let text = format!("{} {}", found.task.task, found.task.file).to_lowercase();
+    query.to_lowercase().split_whitespace().all(|word| text.contains(word))
+}
+
+impl Found<'_> {
+    fn path(&self) -> String {
+        self.lab.file(&self.task.file)
+    }
+}
+
+/// Returns the steps of the task's hint. Without one in `hints.toml`, they are those of one of its tests.
+fn steps_of(Found { lab, task }: &Found) -> Result<[String; STEPS]> {
+    if let Some(hint) = hints::read(lab)?.of_name(&task.task) {
+        return Ok(hint.steps.clone());
+    }
+    let own = lab.graded().find(|test| test.task.as_ref().is_some_and(|title| task.has_title(title)));
+    let Some(test) = own.or(lab.part(&task.part)?.tests.first()) else {
+        bail!("`{}` has neither a hint nor a test", task.task)
+    };
+    let mut view = View::of(lab, &test.name, None, &LabResults::default())?;
+    view.task = Some(task.clone());
+    Ok(view.steps())
+}
+
+fn heading(lab: &Lab, task: &Task) -> String {
+    format!("{}\n  {}\n", task.task, task.place(lab))
+}
+
+fn reveal(heading: &str, steps: &[String; STEPS]) {
+    show::out(heading);
+    let is_interactive = stdin().is_terminal() && stdout().is_terminal();
+    for (number, step) in (1..).zip(steps) {
+        if is_interactive && number > 1 {
+            show::out(&format!("\nEnter: hint {number} of {STEPS}   q: quit   (then press Enter)\n"));
+            let mut answer = String::new();
+            if stdin().read_line(&mut answer).is_err() || !["\n", "\r\n", "h\n"].contains(&&*answer) {
+                return;
+            }
+        }
+        show::out(&format_step(number, step));
+    }
+}
+
+/// Shows the first step for each task of one file, because the later steps of all would give too much away.
+fn show_first_steps(found: &[Found]) -> Result<()> {
+    let mut paragraphs = Vec::new();
+    for one in found {
+        let idea = show::wrap(&steps_of(one)?[0], 2, table::width());
+        let more = command(one.lab, &one.task);
+        paragraphs.push(format!("{}{idea}  more: {more}\n", heading(one.lab, &one.task)));
+    }
+    show::out(&paragraphs.join("\n"));
+    Ok(())
+}
+
+fn list(found: &[Found]) -> String {
+    let mut lines = Vec::new();
+    for Found { lab, task } in found.iter().take(MAX_LISTED) {
+        lines.push(format!("  {} ({})", task.place(lab), task.short_title()));
+    }
+    if found.len() > MAX_LISTED {
+        lines.push(format!("  … and {} more", found.len() - MAX_LISTED));
+    }
+    lines.join("\n")
+}
+
+/// Returns the command that shows the hints of `task`.
+pub fn command(lab: &Lab, task: &Task) -> String {
+    let namesakes = tasks::all(lab).into_iter().filter(|other| other.function == task.function).count();
+    if namesakes == 1 && !task.function.is_empty() {
+        format!("cargo course hint {}", task.function)
+    } else {
+        format!("cargo course hint '{}'", task.short_title().replace('\'', r"'\''"))
+    }
+}
+
+/// Formats one step of a hint below its heading.
+pub fn format_step(number: usize, step: &str) -> String {
+    let mut text = format!("\nhint {number} of {STEPS}\n");
+    for line in step.lines() {
+        text.push_str(&show::wrap(line, 2, table::width()));
+    }
+    text
+}

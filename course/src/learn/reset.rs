@@ -1,0 +1,90 @@
+//! `cargo course reset`: restores a file as it was handed out, and keeps the student's version.
+
+use crate::show;
+use crate::testing::given;
+use crate::workspace::{Workspace, files};
+use anyhow::{Context, Result, bail, ensure};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// The directory that holds the replaced versions. It is hidden, so grading ignores it.
+const OLD_VERSIONS: &str = ".replaced";
+
+/// The arguments of `reset`.
+#[derive(clap::Args)]
+pub struct Args {
+    /// The file, such as `07-paxos/src/acceptor.rs`
+    file: PathBuf,
+}
+
+/// Copies the file from `.given/`, after saving the current one under `.replaced/`.
+pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
+    let originals = workspace.root.join(given::FOLDER);
+    ensure!(
+        originals.is_dir(),
+        "this workspace has no {}/, which holds the original files of a starter; next: restore the file with git",
+        given::FOLDER
+    );
+    let file = find(workspace, &files::list_recursive(&originals)?, &args.file)?;
+    let path = workspace.root.join(&file);
+    let original =
+        fs::read(originals.join(&file)).with_context(|| format!("cannot read the original {file}"))?;
+
+    if !path.exists() {
+        files::write(&path, original)?;
+        show::out(&format!("restored {file}\n"));
+        return Ok(0);
+    }
+    let own = fs::read(&path).with_context(|| format!("cannot read {file}"))?;
+    if own == original {
+        show::out(&format!("{file} is already as it was handed out\n"));
+        return Ok(0);
+    }
+
+    let mut candidates = (1..).map(|number| format!("{OLD_VERSIONS}/{number}/{file}"));
+    let kept = candidates.find(|kept| !workspace.root.join(kept).exists()).expect("the numbers do not end");
+    files::write(&workspace.root.join(&kept), own)?;
+    files::write(&path, original)?;
+    show::out(&format!("restored {file}\nyour version is now {kept}\n"));
+    Ok(0)
+}
+
+/// Returns the one of the `originals` that `requested` names: by its path from the current directory or from the
+/// workspace root, or by the end of its path. A `:LINE` after the name is ignored.
+fn find(workspace: &Workspace, originals: &[String], requested: &Path) -> Result<String> {
+    let name = requested.to_string_lossy().replace('\\', "/");
+    let name = name.split(':').next().unwrap_or_default();
+    let from_here = normalize(&std::env::current_dir()?.join(name));
+    let from_root = normalize(&workspace.root.join(name));
+    for path in [&from_here, &from_root] {
+        if let Some(file) = originals.iter().find(|file| workspace.root.join(file) == *path) {
+            return Ok(file.clone());
+        }
+    }
+
+    ensure!(!from_here.is_dir(), "{name} is a directory; expected one file, such as a lab's src/lib.rs");
+    ensure!(!from_here.exists(), "{name} was not handed out, so it has no original; next: edit or delete it");
+    let matching: Vec<&str> =
+        originals.iter().map(String::as_str).filter(|file| Path::new(file).ends_with(name)).collect();
+    match matching[..] {
+        [only] => Ok(only.to_owned()),
+        [] => {
+            let hint = simnet::nearest::hint(name, originals.iter().map(String::as_str));
+            bail!("no file {name} was handed out{hint}")
+        }
+        _ => bail!("several files are called {name}; expected one of:\n  {}", matching.join("\n  ")),
+    }
+}
+
+/// Resolves the components `.` and `..` of a path that need not exist.
+fn normalize(path: &Path) -> PathBuf {
+    let mut normal = PathBuf::new();
+    for component in path.components() {
+        if component == std::path::Component::ParentDir {
+            normal.pop();
+        } else {
+            normal.push(component);
+        }
+    }
+    normal
+}

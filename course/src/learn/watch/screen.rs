@@ -1,0 +1,202 @@
+//! Saves the results of a round of `watch`, and draws them.
+
+use super::{Round, Shown, Watch};
+use crate::lab::{Lab, Part, Test};
+use crate::learn::hints::STEPS;
+use crate::learn::next_failure::View;
+use crate::learn::{leftovers, practical, progress};
+use crate::testing::graded::{Graded, Report, Verdict};
+use crate::testing::results::LabResults;
+use crate::testing::{build_advice, compiler, discarded, hang};
+use crate::{show, table, terminal};
+use anyhow::Result;
+use simnet::text;
+use std::io::stdout;
+
+/// The last line of every screen.
+pub const KEYS: &str = "h: hint   r: rerun   q: quit   (then press Enter)\n";
+
+/// How far a round has come.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Stage {
+    /// The tests up to the first failure have run.
+    FirstFailure,
+    /// The current part has failed, and the passing tests of the other parts are being rerun.
+    PartTested,
+    /// All tests of the round have run.
+    Complete,
+}
+
+/// The outcome of a round.
+pub enum Screen {
+    /// The build failed with these compiler errors.
+    NotBuilt(String),
+    /// The tests ran.
+    Tested(Box<Tested>),
+}
+
+/// The results of a round, and how they differ from those before.
+pub struct Tested {
+    stage: Stage,
+    /// The saved results, including this round.
+    results: LabResults,
+    /// The warnings about the student's code, the most important first.
+    warnings: Vec<String>,
+    /// The warning about changes that grading would discard, or an empty string.
+    discarded: String,
+    /// The tests that pass now and failed before.
+    now_passing: Vec<String>,
+    /// The tests that fail now and passed before.
+    now_failing: Vec<String>,
+    /// The names of the parts whose passing tests have not been rerun yet, such as `Part A`.
+    old: Vec<String>,
+}
+
+impl Screen {
+    /// Returns whether all tests of `lab` pass with the code that grading would keep.
+    pub fn is_success(&self, lab: &Lab) -> bool {
+        match self {
+            Screen::NotBuilt(_) => false,
+            Screen::Tested(tested) => tested.discarded.is_empty() && tested.results.next_part(lab).is_none(),
+        }
+    }
+}
+
+impl Watch<'_> {
+    /// Saves the results of a round, and shows them.
+    pub(super) fn record_and_show(&self, round: Round, stage: Stage, shown: &mut Shown) -> Result<()> {
+        shown.screen = Some(match round.report {
+            Report::NotBuilt(errors) => Screen::NotBuilt(errors),
+            Report::Ran { tests, warnings, .. } => {
+                Screen::Tested(Box::new(self.record(&tests, warnings, &round.before, stage)?))
+            }
+        });
+        self.show(shown, 0)
+    }
+
+    fn record(
+        &self,
+        tests: &[Graded],
+        mut warnings: Vec<String>,
+        before: &LabResults,
+        stage: Stage,
+    ) -> Result<Tested> {
+        let mut now_passing = Vec::new();
+        let mut now_failing = Vec::new();
+        for test in tests.iter().filter(|test| !matches!(test.verdict, Verdict::NotRun | Verdict::Unmet(_))) {
+            let Some(&passed_before) = before.tests.get(&test.name) else { continue };
+            match (passed_before, test.verdict.earns_points()) {
+                (false, true) => now_passing.push(test.name.clone()),
+                (true, false) => now_failing.push(test.name.clone()),
+                _ => {}
+            }
+        }
+
+        warnings.extend(hang::blocking_calls(self.lab));
+        warnings.extend(leftovers::warnings(self.lab));
+        compiler::sort_warnings(&mut warnings, &self.lab.folder.name);
+
+        let results = LabResults::update(self.workspace, self.whole_lab, tests)?;
+        let is_old = |test: &Test| results.has_passed(test) && !tests.iter().any(|ran| ran.name == test.name);
+        let parts = self.lab.sheet.parts.iter();
+        let old = parts.filter(|part| part.tests.iter().any(is_old)).map(Part::name).collect();
+        let discarded = discarded::warning(self.workspace, self.whole_lab);
+        Ok(Tested { stage, results, warnings, discarded, now_passing, now_failing, old })
+    }
+
+    /// Draws the screen, revealing `more` additional hint steps. Steps that are already open stay open while
+    /// their text is unchanged.
+    pub(super) fn show(&self, shown: &mut Shown, more: usize) -> Result<()> {
+        let body = match &shown.screen {
+            None => return Ok(()),
+            Some(Screen::NotBuilt(errors)) => format!(
+                "{} does not build, so no test ran:\n\n{}\n{}",
+                self.lab.folder.name,
+                compiler::first_error(errors),
+                build_advice::paragraph(self.workspace, self.whole_lab, errors)
+            ),
+            Some(Screen::Tested(tested)) => {
+                self.head(tested) + &self.outcome(tested, &mut shown.hint, more)?
+            }
+        };
+        // Clear the screen on a terminal. Otherwise, separate screens with a blank line.
+        let start = if terminal::supports_ansi(&stdout()) { "\x1b[2J\x1b[H" } else { "\n" };
+        show::out(&format!("{start}{}{body}\n{KEYS}", shown.banner));
+        Ok(())
+    }
+
+    /// Formats the progress, and what this round has changed.
+    fn head(&self, tested: &Tested) -> String {
+        let mut head = progress::head(self.lab, &tested.results);
+        if tested.stage == Stage::FirstFailure {
+            head.push_str("  the later tests are still running\n");
+        } else if !tested.old.is_empty() {
+            let next = if tested.stage == Stage::PartTested { "; rerunning now" } else { "" };
+            head.push_str(&format!("  from an earlier run: {}{next}\n", tested.old.join(", ")));
+        }
+        head.push_str(&summarize(self.lab, "now passing", &tested.now_passing));
+        head.push_str(&summarize(self.lab, "now failing", &tested.now_failing));
+        if self.lab.sheet.parts.iter().any(Part::is_practical) {
+            head.push_str(&practical::unmet_needs(self.lab, &tested.results));
+        }
+        head + "\n"
+    }
+
+    /// Formats the first failure or what to do next, followed by the warnings.
+    fn outcome(&self, tested: &Tested, hint: &mut Vec<String>, more: usize) -> Result<String> {
+        let Tested { results, discarded, .. } = tested;
+        let mut warning = compiler::first_warning(&tested.warnings);
+        let Some(red) = &results.red else {
+            if !discarded.is_empty() {
+                return Ok(format!("The tests pass here, but you are not done.\n{discarded}"));
+            }
+            return Ok(self.done(results) + &warning);
+        };
+
+        let view = View::of(self.lab, &red.test, Some(&red.failure), results)?;
+        let steps = view.steps();
+        let same = steps.iter().zip(hint.iter()).take_while(|(new, old)| new == old).count();
+        let open = (same + more).max(usize::from(self.args.hint)).min(STEPS);
+        *hint = steps[..open].to_vec();
+
+        if red.failure.unwritten.is_none() {
+            warning = compiler::without_source(&warning);
+        }
+        warning.push_str(discarded);
+        // The progress may scroll away, because a long failure needs those lines more.
+        Ok(view.page(open, &format!("{warning}\n{KEYS}")) + &warning)
+    }
+
+    fn done(&self, results: &LabResults) -> String {
+        match (self.only, self.route) {
+            (Some(part), _) if part.is_practical() => {
+                format!("practical: {}; next: cargo course next\n", practical::status(self.lab, results))
+            }
+            (Some(part), _) => {
+                format!("{} passes; next: cargo course watch {}\n", part.name(), self.lab.short())
+            }
+            (None, Some(route)) if self.moves_on && route.current(self.workspace).is_some() => {
+                format!("all {} points; moving on to the next step\n", self.lab.points())
+            }
+            (None, Some(route)) => {
+                format!("all {} points\n{}", self.lab.points(), route.next_step(self.workspace))
+            }
+            (None, None) => {
+                let next = practical::next_step(self.lab, results).unwrap_or_else(|| {
+                    format!("next: cargo course run {}, then: cargo course next\n", self.lab.short())
+                });
+                format!("all {} points; {next}", self.lab.points())
+            }
+        }
+    }
+}
+
+/// Returns one line about the `tests` whose result has changed, so that they cannot push a failure off the screen.
+fn summarize(lab: &Lab, change: &str, tests: &[String]) -> String {
+    let Some(first) = lab.graded().find(|test| tests.contains(&test.name)) else { return String::new() };
+    let line = match tests.len() {
+        1 => format!("  {change}: {} ({})", first.proves, first.name),
+        count => format!("  {change}: {count} tests, the first of which checks: {}", first.proves),
+    };
+    text::truncate(&line, table::width()) + "\n"
+}

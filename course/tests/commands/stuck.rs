@@ -1,0 +1,223 @@
+//! Tests the help for a student who is stuck: suspects, `hint`, `reset`, and the advice on errors and discarded changes.
+
+use crate::fixture::{CommandOutput, Fixture, course_in};
+use std::fs;
+use std::path::PathBuf;
+use tempfile::TempDir;
+
+const COUNTER: &str = "01-counter/src/counter.rs";
+const COUNT: &str = "todo!(\"Part A: count a step\")";
+const UNDO: &str = "todo!(\"Part B: take a step back\")";
+
+struct Starter {
+    _directory: TempDir,
+    root: PathBuf,
+}
+
+impl Starter {
+    fn of(course: &Fixture, flags: &[&str]) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let root = directory.path().join("my-labs");
+        course.course(&[&["starter", root.to_str().unwrap()], flags].concat()).expect(0, &[]);
+        Starter { _directory: directory, root }
+    }
+
+    fn course(&self, arguments: &[&str]) -> CommandOutput {
+        course_in(&self.root, arguments)
+    }
+
+    fn read(&self, file: &str) -> String {
+        fs::read_to_string(self.root.join(file)).unwrap()
+    }
+
+    #[track_caller]
+    fn replace(&self, file: &str, from: &str, to: &str) {
+        let text = self.read(file);
+        assert!(text.contains(from), "no {from:?} in:\n{text}");
+        fs::write(self.root.join(file), text.replace(from, to)).unwrap();
+    }
+
+    fn append(&self, file: &str, text: &str) {
+        fs::write(self.root.join(file), self.read(file) + text).unwrap();
+    }
+}
+
+/// Returns a course whose lab 02 imports lab 01.
+fn course_with_import() -> Fixture {
+    let course = Fixture::new();
+    course.second_lab();
+    course.replace(
+        "02-tally/Cargo.toml",
+        "[dependencies]\n",
+        "[dependencies]\nlab-counter = { path = \"../01-counter\" }\n",
+    );
+    course
+}
+
+#[test]
+fn hint_finds_a_task_by_its_title_its_function_or_its_place() {
+    let starter = Starter::of(&Fixture::new(), &[]);
+    starter
+        .course(&["hint"])
+        .expect(0, &["Part A: count a step\n", "hint 3 of 3\n  Add 1, and return the sum."]);
+
+    // The hints remain available once the `todo!` is gone.
+    starter.replace(COUNTER, UNDO, "self.steps -= 2");
+    let line = starter.read(COUNTER).lines().position(|line| line.contains("fn undo")).unwrap() + 1;
+    let place = format!("{COUNTER}:{line}");
+    for name in [
+        &["Part B: take a step back"][..],
+        &["take", "a", "Step", "back"],
+        &["back"],
+        &["undo"],
+        &["Counter::undo"],
+        &[&place],
+    ] {
+        starter
+            .course(&[&["hint"], name].concat())
+            .expect(0, &[&place, "There may be none.", "`saturating_sub`."]);
+    }
+
+    let of_file = starter.course(&["hint", "counter.rs"]);
+    of_file.expect(0, &["A step is one more.", "There may be none.", "more: cargo course hint undo\n"]);
+    assert!(!of_file.stdout.contains("saturating_sub"), "{}", of_file.stdout);
+    starter
+        .course(&["hint", "multiply"])
+        .expect_usage_error(&["no task has the title, function or file `multiply`"]);
+}
+
+#[test]
+fn hint_prefers_the_current_lab_and_otherwise_lists_the_matches() {
+    let course = Fixture::new();
+    course.second_lab();
+    course.replace("02-tally/src/tally.rs", "fn undo", "fn step_back");
+    course.write(
+        "02-tally/src/other.rs",
+        &course
+            .read("02-tally/src/tally.rs")
+            .replace("Part A: count", "Part A: skip")
+            .replace("take a", "move a"),
+    );
+    course.replace("02-tally/lab.toml", "student_files = [", "student_files = [\"src/other.rs\", ");
+    let starter = Starter::of(&course, &[]);
+
+    starter.course(&["hint", "step"]).expect(0, &[COUNTER]);
+    starter.course(&["hint", "step_back"]).expect_usage_error(&["matches 2 tasks", "02-tally/src/other.rs:"]);
+}
+
+#[test]
+fn reset_restores_a_file_and_keeps_every_replaced_version() {
+    let starter = Starter::of(&Fixture::new(), &[]);
+    let original = starter.read(COUNTER);
+    starter.course(&["reset", COUNTER]).expect(0, &["already as it was handed out"]);
+
+    for (number, name) in [(1, COUNTER), (2, "counter.rs:16")] {
+        fs::write(starter.root.join(COUNTER), format!("version {number}")).unwrap();
+        starter.course(&["reset", name]).expect(0, &[&format!(".replaced/{number}/{COUNTER}")]);
+        assert_eq!(starter.read(COUNTER), original);
+    }
+    for number in [1, 2] {
+        assert_eq!(starter.read(&format!(".replaced/{number}/{COUNTER}")), format!("version {number}"));
+    }
+
+    starter.course(&["reset", "lib.rs"]).expect_usage_error(&["several files", "01-counter/src/lib.rs"]);
+    starter.course(&["reset", "01-counter/src/countr.rs"]).expect_usage_error(&[COUNTER]);
+    starter.course(&["reset", "../outside.rs"]).expect_usage_error(&["no file ../outside.rs was handed out"]);
+    Fixture::new().course(&["reset", COUNTER]).expect_usage_error(&["has no .given/"]);
+}
+
+#[test]
+fn compile_errors_get_advice_only_where_the_compiler_misleads() {
+    let starter = Starter::of(&course_with_import(), &[]);
+    let reset = format!("cargo course reset {COUNTER}\n");
+
+    starter.replace(
+        COUNTER,
+        "fn steps(&self) -> u64 { self.steps }",
+        "fn steps(&self) -> String { String::new() }",
+    );
+    let restore = "`pub fn steps(&self) -> u64`";
+    starter.course(&["test", "01"]).expect(1, &["signature of `steps`", &format!("{COUNTER}:"), restore]);
+
+    fs::remove_file(starter.root.join(COUNTER)).unwrap();
+    starter.course(&["test", "01"]).expect(1, &[&format!("{COUNTER} is missing"), &reset]);
+    starter.course(&["reset", COUNTER]).expect(0, &["restored"]);
+
+    starter.replace(COUNTER, COUNT, "self.steps +");
+    starter
+        .course(&["test", "02"])
+        .expect(1, &[&format!("The error is in {COUNTER}, not in lab 02"), &reset]);
+    let own_error = starter.course(&["test", "01"]);
+    assert!(own_error.stdout.ends_with("starting with the first.\n"), "{}", own_error.stdout);
+}
+
+#[test]
+fn each_discarded_change_gets_advice_that_fits_its_file() {
+    let starter = Starter::of(&course_with_import(), &[]);
+    assert!(!starter.course(&["next", "02"]).stdout.contains("warning"));
+
+    starter.append("02-tally/Cargo.toml", "rand = \"0.9\"\n");
+    starter.append("02-tally/src/lib.rs", "pub fn helper() {}\n");
+    starter.append(COUNTER, "pub fn twice() {}\npub fn unused() {}\n");
+    starter.append("02-tally/src/tally.rs", "fn own() { counter::counter::twice() }\n");
+    let next = starter.course(&["next", "02"]);
+    next.expect(
+        0,
+        &[
+            "Grading has only the original dependencies and settings. Use those and `std` instead.\n    restore it: cargo course reset 02-tally/Cargo.toml\n",
+            "  02-tally/src/lib.rs:11\n    In a provided file,",
+            "which has no `twice`",
+        ],
+    );
+    assert!(!next.stdout.contains("unused"), "{}", next.stdout);
+}
+
+#[test]
+fn a_task_that_fails_its_own_test_is_blamed_before_one_that_passes_its_own() {
+    let course = Fixture::new();
+    let tests = course.read("01-counter/tests/part_b_undo.rs");
+    course.write(
+        "01-counter/tests/part_b_undo.rs",
+        &(tests + "#[test]\nfn part_b_alone() { Counter::default().undo(); }\n"),
+    );
+    let alone = "[[part.test]]\nname = \"part_b_alone\"\nfile = \"part_b_undo\"\npoints = 1\nproves = \"P.\"\nstarter = \"red\"\n";
+    let undo = "task = \"Part B: take a step back\"\n";
+    let sheet = course.read("01-counter/lab.toml");
+    let sheet =
+        sheet.replace("whatever the seed.\"\n", "whatever the seed.\"\ntask = \"Part A: count a step\"\n");
+    let (part_a, part_b) = sheet.split_at(sheet.rfind("[[part]]").unwrap());
+    let (head, part_a) = part_a.split_at(part_a.find("[[part]]").unwrap());
+    // The test that runs both tasks comes first.
+    course.write("01-counter/lab.toml", &format!("{head}{part_b}{undo}{alone}{undo}{part_a}"));
+    let starter = Starter::of(&course, &[]);
+    starter.replace(COUNTER, COUNT, "self.steps += 2; self.steps");
+    starter.replace(COUNTER, UNDO, "self.steps = self.steps.saturating_sub(1)");
+
+    starter.course(&["test", "01"]).expect(1, &[]);
+    let other = format!("or at: take a step back, {COUNTER}:");
+    let next = starter.course(&["next"]);
+    next.expect(0, &["part_b_undo_is_exact", "look at: count a step\n", &other, "cargo course hint undo\n"]);
+    assert!(!next.stdout.contains("before your last change"), "{}", next.stdout);
+
+    starter.replace(COUNTER, "+= 2", "+= 1");
+    starter.course(&["next"]).expect(0, &["This failure is from before your last change"]);
+}
+
+#[test]
+fn a_timeout_in_async_code_lists_the_usual_causes() {
+    let course = Fixture::new();
+    course.replace(
+        "01-counter/tests/part_b_undo.rs",
+        "got: {got}",
+        "got: timed out: the test waited for {got}",
+    );
+    let starter = Starter::of(&course, &[]);
+    starter.replace(COUNTER, COUNT, "self.steps += 1; self.steps");
+    starter.replace(COUNTER, UNDO, "self.steps += 1");
+    let synchronous = starter.course(&["test", "01"]);
+    assert!(!synchronous.stdout.contains("usual causes"), "{}", synchronous.stdout);
+
+    starter.append(COUNTER, "pub async fn wait() { std::thread::sleep(std::time::Duration::ZERO) }\n");
+    starter.course(&["test", "01"]).expect(1, &["usual causes", "`thread::sleep` stops all tasks"]);
+    starter.course(&["next"]).expect(0, &["usual causes"]);
+}

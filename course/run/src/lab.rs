@@ -318,6 +318,11 @@ impl Lab {
         if self.is_primer() { self.folder.name.clone() } else { format!("{:02}", self.folder.number) }
     }
 
+    /// Returns the name for use in a sentence: `lab 07`, or `the primer`.
+    pub fn mention(&self) -> String {
+        if self.is_primer() { "the primer".to_owned() } else { format!("lab {}", self.short()) }
+    }
+
     /// Returns the heading for the lab's output, such as `Lab 07: Single-decree Paxos`.
     pub fn title(&self) -> String {
         if self.is_primer() {

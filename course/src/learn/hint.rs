@@ -1,6 +1,6 @@
 //! `cargo course hint`: shows the hints of the current task, or of a task that the student names.
 
-use crate::lab::{self, Lab};
+use crate::lab::{self, Lab, primer};
 use crate::learn::hints::{self, STEPS};
 use crate::learn::next;
 use crate::learn::next_failure::View;
@@ -18,7 +18,7 @@ const MAX_LISTED: usize = 12;
 /// The arguments of `hint`.
 #[derive(clap::Args)]
 pub struct Args {
-    /// A task's title or a part of it, its function, its file, or a lab [default: the task that `next` shows]
+    /// A task's title or a part of it, its function, its file, a lab, or `primer` [default: the task that `next` shows]
     task: Vec<String>,
 }
 
@@ -35,11 +35,13 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         return show_current(workspace, None);
     }
 
-    let labs: Vec<Lab> = lab::all(workspace)?.iter().map(Lab::with_practical).collect();
+    let mut labs: Vec<Lab> = lab::all(workspace)?.iter().map(Lab::with_practical).collect();
+    // A damaged primer must not hide the hints of the labs.
+    labs.extend(primer::find(workspace).ok().flatten());
     let current = next::lab_to_work_on(workspace, None)?;
     let mut found = search(&labs, query.trim(), matches_exactly);
     if found.is_empty() {
-        if lab::find(workspace, &query).is_ok() {
+        if lab::find_or_primer(workspace, &query).is_ok() {
             return show_current(workspace, Some(&query));
         }
         found = search(&labs, query.trim(), matches_words);
@@ -71,8 +73,8 @@ fn show_current(workspace: &Workspace, lab: Option<&str>) -> Result<u8> {
     let saved = results.clone().unwrap_or_default();
     let Some(view) = next::first_open(&lab, &saved, results.is_some())? else {
         show::out(&format!(
-            "lab {} has no open task; name one to see its hints, as in: cargo course hint FUNCTION\n",
-            lab.short()
+            "{} has no open task; name one to see its hints, as in: cargo course hint FUNCTION\n",
+            lab.mention()
         ));
         return Ok(0);
     };

@@ -1,9 +1,10 @@
 //! `cargo course next`: shows the next step, based on saved test results. It does not build or run anything.
 
-use crate::lab::{self, Lab};
+use crate::lab::{self, Lab, Part};
 use crate::learn::hints::{self, STEPS};
 use crate::learn::next_failure::View;
 use crate::learn::paths::route::Route;
+use crate::learn::primer::{self, Offer};
 use crate::learn::tasks;
 use crate::learn::{practical, progress};
 use crate::testing::discarded;
@@ -15,7 +16,7 @@ use anyhow::{Result, bail};
 /// The arguments of `next`.
 #[derive(clap::Args)]
 pub struct Args {
-    /// The lab: `7`, `07-paxos` or `paxos` [default: the current step of your path, or else the most recently tested lab that is not finished]
+    /// The lab: `7`, `07-paxos` or `paxos`; or `primer` [default: the current step of your path, or else the most recently tested lab that is not finished]
     lab: Option<String>,
     /// Also show this many steps of the hint: the idea, where to look, almost the answer
     #[arg(long, value_name = "STEPS", default_value_t = 0, num_args = 0..=1, require_equals = true, default_missing_value = "1",
@@ -36,6 +37,10 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         });
         return Ok(0);
     };
+    if lab.is_primer() {
+        show::out(&page_of_primer(workspace, &lab, usize::from(args.hint))?);
+        return Ok(0);
+    }
     let results = LabResults::read(workspace, &lab);
     let saved = results.clone().unwrap_or_default();
 
@@ -51,6 +56,11 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     }
     page.push_str(&practical::unmet_needs(&lab, &saved));
     page.push('\n');
+    if let Some(offer) = Offer::before_next_part(workspace, &lab) {
+        page.push_str(&offer.describe());
+        page.push_str(&format!("  start it: {}\n", watch_command(&lab, saved.next_part(&lab))));
+        page.push_str("  skip it: type s and Enter there\n\nAfter the chapter:\n");
+    }
     match &route {
         Some(route) if saved.next_part(&lab).is_none() => page.push_str(&route.next_step(workspace)),
         _ => page.push_str(&next_step(workspace, &lab, results, usize::from(args.hint))?),
@@ -60,9 +70,41 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     Ok(0)
 }
 
+/// Formats the next exercise of `primer`, which may have only one chapter, and the way back to the labs.
+fn page_of_primer(workspace: &Workspace, primer: &Lab, steps: usize) -> Result<String> {
+    let results = LabResults::read(workspace, primer).unwrap_or_default();
+    let mut page = format!("{}\n", progress::head(primer, &results));
+    if results.next_part(primer).is_none() {
+        return Ok(page + &primer::next_step(primer, None, &results));
+    }
+
+    page.push_str(&next_step(workspace, primer, Some(results), steps)?);
+    if let Some(lab) = reached_lab(workspace, None)? {
+        page.push_str(&format!(
+            "to skip a chapter, type s when it is offered: cargo course watch {}\n",
+            lab.short()
+        ));
+    }
+    Ok(page)
+}
+
+/// Like [`reached_lab`], but `name` may be the primer. Without a name, a chapter in progress comes before the lab.
+pub fn lab_to_work_on(workspace: &Workspace, name: Option<&str>) -> Result<Option<Lab>> {
+    if let Some(name) = name {
+        let named = lab::find_or_primer(workspace, name)?;
+        if named.is_primer() {
+            return Ok(Some(primer::failing_chapter(workspace, &named).unwrap_or(named)));
+        }
+        return reached_lab(workspace, Some(name));
+    }
+
+    let Some(lab) = reached_lab(workspace, None)? else { return Ok(None) };
+    Ok(Some(primer::chapter_in_progress(workspace, &lab).unwrap_or(lab)))
+}
+
 /// Returns the lab `name`, or else the student's current lab, with the parts that they have reached. Returns `None`
 /// if nothing is left to do.
-pub fn lab_to_work_on(workspace: &Workspace, name: Option<&str>) -> Result<Option<Lab>> {
+fn reached_lab(workspace: &Workspace, name: Option<&str>) -> Result<Option<Lab>> {
     if let Some(route) = Route::of(workspace)? {
         let lab = match (name, route.current(workspace)) {
             (Some(name), _) => lab::find(workspace, name)?,
@@ -109,6 +151,16 @@ pub fn first_open<'a>(lab: &'a Lab, results: &'a LabResults, has_started: bool) 
     View::of(lab, &first.name, failure, results).map(Some)
 }
 
+/// Returns the command that works on `lab`, whose next part is `part`.
+fn watch_command(lab: &Lab, part: Option<&Part>) -> String {
+    match part {
+        Some(part) if part.is_practical() || part.is_chapter => {
+            format!("cargo course watch {} --part {}", lab.short(), part.id)
+        }
+        _ => format!("cargo course watch {}", lab.short()),
+    }
+}
+
 /// Describes the lab's first test that has not passed, with `steps` steps of its hint.
 fn next_step(workspace: &Workspace, lab: &Lab, results: Option<LabResults>, steps: usize) -> Result<String> {
     let has_started = results.is_some();
@@ -117,10 +169,7 @@ fn next_step(workspace: &Workspace, lab: &Lab, results: Option<LabResults>, step
         return Ok(format!("all {} points; next: cargo course run {}\n", lab.points(), lab.short()));
     };
 
-    let mut watch = format!("cargo course watch {}", lab.short());
-    if view.part.is_practical() {
-        watch.push_str(&format!(" --part {}", view.part.id));
-    }
+    let watch = watch_command(lab, Some(view.part));
     if view.task.is_none() && view.failure.is_none() {
         return Ok(format!(
             "{} has no `todo!` left; run its tests to check it\nnext: {watch}\n",

@@ -1,11 +1,114 @@
-//! What the students' commands print about the [Rust primer](crate::lab::primer).
+//! Offers the chapters of the [Rust primer](crate::lab::primer), and remembers which ones the student has skipped.
 
-use crate::lab::{Lab, Part};
-use crate::testing::results::LabResults;
+use crate::lab::{Lab, Part, primer};
+use crate::learn::tasks;
+use crate::testing::results::{self, LabResults};
+use crate::workspace::{Workspace, files};
+use crate::{show, table};
+use anyhow::{Context, Result};
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+/// A chapter that a part needs, and that the student has neither finished nor skipped.
+pub(crate) struct Offer {
+    /// The whole primer.
+    pub(crate) primer: Lab,
+    /// The chapter, which is one of the primer's parts.
+    pub(crate) chapter: Part,
+    /// The part that needs the chapter, such as `Part B of lab 00`.
+    needed_by: String,
+}
+
+impl Offer {
+    /// Returns the first chapter to take before `part` of `lab`, if there is one.
+    ///
+    /// A part without a `todo!` needs none: it was handed out solved, or the student has already written it.
+    pub(crate) fn before(workspace: &Workspace, lab: &Lab, part: &Part) -> Option<Self> {
+        if !tasks::all(lab).iter().any(|task| task.part == part.id && !task.location(lab).written) {
+            return None;
+        }
+
+        // A damaged primer must not stop the work on a lab. `cargo course test primer` reports the error.
+        let primer = primer::find(workspace).ok()??;
+        let results = LabResults::read(workspace, &primer).unwrap_or_default();
+        let skipped = skipped(workspace);
+
+        let mut needed = primer.sheet.parts.iter().filter(|chapter| part.primer.contains(&chapter.id));
+        let chapter = needed.find(|chapter| {
+            !skipped.contains(&chapter.id) && chapter.tests.iter().any(|test| results.is_open(test))
+        })?;
+        let needed_by = if part.is_practical() { "The practical".to_owned() } else { part.name() };
+        let needed_by = format!("{needed_by} of {}", lab.mention());
+        Some(Offer { chapter: chapter.clone(), needed_by, primer })
+    }
+
+    /// Returns the first chapter to take before the first part of `lab` that has an open test, if there is one.
+    pub(crate) fn before_next_part(workspace: &Workspace, lab: &Lab) -> Option<Self> {
+        let part = LabResults::read(workspace, lab).unwrap_or_default().next_part(lab)?;
+        Self::before(workspace, lab, part)
+    }
+
+    /// Says why the chapter comes now, and which page to read.
+    pub(crate) fn describe(&self) -> String {
+        let Offer { primer, chapter, needed_by } = self;
+        let text = format!(
+            "{needed_by} needs the Rust in the primer's chapter \"{}\" ({}, no points). Read {}.",
+            chapter.title,
+            show::count(chapter.tests.len(), "exercise"),
+            page(primer, chapter)
+        );
+        show::wrap(&text, 0, table::width())
+    }
+
+    /// Records that the chapter must not be offered again.
+    pub(crate) fn skip(&self, workspace: &Workspace) -> Result<()> {
+        let mut skipped = skipped(workspace);
+        skipped.insert(self.chapter.id.clone());
+        files::write(&skipped_file(workspace), serde_json::to_string(&skipped)? + "\n")
+            .context("could not save that the chapter was skipped")
+    }
+}
+
+/// Returns `primer` with `chapter` as its only part.
+pub(crate) fn only_chapter(primer: &Lab, chapter: &Part) -> Lab {
+    let mut narrowed = primer.clone();
+    narrowed.sheet.parts.retain(|part| part.id == chapter.id);
+    narrowed
+}
+
+/// Returns `primer` with only the chapter whose test has failed in the most recent run, if one has.
+pub(crate) fn failing_chapter(workspace: &Workspace, primer: &Lab) -> Option<Lab> {
+    let failed = LabResults::read(workspace, primer)?.red?;
+    let (chapter, _) = primer.tests().find(|(_, test)| test.name == failed.test)?;
+    Some(only_chapter(primer, chapter))
+}
+
+/// Returns the [failing chapter](failing_chapter) if the student has tested it more recently than `lab`, and has not
+/// skipped it.
+pub(crate) fn chapter_in_progress(workspace: &Workspace, lab: &Lab) -> Option<Lab> {
+    let chapter = failing_chapter(workspace, &primer::find(workspace).ok()??)?;
+    let is_more_recent = results::last_tested(workspace, &chapter) > results::last_tested(workspace, lab);
+    let is_skipped = skipped(workspace).contains(&chapter.sheet.parts[0].id);
+    if is_more_recent && !is_skipped { Some(chapter) } else { None }
+}
+
+/// Returns the IDs of the chapters that the student has skipped.
+fn skipped(workspace: &Workspace) -> BTreeSet<String> {
+    files::read_json(&skipped_file(workspace)).unwrap_or_default()
+}
+
+fn skipped_file(workspace: &Workspace) -> PathBuf {
+    workspace.target().join("course/skipped-chapters.json")
+}
 
 /// Returns the path of a chapter's page, relative to the workspace root.
 pub(crate) fn page(primer: &Lab, chapter: &Part) -> String {
     primer.file(&format!("{}.md", chapter.id))
+}
+
+/// Returns the command that works on `chapter`.
+pub(crate) fn watch_command(chapter: &Part) -> String {
+    format!("cargo course watch {} --part {}", primer::NAME, chapter.id)
 }
 
 /// Returns the line that follows a test of `only` one chapter, or else of the whole primer.
@@ -13,11 +116,7 @@ pub(crate) fn next_step(primer: &Lab, only: Option<&Part>, results: &LabResults)
     let mut chapters =
         primer.sheet.parts.iter().filter(|chapter| only.is_none_or(|only| only.id == chapter.id));
     match chapters.find(|chapter| chapter.tests.iter().any(|test| results.is_open(test))) {
-        Some(chapter) => format!(
-            "next: read {}, then: cargo course watch primer --part {}\n",
-            page(primer, chapter),
-            chapter.id
-        ),
+        Some(chapter) => format!("next: read {}, then: {}\n", page(primer, chapter), watch_command(chapter)),
         None => {
             let finished = only.map_or("the primer".to_owned(), Part::name);
             format!("{finished} is done; next: cargo course next\n")

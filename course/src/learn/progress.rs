@@ -82,7 +82,7 @@ pub fn parts(lab: &Lab, results: &LabResults) -> String {
 pub fn head(lab: &Lab, results: &LabResults) -> String {
     // The primer has no points, and so no progress bar.
     if lab.is_primer() {
-        return format!("{}\n{}\n", lab.title(), parts(lab, results));
+        return format!("{}\n{}", lab.title(), show::wrap(&parts(lab, results), 0, table::width()));
     }
 
     let earned = results.points(lab);

@@ -6,12 +6,13 @@ mod screen;
 use crate::lab::{self, Lab, Part, Test};
 use crate::learn::hints::STEPS;
 use crate::learn::paths::route::Route;
+use crate::learn::primer::{self, Offer};
 use crate::testing::graded::{Report, TestRun, Verdict};
 use crate::testing::results::LabResults;
 use crate::workspace::Workspace;
 use crate::{running, show, table};
 use anyhow::{Result, bail};
-use screen::{KEYS, Screen, Stage};
+use screen::{Screen, Stage};
 use simnet::text::warn;
 use std::collections::BTreeSet;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
@@ -21,9 +22,9 @@ use std::time::Duration;
 /// The arguments of `watch`.
 #[derive(clap::Args)]
 pub struct Args {
-    /// The lab: `7`, `07-paxos` or `paxos` [default: the current step of your path]
+    /// The lab: `7`, `07-paxos` or `paxos`; or `primer` [default: the current step of your path]
     lab: Option<String>,
-    /// Run only this part, such as `b` or `practical`
+    /// Run only this part, such as `b` or `practical`, or this chapter of the primer
     #[arg(long, value_name = "LETTER")]
     part: Option<String>,
     /// Always show this many steps of each hint
@@ -73,15 +74,19 @@ struct Round {
 /// Why watching a lab has ended.
 enum Ending {
     Quit,
-    /// The student has finished an assignment of their path, and another one follows.
+    /// The student has finished an offered chapter, or an assignment of their path that another one follows.
     Finished,
+    /// The student has reached a part that needs a chapter of the primer.
+    ChapterNeeded,
+    /// The student has skipped the offered chapter.
+    ChapterSkipped,
 }
 
 /// Watches the lab, and on a path the following steps, until the user quits.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let route = Route::of(workspace)?;
     let mut lab = match (&args.lab, &route) {
-        (Some(name), _) => lab::find(workspace, name)?,
+        (Some(name), _) => lab::find_or_primer(workspace, name)?,
         (None, Some(route)) => {
             let Some(assignment) = route.current(workspace) else {
                 show::out(&route.next_step(workspace));
@@ -108,13 +113,14 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     }
 }
 
-/// Watches the parts of `lab` that the student has reached. `banner` heads the screen until the first save.
+/// Watches the parts of `lab` that the student has reached, each after the chapters of the primer that it needs.
+/// `banner` heads the screen until the first save.
 fn watch_lab(
     args: &Args,
     workspace: &Workspace,
     route: Option<&Route>,
     lab: &Lab,
-    banner: String,
+    mut banner: String,
     events: &Sender<Event>,
     inbox: &Receiver<Event>,
 ) -> Result<Ending> {
@@ -129,7 +135,6 @@ fn watch_lab(
     let is_open = LabResults::read(workspace, lab).unwrap_or_default().next_part(&watched).is_some();
 
     let folders = lab::with_imports(workspace, std::slice::from_ref(&lab.folder))?;
-    let _watcher = if args.poll { None } else { Some(input::watcher(&folders, events)?) };
     let watch = Watch {
         args,
         workspace,
@@ -138,9 +143,29 @@ fn watch_lab(
         route,
         only,
         folders: &folders,
-        moves_on: is_open && only.is_none(),
+        moves_on: is_open && only.is_none() && !lab.is_primer(),
+        offer: None,
     };
-    thread::scope(|scope| watch.run(scope, events, inbox, Shown { banner, ..Shown::default() }))
+    loop {
+        let Some(offer) = watch.needed_chapter() else {
+            match watch.start(banner, events, inbox)? {
+                Ending::ChapterNeeded => banner = "The earlier parts pass.\n".to_owned(),
+                ending => return Ok(ending),
+            }
+            continue;
+        };
+
+        let text = match watch.start_chapter(&offer, banner, events, inbox)? {
+            Ending::Quit => return Ok(Ending::Quit),
+            Ending::ChapterSkipped => format!(
+                "You have skipped \"{}\". To take it later: {}",
+                offer.chapter.title,
+                primer::watch_command(&offer.chapter)
+            ),
+            _ => format!("You have finished the chapter \"{}\".", offer.chapter.title),
+        };
+        banner = show::wrap(&text, 0, table::width());
+    }
 }
 
 struct Watch<'a> {
@@ -155,6 +180,8 @@ struct Watch<'a> {
     folders: &'a [lab::Folder],
     /// Whether finishing `lab` leads to the next step of the path.
     moves_on: bool,
+    /// The offer that has led to `lab`, which is then one chapter of the primer.
+    offer: Option<&'a Offer>,
 }
 
 /// What the student currently sees.
@@ -178,6 +205,40 @@ enum Tests {
 }
 
 impl Watch<'_> {
+    /// Returns the first chapter of the primer to take before the part that the student is working on.
+    fn needed_chapter(&self) -> Option<Offer> {
+        match self.only {
+            Some(part) => Offer::before(self.workspace, self.lab, part),
+            None => Offer::before_next_part(self.workspace, self.lab),
+        }
+    }
+
+    /// Watches the chapter of `offer` in place of the lab, until it passes or the student skips it.
+    fn start_chapter(
+        &self,
+        offer: &Offer,
+        banner: String,
+        events: &Sender<Event>,
+        inbox: &Receiver<Event>,
+    ) -> Result<Ending> {
+        let watch = Watch {
+            lab: &primer::only_chapter(&offer.primer, &offer.chapter),
+            whole_lab: &offer.primer,
+            only: None,
+            folders: std::slice::from_ref(&offer.primer.folder),
+            offer: Some(offer),
+            ..*self
+        };
+        // A student who knows the chapter need not wait for its build.
+        show::out(&format!("\n{}To skip it, type s and Enter.\n", offer.describe()));
+        watch.start(banner, events, inbox)
+    }
+
+    fn start(&self, banner: String, events: &Sender<Event>, inbox: &Receiver<Event>) -> Result<Ending> {
+        let _watcher = if self.args.poll { None } else { Some(input::watcher(self.folders, events)?) };
+        thread::scope(|scope| self.run(scope, events, inbox, Shown { banner, ..Shown::default() }))
+    }
+
     fn run<'scope>(
         &'scope self,
         scope: &'scope Scope<'scope, '_>,
@@ -195,7 +256,8 @@ impl Watch<'_> {
         };
         let mut sources = input::sources(self.workspace, self.lab, self.folders).unwrap_or_default();
         let mut first_failure: Option<Round> = None;
-        warn(format_args!("{:>12} lab {}; the first build may take minutes", "Watching", self.lab.short()));
+        let mut is_skipped = false;
+        warn(format_args!("{:>12} {}; the first build may take minutes", "Watching", self.lab.mention()));
         let mut tests = begin();
         loop {
             let poll = if self.args.poll { POLL } else { SLOW_POLL };
@@ -225,6 +287,7 @@ impl Watch<'_> {
                         running::stop();
                     }
                 }
+                Ok(Event::Ran(_)) if is_skipped => return Ok(Ending::ChapterSkipped),
                 Ok(Event::Ran(_)) if tests == Tests::Outdated => tests = begin(),
                 Ok(Event::FirstFailure(_) | Event::CurrentPartFailed(_)) if tests == Tests::Outdated => {}
                 Ok(Event::FirstFailure(round)) => first_failure = Some(round),
@@ -236,8 +299,8 @@ impl Watch<'_> {
                     first_failure = None;
                     tests = Tests::Idle;
                     self.record_and_show(round?, Stage::Complete, &mut shown)?;
-                    if shown.screen.as_ref().is_some_and(|screen| self.leads_to_next_step(screen)) {
-                        return Ok(Ending::Finished);
+                    if let Some(ending) = shown.screen.as_ref().and_then(|screen| self.ending(screen)) {
+                        return Ok(ending);
                     }
                 }
                 Ok(Event::Input(line)) => match line.trim() {
@@ -250,7 +313,18 @@ impl Watch<'_> {
                         tests = begin();
                     }
                     "h" | "hint" if shown.screen.is_some() => self.show(&mut shown, 1)?,
-                    _ if tests == Tests::Idle => show::out(KEYS),
+                    "s" | "skip" if self.offer.is_some() => {
+                        self.offer.expect("the guard has checked it").skip(self.workspace)?;
+                        if tests == Tests::Idle {
+                            return Ok(Ending::ChapterSkipped);
+                        }
+                        // Wait for the round to end, so that the lab does not receive its results.
+                        is_skipped = true;
+                        first_failure = None;
+                        tests = Tests::Outdated;
+                        running::stop();
+                    }
+                    _ if tests == Tests::Idle => show::out(self.keys()),
                     _ => warn("the tests are still running (q: quit)"),
                 },
                 Err(RecvTimeoutError::Disconnected) => unreachable!("this loop holds a sender too"),
@@ -258,10 +332,17 @@ impl Watch<'_> {
         }
     }
 
-    /// Returns whether `screen` shows that the assignment is finished, and the path has another.
-    fn leads_to_next_step(&self, screen: &Screen) -> bool {
+    /// Returns why the student must move on after a round that has ended with `screen`, if they must.
+    fn ending(&self, screen: &Screen) -> Option<Ending> {
         let has_next_step = self.route.is_some_and(|route| route.current(self.workspace).is_some());
-        self.moves_on && has_next_step && screen.is_success(self.lab)
+        let has_successor = self.offer.is_some() || (self.moves_on && has_next_step);
+        if has_successor && screen.is_success(self.lab) {
+            Some(Ending::Finished)
+        } else if matches!(screen, Screen::Tested(_)) && self.needed_chapter().is_some() {
+            Some(Ending::ChapterNeeded)
+        } else {
+            None
+        }
     }
 
     /// Runs the tests of the current part, and then those of the other parts to detect regressions.

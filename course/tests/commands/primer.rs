@@ -111,6 +111,42 @@ fn starter_of_one_lab_has_the_primer_without_its_solutions() {
 }
 
 #[test]
+fn next_offers_a_chapter_only_for_a_part_that_is_left_to_write() {
+    let course = course();
+    let offer = "Part A of lab 01 needs the Rust in the primer's chapter \"Doubling\"";
+    let texts = [
+        offer,
+        "primer/doubling.md",
+        "start it: cargo course watch 01",
+        "skip it: type s",
+        "write: count a step",
+    ];
+    Starter::of(&course, &[]).course(&["next"]).expect(0, &texts).expect_narrow();
+
+    for next in [course.course(&["next"]), Starter::of(&course, &["--solved", "01:a"]).course(&["next"])] {
+        assert!(!next.expect(0, &[]).stdout.contains(offer), "{}", next.stdout);
+    }
+}
+
+#[test]
+fn next_and_hint_show_an_exercise() {
+    let starter = Starter::of(&course(), &[]);
+    let texts = ["Rust primer\n", "write: double a number", "Twice as many.", "watch primer --part doubling"];
+    starter.course(&["next", "primer", "--hint"]).expect(0, &texts).expect_narrow();
+    starter.course(&["hint", "primer"]).expect(0, &["Twice as many."]);
+    starter.course(&["hint", "halve"]).expect(0, &["primer/src/halving.rs", "Half as many."]);
+}
+
+#[test]
+fn damaged_manifest_of_the_primer_blocks_no_lab() {
+    let starter = Starter::of(&course(), &[]);
+    starter.replace("primer/primer.toml", "hours", "huors");
+    starter.course(&["next"]).expect(0, &["write: count a step"]);
+    starter.course(&["hint", "step"]).expect(0, &["A step is one more."]);
+    starter.course(&["test", "primer"]).expect_usage_error(&["primer/primer.toml", "unknown field `huors`"]);
+}
+
+#[test]
 fn update_adds_the_primer_and_later_keeps_the_students_exercises() {
     let course = Fixture::new();
     let starter = Starter::of(&course, &[]);
@@ -174,7 +210,7 @@ fn test_runs_the_exercises_and_warns_about_no_change() {
     let chapter = starter.course(&["test", "primer", "--part", "doubling"]);
     chapter.expect(0, &["1 of 1 test passed", "Chapter doubling is done"]);
     for output in [chapter, starter.course(&["test", "01"])] {
-        assert!(!output.stdout.contains("changed provided files"), "{}", output.stdout);
+        assert!(!output.stdout.contains("grading discards"), "{}", output.stdout);
     }
 }
 

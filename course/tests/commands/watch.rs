@@ -56,7 +56,13 @@ impl Student {
     /// Replaces `from` with `to` in the student's source file.
     #[track_caller]
     fn edit_source(&self, from: &str, to: &str) {
-        let path = self.root.join("01-counter/src/counter.rs");
+        self.edit("01-counter/src/counter.rs", from, to);
+    }
+
+    /// Replaces `from` with `to` in `file`, which is relative to the workspace root.
+    #[track_caller]
+    fn edit(&self, file: &str, from: &str, to: &str) {
+        let path = self.root.join(file);
         let text = fs::read_to_string(&path).unwrap();
         assert!(text.contains(from), "no {from:?} in:\n{text}");
         // Writing in place would let `watch` build the truncated file.
@@ -325,4 +331,74 @@ fn practical_is_tested_again_after_an_edit_of_its_code_or_its_schema() {
     fs::write(student.root.join("installed"), "").unwrap();
     fs::copy(course.path("01-counter/tool/count.fbs"), package.join("count.fbs")).unwrap();
     student.wait_for("practical: all; next: cargo course next");
+}
+
+const DOUBLE: &str = "todo!(\"Chapter doubling: double a number\")";
+
+fn student_with_primer(arguments: &[&str]) -> Student {
+    let course = Fixture::new();
+    course.add_primer();
+    Student::of(&course, &[], arguments, None)
+}
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
+fn each_chapter_is_offered_before_its_part_and_can_be_finished_or_skipped() {
+    let mut student = student_with_primer(&["01"]);
+    let screen = student.wait_for("s: skip this chapter");
+    for text in
+        ["Part A of lab 01 needs the Rust in the primer's chapter \"Doubling\"", "write: double a number"]
+    {
+        assert!(screen.contains(text), "no {text:?} in:\n{screen}");
+    }
+    student.type_line("h");
+    student.wait_for("Twice as many.");
+    course_in(&student.root, &["hint"]).expect(0, &["Chapter doubling: double a number", "By two."]);
+    course_in(&student.root, &["next"]).expect(0, &["write: double a number", "type s"]).expect_narrow();
+
+    student.edit("primer/src/doubling.rs", DOUBLE, "number + number");
+    student.wait_for("You have finished the chapter \"Doubling\".");
+    student.wait_for("write: count a step");
+    course_in(&student.root, &["hint"]).expect(0, &["Part A: count a step"]);
+
+    student.edit_source(COUNT, "self.steps += 1; self.steps");
+    student.wait_for("Part B of lab 01 needs the Rust in the primer's chapter \"Halving\"");
+    student.wait_for("write: halve a number");
+    student.type_line("s");
+    student
+        .wait_for("You have skipped \"Halving\". To take it later: cargo course watch primer --part halving");
+    student.wait_for("write: take a step back");
+    student.type_line("q");
+    assert_eq!(student.wait_for_exit(), Some(0));
+
+    let next = course_in(&student.root, &["next"]);
+    assert!(!next.expect(0, &["write: take a step back"]).stdout.contains("primer"), "{}", next.stdout);
+    course_in(&student.root, &["next", "primer"]).expect(0, &["write: halve a number"]);
+}
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
+fn chapter_can_be_skipped_while_it_is_built_and_if_it_does_not_compile() {
+    let mut student = student_with_primer(&["01", "--part", "b"]);
+    student.wait_for("To skip it, type s and Enter.");
+    student.type_line("s");
+    student.wait_for("You have skipped \"Doubling\".");
+    student.wait_for("write: halve a number");
+
+    student.edit("primer/src/doubling.rs", DOUBLE, "this is not Rust");
+    student.wait_for("primer does not build");
+    student.type_line("s");
+    student.wait_for("You have skipped \"Halving\".");
+    student.wait_for("part_b_undo_is_exact (Part B, 3 points)");
+}
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
+fn one_chapter_can_be_watched_by_name() {
+    let student = student_with_primer(&["primer", "--part", "doubling"]);
+    let screen = student.wait_for("h: hint");
+    assert!(screen.contains("read: primer/doubling.md:1") && !screen.contains("s: skip"), "{screen}");
+
+    student.edit("primer/src/doubling.rs", DOUBLE, "number + number");
+    student.wait_for("Chapter doubling is done; next: cargo course next");
 }

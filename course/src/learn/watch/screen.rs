@@ -4,7 +4,7 @@ use super::{Round, Shown, Watch};
 use crate::lab::{Lab, Part, Test};
 use crate::learn::hints::STEPS;
 use crate::learn::next_failure::View;
-use crate::learn::{leftovers, practical, progress};
+use crate::learn::{leftovers, practical, primer, progress};
 use crate::testing::graded::{Graded, Report, Verdict};
 use crate::testing::results::LabResults;
 use crate::testing::{build_advice, compiler, discarded, hang};
@@ -12,9 +12,6 @@ use crate::{show, table, terminal};
 use anyhow::Result;
 use simnet::text;
 use std::io::stdout;
-
-/// The last line of every screen.
-pub const KEYS: &str = "h: hint   r: rerun   q: quit   (then press Enter)\n";
 
 /// How far a round has come.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -63,6 +60,14 @@ impl Screen {
 }
 
 impl Watch<'_> {
+    /// Returns the last line of every screen.
+    pub(super) fn keys(&self) -> &'static str {
+        match self.offer {
+            Some(_) => "h: hint   s: skip this chapter   r: rerun   q: quit   (then press Enter)\n",
+            None => "h: hint   r: rerun   q: quit   (then press Enter)\n",
+        }
+    }
+
     /// Saves the results of a round, and shows them.
     pub(super) fn record_and_show(&self, round: Round, stage: Stage, shown: &mut Shown) -> Result<()> {
         shown.screen = Some(match round.report {
@@ -121,7 +126,11 @@ impl Watch<'_> {
         };
         // Clear the screen on a terminal. Otherwise, separate screens with a blank line.
         let start = if terminal::supports_ansi(&stdout()) { "\x1b[2J\x1b[H" } else { "\n" };
-        show::out(&format!("{start}{}{body}\n{KEYS}", shown.banner));
+        let offer = match self.offer {
+            Some(offer) => offer.describe() + "\n",
+            None => String::new(),
+        };
+        show::out(&format!("{start}{}{offer}{body}\n{}", shown.banner, self.keys()));
         Ok(())
     }
 
@@ -164,11 +173,13 @@ impl Watch<'_> {
         }
         warning.push_str(discarded);
         // The progress may scroll away, because a long failure needs those lines more.
-        Ok(view.page(open, &format!("{warning}\n{KEYS}")) + &warning)
+        Ok(view.page(open, &format!("{warning}\n{}", self.keys())) + &warning)
     }
 
     fn done(&self, results: &LabResults) -> String {
         match (self.only, self.route) {
+            _ if self.offer.is_some() => "the chapter is done; moving on\n".to_owned(),
+            _ if self.lab.is_primer() => primer::next_step(self.lab, self.only, results),
             (Some(part), _) if part.is_practical() => {
                 format!("practical: {}; next: cargo course next\n", practical::status(self.lab, results))
             }

@@ -93,7 +93,7 @@ pub(crate) fn chapter_in_progress(workspace: &Workspace, lab: &Lab) -> Option<La
 }
 
 /// Returns the IDs of the chapters that the student has skipped.
-fn skipped(workspace: &Workspace) -> BTreeSet<String> {
+pub(crate) fn skipped(workspace: &Workspace) -> BTreeSet<String> {
     files::read_json(&skipped_file(workspace)).unwrap_or_default()
 }
 

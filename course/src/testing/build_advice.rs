@@ -1,8 +1,8 @@
 //! Advice on a failed build, for the cases in which the course knows more than the compiler: a missing file, a
-//! changed signature, and an error in another lab.
+//! changed signature, and an error in another lab or in a skipped chapter of the primer.
 
-use crate::lab::{self, Folder, Lab};
-use crate::learn::tasks;
+use crate::lab::{self, Folder, Lab, Part};
+use crate::learn::{primer, tasks};
 use crate::syntax::{functions, tokens};
 use crate::testing::{compiler, given};
 use crate::workspace::{Workspace, files};
@@ -20,6 +20,7 @@ pub fn paragraph(workspace: &Workspace, lab: &Lab, errors: &str) -> String {
     let folders = lab::with_imports(workspace, std::slice::from_ref(&lab.folder)).unwrap_or_default();
 
     let advice = missing_file(workspace, &folders, &errors)
+        .or_else(|| error_in_skipped_chapter(workspace, lab, file?))
         .or_else(|| changed_signature(workspace, &folders, &first_error, file?))
         .or_else(|| error_in_other_lab(workspace, lab, file?));
     let Some(Advice { text, file }) = advice else { return String::new() };
@@ -60,6 +61,19 @@ fn missing_file(workspace: &Workspace, folders: &[Folder], errors: &str) -> Opti
         }
     }
     None
+}
+
+fn error_in_skipped_chapter(workspace: &Workspace, lab: &Lab, file: &str) -> Option<Advice> {
+    let has_file = |part: &&Part| part.files.iter().any(|own| lab.file(own) == file);
+    let chapter = lab.sheet.parts.iter().find(has_file)?;
+    if !chapter.is_chapter || !primer::skipped(workspace).contains(&chapter.id) {
+        return None;
+    }
+    let text = format!(
+        "The error is in \"{}\", which you have skipped, but all chapters are compiled together. Fix it, or restore the file:",
+        chapter.title
+    );
+    Some(Advice { text, file: Some(file.to_owned()) })
 }
 
 /// Looks for a function whose signature the student has changed, if the error is in code that they have not written.

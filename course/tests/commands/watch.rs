@@ -387,6 +387,8 @@ fn chapter_can_be_skipped_while_it_is_built_and_if_it_does_not_compile() {
 
     student.edit("primer/src/doubling.rs", DOUBLE, "this is not Rust");
     student.wait_for("primer does not build");
+    student.wait_for("The error is in \"Doubling\", which you have skipped");
+    student.wait_for("cargo course reset primer/src/doubling.rs");
     student.type_line("s");
     student.wait_for("You have skipped \"Halving\".");
     student.wait_for("part_b_undo_is_exact (Part B, 3 points)");

@@ -42,17 +42,15 @@ pub struct Auction {
 
 impl Auction {
     /// Handles a bid. If `amount` is not above the highest bid, the bidder gets `Outbid` with the highest bid.
-    /// Otherwise the bidder becomes the leader and gets `Leading`, and the previous leader, if that is another node,
-    /// gets `Outbid` with the new amount.
+    /// Otherwise the bidder becomes the leader and gets `Leading`, and the previous leader, if there is one,
+    /// gets `Outbid` with the new amount. The leader never bids against itself.
     fn on_bid(&mut self, bidder: NodeId, amount: u32, ctx: &mut Context<'_, Self>) {
         // solution: begin — Chapter process: answer a bid
         if amount <= self.highest {
             ctx.send(bidder, Message::Outbid(self.highest));
             return;
         }
-        if let Some(previous) = self.leader
-            && previous != bidder
-        {
+        if let Some(previous) = self.leader {
             ctx.send(previous, Message::Outbid(amount));
         }
         self.highest = amount;

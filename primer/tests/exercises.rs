@@ -21,7 +21,7 @@ use simnet::solo::Sent;
 use simnet::{DiskOutcome, NodeId, Solo};
 use std::cell::Cell;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Barrier, Mutex, OnceLock};
+use std::sync::{Arc, Barrier, Mutex};
 use std::thread::{self, ThreadId};
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -229,20 +229,21 @@ fn async_timeout_differs_from_an_error() {
 
 #[test]
 fn async_blocking_work_leaves_the_runtime_free() {
-    static RUNTIME_THREAD: OnceLock<ThreadId> = OnceLock::new();
+    static CALLERS: Mutex<Vec<ThreadId>> = Mutex::new(Vec::new());
 
     fn remove_repeats(mut file: Vec<u8>) -> Vec<u8> {
-        let is_on_runtime = RUNTIME_THREAD.get() == Some(&thread::current().id());
-        let caller = if is_on_runtime { "the thread that runs all tasks" } else { "another thread" };
-        expect("a function that blocks is called on a thread of its own", "another thread", caller);
+        CALLERS.lock().unwrap().push(thread::current().id());
         file.dedup();
         file
     }
 
     run_paused("compress_all returns after the last file", async {
-        RUNTIME_THREAD.set(thread::current().id()).unwrap();
         let files = compress_all(vec![vec![1, 1, 2], vec![3, 3]], remove_repeats).await;
         expect("the results are in the order of the files", vec![vec![1, 2], vec![3]], files);
+
+        let is_on_runtime = CALLERS.lock().unwrap().contains(&thread::current().id());
+        let caller = if is_on_runtime { "the thread that runs all tasks" } else { "another thread" };
+        expect("a function that blocks is called on a thread of its own", "another thread", caller);
     });
 }
 
@@ -453,7 +454,8 @@ fn process_answers_bids() {
         expect("node 2 bids 10, which is not above 10", vec![(BOB, Message::Outbid(10))], bid(BOB, 10));
         let both = vec![(ALICE, Message::Outbid(12)), (BOB, Message::Leading)];
         expect("node 2 bids 12, so it leads and node 1 is outbid", both, bid(BOB, 12));
-        expect("node 2 raises its own bid, and is not outbid", vec![(BOB, Message::Leading)], bid(BOB, 15));
+        let both = vec![(ALICE, Message::Leading), (BOB, Message::Outbid(15))];
+        expect("node 1 bids 15, so it leads and node 2 is outbid", both, bid(ALICE, 15));
     });
 }
 

@@ -18,7 +18,8 @@ const MAX_LISTED: usize = 12;
 /// The arguments of `hint`.
 #[derive(clap::Args)]
 pub struct Args {
-    /// A task's title or a part of it, its function, its file, a lab, or `primer` [default: the task that `next` shows]
+    /// A task's title or a part of it, its function or its file, optionally after a lab as in `01 publish`; or only a
+    /// lab or `primer` [default: the task that `next` shows]
     task: Vec<String>,
 }
 
@@ -30,7 +31,7 @@ struct Found<'a> {
 
 /// Prints the hints. On a terminal, it waits for Enter before each further step.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
-    let query = args.task.join(" ");
+    let mut query = args.task.join(" ");
     if query.trim().is_empty() {
         return show_current(workspace, None);
     }
@@ -38,6 +39,13 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let mut labs: Vec<Lab> = lab::all(workspace)?.iter().map(Lab::with_practical).collect();
     // A damaged primer must not hide the hints of the labs.
     labs.extend(primer::find(workspace).ok().flatten());
+    if let [first, rest @ ..] = &args.task[..]
+        && !rest.is_empty()
+        && labs.iter().any(|lab| lab.short() == *first)
+    {
+        labs.retain(|lab| lab.short() == *first);
+        query = rest.join(" ");
+    }
     let current = next::lab_to_work_on(workspace, None)?;
     let mut found = search(&labs, query.trim(), matches_exactly);
     if found.is_empty() {
@@ -194,7 +202,7 @@ fn show_first_steps(found: &[Found]) -> Result<()> {
 fn list(found: &[Found]) -> String {
     let mut lines = Vec::new();
     for Found { lab, task } in found.iter().take(MAX_LISTED) {
-        lines.push(format!("  {} ({})", task.place(lab), task.short_title()));
+        lines.push(format!("  {}   ({})", command(lab, task), task.place(lab)));
     }
     if found.len() > MAX_LISTED {
         lines.push(format!("  … and {} more", found.len() - MAX_LISTED));
@@ -206,9 +214,9 @@ fn list(found: &[Found]) -> String {
 pub fn command(lab: &Lab, task: &Task) -> String {
     let namesakes = tasks::all(lab).into_iter().filter(|other| other.function == task.function).count();
     if namesakes == 1 && !task.function.is_empty() {
-        format!("cargo course hint {}", task.function)
+        format!("cargo course hint {} {}", lab.short(), task.function)
     } else {
-        format!("cargo course hint '{}'", task.short_title().replace('\'', r"'\''"))
+        format!("cargo course hint {} '{}'", lab.short(), task.short_title().replace('\'', r"'\''"))
     }
 }
 

@@ -62,6 +62,11 @@ fn find(workspace: &Workspace, originals: &[String], requested: &Path) -> Result
         }
     }
 
+    ensure!(
+        !from_here.starts_with(workspace.root.join(given::FOLDER)),
+        "{name} is the original; expected the path of your own copy, without {}/",
+        given::FOLDER
+    );
     ensure!(!from_here.is_dir(), "{name} is a directory; expected one file, such as a lab's src/lib.rs");
     ensure!(!from_here.exists(), "{name} was not handed out, so it has no original; next: edit or delete it");
     let matching: Vec<&str> =

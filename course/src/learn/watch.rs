@@ -107,7 +107,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         let (Ending::Finished, Some(route)) = (ending, &route) else { return Ok(0) };
         let Some(assignment) = route.current(workspace) else { return Ok(0) };
 
-        let text = format!("Your tests of lab {} pass. Now: {}", lab.short(), route.describe(assignment));
+        let text = format!("All those tests pass. Now: {}", route.describe(assignment));
         banner = show::wrap(&text, 0, table::width());
         lab = Lab::load(assignment.lab().folder.clone())?;
     }

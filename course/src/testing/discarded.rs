@@ -1,7 +1,7 @@
 //! Finds the changes in a student's workspace that grading would discard, and says what to do about each.
 
 use crate::lab::{self, Lab};
-use crate::syntax::tokens;
+use crate::syntax::tokens::{self, Token};
 use crate::testing::given::{self, FOLDER, additions};
 use crate::workspace::{Workspace, files};
 use crate::{show, table};
@@ -114,6 +114,12 @@ fn changed_provided_files(workspace: &Workspace, lab: &Lab) -> Vec<Change> {
             Some("Cargo.toml") => Kind::Manifest,
             _ => Kind::OtherProvided,
         };
+        if file.ends_with(".toml") {
+            if original.parse::<toml::Table>().ok() != own.parse().ok() {
+                changes.push(Change { file: lab.file(&file), line: None, kind });
+            }
+            continue;
+        }
         let merged = given::merge(&original, &own);
         // Grading keeps additions only in `src/`.
         let loses_additions = merged.added > 0 && !matches!(kind, Kind::ProvidedSource);
@@ -161,7 +167,8 @@ fn files_outside_submission(workspace: &Workspace, lab: &Lab) -> Vec<Change> {
     let mut changes = Vec::new();
     for file in given::new_files(workspace, lab) {
         let name = file.rsplit('/').next().unwrap_or(&file);
-        let is_named = sources.values().any(|text| text.contains(&format!("{name}\"")));
+        let literals = [format!("\"{name}\""), format!("/{name}\"")];
+        let is_named = sources.values().any(|text| literals.iter().any(|literal| text.contains(literal)));
         if !sources.contains_key(&file) && (is_named || file == "build.rs") {
             changes.push(Change { file: lab.file(&file), line: None, kind: Kind::OutsideSubmission });
         }
@@ -179,7 +186,7 @@ fn items_of_earlier_labs(workspace: &Workspace, lab: &Lab) -> Vec<Change> {
         let tokens = tokens::read(text);
         defined
             .extend(tokens.windows(2).filter(|pair| is_item(&pair[0].text)).map(|pair| pair[1].text.clone()));
-        used.extend(tokens.into_iter().map(|token| token.text));
+        used.extend(foreign_names(&tokens));
     }
 
     let mut changes = Vec::new();
@@ -199,6 +206,24 @@ fn items_of_earlier_labs(workspace: &Workspace, lab: &Lab) -> Vec<Change> {
     changes
 }
 
+/// Returns the names that may belong to another crate: those that are imported, or follow a path or a value.
+fn foreign_names(tokens: &[Token]) -> Vec<String> {
+    let mut names = Vec::new();
+    let mut is_in_import = false;
+    for window in tokens.windows(3) {
+        let [first, second, name] = [0, 1, 2].map(|index| window[index].text.as_str());
+        if first == "use" {
+            is_in_import = true;
+        } else if second == ";" {
+            is_in_import = false;
+        }
+        if is_in_import || second == "." || (first, second) == (":", ":") {
+            names.push(name.to_owned());
+        }
+    }
+    names
+}
+
 /// Returns the public items in the `src/` of a lab whose names the original of their file does not have.
 fn added_public_items(workspace: &Workspace, folder: &lab::Folder) -> Vec<Change> {
     let originals = workspace.root.join(FOLDER);
@@ -214,11 +239,16 @@ fn added_public_items(workspace: &Workspace, folder: &lab::Folder) -> Vec<Change
         if !file.ends_with(".rs") || own == original {
             continue;
         }
-        let mut tokens = tokens::read(&own);
-        tokens.retain(|token| token.text != "async");
-        for window in tokens.windows(3) {
-            let name = &window[2];
-            if window[0].text == "pub" && is_item(&window[1].text) && !has_name(&original, &name.text) {
+        let tokens = tokens::read(&own);
+        for (index, _) in tokens.iter().enumerate().filter(|(_, token)| token.text == "pub") {
+            // An item may have several keywords, as in `pub const fn`.
+            let rest = &tokens[index + 1..];
+            let keywords =
+                rest.iter().take_while(|token| is_item(&token.text) || token.text == "async").count();
+            if keywords > 0
+                && let Some(name) = rest.get(keywords)
+                && !has_name(&original, &name.text)
+            {
                 let kind = Kind::ItemOfEarlierLab(name.text.clone());
                 items.push(Change { file: path.clone(), line: Some(name.line), kind });
             }

@@ -245,7 +245,7 @@ impl<'a> TestRun<'a> {
         tests: Vec<&Test>,
         state: &RunState,
     ) -> Result<Vec<Graded>> {
-        if self.verbose {
+        if self.shows_progress(state) {
             let left = self.limit.map(|limit| limit.saturating_sub(state.clock.elapsed()));
             let limit_note = left
                 .map(|left| format!(", time left: {}", limits::format_duration(left)))
@@ -254,12 +254,17 @@ impl<'a> TestRun<'a> {
         }
         let clock = Clock::start();
         let graded = self.run_tests(program, tests, state)?;
-        if self.verbose {
+        if self.shows_progress(state) {
             let passed = graded.iter().filter(|test| test.verdict.earns_points()).count();
             let took = limits::format_duration(clock.elapsed());
             warn(format_args!("{:>12} {file}: {passed} of {} in {took}", "Tested", graded.len()));
         }
         Ok(graded)
+    }
+
+    /// Progress is not printed below a failure that may already be on the screen.
+    fn shows_progress(&self, state: &RunState) -> bool {
+        self.verbose && !state.has_reported_failure.load(Ordering::Relaxed)
     }
 
     /// Runs the tests in a prebuilt binary that contains each test file as a module.
@@ -287,6 +292,7 @@ impl<'a> TestRun<'a> {
         if let Some(notify) = self.on_first_failure
             && let Some(tests) = self.up_to_first_failure(&graded, state)
         {
+            state.has_reported_failure.store(true, Ordering::Relaxed);
             notify(Report::Ran { tests, took: state.clock.elapsed(), warnings: state.warnings.clone() });
         }
         Ok(graded)
@@ -425,6 +431,7 @@ struct RunState {
     /// The compiler's warnings and the results so far, for [`TestRun::on_first_failure`].
     warnings: Vec<String>,
     finished: Mutex<Vec<Graded>>,
+    has_reported_failure: AtomicBool,
 }
 
 impl RunState {
@@ -436,6 +443,7 @@ impl RunState {
             in_modules,
             warnings: Vec::new(),
             finished: Mutex::default(),
+            has_reported_failure: AtomicBool::new(false),
         }
     }
 }

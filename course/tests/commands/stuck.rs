@@ -79,7 +79,7 @@ fn hint_finds_a_task_by_its_title_its_function_or_its_place() {
     }
 
     let of_file = starter.course(&["hint", "counter.rs"]);
-    of_file.expect(0, &["A step is one more.", "There may be none.", "more: cargo course hint undo\n"]);
+    of_file.expect(0, &["A step is one more.", "There may be none.", "more: cargo course hint 01 undo\n"]);
     assert!(!of_file.stdout.contains("saturating_sub"), "{}", of_file.stdout);
     starter
         .course(&["hint", "multiply"])
@@ -102,6 +102,7 @@ fn hint_prefers_the_current_lab_and_otherwise_lists_the_matches() {
     let starter = Starter::of(&course, &[]);
 
     starter.course(&["hint", "step"]).expect(0, &[COUNTER]);
+    starter.course(&["hint", "02", "count a step"]).expect(0, &["02-tally/src/tally.rs"]);
     starter.course(&["hint", "step_back"]).expect_usage_error(&["matches 2 tasks", "02-tally/src/other.rs:"]);
 }
 
@@ -154,12 +155,13 @@ fn compile_errors_get_advice_only_where_the_compiler_misleads() {
 #[test]
 fn each_discarded_change_gets_advice_that_fits_its_file() {
     let starter = Starter::of(&course_with_import(), &[]);
+    starter.append("02-tally/Cargo.toml", "# A comment changes nothing.\n");
     assert!(!starter.course(&["next", "02"]).stdout.contains("warning"));
 
     starter.append("02-tally/Cargo.toml", "rand = \"0.9\"\n");
     starter.append("02-tally/src/lib.rs", "pub fn helper() {}\n");
-    starter.append(COUNTER, "pub fn twice() {}\npub fn unused() {}\n");
-    starter.append("02-tally/src/tally.rs", "fn own() { counter::counter::twice() }\n");
+    starter.append(COUNTER, "pub const fn twice() {}\npub fn unused() {}\n");
+    starter.append("02-tally/src/tally.rs", "fn own(unused: u8) { counter::counter::twice() }\n");
     let next = starter.course(&["next", "02"]);
     next.expect(
         0,
@@ -196,7 +198,10 @@ fn a_task_that_fails_its_own_test_is_blamed_before_one_that_passes_its_own() {
     starter.course(&["test", "01"]).expect(1, &[]);
     let other = format!("or at: take a step back, {COUNTER}:");
     let next = starter.course(&["next"]);
-    next.expect(0, &["part_b_undo_is_exact", "look at: count a step\n", &other, "cargo course hint undo\n"]);
+    next.expect(
+        0,
+        &["part_b_undo_is_exact", "look at: count a step\n", &other, "cargo course hint 01 undo\n"],
+    );
     assert!(!next.stdout.contains("before your last change"), "{}", next.stdout);
 
     starter.replace(COUNTER, "+= 2", "+= 1");

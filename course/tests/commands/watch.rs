@@ -175,7 +175,7 @@ fn watch_follows_the_path_and_shows_a_warning_about_the_students_code() {
         assert!(screen.contains(text), "no {text:?} in:\n{screen}");
     }
     let screen = student.screen();
-    for text in ["Your tests of lab 01 pass. Now: step 2 of 2, tallying", "02-tally/src/tally.rs:16"] {
+    for text in ["All those tests pass. Now: step 2 of 2, tallying", "02-tally/src/tally.rs:16"] {
         assert!(screen.contains(text), "no {text:?} in:\n{screen}");
     }
 }

@@ -368,6 +368,31 @@ fn a_scenario_runs_only_in_the_campaign_that_it_names() {
     assert_eq!(ran, [false, true, false], "{text}");
 }
 
+/// Runs itself in a child process, with `SIMNET_SCENARIO` set.
+#[test]
+fn a_tests_assertion_about_its_whole_run_does_not_fail_a_shrunk_scenario() {
+    if std::env::var_os("SIMNET_SCENARIO").is_some() {
+        Campaign::new(this_test!()).run(|trial| {
+            let mut sim = trial.sim(&puppets().0);
+            sim.run_for(Duration::from_secs(1));
+            assert!(!sim.outputs().is_empty(), "the whole run has outputs");
+            sim
+        });
+        return;
+    }
+    for (comment, passes) in [("# rule broken: an invariant\n", true), ("", false)] {
+        let path = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("partial-run.txt");
+        std::fs::write(&path, format!("{comment}version 2\nnodes a b c x\n")).unwrap();
+        let test = "campaign::a_tests_assertion_about_its_whole_run_does_not_fail_a_shrunk_scenario";
+        let done = std::process::Command::new(std::env::current_exe().unwrap())
+            .args(["--exact", test])
+            .env("SIMNET_SCENARIO", path)
+            .output()
+            .unwrap();
+        assert_eq!(done.status.success(), passes, "{}", String::from_utf8_lossy(&done.stdout));
+    }
+}
+
 #[test]
 fn todo_is_reported_in_one_line() {
     let done = std::process::Command::new(std::env::current_exe().unwrap())

@@ -1,8 +1,10 @@
 //! Finds the lab directories and parses their `lab.toml` manifests.
 
+pub(crate) mod overview;
 mod practical;
 pub mod primer;
 
+pub use overview::Overview;
 pub use practical::{Need, Practical};
 
 use crate::workspace::{Workspace, files};
@@ -35,6 +37,8 @@ pub struct Manifest {
     pub worlds: Vec<String>,
     /// The experiment that is rendered as the handout's diagram, `run.svg`.
     pub picture: Option<String>,
+    /// The events of that experiment that are rendered as the handout's first figure, `overview.svg`.
+    pub overview: Option<Overview>,
     /// The longest time, in seconds, that a test waits for a real socket or process before it fails.
     #[serde(default)]
     pub longest_wait: u32,

@@ -4,6 +4,8 @@
 //! flows downward, each node is a column, and each message is an arrow from its send to its delivery. All
 //! coordinates are integers, so the same run always produces the same bytes.
 
+pub mod overview;
+
 use simnet::diagram::{Entry, MessageOutcome, NodeStatus, Outline, Shape};
 use simnet::page::escape_html;
 use simnet::text::truncate;

@@ -1,4 +1,4 @@
-//! `cargo course pictures`: regenerates the space-time diagram in each lab's handout by running the lab's
+//! `cargo course pictures`: regenerates the diagrams in each lab's handout by running the lab's
 //! program.
 
 use crate::book::finding::Finding;
@@ -6,14 +6,16 @@ use crate::lab::Lab;
 use crate::program::{self, Ended, Profile, Run};
 use crate::workspace::{Workspace, files};
 use crate::{picture, run, show};
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
 use course_run::spacetime;
 use simnet::lab::experiment;
 use simnet::trace::Trace;
 use std::path::PathBuf;
 
-/// The name of the diagram in a lab's directory.
-const FILE: &str = "run.svg";
+/// The name of the complete diagram in a lab's directory.
+const RUN_FILE: &str = "run.svg";
+/// The name of the figure that shows the events which `[overview]` in `lab.toml` selects.
+const OVERVIEW_FILE: &str = "overview.svg";
 
 /// Arguments of `cargo course pictures`.
 #[derive(clap::Args)]
@@ -26,35 +28,43 @@ pub struct Args {
     check: bool,
 }
 
-/// Renders each lab's diagram, and writes it or, with `--check`, compares it with the existing file.
+/// Renders each lab's diagrams, and writes them or, with `--check`, compares them with the existing files.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
-    let labs = super::named_labs(workspace, &args.labs, |lab| lab.sheet.picture.is_some())?;
-    let mut stale = 0;
+    let has_diagram = |lab: &Lab| lab.sheet.picture.is_some() || lab.sheet.overview.is_some();
+    let labs = super::named_labs(workspace, &args.labs, has_diagram)?;
+    let mut is_up_to_date = true;
     for lab in &labs {
-        let name = lab.file(FILE);
-        let path = lab.folder.path.join(FILE);
         let (trace, title) = recorded(workspace, lab)?;
         let svg = spacetime::draw(&trace, title.as_deref());
-        if lab.read(FILE).is_some_and(|existing| existing == svg) {
-            show::out(&format!("{name}: up to date\n"));
-        } else if args.check {
-            stale += 1;
-            let next = format!("cargo course pictures {}", lab.short());
-            let found = if path.exists() { "an outdated diagram" } else { "no such file" };
-            let finding = Finding::new(
-                name,
-                1,
-                found,
-                "a diagram of the experiment that `picture` in lab.toml names",
-                next,
-            );
-            show::out(&finding.to_string());
-        } else {
-            files::write(&path, svg)?;
-            show::out(&format!("{name}: written\n"));
+        is_up_to_date &= update(lab, RUN_FILE, &svg, args)?;
+
+        if let Some(overview) = &lab.sheet.overview {
+            let svg = spacetime::overview::draw(overview, &trace, &lab.sheet.title)
+                .with_context(|| format!("cannot draw the [overview] of {}", lab.file("lab.toml")))?;
+            is_up_to_date &= update(lab, OVERVIEW_FILE, &svg, args)?;
         }
     }
-    Ok(u8::from(stale > 0))
+    Ok(u8::from(!is_up_to_date))
+}
+
+/// Writes `svg` to the lab's `file` or, with `--check`, reports a difference. Returns whether the file is now
+/// up to date.
+fn update(lab: &Lab, file: &str, svg: &str, args: &Args) -> Result<bool> {
+    let name = lab.file(file);
+    let path = lab.folder.path.join(file);
+    if lab.read(file).is_some_and(|existing| existing == svg) {
+        show::out(&format!("{name}: up to date\n"));
+    } else if args.check {
+        let next = format!("cargo course pictures {}", lab.short());
+        let found = if path.exists() { "an outdated diagram" } else { "no such file" };
+        let expected = "a diagram of the experiment that `picture` in lab.toml names";
+        show::out(&Finding::new(name, 1, found, expected, next).to_string());
+        return Ok(false);
+    } else {
+        files::write(&path, svg)?;
+        show::out(&format!("{name}: written\n"));
+    }
+    Ok(true)
 }
 
 /// Simulates the experiment that `picture` in `lab.toml` names, and returns its trace and title.

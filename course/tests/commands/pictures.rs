@@ -85,6 +85,84 @@ fn outdated_diagram_is_reported() {
     assert!(course.read("01-counter/run.svg").contains("by=6"));
 }
 
+/// Returns a course whose lab has an `[overview]` with `rows`, and the path of the fake binary.
+fn course_with_overview(rows: &[&str]) -> (Fixture, String) {
+    let (course, program) = course();
+    let columns = r#"[{ node = "a", role = "client" }, { node = "<b>", role = "server" }]"#;
+    let table = format!("\n[overview]\ncolumns = {columns}\nrows = {rows:?}\n");
+    course.write("01-counter/lab.toml", &(course.read("01-counter/lab.toml") + &table));
+    (course, program)
+}
+
+#[test]
+fn overview_shows_the_selected_events_without_their_fields() {
+    let rows = ["a -> <b>: Step", "<b>: adds & replies", "<b> -x a: Sum", "a crashes"];
+    let (course, program) = course_with_overview(&rows);
+    course
+        .course_with_program(&program, &["pictures"])
+        .expect(0, &["01-counter/run.svg: written\n", "01-counter/overview.svg: written\n"]);
+
+    let figure = course.read("01-counter/overview.svg");
+    let labels: Vec<&str> =
+        figure.lines().filter_map(|line| line.strip_suffix("</text>")?.rsplit('>').next()).collect();
+    let footer = "Selected events of one run. Time flows down.";
+    assert_eq!(
+        labels,
+        ["client", "a", "server", "&lt;b&gt;", "Step", "adds &amp; replies", "Sum", "crashes", footer]
+    );
+    assert_eq!(figure.matches("class=\"arrow ").count(), 2, "{figure}");
+    assert_eq!(figure.matches("class=\"cross\"").count(), 1, "one message is lost: {figure}");
+}
+
+#[test]
+fn outdated_overview_is_reported() {
+    let (course, program) = course_with_overview(&["a -> <b>: Step", "<b>: adds"]);
+    course.course_with_program(&program, &["pictures"]).expect(0, &[]);
+    let check = || course.course_with_program(&program, &["pictures", "--check"]);
+    check().expect(0, &["01-counter/overview.svg: up to date\n"]);
+
+    course.replace("01-counter/lab.toml", "<b>: adds", "<b>: counts");
+    check().expect(
+        1,
+        &["01-counter/run.svg: up to date\n", "01-counter/overview.svg:1\n", "an outdated diagram"],
+    );
+    assert!(!course.read("01-counter/overview.svg").contains("counts"), "--check writes nothing");
+}
+
+#[test]
+fn invalid_overview_is_refused() {
+    let long_note = format!("a: {}", "x".repeat(47));
+    let cases: [(&[&str], &str); 9] = [
+        (&["a -> <b>: Step"; 13], "it has 13 arrows, but the limit is 12"),
+        (&["a -> <b>: Step"; 12], "the run has no \"a -> <b>: Step\" after \"a -> <b>: Step\""),
+        (&["<b> -> a: Sum"], "the run has no \"<b> -> a: Sum\";"),
+        (&["<b> crashes"], "the run has no \"<b> crashes\";"),
+        (&["a crashes", "a -> <b>: Step"], "the run has no \"a -> <b>: Step\" after \"a crashes\""),
+        (&["c: waits"], "a row names \"c\", which has no column"),
+        (&[&long_note], "is longer than 46 characters"),
+        (&["a-><b>: Step"], "\"a-><b>: Step\" is not a row"),
+        (&["a -> a: Step"], "\"a -> a: Step\" is not a row"),
+    ];
+    for (rows, error) in cases {
+        let (course, program) = course_with_overview(rows);
+        let result = course.course_with_program(&program, &["pictures", "01"]);
+        result.expect_usage_error(&[error]);
+        assert!(!course.path("01-counter/overview.svg").exists(), "{rows:?} was drawn");
+    }
+}
+
+#[test]
+fn overview_needs_two_nodes_of_the_run() {
+    for (server, error) in [
+        (", { node = \"c\", role = \"server\" }", "the run has no node \"c\"; next: use one of a, <b>"),
+        ("", "`columns` must have 2 to 6 nodes, but has 1"),
+    ] {
+        let (course, program) = course_with_overview(&["a crashes"]);
+        course.replace("01-counter/lab.toml", ", { node = \"<b>\", role = \"server\" }", server);
+        course.course_with_program(&program, &["pictures"]).expect_usage_error(&[error]);
+    }
+}
+
 #[test]
 fn replay_with_svg_requires_a_seed() {
     let (course, _) = course();

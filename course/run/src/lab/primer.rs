@@ -108,6 +108,7 @@ pub(super) fn load(folder: Folder) -> Result<Lab> {
         student_files: parts.iter().flat_map(|part| part.files.clone()).collect(),
         worlds: Vec::new(),
         picture: None,
+        overview: None,
         longest_wait: 0,
         external_limit: None,
         until: BTreeMap::new(),

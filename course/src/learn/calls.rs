@@ -29,7 +29,7 @@ pub fn tasks_of<'a>(lab: &Lab, test: &Test, tasks: &'a [Task]) -> Vec<&'a Task> 
 
 /// Returns the name of the module in `file`: `publisher` for `src/weather/publisher.rs`, and `chord` for
 /// `src/chord/mod.rs`.
-fn module_of(file: &str) -> &str {
+pub fn module_of(file: &str) -> &str {
     let path = Path::new(file.trim_end_matches("/mod.rs"));
     path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default()
 }

@@ -11,6 +11,9 @@ use crate::testing::results::LabResults;
 /// The maximum number of tasks that are named besides the most likely one.
 const MAX_OTHER_TASKS: usize = 3;
 
+/// A shorter word in a violation could be the start of a module's name by chance.
+const MIN_LABEL_LEN: usize = 4;
+
 /// The most likely cause of a failure.
 pub struct Diagnosis<'a> {
     /// The task to write or to look at, if one can be determined.
@@ -70,7 +73,8 @@ impl<'a> TaskFinder<'a> {
         let all = mistakes::all(self.lab);
         let explaining = mistakes::explaining(&all, &self.test.name, failure, |title| self.is_written(title));
         let mut mistakes: Vec<Mistake> = explaining.into_iter().cloned().collect();
-        if let Some(task) = panicked.or_else(|| self.subject_or_partner()) {
+        if let Some(task) = panicked.or_else(|| self.named_by(failure)).or_else(|| self.subject_or_partner())
+        {
             mistakes::retain_in_task(&mut mistakes, &task.task, failure);
             return Diagnosis { task: Some(task), mistakes };
         }
@@ -98,10 +102,12 @@ impl<'a> TaskFinder<'a> {
         let all = mistakes::all(self.lab);
         let known = mistakes::suspected_tasks(&all, &self.test.name, failure);
 
-        let mut suspects: Vec<&Task> = self.subject().into_iter().collect();
+        let mut suspects = self.in_named_module(failure);
+        suspects.extend(self.subject());
         suspects.extend(&called[..failing]);
         suspects.extend(known.into_iter().filter_map(|title| self.named(title)));
-        suspects.extend(&called[failing..]);
+        // The tasks of earlier parts have passed the tests of those parts.
+        suspects.extend(called[failing..].iter().filter(|task| task.part == self.part.id));
 
         let mut others: Vec<Task> = Vec::new();
         for task in suspects {
@@ -125,6 +131,35 @@ impl<'a> TaskFinder<'a> {
 
     fn task_to_begin_with(&self) -> Option<&'a Task> {
         self.unwritten_subject().or_else(|| self.first_unwritten())
+    }
+
+    /// Returns the written tasks of the part's module that the violation names, as `async: …` or `` `async` `` names
+    /// `asynchronous.rs`. A test that runs several implementations labels its violations in this way.
+    fn in_named_module(&self, failure: &Failure) -> Vec<&'a Task> {
+        let lines = failure.rule_lines();
+        let mut labels: Vec<&str> =
+            lines.iter().flat_map(|line| line.split('`').skip(1).step_by(2)).collect();
+        labels.extend(failure.rule.as_ref().and_then(|rule| rule.split_once(": ")).map(|(label, _)| label));
+        labels.retain(|label| label.len() >= MIN_LABEL_LEN);
+
+        let mut tasks = Vec::new();
+        for task in self.tasks.iter().filter(|task| task.part == self.part.id) {
+            let module = calls::module_of(&task.file);
+            if labels.iter().any(|label| module.starts_with(label)) && self.is_written(&task.task) {
+                tasks.push(task);
+            }
+        }
+        tasks
+    }
+
+    /// Returns a task of the module that the violation names, unless the test's own task is there.
+    fn named_by(&self, failure: &Failure) -> Option<&'a Task> {
+        let named = self.in_named_module(failure);
+        if self.subject().is_some_and(|subject| named.contains(&subject)) {
+            None
+        } else {
+            named.first().copied()
+        }
     }
 
     /// Returns the test's own task, unless that passes all its other tests and the test also runs a task that does not.
@@ -151,10 +186,17 @@ impl<'a> TaskFinder<'a> {
             // A test that stops at a `todo!` says nothing about the code before it.
             let is_blocked =
                 self.results.stopped.get(&test.name).is_some_and(|title| !self.is_written(title));
-            if is_own && !is_blocked {
-                let is_current = self.results.current.contains(&test.name);
-                outcomes.push(self.results.tests.get(&test.name).filter(|_| is_current));
+            if !is_own || is_blocked {
+                continue;
             }
+            let is_current = self.results.current.contains(&test.name);
+            let outcome = self.results.tests.get(&test.name).filter(|_| is_current);
+            // That test may have failed because of the same mistake in the task of ours.
+            let is_shared = outcome == Some(&false)
+                && self.subject().is_some_and(|subject| {
+                    subject != task && calls::tasks_of(self.lab, test, self.tasks).contains(&subject)
+                });
+            outcomes.push(if is_shared { None } else { outcome });
         }
 
         if outcomes.contains(&Some(&false)) {

@@ -88,7 +88,7 @@ pub fn head(lab: &Lab, results: &LabResults) -> String {
     let earned = results.points(lab);
     let all = lab.points();
     let points = show::count(all as usize, "point");
-    format!("{}\n{} {earned}/{points}   {}\n", lab.title(), bar(earned, all), parts(lab, results))
+    format!("{}\n{} {earned}/{points}   tests: {}\n", lab.title(), bar(earned, all), parts(lab, results))
 }
 
 /// Draws a progress bar that is full only at full points, and empty only at 0 points.

@@ -85,7 +85,9 @@ fn student_follows_a_path_through_its_stages_and_keeps_their_work() {
     assert!(class.read("01-counter/src/counter.rs").contains("self.steps += 1;"));
     class.student(&["labs"]).expect(0, &["A handed out solved", "next: step 2 of 2, undoing"]);
     // The tests of the solved part have never run, but the path skips it.
-    class.student(&["next"]).expect(0, &["0/3 points   B 0/1\n", "step 2 of 2", "write: take a step back"]);
+    class
+        .student(&["next"])
+        .expect(0, &["0/3 points   tests: B 0/1\n", "step 2 of 2", "write: take a step back"]);
     class.student(&["next", "02"]).expect(0, &["next: step 2 of 2", "cargo course watch 01"]);
 
     class.starter(&["--update"]).expect(0, &["all provided files are up to date"]);

@@ -226,3 +226,22 @@ fn a_timeout_in_async_code_lists_the_usual_causes() {
     starter.course(&["test", "01"]).expect(1, &["usual causes", "`thread::sleep` stops all tasks"]);
     starter.course(&["next"]).expect(0, &["usual causes"]);
 }
+
+#[test]
+fn a_violation_that_names_a_module_points_to_its_task() {
+    let course = Fixture::new();
+    let task = "//! Waits.\npub fn wait() {\n    // solution: begin — Part B: wait for a step\n    // solution: end\n}\n";
+    course.write("01-counter/src/asynchronous.rs", task);
+    course.replace("01-counter/lab.toml", "student_files = [", "student_files = [\"src/asynchronous.rs\", ");
+    course.replace(
+        "01-counter/lab.toml",
+        "no trace.\"\n",
+        "no trace.\"\ntask = \"Part B: take a step back\"\n",
+    );
+    course.replace("01-counter/tests/part_b_undo.rs", "rule broken: ", "rule broken: async: ");
+    let starter = Starter::of(&course, &["--solved", "01"]);
+    starter.replace(COUNTER, "saturating_sub(1)", "saturating_add(1)");
+
+    starter.course(&["test", "01"]).expect(1, &[]);
+    starter.course(&["next", "01"]).expect(0, &["look at: wait for a step\n", "or at: take a step back"]);
+}

@@ -48,7 +48,7 @@ fn next_command_shows_the_next_task_and_hints_on_request() {
         .expect(
             0,
             &[
-                "Lab 01: A counter\n[....................] 0/6 points   A 0/2  B 0/1\nnot started: 1 lab\n",
+                "Lab 01: A counter\n[....................] 0/6 points   tests: A 0/2  B 0/1\nnot started: 1 lab\n",
                 "read 01-counter/README.md up to its first part, then write:\n\nThis test checks: Each step counts once",
                 "write: count a step\n  01-counter/src/counter.rs:16, in `step`\n",
                 "next: cargo course watch 01\nhint: cargo course next 01 --hint=1\n",

@@ -101,7 +101,7 @@ fn fixing_a_test_advances_to_the_next_failure() {
     let mut student = Student::new(&[], None);
     let screen = student.screen();
     for text in [
-        "Lab 01: A counter\n[###.................] 1/6 points   A 1/2  B 0/1\n",
+        "Lab 01: A counter\n[###.................] 1/6 points   tests: A 1/2  B 0/1\n",
         "This test checks: Each step counts once, whatever the seed.\n  part_a_counts_every_step (Part A, 2 points)\n",
         "write: count a step\n  01-counter/src/counter.rs:16, in `step`\n  Counts a step and gives the sum.\n",
         "test: 01-counter/tests/part_a_counting.rs\nread: 01-counter/README.md:6, \"Part A\"\n",
@@ -167,7 +167,7 @@ fn watch_follows_the_path_and_shows_a_warning_about_the_students_code() {
     );
     let student = Student::of(&course, &["--path", "p"], &[], None);
     let screen = student.screen();
-    assert!(screen.contains("1/3 points   A 1/2\n") && !screen.contains("warning"), "{screen}");
+    assert!(screen.contains("1/3 points   tests: A 1/2\n") && !screen.contains("warning"), "{screen}");
 
     student.edit_source(COUNT, "let ballot = 1; self.steps += 1; self.steps");
     let screen = student.screen();

@@ -181,6 +181,26 @@ fn part_e_a_publisher_that_does_not_confirm_is_not_waited_for_for_ever() {
         let none = matches!(&joined, Err(SubscribeError::NoWelcome { .. }));
         let error = joined.err().map(|error| error.to_string());
         expect_that("joining times out if the publisher sends no welcome", "NoWelcome", none, error);
+
+        // The timeout counts from the call, so other messages do not extend it.
+        let mut socket = SubSocket::new();
+        endpoint::connect(&mut socket, &endpoint, TIMEOUT).await.unwrap();
+        let publishing = async {
+            loop {
+                // Sending to the first subscriber may fail, because it has gone.
+                let _ = publisher.send("n".into()).await;
+                tokio::time::sleep(SHORT_TIMEOUT / 10).await;
+            }
+        };
+        let joining = Subscriber::join_on(socket, &endpoint, &topics, SHORT_TIMEOUT);
+        let awaited = "`join_on` to return an error 100ms after its call, while other messages keep arriving";
+        let joined = tokio::select! {
+            joined = waiting("the test", awaited, joining) => joined,
+            never = publishing => never,
+        };
+        let none = matches!(&joined, Err(SubscribeError::NoWelcome { .. }));
+        let error = joined.err().map(|error| error.to_string());
+        expect_that("joining times out although other messages arrive", "NoWelcome", none, error);
     });
 }
 

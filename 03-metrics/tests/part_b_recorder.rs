@@ -266,6 +266,7 @@ fn part_b_what_is_too_long_counts_as_the_longest_and_is_counted() {
         (4, longest),
         (of.count, of.max),
     );
+    expect("a latency above one hour adds one hour to the mean's sum", (5.0 + 3.0 * longest) / 4.0, of.mean);
 }
 
 #[test]

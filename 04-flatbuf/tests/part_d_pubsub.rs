@@ -9,7 +9,7 @@ use bytes::Bytes;
 use flatbuf::limits::{Limits, Refusal};
 use flatbuf::pubsub::publisher::{Plan, PublishError, Publisher};
 use flatbuf::pubsub::stream::{Heard, Stream};
-use flatbuf::pubsub::subscriber::{SubscribeError, Subscriber, Told, only_frame};
+use flatbuf::pubsub::subscriber::{MOST_REFUSED, SubscribeError, Subscriber, Told, only_frame};
 use flatbuf::sample::{END, Sample};
 use flatbuf::stamp::stamp;
 use flatbuf::topic::read::to_sample;
@@ -316,6 +316,7 @@ fn part_d_a_sample_is_stamped_as_it_leaves() {
         };
         let (stream, ()) = tokio::join!(listen, publish);
         expect_ok("the subscriber follows the stream until END", "the final counters", stream);
+        expect("the subscriber receives 4 samples and END from `publish`", 5, latencies.len());
         let half = 500_000_000;
         let expected = vec![
             (0.0, None),
@@ -380,6 +381,40 @@ fn part_d_a_frame_that_is_no_sample_is_told_and_passed_over() {
             counts(3, 0, 5),
             counts(stream.received, stream.missed, stream.refused),
         );
+    });
+    only_consecutive_rejections_end_the_stream();
+}
+
+/// Sends one invalid message too few, a sample, and then enough invalid messages.
+fn only_consecutive_rejections_end_the_stream() {
+    run_test(async {
+        let mut tasks = Tasks::new();
+        let (listener, endpoint) = raw_peer::listen().await;
+        tasks.spawn(async move {
+            let mut stream = raw_peer::accept(&listener).await;
+            let invalid = raw_peer::frame(b"hello");
+            let messages = [
+                invalid.repeat(MOST_REFUSED as usize - 1),
+                raw_peer::frame(&generated_buffer(0, "a")),
+                invalid.repeat(MOST_REFUSED as usize),
+                raw_peer::frame(&generated_buffer(1, END)),
+            ];
+            stream.write_all(&messages.concat()).await.unwrap();
+            std::future::pending::<()>().await;
+        });
+        let mut rejected = 0;
+        let listen = follow(&endpoint, |event| rejected += u64::from(matches!(event, Told::Refused(_))));
+        let stream = await_or_task_panic(&mut tasks, listen).await;
+
+        let gave_up = matches!(stream, Err(SubscribeError::Nonsense(_)));
+        expect_that(
+            "the subscriber gives up after 1,000 invalid messages in a row",
+            "Nonsense",
+            gave_up,
+            stream,
+        );
+        let rule = "the count of rejections restarts after a valid message, and the 1,000th in a row is not reported";
+        expect(rule, 2 * (MOST_REFUSED - 1), rejected);
     });
 }
 

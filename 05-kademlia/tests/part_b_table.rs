@@ -147,6 +147,8 @@ fn part_b_silent_contact_makes_room_for_the_newest_spare() {
     expect_labeled(rule, "entries", before.entries(), bucket.entries());
     expect_contacts(rule, "spares", &[member(4), member(6)], bucket.spares());
     bucket.failed(member(1).id, at(9));
+    let rule = "an eviction keeps the other entries in the order in which they were seen";
+    expect_contacts(rule, "entries", &[member(2), member(3), member(6)], &contacts(&bucket));
     expect_tail(
         "a replacement that enters the bucket is seen `now`, and is not stale",
         member(6),

@@ -153,7 +153,7 @@ impl<'a> View<'a> {
             out.push_str(&show::wrap(&line, 0, table::width()));
         }
         if let Some(task) = self.other_tasks.first() {
-            out.push_str(&format!("  for the hints of such a task: {}\n", hint::command(self.lab, task)));
+            out.push_str(&format!("  each has hints too, as in: {}\n", hint::command(self.lab, task)));
         }
         out.push_str(&format!("test: {}\n", self.lab.file_of(self.test)));
         if let Some(section) = Section::of(self.lab, self.part) {

@@ -83,7 +83,8 @@ fn changed_signature(workspace: &Workspace, folders: &[Folder], error: &str, fil
     let student_paths: Vec<String> =
         labs.iter().flat_map(|lab| lab.with_practical().student_paths().collect::<Vec<_>>()).collect();
     // The compiler names the files of a practical relative to its package.
-    let is_in_students_file = student_paths.iter().any(|path| path.ends_with(file));
+    let students_file = student_paths.iter().find(|path| path.ends_with(file));
+    let is_own_code = students_file.is_some_and(|path| !is_on_provided_line(workspace, path, error));
 
     let mut changed = Vec::new();
     for path in student_paths.iter().filter(|path| path.ends_with(".rs")) {
@@ -98,8 +99,8 @@ fn changed_signature(workspace: &Workspace, folders: &[Folder], error: &str, fil
     let words = tokens::read(&error.replace(['"', '\''], " "));
     let is_named = |name: &str| words.iter().any(|word| word.text == name);
     let (path, change) = match changed.iter().find(|(_, change)| is_named(&change.name)) {
-        Some(named) if !is_in_students_file || !named.0.ends_with(file) => named,
-        None if !is_in_students_file => changed.first()?,
+        Some(named) if !is_own_code || !named.0.ends_with(file) => named,
+        None if students_file.is_none() => changed.first()?,
         _ => return None,
     };
     let what = match change.line {
@@ -111,6 +112,15 @@ fn changed_signature(workspace: &Workspace, folders: &[Folder], error: &str, fil
         change.original
     );
     Some(Advice { text, file: None })
+}
+
+/// Returns whether `error` points to a line of the student's file at `path` that was handed out.
+fn is_on_provided_line(workspace: &Workspace, path: &str, error: &str) -> bool {
+    let place = error.lines().find_map(|line| line.trim_start().strip_prefix("--> ")).unwrap_or_default();
+    let Some(Ok(number)) = place.split(':').nth(1).map(str::parse::<usize>) else { return false };
+    let own = files::read(&workspace.root.join(path)).unwrap_or_default();
+    let original = files::read(&workspace.root.join(given::FOLDER).join(path)).unwrap_or_default();
+    own.lines().nth(number.saturating_sub(1)).is_some_and(|line| original.lines().any(|given| given == line))
 }
 
 fn is_balanced(source: &str) -> bool {

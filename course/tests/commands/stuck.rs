@@ -129,7 +129,14 @@ fn reset_restores_a_file_and_keeps_every_replaced_version() {
 
 #[test]
 fn compile_errors_get_advice_only_where_the_compiler_misleads() {
-    let starter = Starter::of(&course_with_import(), &[]);
+    let course = course_with_import();
+    let caller = "    pub fn first(&mut self) -> u64 {\n        self.inner()\n    }\n    pub fn inner(&self) -> u64 { 1 }\n";
+    course.replace(COUNTER, "impl Counter {\n", &format!("impl Counter {{\n{caller}"));
+    let starter = Starter::of(&course, &[]);
+    // The provided caller is in the student's own file.
+    starter.replace(COUNTER, "inner(&self) -> u64", "inner(&self) -> u8");
+    starter.course(&["test", "01"]).expect(1, &["signature of `inner`"]);
+    starter.replace(COUNTER, "inner(&self) -> u8", "inner(&self) -> u64");
     let reset = format!("cargo course reset {COUNTER}\n");
 
     starter.replace(

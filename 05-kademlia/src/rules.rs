@@ -49,18 +49,16 @@ pub mod situation {
     pub const OLD_COPY: &str = "an outdated copy reaches a node that has a newer value";
 }
 
-/// Returns the XOR distance, independently of the student's code.
-fn distance(id: Id, other: Id) -> (u128, u32) {
-    let (upper, lower) = id.number();
-    let (other_upper, other_lower) = other.number();
-    (upper ^ other_upper, lower ^ other_lower)
+/// Returns bytes that sort like the XOR distance, independently of the student's code.
+fn distance(id: Id, other: Id) -> [u8; 20] {
+    std::array::from_fn(|index| id.0[index] ^ other.0[index])
 }
 
 /// Returns the common prefix length, independently of the student's code.
 fn shared(id: Id, other: Id) -> usize {
-    let (upper, lower) = distance(id, other);
-    let zeros = if upper == 0 { 128 + lower.leading_zeros() } else { upper.leading_zeros() };
-    zeros as usize
+    let Some(index) = (0..id.0.len()).find(|index| id.0[*index] != other.0[*index]) else { return Id::BITS };
+    let equal_bits = (1..8).take_while(|bits| id.0[index] >> (8 - bits) == other.0[index] >> (8 - bits));
+    8 * index + equal_bits.count()
 }
 
 /// Returns whether a running node stores an unexpired value under `key`.

@@ -69,7 +69,7 @@ pub fn write(labs: &[Lab], first_lab: &Lab, route: Option<&Route>, tree: &Tree) 
 fn steps(route: &Route) -> String {
     let mut section = format!(
         "\n**{}.** Take these steps in order. `cargo course watch` without a lab opens the current one.\n\
-         The hours are estimates.\n\n| Step | Topic | Parts | Hours |\n|---|---|---|---|\n",
+         The hours are estimates, without the primer.\n\n| Step | Topic | Parts | Hours |\n|---|---|---|---|\n",
         route.heading()
     );
     for assignment in &route.assignments {

@@ -375,7 +375,7 @@ fn a_tests_assertion_about_its_whole_run_does_not_fail_a_shrunk_scenario() {
         Campaign::new(this_test!()).run(|trial| {
             let mut sim = trial.sim(&puppets().0);
             sim.run_for(Duration::from_secs(1));
-            assert!(!sim.outputs().is_empty(), "the whole run has outputs");
+            assert!(sim.tally().delivered > 0, "the whole run delivers a message");
             sim
         });
         return;

@@ -7,6 +7,8 @@ services:
       # With INFLUX_PORT=0, Docker picks a free port.
       - "127.0.0.1:${INFLUX_PORT:-8086}:8086"
     environment:
+      # Do not send usage reports to InfluxData.
+      INFLUXD_REPORTING_DISABLED: "true"
       # The first start creates this user, organization, bucket and token.
       DOCKER_INFLUXDB_INIT_MODE: setup
       DOCKER_INFLUXDB_INIT_USERNAME: student

@@ -224,7 +224,7 @@ fn labeled_groups(groups: &Groups) -> Vec<(String, &[Sample])> {
     let mut names: Vec<String> = Vec::new();
     let mut labeled = Vec::new();
     for (tags, samples) in groups.samples.iter().take(MAX_LINES) {
-        let name = group_name(tags);
+        let name = group_name(&distinguishing_values(tags, groups));
         let collisions = names.iter().filter(|other| **other == name).count();
         names.push(name.clone());
         let label = if collisions == 0 { name } else { format!("{name} ({})", collisions + 1) };
@@ -233,14 +233,26 @@ fn labeled_groups(groups: &Groups) -> Vec<(String, &[Sample])> {
     labeled
 }
 
+/// Returns the values of `tags` without those that all groups share. A group that is alone keeps all its values.
+fn distinguishing_values<'a>(tags: &'a [String], groups: &Groups) -> Vec<&'a str> {
+    let mut values = Vec::new();
+    for (at, value) in tags.iter().enumerate() {
+        let is_shared = groups.samples.keys().all(|other| other.get(at) == Some(value));
+        if !is_shared || groups.samples.len() == 1 {
+            values.push(value.as_str());
+        }
+    }
+    values
+}
+
 /// Names a group after its tag values. A group without tags holds all points, and an empty value means that
 /// the points do not have the tag.
-fn group_name(tags: &[String]) -> String {
+fn group_name(tags: &[&str]) -> String {
     if tags.is_empty() {
         return "all".to_string();
     }
     let values: Vec<&str> =
-        tags.iter().map(|value| if value.is_empty() { "(none)" } else { value.as_str() }).collect();
+        tags.iter().map(|value| if value.is_empty() { "(none)" } else { *value }).collect();
     abbreviate(&values.join(", "))
 }
 

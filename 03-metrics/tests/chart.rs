@@ -150,3 +150,28 @@ fn legend_labels_are_short_and_distinct() {
     let short = names.iter().all(|name| name.chars().count() <= 28);
     expect_that("abbreviated labels are short", "at most 24 characters and a number", short, &names);
 }
+
+#[test]
+fn legend_omits_the_tags_that_all_groups_share() {
+    let legend = |keys: &[[&str; 3]]| {
+        let mut groups = Groups::default();
+        for key in keys {
+            groups.samples.insert(key.map(String::from).to_vec(), vec![Sample { time_ns: 0, value: 1.0 }]);
+        }
+        [cdf(&groups, &latency()), time_series(&groups, &latency())].map(|svg| {
+            let svg = svg.expect("a chart");
+            let labels = svg.lines().map(str::trim).filter(|line| line.contains("sub"));
+            labels.collect::<Vec<_>>().join(" | ")
+        })
+    };
+    for (keys, expected) in [
+        (&[["local", "sub1", "a"], ["local", "sub2", "a"]][..], "sub1 | sub2"),
+        (
+            &[["local", "sub1", "a"], ["local", "sub1", "b"], ["local", "sub2", "a"]],
+            "sub1, a | sub1, b | sub2, a",
+        ),
+        (&[["local", "sub1", "a"]], "local, sub1, a"),
+    ] {
+        expect("the legend has the tags that differ", [expected; 2].map(String::from), legend(keys));
+    }
+}

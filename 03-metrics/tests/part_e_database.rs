@@ -785,7 +785,7 @@ fn options(dir: &TempDir) -> InfluxOptions {
 }
 
 fn points(numbers: std::ops::Range<i64>) -> Vec<Point> {
-    numbers.map(|number| Point::new("m").tag("t", "a b,c=d\\").field("n", number).at(number)).collect()
+    numbers.map(|number| Point::new("m").tag("t", "a b,c=d").field("n", number).at(number)).collect()
 }
 
 fn start(url: &str, options: &InfluxOptions) -> InfluxSink {

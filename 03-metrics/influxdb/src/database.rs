@@ -63,16 +63,17 @@ impl Database {
     /// Runs a Flux query, and returns the rows of all its tables.
     ///
     /// # Errors
-    /// Fails if the server reports an error, sends an invalid response, or does not respond in time.
+    /// Fails if the server reports an error, sends an invalid response, or does not respond in time. An error from
+    /// the server is followed by advice, or by the query.
     pub async fn query(&self, flux: String) -> Result<Vec<FluxRecord>> {
         let client = self.client.clone();
         let time_limit = self.timeout;
+        let query = Query::new(flux.clone());
         // The crate panics on an empty number and on a truncated response. A task turns a panic into an error.
-        let task =
-            tokio::spawn(async move { timeout(time_limit, client.query_raw(Some(Query::new(flux)))).await });
+        let task = tokio::spawn(async move { timeout(time_limit, client.query_raw(Some(query))).await });
         match task.await {
             Ok(Ok(Ok(records))) => Ok(records),
-            Ok(Ok(Err(error))) => bail!("the query failed: {error}"),
+            Ok(Ok(Err(error))) => bail!("the query failed: {error}{}", explain(&error.to_string(), &flux)),
             Ok(Err(_)) => bail!("the query got no response within {time_limit:?}"),
             Err(_) => {
                 bail!("the crate could not parse the response, which is truncated or has an empty number")
@@ -101,11 +102,33 @@ impl Database {
         let request = self.http.get(url.clone()).query(parameters).timeout(self.timeout);
         let response = request.send().await.map_err(|error| {
             anyhow!(
-                "no response from {url}: {}; next: check that the database is running",
+                "no response from {url}: {}; next: check that the database is running, or wait a few seconds if it is still starting",
                 error.without_url()
             )
         })?;
         ensure!(response.status().is_success(), "{url} responded with {}", response.status());
         response.text().await.with_context(|| format!("could not read the response from {url}"))
     }
+}
+
+/// Returns what to print after the `error` of the query `flux`: advice if the configuration is wrong, and otherwise
+/// the query.
+fn explain(error: &str, flux: &str) -> String {
+    if error.contains("organization name ") {
+        "; next: set --org or INFLUX_ORG to an organization that exists".to_string()
+    } else if error.contains("could not find bucket") {
+        // InfluxDB hides a bucket from a token that may not read it.
+        "; next: check the bucket's name; if the bucket exists, the token may not read it".to_string()
+    } else {
+        format!("\n{}", listing(flux))
+    }
+}
+
+/// Returns the query with line numbers, because a Flux error has a position such as `@6:18`: line 6, column 18.
+fn listing(flux: &str) -> String {
+    let mut text = "the query was:".to_string();
+    for (index, line) in flux.lines().enumerate() {
+        text.push_str(&format!("\n{:>3} | {line}", index + 1));
+    }
+    text
 }

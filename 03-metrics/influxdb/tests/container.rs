@@ -105,10 +105,14 @@ async fn practical_influxdb_computes_percentiles_per_topic_and_window() {
             Window { topic: "humidity".to_string(), start_ns: third_ns, latency_ns: rank * 3000 },
             Window { topic: "wind speed".to_string(), start_ns: from_ns, latency_ns: rank * 7000 },
         ];
-        let got = percentiles(&database, Request { from_ns, until_ns, every_ns: WINDOW_NS, percent }).await;
+        let request = Request { from_ns, until_ns, every_ns: WINDOW_NS, percent };
         let rule =
             format!("the query returns the nearest-rank p{percent} of each topic and non-empty window");
-        expect(&rule, Ok(expected), got.map_err(|error| format!("{error:#}")));
+        match percentiles(&database, request).await {
+            Ok(got) => expect(&rule, expected, got),
+            // `Display` keeps the line breaks of the query that the error shows.
+            Err(error) => panic!("rule broken: {rule}\n  expected: {expected:?}\n  got: {error:#}"),
+        }
     }
 }
 

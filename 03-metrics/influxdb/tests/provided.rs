@@ -79,6 +79,22 @@ async fn failed_queries_are_errors() {
     assert!(database.query(String::new()).await.unwrap_err().to_string().contains("no response"));
 }
 
+/// The messages are those of InfluxDB 2.9.1.
+#[tokio::test]
+async fn query_errors_show_the_query_or_the_wrong_setting() {
+    let cases = [
+        (400, "error @2:18-2:19: expected float but found int (argument q)", "\n  2 |   |> quantile(q: 1)"),
+        (404, r#"failed to initialize execute state: could not find bucket "metrics""#, "may not read"),
+        (404, r#"organization name "nope" not found"#, "set --org"),
+    ];
+    for (status, body, expected) in cases {
+        let server = Server::start([Reply::Respond(status, "", body)]);
+        let flux = "from(bucket: \"metrics\")\n  |> quantile(q: 1)".to_string();
+        let error = database(&server.url()).query(flux).await.unwrap_err().to_string();
+        assert!(error.contains(body) && error.contains(expected), "{error}");
+    }
+}
+
 #[tokio::test]
 async fn losses_ignore_the_points_of_other_runs() {
     let csv = "#datatype,string,long,dateTime:RFC3339,long\r\n#group,false,false,false,false\r\n#default,_result,,,\r\n\

@@ -8,7 +8,7 @@ use comfy_table::{CellAlignment, Table, TableStyle};
 use metrics::chart::Measure;
 use metrics::influx::address::Target;
 #[cfg(feature = "flux")]
-use metrics::influx::ask::points as query_with_flux;
+use metrics::influx::ask::for_each_point as query_with_flux;
 use metrics::influx::connection::Connection;
 use metrics::influx::{export, request};
 use metrics::line::Precision;
@@ -203,6 +203,10 @@ fn explain_no_samples(found: &Collected, query: &Query, measurement: &str) -> St
         format!(
             "no point of `{measurement}` is between --from and --until; its timestamps range from {first} to {last}"
         )
+    } else if is_none_selected && found.is_empty_range {
+        format!(
+            "the database has no matching point of `{measurement}` with the field `{field}` between --from and --until; next: run without these flags"
+        )
     } else if is_none_selected && !query.filter.is_empty() {
         let filter: Vec<String> = query.filter.iter().map(|(key, value)| format!("{key}={value}")).collect();
         let filter = filter.join(", ");
@@ -252,6 +256,9 @@ struct Collected {
     inexact: Option<&'static str>,
     /// Whether VictoriaMetrics returned no point at all, as it does until it has flushed the first ones.
     is_empty_export: bool,
+    /// Whether InfluxDB returned no point for `--from` and `--until`. Unlike a file, it does not show what is outside
+    /// the range.
+    is_empty_range: bool,
 }
 
 impl Collected {
@@ -343,7 +350,9 @@ fn collect(arguments: &Arguments, query: &Query) -> Result<Collected> {
             bar.inc(1);
             collected.add(point, query, &unbounded);
         })?;
-        if !exact {
+        if exact {
+            collected.is_empty_range = !has_points && *query != unbounded;
+        } else {
             collected.inexact = Some(MILLISECOND_WARNING);
             collected.is_empty_export = !has_points;
         }
@@ -386,15 +395,13 @@ fn query_database(
         return Ok(false);
     }
 
-    for point in &query_with_flux(target, query, timeout)? {
-        each(point);
-    }
+    query_with_flux(target, query, timeout, &mut |point| each(&point))?;
     Ok(true)
 }
 
 /// Fails, because this build has no Flux support.
 #[cfg(not(feature = "flux"))]
-fn query_with_flux(target: &Target, _: &Query, _: Duration) -> Result<Vec<Point>> {
+fn query_with_flux(target: &Target, _: &Query, _: Duration, _: &mut dyn FnMut(Point)) -> Result<()> {
     bail!(
         "{} is not VictoriaMetrics, and querying InfluxDB needs the default feature `flux`, which this build lacks; next: cargo run -p lab-metrics -- report --url …",
         target.address

@@ -1,6 +1,7 @@
 //! Sends the requests of `metrics serve-check`; [`super::diagnosis`] interprets the responses. Provided code.
 
 use super::address::Target;
+use super::advice;
 use super::connection::Connection;
 use super::diagnosis::{Finding, Observed, Ping, diagnose, http_date};
 use super::request;
@@ -65,6 +66,16 @@ pub fn check(target: &Target, timeout: Duration) -> Vec<Finding> {
         );
         let mut findings = diagnose(&Observed { write: None, ..observed });
         findings.push(Finding { what: "token", wrong: true, says });
+        return findings;
+    }
+
+    if let Some(Ok((404, body))) = &observed.write
+        && let Some(advice) = advice::for_organization(body)
+    {
+        // `diagnose` would advise creating the bucket.
+        let says = format!("there is no organization `{}` (404): {body}; next: {advice}", observed.org);
+        let mut findings = diagnose(&Observed { write: None, ..observed });
+        findings.push(Finding { what: "org", wrong: true, says });
         return findings;
     }
     diagnose(&observed)

@@ -28,17 +28,22 @@ pub enum NoAnswer {
     NoHost(String, io::Error),
     /// The host exists, but no program listens at the port.
     #[error(
-        "could not connect to {0}: connection refused; next: check that the database is running on this port"
+        "could not connect to {0}: connection refused; next: check that the database is running on this port, or wait a few seconds if it is still starting"
     )]
     RefusedConnection(String),
     /// The response did not arrive before the deadline.
     #[error("no response from {0} within {1:?}; next: check the host name and any firewall")]
     TimedOut(String, Duration),
     /// The connection failed during the request or the response.
-    #[error("the connection to {0} failed: {1}")]
+    #[error(
+        "the connection to {0} failed: {1}; next: try again, after a few seconds if the database is still starting"
+    )]
     Broken(String, io::Error),
-    /// The server closed the connection without sending anything.
-    #[error("{0} closed the connection without a response; next: check that it is an HTTP server")]
+    /// The server closed the connection without sending anything, as Docker does until the database in a
+    /// container listens.
+    #[error(
+        "{0} closed the connection without a response; next: check that it is an HTTP server, or wait a few seconds if it is still starting"
+    )]
     Silent(String),
     /// The server does not speak HTTP.
     #[error("the server at {0} is not a supported database: {1}; next: check the port")]

@@ -16,14 +16,19 @@
 //! | [`check`] | sends the requests for a diagnosis |
 //! | [`flux`] | builds a Flux query |
 //! | `ask` | runs a Flux query |
-//! | `prefixing` | adds the URL's path prefix to a Flux request |
+//! | `tables` | decodes the result of a Flux query |
+//! | `advice` | explains InfluxDB's ambiguous errors |
+//! | `retention` | recognizes the error for expired points |
+//! | `backslashes` | finds names that InfluxDB would change |
 //! | [`upload`] | prepares a line protocol file for sending |
 //! | [`export`] | queries VictoriaMetrics, which does not support Flux |
 
 pub mod address;
+mod advice;
 #[cfg(feature = "flux")]
 pub mod ask;
 pub mod backoff;
+mod backslashes;
 mod basic_auth;
 pub mod check;
 pub mod connection;
@@ -31,12 +36,13 @@ pub mod delivery;
 pub mod diagnosis;
 pub mod export;
 pub mod flux;
-#[cfg(feature = "flux")]
-mod prefixing;
 pub mod request;
 pub mod response;
+mod retention;
 pub mod sink;
 pub mod spool;
+#[cfg(feature = "flux")]
+mod tables;
 pub mod token;
 pub mod upload;
 pub mod verdict;

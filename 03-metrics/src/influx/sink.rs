@@ -8,12 +8,15 @@
 )]
 
 use super::address::Target;
+use super::advice;
+use super::backslashes::ChangedNames;
 use super::connection::{Connection, NoAnswer};
 use super::delivery::{Answered, Batch, Bounds, Delivery, Step};
 use super::request;
+use super::retention::expired_count;
 use super::spool::{MOST_BYTES, Spool};
 use super::upload::Upload;
-use super::verdict::{Verdict, too_old, verdict};
+use super::verdict::{Verdict, verdict};
 use crate::clock::wall;
 use crate::drain::lock;
 use crate::file::lines_of;
@@ -21,6 +24,7 @@ use crate::point::Point;
 use crate::sink::{Delivered, Sink, SinkError, Taken};
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use simnet::text::warn;
 use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::PathBuf;
@@ -202,6 +206,8 @@ impl Shared {
 /// A point is accepted once its line is in the spool file. A background thread sends the lines in batches,
 /// retries temporary failures with backoff, and moves permanently rejected lines to the dead-letter file
 /// `SPOOL.rejected`. Lines that are unsent at shutdown stay in the spool for the next program that opens it.
+///
+/// The sink prints a warning to stderr when it first sends a name with a backslash that InfluxDB 1 and 2 misread.
 pub struct InfluxSink {
     shared: Shared,
     thread: Option<JoinHandle<()>>,
@@ -420,7 +426,12 @@ impl Sender {
     }
 
     fn run(mut self) {
+        let mut changed_names = ChangedNames::default();
         while let Some((batch, lines)) = self.next_batch() {
+            if let Some(warning) = changed_names.warning(&lines) {
+                warn(format_args!("{}: {warning}", self.target.address));
+            }
+
             let SendOutcome { verdict, message, too_old } = self.send(&lines);
             let now_us = self.now_us();
             let mut state = self.shared.lock();
@@ -509,9 +520,12 @@ impl Sender {
                 let verdict = verdict(answer.head.status, answer.head.retry_after_s, &answer.body);
                 let message = self.target.token.hide_in(answer.body.trim());
                 let message: String = message.chars().take(MAX_BODY_CHARS).collect();
-                let description =
+                let mut description =
                     format!("{} responded with {}: {message}", self.target.address, answer.head.status);
-                let too_old = too_old(answer.head.status, &answer.body);
+                if let Some(advice) = advice::for_organization(&message) {
+                    description.push_str(&format!("; next: {advice}"));
+                }
+                let too_old = expired_count(answer.head.status, &answer.body);
                 let error = if verdict == Verdict::Taken { None } else { Some(description) };
                 SendOutcome { verdict, message: error, too_old }
             }

@@ -49,22 +49,10 @@ pub fn blames_a_line(body: &str) -> bool {
     LINE_ERROR_PHRASES.iter().any(|phrase| body.contains(phrase))
 }
 
-/// In responses of InfluxDB 1 and 2, this text precedes the number of points outside the retention period.
-const TOO_OLD: &str = "points beyond retention policy dropped=";
-
 /// Returns how many points the server dropped as older than the bucket's retention period, if that was the
 /// only problem. The server has stored the other points.
 pub fn too_old(status: u16, body: &str) -> Option<usize> {
-    let blames_more = ["unable to parse", "bad timestamp", "field type conflict"]
-        .iter()
-        .any(|phrase| body.contains(phrase));
-    if !matches!(status, 400 | 422) || blames_more {
-        return None;
-    }
-
-    let (_, count) = body.split_once(TOO_OLD)?;
-    let end = count.find(|c: char| !c.is_ascii_digit()).unwrap_or(count.len());
-    count[..end].parse().ok()
+    super::retention::expired_count(status, body)
 }
 
 /// Classifies a response. The first matching row applies.

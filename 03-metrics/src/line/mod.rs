@@ -17,7 +17,7 @@
 //! A backslash escapes a following backslash or special character, and is literal before anything else. So
 //! the encoder doubles a backslash that precedes one of those, or that ends an element. Before version 3,
 //! InfluxDB's own parser keeps both backslashes of such a pair in names and tags, and treats a following
-//! comma as escaped, so avoid tags that end with a backslash.
+//! comma as escaped, so avoid names that need such a pair.
 //!
 //! Leading spaces and repeated separating spaces are ignored, and the encoder writes none. A line that starts
 //! with `#` is a comment. [`LineError`] lists the points that cannot be encoded and the lines that cannot be

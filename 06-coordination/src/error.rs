@@ -11,8 +11,8 @@ pub enum Error {
     /// This operation of a `multi` succeeded, but was rolled back because a later one failed.
     #[error("rolled back because a later operation of the same multi failed")]
     RolledBack = 0,
-    /// The write was not executed, because the server's disk is full or an ensemble (lab 10) is overloaded.
-    #[error("the server's disk is full, or it is overloaded: it serves reads but rejects writes")]
+    /// The write was not executed, because the server's disk is full.
+    #[error("the server's disk is full: it serves reads but rejects writes")]
     SystemError = -1,
     /// This operation of a `multi` was not executed, because an earlier one failed.
     #[error("not executed because an earlier operation of the same multi failed")]

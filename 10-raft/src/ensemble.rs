@@ -14,7 +14,7 @@
 mod connections;
 mod forwarding;
 
-use self::connections::{Admitted, Connections};
+use self::connections::{Connections, Turn};
 use self::forwarding::{MAX_OUTBOX_BYTES, Outbox};
 use crate::log::Payload;
 use crate::member::{Member, Role};
@@ -41,7 +41,7 @@ type Ctx<'a> = Context<'a, Node>;
 
 /// For how many election timeouts a follower keeps its connections after it has begun to look for another leader.
 const GRACE_TIMEOUTS: u32 = 3;
-/// What a member prints when it refuses a write under overload.
+/// What a member prints when it sheds a write under overload.
 const OVERLOADED: &str = "the ensemble is overloaded, and a write has waited for a third of the session timeout; \
                           next: write less at a time, or raise the session timeout";
 
@@ -428,11 +428,16 @@ impl Replica {
 
     /// Sends the queued requests of this member's clients to the server, as far as admission control allows.
     fn admit_requests(&mut self, ctx: &mut Ctx<'_>) {
-        while let Some(Admitted { connection, request, is_refusal }) = self.connections.pop(ctx.steady()) {
-            if is_refusal {
-                ctx.send(self.clients, ServiceMessage::Refused { connection, why: OVERLOADED.into() }.into());
+        while let Some(turn) = self.connections.pop(ctx.steady()) {
+            match turn {
+                Turn::Send(request) => self.route(self.clients, request, ctx),
+                Turn::Shed { connection } => {
+                    let why = OVERLOADED.to_string();
+                    ctx.send(self.clients, ServiceMessage::Refused { connection, why }.into());
+                    ctx.send(self.clients, ServiceMessage::Close { connection }.into());
+                    self.route(self.clients, ServiceMessage::Gone { connection }, ctx);
+                }
             }
-            self.route(self.clients, request, ctx);
         }
     }
 

@@ -5,12 +5,14 @@
 //! until its [window](FlowControl) has room. The connections take turns.
 //!
 //! A ZooKeeper client closes a connection that is silent for two thirds of its session timeout. If a connection's turn
-//! has not come after one third, its next request is therefore sent anyway. A large write is refused instead, unless the
+//! has not come after one third, its next request is therefore sent anyway. A large write is **shed** instead, unless the
 //! connection has an earlier request in flight, because its client would still have to wait for that one.
+//!
+//! Shedding closes the connection. An error for that write alone would let the writes behind it take effect, whereas
+//! ZooKeeper guarantees that the writes of a connection take effect in order and without a gap.
 
 use super::forwarding::FlowControl;
 use crate::member::encoded_size;
-use coordination::error::Error;
 use coordination::message::Message;
 use coordination::request::Request;
 use simnet::Time;
@@ -46,26 +48,20 @@ impl Connection {
         self.max_wait.is_some_and(|max_wait| now >= self.last_progress + max_wait)
     }
 
-    /// Replaces the next request with one that the leader answers with an error, if it is a large write. Returns
-    /// whether it was. That would not help a client that is waiting for an earlier response.
-    fn refuse_large_write(&mut self) -> bool {
-        if !self.in_flight.is_empty() || self.has_small_request() {
-            return false;
-        }
-        let Some(Message::Ask { request: request @ Request::Write(_), .. }) = self.queued.front_mut() else {
-            return false;
-        };
-        *request = Request::Refused(Error::SystemError);
-        true
+    /// Returns whether the next request is a large write, and the only one that would be in flight.
+    fn has_only_large_write(&self) -> bool {
+        self.in_flight.is_empty()
+            && !self.has_small_request()
+            && matches!(self.queued.front(), Some(Message::Ask { request: Request::Write(_), .. }))
     }
 }
 
-/// A request that leaves its queue for the leader's server.
-pub(super) struct Admitted {
-    pub connection: u64,
-    pub request: Message,
-    /// Whether the request replaces a write that has waited for too long.
-    pub is_refusal: bool,
+/// What happens to a request that leaves its queue.
+pub(super) enum Turn {
+    /// The request goes to the leader's server.
+    Send(Message),
+    /// The request has waited for too long. Its connection has been closed, and its later requests discarded.
+    Shed { connection: u64 },
 }
 
 /// The open client connections of a member, with their requests to the leader.
@@ -139,8 +135,8 @@ impl Connections {
         connection.queued.push_back(request);
     }
 
-    /// Removes the next request that may be sent. Call this until it returns `None`, after every event.
-    pub fn pop(&mut self, now: Time) -> Option<Admitted> {
+    /// Removes the next request that may be sent or must be shed. Call this until it returns `None`, after every event.
+    pub fn pop(&mut self, now: Time) -> Option<Turn> {
         let has_room = self.flow.has_room(now);
         let position = self.turns.iter().position(|id| {
             let connection = &self.open[id];
@@ -149,7 +145,11 @@ impl Connections {
         let id = self.turns[position];
         let connection = self.open.get_mut(&id)?;
 
-        let is_refusal = !has_room && connection.refuse_large_write();
+        if !has_room && connection.has_only_large_write() {
+            self.close(id);
+            return Some(Turn::Shed { connection: id });
+        }
+
         let request = connection.queued.pop_front()?;
         connection.in_flight.push_back(self.flow.start(&request));
         connection.last_progress = now;
@@ -160,6 +160,6 @@ impl Connections {
         } else if has_room {
             self.turns.rotate_left(1);
         }
-        Some(Admitted { connection: id, request, is_refusal })
+        Some(Turn::Send(request))
     }
 }

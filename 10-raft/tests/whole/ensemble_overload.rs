@@ -1,9 +1,8 @@
 //! Simulations in which ZooKeeper clients offer an ensemble much more than the links between its members carry.
 
 use clap::Parser;
-use coordination::error::Error;
 use coordination::message::{Handshake, Message};
-use coordination::request::{Change, Operation, Request};
+use coordination::request::{Change, Operation, Request, Response};
 use coordination::server::Settings;
 use raft::ensemble::{self, Node, Replica, View};
 use raft::front::timeouts::Timeouts;
@@ -34,16 +33,21 @@ fn gateway(member: NodeId) -> NodeId {
 }
 
 fn write() -> Request {
-    let data = Some(vec![7; VALUE_BYTES]);
+    write_of(VALUE_BYTES)
+}
+
+fn write_of(bytes: usize) -> Request {
+    let data = Some(vec![7; bytes]);
     Request::Write(Change::One(Operation::SetData { path: "/".into(), data, version: -1 }))
 }
 
-/// A client that sends its request again for every response.
+/// A client that sends its request again for every response. A new one replaces it if its connection is closed.
 struct Client {
     member: NodeId,
     request: Request,
     sent: u64,
     last_response: Time,
+    is_closed: bool,
 }
 
 /// An ensemble with the settings of `raft coordination`, and its clients. A client's index is its connection id.
@@ -88,11 +92,27 @@ impl Run {
 
     /// Connects a client to `member`, and sends `request` as often as `pipelined` says.
     fn connect(&mut self, member: NodeId, request: Request, pipelined: usize) {
+        self.connect_with_timeout(member, request, pipelined, SESSION_TIMEOUT);
+    }
+
+    fn connect_with_timeout(
+        &mut self,
+        member: NodeId,
+        request: Request,
+        pipelined: usize,
+        timeout: Duration,
+    ) {
         let index = self.clients.len();
-        let handshake = Handshake::new(0, SESSION_TIMEOUT, None);
+        let handshake = Handshake::new(0, timeout, None);
         let open = Message::Open { connection: index as u64, address: None, handshake };
         self.sim.inject(gateway(member), member, open.into());
-        self.clients.push(Client { member, request, sent: 0, last_response: self.sim.now() });
+        self.clients.push(Client {
+            member,
+            request,
+            sent: 0,
+            last_response: self.sim.now(),
+            is_closed: false,
+        });
         for _ in 0..pipelined {
             self.send(index);
         }
@@ -105,7 +125,7 @@ impl Run {
         *sent += 1;
     }
 
-    /// Runs the clients. Panics if a connection is closed, or is so silent that a real client would close it.
+    /// Runs the clients. Panics if a connection is so silent that a real client would close it.
     fn run_clients(&mut self) {
         for _ in 0..10 * LOAD_SECONDS {
             self.sim.run_for(SECOND / 10);
@@ -119,7 +139,7 @@ impl Run {
             for (index, client) in self.clients.iter().enumerate() {
                 let silence = self.sim.now() - client.last_response;
                 assert!(
-                    silence < SESSION_TIMEOUT * 2 / 3,
+                    client.is_closed || silence < SESSION_TIMEOUT * 2 / 3,
                     "client {index} has had no response for {silence:?}"
                 );
             }
@@ -134,10 +154,19 @@ impl Run {
                 match result {
                     Ok(_) if client.request == Request::Ping => {}
                     Ok(_) => self.successes += 1,
-                    Err(Error::SystemError) => self.refusals += 1,
                     Err(error) => panic!("client {connection} got the error {error:?}"),
                 }
                 self.send(connection as usize);
+            }
+            ensemble::Message::Words(Message::Close { connection }) => {
+                let client = &mut self.clients[connection as usize];
+                if !client.is_closed {
+                    client.is_closed = true;
+                    self.refusals += 1;
+                    let member = client.member;
+                    let request = client.request.clone();
+                    self.connect(member, request, 1);
+                }
             }
             ensemble::Message::Words(Message::Opened { granted: Some(_), .. } | Message::Refused { .. }) => {}
             message => panic!("expected a response, got {message:?}"),
@@ -177,6 +206,46 @@ fn writes_of_many_clients_succeed_or_are_refused_before_the_clients_give_up() {
 }
 
 #[test]
+fn no_write_takes_effect_after_an_earlier_one_of_its_connection_was_shed() {
+    for member in (0..3).map(NodeId) {
+        Campaign::new(this_test!()).seeds(1).firing(&["bandwidth"]).run(|trial| {
+            let mut run = Run::start(trial);
+            // These writes occupy the link for 4 s, which is longer than the next connection may wait.
+            for _ in 0..4 * CAPACITY {
+                run.connect_with_timeout(member, write(), 1, 5 * SESSION_TIMEOUT);
+            }
+            let writer = run.clients.len();
+            run.connect(member, Request::Ping, 0);
+            for bytes in [1, 1_000, 2] {
+                run.clients[writer].request = write_of(bytes);
+                run.send(writer);
+            }
+            run.sim.run_for(3 * SECOND);
+            // The client has sent this write too, but the gateway had not read it yet.
+            run.send(writer);
+            run.sim.run_for(10 * SECOND);
+
+            let close = Message::Close { connection: writer as u64 }.into();
+            assert!(run.sim.mailbox(gateway(member)).iter().any(|(_, message)| *message == close));
+            run.connect(member, Request::Exists { path: "/".into(), watch: false }, 1);
+            run.sim.run_for(SECOND);
+            let last = run.sim.mailbox(gateway(member)).last().map(|(_, message)| message);
+            let Some(ensemble::Message::Words(Message::Answer { result: Ok(Response::Stat(stat)), .. })) =
+                last
+            else {
+                panic!("expected the root's version, got {last:?}");
+            };
+            assert_eq!(
+                stat.version as usize,
+                4 * CAPACITY + 1,
+                "only the writer's first write may take effect"
+            );
+            run.sim
+        });
+    }
+}
+
+#[test]
 fn large_responses_take_turns_and_do_not_delay_heartbeats() {
     Campaign::new(this_test!()).seeds(2).firing(&["bandwidth"]).run(|trial| {
         let mut run = Run::start(trial);
@@ -189,6 +258,7 @@ fn large_responses_take_turns_and_do_not_delay_heartbeats() {
         }
         run.run_clients();
         assert!(run.successes >= MIN_SUCCESSES, "only {} reads have succeeded", run.successes);
+        assert_eq!(run.refusals, 0);
         run.sim
     });
 }

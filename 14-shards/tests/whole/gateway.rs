@@ -482,3 +482,32 @@ fn large_write_to_a_frozen_shard_delays_the_rest_of_its_group_only_briefly() {
         assert_eq!(service.read(1) + &service.read(2), "+OK");
     }
 }
+
+#[test]
+fn no_write_takes_effect_after_an_earlier_one_of_its_pipeline_was_shed() {
+    let value = "v".repeat(100_000);
+    // The first connection's write is admitted and times out. That of the second one is not admitted.
+    for connection in [1, 2] {
+        let mut service = Service::new();
+        service.down.insert(2);
+        service.send(1, &format!("SET b {value}"));
+        service.send(2, &format!("SET x {value}"));
+        service.run_for(SECOND);
+        service.send(connection, "SET a 2");
+        service.run_for(TIMEOUT);
+        // The client has sent this write too, but the gateway had not read it yet.
+        service.send(connection, "SET a 3");
+        service.run_for(SECOND);
+
+        let replies = service.read(connection);
+        assert_eq!(replies.matches("-TRYAGAIN").count(), 2, "{replies}");
+        assert!(replies.ends_with("; closed"), "{replies}");
+        assert_eq!(service.call("GET a"), "$1 1");
+
+        let without_pipeline = 3 - connection;
+        assert_starts(service.read(without_pipeline), "-TRYAGAIN");
+        service.send(without_pipeline, "INCR a");
+        service.run_for(SECOND);
+        assert_eq!(service.read(without_pipeline), ":2");
+    }
+}

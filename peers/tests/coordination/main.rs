@@ -10,7 +10,7 @@
 mod programs;
 mod random;
 
-use programs::{Server, Service, curator, go, kazoo, kazoo_client, run_client, zk_cli};
+use programs::{Server, Service, curator, go, kazoo, kazoo_client, kazoo_overload, run_client, zk_cli};
 use std::collections::BTreeMap;
 use std::process::Command;
 
@@ -82,6 +82,14 @@ fn deep_kazoo_suite_fails_only_known_tests_on_a_single_server() {
 #[ignore = "needs Python 3 with venv, PyPI and six minutes; run: cargo test -p peers --test coordination deep_ -- --ignored --nocapture"]
 fn deep_kazoo_suite_passes_on_an_ensemble_as_on_a_server() {
     assert_kazoo_passes(Service::Ensemble, &[], 481);
+}
+
+#[test]
+#[ignore = "needs Python 3 with venv, PyPI, unshare and tc; run: cargo test -p peers --test coordination deep_ -- --ignored --nocapture"]
+fn deep_kazoo_pipeline_has_no_gap_in_an_overloaded_ensemble() {
+    let dir = tempfile::tempdir().expect("create a directory");
+    let status = kazoo_overload(dir.path()).status().expect("run `timeout`");
+    assert!(status.success(), "the client failed ({status}); see its output above");
 }
 
 /// The input of zkCli.sh. Both servers must produce the same output, except for timestamps and session IDs.

@@ -172,6 +172,15 @@ pub fn kazoo_client() -> Command {
     command
 }
 
+/// Returns the command that runs `kazoo_overload.py` in namespaces of its own, with its data in `directory`.
+pub fn kazoo_overload(directory: &Path) -> Command {
+    let mut command = Command::new("timeout");
+    command.args(["--signal=KILL", "240", "unshare", "--map-root-user", "--net", "--pid", "--kill-child"]);
+    command.arg(python()).arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/coordination/kazoo_overload.py"));
+    command.arg(raft()).current_dir(directory);
+    command
+}
+
 /// Runs `client` against `server` and returns the lines that it prints. When the client prints "restart the
 /// server", the server is killed and restarted.
 pub fn run_client(client: &Command, server: &mut Server) -> Vec<String> {

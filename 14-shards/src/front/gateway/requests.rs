@@ -4,7 +4,7 @@ use super::{ConnectionId, Gateway};
 use crate::bytes::Key;
 use crate::client::TaskId;
 use crate::front::command::{Command, Operation};
-use crate::front::job::{Job, can_share, timed_out};
+use crate::front::job::{Job, can_share, follows_failed_write, timed_out};
 use crate::front::node::{Ctx, Message};
 use crate::front::resp::Reply;
 use crate::front::session::{Action, Session};
@@ -46,6 +46,8 @@ pub(super) struct Connection {
     /// The mean length of the values in its latest read, which predicts the size of the next one.
     pub value_bytes: Option<usize>,
     pub is_closed: bool,
+    /// Whether the gateway has asked for the connection to be closed. It discards the requests that still arrive.
+    is_closing: bool,
 }
 
 impl Connection {
@@ -76,14 +78,29 @@ impl Gateway {
             && request.arrived >= oldest.arrived + max_wait
         {
             connection.queue = VecDeque::new();
-            connection.is_closed = true;
+            connection.is_closing = true;
             let seconds = max_wait.as_secs();
             let error = format!("ERR closing the connection, because a request has waited for {seconds} s");
             self.reply_and_close(id, &Reply::Error(error), ctx);
-        } else if !connection.is_closed {
+        } else if !connection.is_closed && !connection.is_closing {
             connection.queue.push_back(request);
         }
         self.woken.push_back(id);
+    }
+
+    /// Refuses the requests behind a write that has been shed, so that a pipeline never takes effect with a gap.
+    /// The client may have sent more than the gateway has read, so this also closes the connection.
+    pub(super) fn end_pipeline(&mut self, id: ConnectionId, ctx: &mut Ctx<'_>) {
+        let Some(connection) = self.connections.get_mut(&id) else { return };
+        let pipelined = std::mem::take(&mut connection.queue);
+        if pipelined.is_empty() {
+            return;
+        }
+        connection.is_closing = true;
+        for _ in pipelined {
+            self.reply(id, &follows_failed_write(), ctx);
+        }
+        ctx.send(self.clients, Message::Close { connection: id });
     }
 
     /// Handles the end of a connection. Its state remains until its running command has finished.

@@ -1,7 +1,8 @@
 """Emulates the delay, jitter, loss and rate of a link, and verifies each setting.
 
 netem, Linux's network emulator, is used if the kernel has it. Otherwise a user-space cable (wirefilter, from
-the VDE project) adds delay and loss, and Linux's token bucket filter (tbf) limits the rate.
+the VDE project) adds delay and loss, and Linux's token bucket filter (tbf) limits the rate. A link with
+a queue limit always uses tbf, because netem's own limit also counts the packets that are in flight.
 """
 
 from __future__ import annotations
@@ -19,10 +20,10 @@ from typing import Any, Protocol
 
 from mininet.link import Intf, Link
 
-from commands import SetupError, run
-from topo import RoutedBridge
+from commands import SetupError, inside, run
 
-# A link of the network's JSON: `ends`, `delay_us`, `jitter_us`, `loss_ppm` and `bits_per_second`.
+# A link of the network's JSON: `ends`, `delay_us`, `jitter_us`, `loss_ppm`, `bits_per_second` and, if its queue
+# is limited, `queue_packets`.
 Quality = dict[str, Any]
 
 
@@ -39,7 +40,13 @@ class EmulatedLink(Protocol):
 def connect(link: Link, quality: Quality, directory: str) -> EmulatedLink:
     """Applies `quality` to `link`. `directory` holds control files for as long as the network is up."""
     name = "-".join(quality["ends"])
-    if has_netem() and (quality["delay_us"] or quality["loss_ppm"] or quality["bits_per_second"]):
+    if quality.get("queue_packets") and quality["bits_per_second"]:
+        for intf in (link.intf1, link.intf2):
+            limit_queue(intf, quality["bits_per_second"], quality["queue_packets"], name)
+        quality = {**quality, "bits_per_second": None}
+    if link.intf2.node.inNamespace and (quality["delay_us"] or quality["loss_ppm"]):
+        raise SetupError(f"the link {name} needs a switch at one end to have a delay or a loss")
+    if has_netem() and not link.intf2.node.inNamespace and (quality["delay_us"] or quality["loss_ppm"] or quality["bits_per_second"]):
         return Netem(link, quality, name)
     if quality["bits_per_second"]:
         for intf in (link.intf1, link.intf2):
@@ -57,14 +64,44 @@ def has_netem() -> bool:
     return probe.returncode == 0
 
 
+def token_bucket(bits_per_second: int) -> str:
+    """Returns tc's description of a rate limit. A burst is at most 1 ms of traffic, or one packet."""
+    return f"tbf rate {bits_per_second}bit burst {max(1600, bits_per_second // 8000)} limit 4000000"
+
+
 def limit_rate(intf: Intf, bits_per_second: int, name: str) -> None:
-    """Limits the rate at one end of a link. A burst is at most 1 ms of traffic, or one packet."""
-    burst = max(1600, bits_per_second // 8000)
-    tbf = f"tbf rate {bits_per_second}bit burst {burst} limit 4000000"
-    intf.node.cmd(f"tc qdisc replace dev {intf} root {tbf}")
+    """Limits the rate at one end of a link."""
+    intf.node.cmd(f"tc qdisc replace dev {intf} root {token_bucket(bits_per_second)}")
     qdisc = intf.node.cmd(f"tc -j qdisc show dev {intf} root")
     if '"tbf"' not in qdisc:
         raise SetupError(f"cannot limit the rate of link {name}: this kernel has no tbf ({qdisc.strip()})")
+
+
+def queue_device(intf: Intf) -> str:
+    """Returns the name of the device that holds the limited queue of `intf`."""
+    return f"q{intf.node.pid}-{intf.node.ports[intf]}"
+
+
+def limit_queue(intf: Intf, bits_per_second: int, packets: int, name: str) -> None:
+    """Limits the rate and the queue at one end of a link.
+
+    The queue is on a separate device (ifb). Redirecting a packet there detaches it from its socket. Otherwise
+    Linux would slow that socket down, and the queue would never fill as a router's does.
+    """
+    device = queue_device(intf)
+    commands = [
+        f"ip link add {device} up type ifb",
+        f"tc qdisc add dev {intf} clsact",
+        f"tc filter add dev {intf} egress u32 match u32 0 0 action mirred egress redirect dev {device}",
+        f"tc qdisc add dev {device} root handle 1: {token_bucket(bits_per_second)}",
+        f"tc qdisc add dev {device} parent 1:1 pfifo limit {packets}",
+    ]
+    try:
+        run(*inside(intf.node, "sh", "-c", " && ".join(commands)))
+    except SetupError as error:
+        raise SetupError(
+            f"cannot limit the queue of link {name}; next: sudo modprobe -a ifb act_mirred cls_u32 ({error})"
+        ) from None
 
 
 def splice(link: Link, create_devices: str) -> tuple[str, str]:
@@ -87,7 +124,8 @@ link set {near} up
 link set {inner} up
 """
     run("ip", "-batch", "-", stdin=script)
-    if isinstance(link.intf2.node, RoutedBridge):
+    # A `RoutedBridge` needs to know its ports.
+    if hasattr(link.intf2.node, "ports_of_links"):
         link.intf2.node.attach(link.intf2, far)
     run("ip", "link", "set", far, "up")
     return near, far

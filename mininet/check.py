@@ -8,7 +8,8 @@ checked alone.
 
 A transcript is a code block marked `mininet`. Its first line starts Mininet, lines that begin with
 `mininet> ` are commands, and the other lines are the expected output. `…` matches any text, or any number of
-lines if it is alone on its line. Each network runs in private namespaces. SHOW=1 prints the actual output.
+lines if it is alone on its line. The first line runs in private namespaces that have Docker's firewall policy.
+SHOW=1 prints the actual output.
 
 A practical has its own build, so its transcripts run only with `--practical`, and then no others do.
 """
@@ -33,17 +34,15 @@ import handout
 PROMPT = "mininet> "
 # The maximum duration of one command of a transcript.
 TIMEOUT_S = 60
+# Docker makes the firewall drop forwarded packets, and students run both on one machine.
+DOCKER_POLICY = "table ip filter { chain FORWARD { type filter hook forward priority 0; policy drop; }; }"
 
 
 class Prompt:
     """Mininet's command line, running in a pseudo-terminal."""
 
     def __init__(self, command: str) -> None:
-        script = (
-            "ip link set lo up; "
-            "for f in /proc/sys/net/bridge/bridge-nf-call-*; do echo 0 >$f; done 2>/dev/null; "
-            f"exec {command}"
-        )
+        script = f"PATH=$PATH:/usr/sbin:/sbin; nft '{DOCKER_POLICY}' && exec {command}"
         unshare = ["unshare", *(["-Ur"] if os.getuid() else []), "-nmpf", "--kill-child", "--mount-proc"]
         self.terminal, child = pty.openpty()
         # Mininet is killed at the end, so it cannot remove its own temporary files.
@@ -66,7 +65,10 @@ class Prompt:
             ready, _, _ = select.select([self.terminal], [], [], max(0, deadline - time.monotonic()))
             if not ready:
                 raise TimeoutError(f"no prompt within {TIMEOUT_S} s after:\n{text}")
-            text += os.read(self.terminal, 4096).decode(errors="replace")
+            try:
+                text += os.read(self.terminal, 4096).decode(errors="replace")
+            except OSError:
+                sys.exit(f"Mininet has exited:\n{text}")
         return clean(text[: -len(PROMPT)])
 
     def run(self, command: str) -> str:

@@ -1,6 +1,7 @@
 """Runs the system commands that configure the network."""
 
 import subprocess
+from typing import Any
 
 
 class SetupError(Exception):
@@ -13,3 +14,8 @@ def run(*argv: str, stdin: str = "") -> str:
     if result.returncode:
         raise SetupError(f"`{' '.join(argv)}` failed: {result.stderr.strip() or result.stdout.strip()}")
     return result.stdout
+
+
+def inside(node: Any, *argv: str) -> list[str]:
+    """Returns the command that runs `argv` in the namespaces of a Mininet host or switch."""
+    return ["mnexec", "-a", str(node.pid), *argv]

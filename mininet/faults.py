@@ -13,8 +13,12 @@ class Faults:
     A rule takes effect with the next packet, whereas a port needs up to 1 s to come up again.
     """
 
-    def __init__(self, links: dict[str, EmulatedLink], reroute: Callable[[list[list[int]]], None]) -> None:
+    def __init__(
+        self, links: dict[str, EmulatedLink], port_of: dict[str, str], reroute: Callable[[list[list[int]]], None]
+    ) -> None:
+        """`port_of` maps the address of each node to the switch port that leads to its host."""
         self.reroute = reroute
+        self.port_of = port_of
         self.links = links
         self.down: set[str] = set()
         self.cut_pairs: list[list[str]] = []
@@ -35,7 +39,10 @@ class Faults:
             raise ValueError(f"a request must have one of the keys down, up and cut, got {request}")
         ports = [port for link in sorted(self.down) for port in self.links[link].ports]
         rules = [f'{direction} "{port}" drop' for port in ports for direction in ("iifname", "oifname")]
-        rules += [f"ip saddr {source} ip daddr {target} drop" for source, target in self.cut_pairs]
+        for source, target in self.cut_pairs:
+            rules.append(f"ip saddr {source} ip daddr {target} drop")
+            # A multicast packet does not carry the target's address.
+            rules.append(f'ip saddr {source} ip daddr 224.0.0.0/4 oifname "{self.port_of[target]}" drop')
         # The table is replaced in one transaction, so that no packet passes while it is empty.
         table = "table bridge faults"
         chain = "; ".join(["type filter hook forward priority 0", *rules])

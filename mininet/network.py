@@ -11,20 +11,18 @@ from typing import Any
 from mininet.log import setLogLevel
 from mininet.net import Mininet
 from mininet.nodelib import LinuxBridge
+from mininet.topo import Topo
 
 import cable
-from commands import SetupError, run
+import multicast
+from commands import SetupError, inside, run
 from topo import Experiment
 
+DISABLE_IPV6 = "echo 1 >/proc/sys/net/ipv6/conf/{device}/disable_ipv6"
 
-def build(
-    network: dict[str, Any], directory: str
-) -> tuple[dict[str, cable.EmulatedLink], list[dict[str, Any]], Mininet]:
-    """Builds and verifies the network. `directory` holds control files for as long as it is up.
 
-    Returns the links by name, the process ID and address of each node's host, and the Mininet object, which
-    the caller must keep alive.
-    """
+def start(topo: Topo) -> Mininet:
+    """Creates the hosts, switches and links of `topo`, whose settings are not in force yet."""
     setLogLevel("error")
     run("ip", "link", "set", "lo", "up")
     # Docker passes bridged packets to the firewall, which drops them. Some kernels lack these settings.
@@ -34,11 +32,26 @@ def build(
     # Each host closes every file descriptor up to the limit, which Mininet has just raised.
     resource.setrlimit(resource.RLIMIT_NOFILE, (1024, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
     try:
-        topo = Experiment(network=network)
         net = Mininet(topo=topo, switch=LinuxBridge, controller=None, autoSetMacs=True)
         net.start()
+    except Exception as error:  # Mininet raises `Exception` itself.
+        raise SetupError(f"Mininet could not build the network: {str(error).strip()}") from None
+    return net
+
+
+def build(network: dict[str, Any], directory: str) -> tuple[Mininet, dict[str, cable.EmulatedLink]]:
+    """Builds and verifies an experiment's network. `directory` holds control files for as long as it is up.
+
+    Returns the Mininet object, which the caller must keep alive, and the links by name.
+    """
+    # IPv6's own announcements would appear in the link counters.
+    subprocess.run(DISABLE_IPV6.format(device="default"), shell=True, stderr=subprocess.DEVNULL)
+    try:
+        topo = Experiment(network=network)
     except ValueError as error:
         raise SetupError(error) from None
+    net = start(topo)
+
     links = {}
     for link in net.links:
         quality = link.intf1.params.get("experiment")
@@ -46,13 +59,34 @@ def build(
             links["-".join(quality["ends"])] = cable.connect(link, quality, directory)
     if "routes" in network:
         reroute(net, network["routes"])
-    fill_arp_tables(net)
+    if network.get("multicast"):
+        multicast.enable(net, set(topo.host_of_node.values()), links)
+    send_single_packets(net)
     wait_for_carriers()
+    announce_hosts(net)
+    fill_arp_tables(net)
+
     check_delays(net, len(network["links"]))
     for emulated in links.values():
         emulated.enable_loss()
-    hosts = [net[topo.host_of_node[number]] for number in range(len(network["nodes"]))]
-    return links, [{"process": host.pid, "address": host.IP()} for host in hosts], net
+    return net, links
+
+
+def send_single_packets(net: Mininet) -> None:
+    """Stops the hosts from merging packets if a queue is limited, because it would count them as one."""
+    if any((link.intf1.params.get("experiment") or {}).get("queue_packets") for link in net.links):
+        for host in net.hosts:
+            for port in host.intfList():
+                host.cmd(f"ip link set {port} gso_max_segs 1")
+
+
+def announce_hosts(net: Mininet) -> None:
+    """Has each host broadcast its address once. A switch floods the packets for a host that it has not seen."""
+    for host in net.hosts:
+        for port in host.intfList():
+            notify = f"echo 1 >/proc/sys/net/ipv4/conf/{port}/arp_notify"
+            set_address = f"ip link set {port} address {port.MAC() or port.updateMAC()}"
+            host.cmd(f"{DISABLE_IPV6.format(device=port)}; {notify}; {set_address}")
 
 
 def reroute(net: Mininet, routes: list[list[int]]) -> None:
@@ -76,15 +110,15 @@ def fill_arp_tables(net: Mininet) -> None:
             for peer_host, peer, peer_subnet in ports
             if peer_host is not host and peer_subnet == subnet
         ]
-        run("mnexec", "-a", str(host.pid), "ip", "-batch", "-", stdin="".join(entries))
+        run(*inside(host, "ip", "-batch", "-"), stdin="".join(entries))
 
 
 def wait_for_carriers() -> None:
-    """Waits until all switch ports are up. A new port can drop packets for up to 1 s."""
-    deadline = time.monotonic() + 10
-    while "state disabled" in run("bridge", "link"):
+    """Waits until all switch ports are up, which can take 1 s, and until any spanning tree has been found."""
+    deadline = time.monotonic() + 20
+    while re.search("state (disabled|listening|learning)", run("bridge", "link")):
         if time.monotonic() > deadline:
-            raise SetupError("the switch ports did not come up within 10 s")
+            raise SetupError("the switch ports did not come up within 20 s")
         time.sleep(0.02)
 
 
@@ -110,7 +144,7 @@ def check_delays(net: Mininet, link_count: int) -> None:
     for host in net.hosts[1:]:
         min_ms, max_ms = (2 * us / 1000 for us in delays[host.name])
         timeout_s = 3 + int(2 * max_ms / 1000)
-        argv = ["mnexec", "-a", str(first.pid), "ping", "-c", "1", "-W", str(timeout_s), host.IP()]
+        argv = inside(first, "ping", "-c", "1", "-W", str(timeout_s), host.IP())
         ping = subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         pings.append((host, min_ms, ping))
     for host, min_ms, ping in pings:

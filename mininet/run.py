@@ -4,8 +4,8 @@
     run.py COMMAND ARGUMENT…
 
 The first line of standard input is the network, as JSON. The command connects to the Unix socket named by
-SIMNET_MININET to learn the hosts of its nodes and to request faults. A later line `interrupt` on standard
-input sends SIGTERM to the command, and the end of standard input stops everything.
+SIMNET_MININET to learn the hosts of its nodes, and to request faults and counters. A later line `interrupt` on
+standard input sends SIGTERM to the command, and the end of standard input stops everything.
 
 Everything runs in private namespaces, so the kernel removes all hosts, bridges and processes when this
 process exits, even after SIGKILL.
@@ -15,66 +15,51 @@ from __future__ import annotations
 
 import json
 import os
-import shutil
 import signal
 import socket
 import subprocess
 import sys
 import threading
 import time
-from collections.abc import Callable
 from typing import Any, NoReturn
 
 # Starters check that provided directories are unchanged, so do not write `__pycache__` here.
 sys.dont_write_bytecode = True
 
-USAGE_ERROR = 2
+import namespaces
+
 INTERRUPTED = 130
-INSTALL = "sudo apt-get install mininet bridge-utils iputils-ping nftables vde-wirefilter"
-INSIDE = "--inside-the-namespaces"
-# A private tmpfs is mounted here. It hides the shared memory of other programs, which no lab uses.
-PRIVATE = "/dev/shm"
-SOCKET = f"{PRIVATE}/simnet"
+signal.signal(signal.SIGINT, lambda *_: os._exit(INTERRUPTED))
+namespaces.enter("the world mininet")
+
+from mininet.net import Mininet
+
+import counters
+import traffic
+from commands import SetupError
+from faults import Faults
+from network import build, reroute
+
+SOCKET = f"{namespaces.PRIVATE}/simnet"
 
 
-def fail(message: object) -> NoReturn:
-    """Prints a one-line error and exits with the status of a usage error."""
-    print(f"error: {message}", file=sys.stderr, flush=True)
-    os._exit(USAGE_ERROR)
+def serve(server: socket.socket, net: Mininet, hosts: list[dict[str, Any]], faults: Faults) -> NoReturn:
+    """Sends each client the hosts of its nodes, then answers its requests, one JSON object per line.
 
-
-def enter_namespaces() -> NoReturn:
-    """Executes this program again in new network, mount and PID namespaces."""
-    try:
-        import mininet.net  # noqa: F401
-    except ImportError:
-        fail(f"the world mininet needs Mininet for {sys.executable}; install it: {INSTALL}")
-    path = os.environ.get("PATH", "") + ":/usr/sbin:/sbin"
-    tools = ("unshare", "mnexec", "ip", "brctl", "ping", "nft")
-    missing = [tool for tool in tools if not shutil.which(tool, path=path)]
-    if missing:
-        fail(f"the world mininet needs {', '.join(missing)}; install: {INSTALL}")
-    unshare = ["unshare", *(["-Ur"] if os.getuid() else []), "-nmpf", "--kill-child", "--mount-proc"]
-    probe = subprocess.run([*unshare, "true"], stdin=subprocess.DEVNULL, capture_output=True, text=True)
-    if probe.returncode:
-        fail(
-            f"the world mininet needs root or unprivileged user namespaces ({probe.stderr.strip()}); "
-            "run it with sudo, or see mininet/README.md"
-        )
-    os.execvp(unshare[0], [*unshare, sys.executable, os.path.abspath(__file__), INSIDE, *sys.argv[1:]])
-
-
-def serve(
-    server: socket.socket, hosts: list[dict[str, Any]], apply_fault: Callable[[dict[str, Any]], None]
-) -> NoReturn:
-    """Sends each client the hosts of its nodes, then applies its fault requests, one JSON object per line."""
+    `{"counters": true}` asks for the links' traffic since the client connected. Other requests are faults.
+    """
     while True:
         with server.accept()[0] as connection, connection.makefile("rw") as lines:
+            counts_at_start = counters.read(net)
             print(json.dumps(hosts), file=lines, flush=True)
             for line in lines:
                 reply: dict[str, object] = {"done": True}
                 try:
-                    apply_fault(json.loads(line))
+                    request = json.loads(line)
+                    if "counters" in request:
+                        reply["counters"] = counters.since(counts_at_start, net)
+                    else:
+                        faults.apply(request)
                 except Exception as error:  # The client includes the error in its own report.
                     reply = {"error": str(error)}
                 print(json.dumps(reply), file=lines, flush=True)
@@ -89,6 +74,7 @@ class Interrupts:
     def __init__(self) -> None:
         self.command: subprocess.Popen[bytes] | None = None
         self.received = False
+        self.error: str | None = None
         # The terminal sends Ctrl-C to the command too. Use a handler, because SIG_IGN would be inherited.
         signal.signal(signal.SIGINT, lambda *_: self.handle(signal.SIGINT))
         threading.Thread(target=self.watch_stdin, daemon=True).start()
@@ -100,6 +86,13 @@ class Interrupts:
             os._exit(INTERRUPTED)
         if number == signal.SIGTERM:
             self.command.send_signal(number)
+
+    def abort(self, error: str) -> None:
+        """Stops the command, because its results would be wrong, and fails with `error`."""
+        self.error = self.error or error
+        if not self.command:
+            namespaces.fail(error)
+        self.command.send_signal(signal.SIGTERM)
 
     def watch_stdin(self) -> NoReturn:
         """Handles `interrupt` lines, and exits when the parent process closes standard input."""
@@ -119,32 +112,34 @@ class Interrupts:
 
 def main() -> NoReturn:
     """Builds the network and runs the command in it."""
-    signal.signal(signal.SIGINT, lambda *_: os._exit(INTERRUPTED))
-    if sys.argv[1:2] != [INSIDE]:
-        enter_namespaces()
-    os.environ["PATH"] += ":/usr/sbin:/sbin"
-    subprocess.run(["mount", "-t", "tmpfs", "tmpfs", PRIVATE], check=True)
-    # These modules import Mininet, whose presence `enter_namespaces` has checked.
-    from commands import SetupError
-    from faults import Faults
-    from network import build, reroute
-
     network = json.loads(sys.stdin.readline())
     interrupts = Interrupts()
     start = time.monotonic()
     try:
-        links, hosts, net = build(network, PRIVATE)
+        net, links = build(network, namespaces.PRIVATE)
+        sizes = ", ".join(f"{kind}: {len(network[kind])}" for kind in ("hosts", "switches", "links"))
+        elapsed = time.monotonic() - start
+        print(f"the network is up and checked after {elapsed:.1f} s ({sizes})", file=sys.stderr, flush=True)
+        by_name = {host: net[name] for host, name in net.topo.mininet_name.items()}
+        traffic.start_flows(network.get("traffic", []), by_name, interrupts.abort)
     except SetupError as error:
-        fail(error)
-    sizes = ", ".join(f"{kind}: {len(network[kind])}" for kind in ("hosts", "switches", "links"))
-    elapsed = time.monotonic() - start
-    print(f"the network is up and checked after {elapsed:.1f} s ({sizes})", file=sys.stderr, flush=True)
+        namespaces.fail(error)
+
+    node_hosts = [net[net.topo.host_of_node[number]] for number in range(len(network["nodes"]))]
+    hosts = [{"process": host.pid, "address": host.IP()} for host in node_hosts]
+    port_of = {host.IP(): str(host.defaultIntf().link.intf2) for host in node_hosts}
+    faults = Faults(links, port_of, lambda routes: reroute(net, routes))
     server = socket.socket(socket.AF_UNIX)
     server.bind(SOCKET)
     server.listen()
-    faults = Faults(links, lambda routes: reroute(net, routes))
-    threading.Thread(target=serve, args=(server, hosts, faults.apply), daemon=True).start()
-    status = interrupts.run(sys.argv[2:], {**os.environ, "SIMNET_MININET": SOCKET})
+    threading.Thread(target=serve, args=(server, net, hosts, faults), daemon=True).start()
+
+    commands = [traffic.HostCommand(entry, by_name) for entry in network.get("commands", [])]
+    status = interrupts.run(sys.argv[1:], {**os.environ, "SIMNET_MININET": SOCKET})
+    for command in commands:
+        command.stop()
+    if interrupts.error:
+        namespaces.fail(interrupts.error)
     # Exiting destroys the namespaces, which cleans up faster than `net.stop()`.
     os._exit(status)
 

@@ -1,8 +1,7 @@
 """An experiment's hosts, switches, routers and links as a Mininet topology.
 
-    sudo mn --custom mininet/topo.py --topo experiment,FILE.json --switch lxbr --controller none
-
-`cargo course topo` writes FILE.json. `network.py` uses the same class for `run --on mininet`.
+`cargo course topo` writes its input, FILE.json, which `prompt.py` opens. `network.py` uses the same class for
+`run --on mininet`. Plain `mn` loads it with `--custom mininet/topo.py --topo experiment,FILE.json`.
 """
 
 from __future__ import annotations
@@ -91,6 +90,7 @@ class Experiment(Topo):
 
     If several nodes are placed on one host, a switch represents that host, and each node gets its own Mininet
     host and address behind it. The nodes share the link, but a fault can still isolate any one of them.
+    Cross traffic and commands on such a host get one more Mininet host there, which has the host's own address.
     """
 
     def build(self, network: Any) -> None:
@@ -114,12 +114,18 @@ class Experiment(Topo):
             devices[router] = self.addHost(router, cls=Router, ip=None, routes=table)
         ends = [link["ends"] for link in network["links"]]
         switch_of = {end: other for pair in ends for end, other in (pair, pair[::-1])}
+        # The name in Mininet of each router, and of each host that a flow or a command can use.
+        self.mininet_name = {router: router for router in routers}
+        used = {flow[end] for flow in network.get("traffic", []) for end in ("from", "to")}
+        for entry in network.get("commands", []):
+            used.update([entry["host"], *entry["command"].split()])
         next_switch = 1 + max(int(switch[1:]) for switch in switches)
         for host, name in zip(network["hosts"], network.get("names", network["hosts"])):
             subnet = subnet_at[switch_of[host]]
             nodes = [number for number, at in enumerate(network.get("nodes", [])) if at == host]
             if len(nodes) < 2:
                 devices[host] = self.addHost(name, **subnet.host_options(host))
+                self.mininet_name[host] = name
                 self.host_of_node.update(dict.fromkeys(nodes, name))
                 self.macs.append([self.nodeInfo(name)["mac"]])
                 continue
@@ -130,6 +136,10 @@ class Experiment(Topo):
                 self.host_of_node[number] = self.addHost(f"_{number}", **subnet.host_options())
                 self.addLink(f"_{number}", devices[host])
             self.macs.append([self.nodeInfo(f"_{number}")["mac"] for number in nodes])
+            if host in used:
+                self.mininet_name[host] = self.addHost(name, **subnet.host_options(host))
+                self.addLink(name, devices[host])
+                self.macs[-1].append(self.nodeInfo(name)["mac"])
         for switch, forwarding in self.tables(routes).items() if routes else ():
             self.nodeInfo(switch)["table"] = forwarding
         for index, link in enumerate(network["links"]):

@@ -1,4 +1,4 @@
-"""Lets Mininet's hosts find the labs' programs and files, wherever `mn` was started.
+"""Lets Mininet's hosts find the labs' programs and files, wherever Mininet was started.
 
 Each `topo.py` loads this file with `runpy`, because `import mininet` finds Mininet's own package.
 """
@@ -11,13 +11,17 @@ import tempfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
+# The start of the name of the temporary directory with links to the programs.
+LINKS_PREFIX = "course-programs-"
 
 
 def add_programs_to_path() -> None:
     """Puts the newest build of each lab's program on the PATH, so that an old one cannot shadow it."""
+    if LINKS_PREFIX in os.environ["PATH"]:
+        return
     target = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target").resolve()
     profiles = [target / "debug", target / "release"]
-    links = Path(tempfile.mkdtemp(prefix="course-programs-"))
+    links = Path(tempfile.mkdtemp(prefix=LINKS_PREFIX))
     atexit.register(shutil.rmtree, links, ignore_errors=True)
 
     for lab in ROOT.glob("[0-9][0-9]-*/lab.toml"):

@@ -2,7 +2,7 @@
 
 Build the lab's program with `cargo build`, and then start Mininet:
 
-    sudo mn --custom 00-sockets/mininet/topo.py --topo sockets --switch lxbr --controller none
+    sudo mininet/prompt.py 00-sockets/mininet/topo.py
 
 The lab's handout lists the commands to type at Mininet's prompt.
 """

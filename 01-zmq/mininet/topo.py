@@ -2,7 +2,7 @@
 
 Build the lab's program with `cargo build`, and then start Mininet:
 
-    sudo mn --custom 01-zmq/mininet/topo.py --topo zmq --switch lxbr --controller none
+    sudo mininet/prompt.py 01-zmq/mininet/topo.py
 
 The lab's handout lists the commands to type at Mininet's prompt.
 """

@@ -1,6 +1,6 @@
 """A Mininet topology of four hosts, each on its own switch, with the switches in a line.
 
-    sudo mn --custom 02-messages/mininet/topo.py --topo messages --switch lxbr --controller none
+    sudo mininet/prompt.py 02-messages/mininet/topo.py
 
 Build the lab's program with `cargo build` first. The lab's APPENDIX.md lists the commands to
 enter at Mininet's prompt.

@@ -1,6 +1,6 @@
 """A Mininet topology with a publisher, a nearby subscriber and a distant one.
 
-    sudo mn --custom 03-metrics/mininet/topo.py --topo metrics --switch lxbr --controller none
+    sudo mininet/prompt.py 03-metrics/mininet/topo.py
 
 Build the lab's program with `cargo build` first. The lab's handout lists the
 commands to enter at Mininet's prompt.

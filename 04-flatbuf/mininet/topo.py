@@ -1,6 +1,6 @@
 """A tree of three switches, with a publisher and three subscribers at its leaves.
 
-    sudo mn --custom 04-flatbuf/mininet/topo.py --topo flatbuf --switch lxbr --controller none
+    sudo mininet/prompt.py 04-flatbuf/mininet/topo.py
 
 Build the lab's program with `cargo build` first. The lab's handout lists the
 commands to type at Mininet's prompt.

@@ -3,7 +3,7 @@
 The hosts can run this lab's nodes or those of the Python package. Build the lab's program with
 `cargo build`, and then start Mininet:
 
-    sudo mn --custom 05-kademlia/mininet/topo.py --topo kademlia --switch lxbr --controller none
+    sudo mininet/prompt.py 05-kademlia/mininet/topo.py
 
 Then try these commands at Mininet's prompt:
 

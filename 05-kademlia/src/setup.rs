@@ -337,8 +337,11 @@ impl Setup for Roles {
     fn is_done(&self, progress: &Progress<'_, Node>) -> bool {
         // Every output except `Joined` comes from the workload client. It is done if its latest output is
         // `Finished`, or `Missed`, which reports each later round of lookups.
-        let last = progress.outputs().iter().rev().find(|record| !matches!(record.output, Output::Joined(_)));
-        last.is_some_and(|record| matches!(record.output, Output::Finished | Output::Missed(_)))
+        *progress.fold(|is_done: &mut bool, record| match record.output {
+            Output::Joined(_) => {}
+            Output::Finished | Output::Missed(_) => *is_done = true,
+            _ => *is_done = false,
+        })
     }
 
     fn outcome<'a>(

@@ -2,8 +2,7 @@
 
 Build the lab's program with `cargo build`, and then start Mininet:
 
-    sudo mn --custom 06-coordination/mininet/topo.py --topo coordination \
-        --switch lxbr --controller none
+    sudo mininet/prompt.py 06-coordination/mininet/topo.py
 
 At Mininet's prompt, start the server and two clients of a barrier:
 

@@ -158,10 +158,10 @@ impl fmt::Display for Roles {
 /// Returns whether a client's program has finished, or the client has crashed for good.
 fn has_ended(client: NodeId, progress: &Progress<'_, Node>) -> bool {
     if progress.is_up(client) {
-        progress.outputs_since_start(client).any(|output| *output == Output::Done)
+        progress.count_since_start(client, |output| *output == Output::Done) > 0
     } else {
         // A client that is down without any output has not started yet.
-        progress.outputs().iter().any(|entry| entry.node == client)
+        progress.count_of(client) > 0
     }
 }
 
@@ -295,12 +295,11 @@ impl Setup for Roles {
     }
 
     fn is_done(&self, progress: &Progress<'_, Node>) -> bool {
-        let mut taken = BTreeSet::new();
-        for entry in progress.outputs() {
+        let taken = progress.fold(|taken: &mut BTreeSet<String>, entry| {
             if let Output::Took(item) = &entry.output {
-                taken.insert(item);
+                taken.insert(item.clone());
             }
-        }
+        });
         let all_are_taken = taken.len() >= (self.queue * self.rounds) as usize;
         all_are_taken && self.clients().into_iter().all(|client| has_ended(client, progress))
     }

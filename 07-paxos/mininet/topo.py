@@ -2,7 +2,7 @@
 
 Build the lab's program with `cargo build`, and then start Mininet:
 
-    sudo mn --custom 07-paxos/mininet/topo.py --topo paxos --switch lxbr --controller none
+    sudo mininet/prompt.py 07-paxos/mininet/topo.py
 
 The lab's APPENDIX.md lists the commands to type at Mininet's prompt.
 """

@@ -1,6 +1,6 @@
 """One source and three receivers, two of which are behind a link that can be cut.
 
-    sudo mn --custom 08-mcast/mininet/topo.py --topo mcast --switch lxbr --controller none
+    sudo mininet/prompt.py 08-mcast/mininet/topo.py
 
 Build the lab's program with `cargo build` first. The handout has the commands to type.
 """

@@ -16,6 +16,7 @@ use simnet::random::Purpose;
 use simnet::swarm::Storm;
 use simnet::text::plural;
 use simnet::{Chance, Cluster, Fault, MonitorEvent, NodeId, Random, RandomSource, Sim, Swarm};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -167,6 +168,10 @@ impl Setup for Roles {
     });
     const TRANSPORT: TransportKind = TransportKind::Datagram;
 
+    fn multicasts(&self) -> bool {
+        true
+    }
+
     fn check(&self) -> Result<(), String> {
         in_range(&[
             ("sources", self.sources.into(), 1..=100),
@@ -310,18 +315,8 @@ impl Setup for Roles {
 
     fn is_done(&self, progress: &Progress<'_, Node>) -> bool {
         for source in self.sources() {
-            // Find the packet in which the source's last message begins, and count the messages sent.
-            let mut last = None;
-            let mut published = 0;
-            for output in progress.outputs_since_start(source) {
-                if let Output::Published { sqn, messages } = output
-                    && *messages > 0
-                {
-                    last = Some(*sqn);
-                    published += messages;
-                }
-            }
-            if published != self.messages {
+            let Publications { messages, last } = *progress.fold_since_start(source, Publications::add);
+            if messages != self.messages {
                 return false;
             }
 
@@ -385,6 +380,47 @@ fn has_no_gaps(receiver: &Receiver) -> bool {
     receiver.sessions().values().all(|session| session.window.is_complete())
 }
 
+/// What a source has published.
+#[derive(Clone, Copy, Default)]
+struct Publications {
+    messages: u32,
+    /// The packet in which its last message begins.
+    last: Option<Sqn>,
+}
+
+impl Publications {
+    fn add(&mut self, output: &Output) {
+        if let Output::Published { sqn, messages } = output
+            && *messages > 0
+        {
+            self.last = Some(*sqn);
+            self.messages += messages;
+        }
+    }
+}
+
+/// What a receiver has reported of one session.
+#[derive(Clone, Default)]
+struct Reception {
+    /// The highest number of a delivered message.
+    highest_number: Option<u32>,
+    /// The first packet that it expected, each time it joined.
+    joined_at: Vec<Sqn>,
+}
+
+impl Reception {
+    fn add(sessions: &mut BTreeMap<Tsi, Reception>, output: &Output) {
+        match output {
+            Output::Delivered { tsi, message } => {
+                let reception = sessions.entry(*tsi).or_default();
+                reception.highest_number = reception.highest_number.max(Work::number(message));
+            }
+            Output::Joined { tsi, next } => sessions.entry(*tsi).or_default().joined_at.push(*next),
+            _ => {}
+        }
+    }
+}
+
 /// Returns whether `receiver` has delivered the source's last message, or joined too late for it. `last` is
 /// the packet in which that message begins.
 fn has_last_message(
@@ -394,12 +430,9 @@ fn has_last_message(
     last: Option<Sqn>,
     messages: u32,
 ) -> bool {
-    let session = Roles::tsi(source);
-    progress.outputs_since_start(receiver).any(|output| match output {
-        Output::Delivered { tsi, message } if *tsi == session => {
-            Work::number(message).is_some_and(|number| number + 1 == messages)
-        }
-        Output::Joined { tsi, next } if *tsi == session => last.is_none_or(|last| next.ahead_of(last) > 0),
-        _ => false,
-    })
+    let sessions = progress.fold_since_start(receiver, Reception::add);
+    let Some(reception) = sessions.get(&Roles::tsi(source)) else { return false };
+    let has_joined_after = |next: &Sqn| last.is_none_or(|last| next.ahead_of(last) > 0);
+    reception.highest_number.is_some_and(|number| number + 1 == messages)
+        || reception.joined_at.iter().any(has_joined_after)
 }

@@ -2,7 +2,7 @@
 
 Build the lab's program with `cargo build`, and then start Mininet:
 
-    sudo mn --custom 09-vsr/mininet/topo.py --topo vsr --switch lxbr --controller none
+    sudo mininet/prompt.py 09-vsr/mininet/topo.py
 
 The lab's handout lists the commands to type at Mininet's prompt.
 """

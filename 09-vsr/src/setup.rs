@@ -362,14 +362,17 @@ fn joined_view(replica: &Replica<Store>) -> View {
 
 /// Returns whether the client `node` has completed its workload since it last started.
 fn has_finished(progress: &Progress<'_, Node>, node: NodeId) -> bool {
-    progress.outputs_since_start(node).any(|output| *output == Output::Finished)
+    progress.count_since_start(node, |output| *output == Output::Finished) > 0
 }
 
 /// Returns whether the replica `node` has entered a view of `epoch` or a later one since it last started.
 fn has_entered(progress: &Progress<'_, Node>, node: NodeId, epoch: u32) -> bool {
-    progress
-        .outputs_since_start(node)
-        .any(|output| matches!(output, Output::Entered(view) if view.epoch >= epoch))
+    let latest = progress.fold_since_start(node, |latest: &mut Option<u32>, output| {
+        if let Output::Entered(view) = output {
+            *latest = Some(view.epoch).max(*latest);
+        }
+    });
+    *latest >= Some(epoch)
 }
 
 /// Returns whether a crash with this outcome leaves all synced writes intact.
@@ -614,7 +617,7 @@ impl Setup for Roles {
         // Every client, or without clients every initial member, must have output something.
         let must_begin = if clients.is_empty() { first_group.replicas() } else { &clients };
         for node in must_begin {
-            if !progress.outputs().iter().any(|timed| timed.node == *node) {
+            if progress.count_of(*node) == 0 {
                 return false;
             }
         }

@@ -1,6 +1,6 @@
 """A Raft cluster at two sites, with one member at the first and two at the second.
 
-    sudo mn --custom 10-raft/mininet/topo.py --topo raft --switch lxbr --controller none
+    sudo mininet/prompt.py 10-raft/mininet/topo.py
 
 Build the lab's program with `cargo build` first. The lab's handout lists commands to try.
 """

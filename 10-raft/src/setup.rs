@@ -169,16 +169,13 @@ impl Roles {
 
     /// Returns whether `client` has a reply to each of its tasks, or has crashed.
     fn is_client_done(&self, client: NodeId, progress: &Progress<'_, Node<Store>>) -> bool {
-        let has_crashed =
-            !progress.is_up(client) && progress.outputs().iter().any(|timed| timed.node == client);
+        let has_crashed = !progress.is_up(client) && progress.count_of(client) > 0;
         if has_crashed {
             return true;
         }
         let is_operator = client.0 == self.members + self.spares + self.clients;
         let tasks = if is_operator { self.changes } else { self.tasks() };
-        let answers =
-            progress.outputs_since_start(client).filter(|output| matches!(output, Output::Answered(_)));
-        answers.count() >= tasks as usize
+        progress.count_since_start(client, |output| matches!(output, Output::Answered(_))) >= tasks as usize
     }
 
     /// Returns the members' settings.

@@ -1,6 +1,6 @@
 """One sender and two receivers, one of which is at another site.
 
-    sudo mn --custom 11-channels/mininet/topo.py --topo channels --switch lxbr --controller none
+    sudo mininet/prompt.py 11-channels/mininet/topo.py
 
 Build the lab's program with `cargo build` first. The lab's handout lists commands to try.
 """

@@ -148,12 +148,10 @@ impl Roles {
 
     /// Returns whether each job of the sending `node` has an outcome. A node that has crashed need not finish.
     fn has_all_outcomes(&self, progress: &Progress<'_, Node>, node: NodeId) -> bool {
-        if !progress.is_up(node) && progress.outputs().iter().any(|timed| timed.node == node) {
+        if !progress.is_up(node) && progress.count_of(node) > 0 {
             return true;
         }
-        let outcomes =
-            progress.outputs_since_start(node).filter(|output| matches!(output, Output::Settled(..)));
-        outcomes.count() >= self.jobs as usize
+        progress.count_since_start(node, |output| matches!(output, Output::Settled(..))) >= self.jobs as usize
     }
 
     /// Returns whether `node` has received every broadcast. A node that has restarted is allowed to miss some.
@@ -161,10 +159,9 @@ impl Roles {
         if self.broadcasts == 0 {
             return true;
         }
-        let all_outputs = progress.outputs().iter().filter(|timed| timed.node == node).count();
-        let has_restarted = progress.outputs_since_start(node).count() < all_outputs;
-        let heard = progress.outputs_since_start(node).filter(|output| matches!(output, Output::Heard(_)));
-        has_restarted || heard.count() >= self.broadcasts as usize
+        let has_restarted = progress.count_since_start(node, |_| true) < progress.count_of(node);
+        let delivered = progress.count_since_start(node, |output| matches!(output, Output::Heard(_)));
+        has_restarted || delivered >= self.broadcasts as usize
     }
 
     /// Returns the workload of the node with this index.

@@ -1,6 +1,6 @@
 """Two sites, each with a publisher and a subscriber, joined by a link that can be cut.
 
-    sudo mn --custom 12-pubsub/mininet/topo.py --topo pubsub --switch lxbr --controller none
+    sudo mininet/prompt.py 12-pubsub/mininet/topo.py
 
 Build the lab's program with `cargo build` first. The lab's README has a transcript.
 """

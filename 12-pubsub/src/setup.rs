@@ -22,6 +22,7 @@ use simnet::{
     Cluster, DiskOutcome, Fault, NetworkConditions, NodeId, Plan, Random, RandomSource, Sim, Storm, Swarm,
     Time, Trial,
 };
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The number of events after which a test's run counts as endless. A correct run has far fewer.
@@ -130,28 +131,48 @@ impl Roles {
     }
 
     /// Returns whether `subscriber` has accounted for the last sample that `publisher` has to publish.
-    fn has_all_samples(&self, progress: &Progress<'_, Node>, publisher: NodeId, subscriber: NodeId) -> bool {
-        let published = recent_outputs(progress, publisher).find_map(|output| match output {
-            Output::Published { session, number } => Some((*session, *number)),
-            _ => None,
-        });
-        let Some((session, number)) = published else { return false };
-        if number < self.samples {
+    fn has_all_samples(
+        &self,
+        latest: &BTreeMap<NodeId, Latest>,
+        publisher: NodeId,
+        subscriber: NodeId,
+    ) -> bool {
+        let (Some(sent), Some(received)) = (latest.get(&publisher), latest.get(&subscriber)) else {
             return false;
-        }
-        reached(progress, subscriber, publisher).is_some_and(|accounted| accounted >= (session, number))
+        };
+        let Some((session, number)) = sent.published else { return false };
+        number >= self.samples
+            && received.reached.get(&publisher).is_some_and(|reached| *reached >= (session, number))
     }
 }
 
-/// Returns the outputs of the current incarnation of `node`, newest first.
-fn recent_outputs<'a>(progress: &'a Progress<'_, Node>, node: NodeId) -> impl Iterator<Item = &'a Output> {
-    progress
-        .outputs()
-        .iter()
-        .rev()
-        .filter(move |timed| timed.node == node)
-        .map(|timed| &timed.output)
-        .take_while(|output| **output != Output::Began)
+/// What a node has reported since its last `Began`. A sample is identified by its session and number.
+#[derive(Clone, Default)]
+struct Latest {
+    published: Option<(u64, u64)>,
+    /// The last sample of each publisher that the node has accounted for.
+    reached: BTreeMap<NodeId, (u64, u64)>,
+    /// The publisher and the subscriber of each refusal.
+    refusals: BTreeSet<(NodeId, NodeId)>,
+}
+
+impl Latest {
+    fn add(&mut self, output: &Output) {
+        match *output {
+            Output::Began => *self = Latest::default(),
+            Output::Published { session, number } => self.published = Some((session, number)),
+            Output::Heard { publisher, session, number, .. }
+            | Output::Joined { publisher, session, number }
+            | Output::Shadowed { publisher, session, number, .. }
+            | Output::Missed { publisher, session, number, .. } => {
+                self.reached.insert(publisher, (session, number));
+            }
+            Output::Refused { publisher, subscriber, .. } => {
+                self.refusals.insert((publisher, subscriber));
+            }
+            _ => {}
+        }
+    }
 }
 
 impl Setup for Roles {
@@ -165,6 +186,10 @@ impl Setup for Roles {
         Role::Broker(broker) => broker.leads().map(|epoch| format!("group {}, epoch {epoch}", broker.group)),
         _ => None,
     });
+
+    fn multicasts(&self) -> bool {
+        self.way == Way::Multicast
+    }
 
     fn check(&self) -> Result<(), String> {
         in_range(&[
@@ -309,6 +334,9 @@ impl Setup for Roles {
     /// The run is done once each subscriber has accounted for the last sample of every compatible publisher,
     /// and both sides have reported every incompatibility. Nodes that are down are exempt.
     fn is_done(&self, progress: &Progress<'_, Node>) -> bool {
+        let latest = progress.fold(|latest: &mut BTreeMap<NodeId, Latest>, timed| {
+            latest.entry(timed.node).or_default().add(&timed.output);
+        });
         for (publisher_index, publisher) in (0..).zip(self.publishers()) {
             for (subscriber_index, subscriber) in (0..).zip(self.subscribers()) {
                 if self.topic(publisher_index) != self.topic(subscriber_index)
@@ -318,8 +346,8 @@ impl Setup for Roles {
                     continue;
                 }
                 let is_settled = match fits(&self.offer(publisher_index), &self.request(subscriber_index)) {
-                    Ok(()) => self.has_all_samples(progress, publisher, subscriber),
-                    Err(_) => both_report_refusal(progress, publisher, subscriber),
+                    Ok(()) => self.has_all_samples(&latest, publisher, subscriber),
+                    Err(_) => both_report_refusal(&latest, publisher, subscriber),
                 };
                 if !is_settled {
                     return false;
@@ -360,31 +388,12 @@ impl Setup for Roles {
 
 /// Returns whether `node` has run before and is down now.
 fn has_crashed(progress: &Progress<'_, Node>, node: NodeId) -> bool {
-    !progress.is_up(node) && progress.outputs().iter().rev().any(|timed| timed.node == node)
+    !progress.is_up(node) && progress.count_of(node) > 0
 }
 
 /// Returns whether the publisher `from` and the subscriber `to` have both reported that they are incompatible.
-fn both_report_refusal(progress: &Progress<'_, Node>, from: NodeId, to: NodeId) -> bool {
-    [from, to].into_iter().all(|node| {
-        recent_outputs(progress, node).any(|output| match output {
-            Output::Refused { publisher, subscriber, .. } => *publisher == from && *subscriber == to,
-            _ => false,
-        })
-    })
-}
-
-/// Returns the session and number of the last sample of the publisher `from` that `subscriber` has accounted
-/// for.
-fn reached(progress: &Progress<'_, Node>, subscriber: NodeId, from: NodeId) -> Option<(u64, u64)> {
-    recent_outputs(progress, subscriber).find_map(|output| match output {
-        Output::Heard { publisher, session, number, .. }
-        | Output::Joined { publisher, session, number }
-        | Output::Shadowed { publisher, session, number, .. }
-        | Output::Missed { publisher, session, number, .. }
-            if *publisher == from =>
-        {
-            Some((*session, *number))
-        }
-        _ => None,
-    })
+fn both_report_refusal(latest: &BTreeMap<NodeId, Latest>, from: NodeId, to: NodeId) -> bool {
+    [from, to]
+        .iter()
+        .all(|node| latest.get(node).is_some_and(|reported| reported.refusals.contains(&(from, to))))
 }

@@ -1,6 +1,6 @@
 """A replicated log at two sites, with one server at the first and two at the second.
 
-    sudo mn --custom 13-multipaxos/mininet/topo.py --topo multipaxos --switch lxbr --controller none
+    sudo mininet/prompt.py 13-multipaxos/mininet/topo.py
 
 Build the lab's program with `cargo build` first. The lab's handout lists commands to try.
 """

@@ -16,6 +16,7 @@ use simnet::lab::{Bounds, LeaderFn, Outputs, Progress, Setup, TestCase, facts, i
 use simnet::random::Purpose;
 use simnet::text::plural;
 use simnet::{Chance, Cluster, Judgement, NodeId, Random, Sim, Storm, Swarm, Trial};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::marker::PhantomData;
@@ -308,9 +309,12 @@ impl<D: Design> Setup for Lab<D> {
     }
 
     fn is_done(&self, progress: &Progress<'_, Observed<D>>) -> bool {
+        // Whether the last output of each node is `Finished`.
+        let finished = progress.fold(|finished: &mut BTreeMap<NodeId, bool>, timed| {
+            finished.insert(timed.node, timed.output == Output::Finished);
+        });
         self.roles.client_ids().into_iter().all(|client| {
-            let last = progress.outputs().iter().rev().find(|timed| timed.node == client);
-            last.is_some_and(|timed| timed.output == Output::Finished || !progress.is_up(client))
+            finished.get(&client).is_some_and(|&has_finished| has_finished || !progress.is_up(client))
         })
     }
 

@@ -1,6 +1,6 @@
 """A sharded store at three sites, each of which has one member of every group.
 
-    sudo mn --custom 14-shards/mininet/topo.py --topo shards --switch lxbr --controller none
+    sudo mininet/prompt.py 14-shards/mininet/topo.py
 
 Build the lab's program with `cargo build` first. The lab's README lists commands to try.
 """

@@ -450,7 +450,7 @@ impl Setup for Roles {
 
     fn is_done(&self, progress: &Progress<'_, Node>) -> bool {
         let NodeIds { applications, administrators, .. } = self.node_ids();
-        let has_finished = |node: &NodeId| progress.outputs_since_start(*node).any(Self::is_answer);
+        let has_finished = |node: &NodeId| progress.count_since_start(*node, Self::is_answer) > 0;
         let mut running = applications.iter().filter(|node| progress.is_up(**node));
         applications.iter().any(has_finished)
             && running.all(has_finished)

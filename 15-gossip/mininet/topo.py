@@ -1,6 +1,6 @@
 """Three nodes at two sites, whose link can be cut.
 
-    sudo mn --custom 15-gossip/mininet/topo.py --topo gossip --switch lxbr --controller none
+    sudo mininet/prompt.py 15-gossip/mininet/topo.py
 
 Build the lab's program with `cargo build` first. The lab's handout lists commands to try.
 """

@@ -164,8 +164,9 @@ impl Setup for Roles {
     }
 
     fn is_done(&self, progress: &Progress<'_, Self::Node>) -> bool {
-        let finished = progress.outputs().iter().filter(|output| output.output == Event::Finished);
-        finished.count() as u64 >= self.nodes
+        let finished =
+            progress.fold(|count: &mut u64, timed| *count += u64::from(timed.output == Event::Finished));
+        *finished >= self.nodes
     }
 
     fn judge(&self, outputs: &Outputs<Self>) -> Judgement {

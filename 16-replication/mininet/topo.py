@@ -2,7 +2,7 @@
 
 Build the lab's program with `cargo build`, and then start Mininet:
 
-    sudo mn --custom 16-replication/mininet/topo.py --topo replication --switch lxbr --controller none
+    sudo mininet/prompt.py 16-replication/mininet/topo.py
 
 The lab's README.md lists the commands to type at Mininet's prompt.
 """

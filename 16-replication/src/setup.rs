@@ -15,6 +15,7 @@ use simnet::lab::{Bounds, Outputs, Progress, Setup, facts};
 use simnet::text::plural;
 use simnet::trace::Name;
 use simnet::{Cluster, Fault, Judgement, NodeId, Random, Sim, Storm, Swarm};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
@@ -158,9 +159,12 @@ impl<const STORE: usize> Setup for StoreSetup<STORE> {
     }
 
     fn is_done(&self, progress: &Progress<'_, Node>) -> bool {
+        // Whether the last output of each node is `Finished`.
+        let finished = progress.fold(|finished: &mut BTreeMap<NodeId, bool>, timed| {
+            finished.insert(timed.node, timed.output == Output::Finished);
+        });
         self.0.client_ids().into_iter().all(|client| {
-            let last = progress.outputs().iter().rev().find(|timed| timed.node == client);
-            last.is_some_and(|timed| timed.output == Output::Finished || !progress.is_up(client))
+            finished.get(&client).is_some_and(|&has_finished| has_finished || !progress.is_up(client))
         })
     }
 

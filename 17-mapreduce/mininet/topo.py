@@ -2,7 +2,7 @@
 
 Build the lab's program with `cargo build`, and then start Mininet:
 
-    sudo mn --custom 17-mapreduce/mininet/topo.py --topo mapreduce --switch lxbr --controller none
+    sudo mininet/prompt.py 17-mapreduce/mininet/topo.py
 
 The lab's README.md lists the commands to type at Mininet's prompt.
 """

@@ -95,7 +95,7 @@ impl Setup for Roles {
     }
 
     fn is_done(&self, progress: &Progress<'_, Node>) -> bool {
-        progress.outputs().iter().any(|timed| Self::is_answer(&timed.output))
+        *progress.fold(|is_done: &mut bool, timed| *is_done |= Self::is_answer(&timed.output))
     }
 
     fn outcome<'a>(

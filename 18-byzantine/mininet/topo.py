@@ -2,7 +2,7 @@
 
 Build the lab's program with `cargo build`, and then start Mininet:
 
-    sudo mn --custom 18-byzantine/mininet/topo.py --topo byzantine --switch lxbr --controller none
+    sudo mininet/prompt.py 18-byzantine/mininet/topo.py
 
 The lab's README.md lists the commands to type at Mininet's prompt.
 """

@@ -186,7 +186,7 @@ impl Setup for Roles {
         }
         self.clients()
             .into_iter()
-            .all(|client| progress.outputs_since_start(client).any(|output| *output == Output::Finished))
+            .all(|client| progress.count_since_start(client, |output| *output == Output::Finished) > 0)
     }
 
     fn judge(&self, outputs: &Outputs<Self>) -> Judgement {

@@ -89,9 +89,10 @@ impl Setup for Roles {
     }
 
     fn is_done(&self, progress: &Progress<'_, Self::Node>) -> bool {
-        let acted =
-            progress.outputs().iter().filter(|timed| !matches!(timed.output, Event::Received { .. })).count();
-        acted as u64 == u64::from(self.processes) * u64::from(self.actions)
+        let acted = progress.fold(|count: &mut u64, timed| {
+            *count += u64::from(!matches!(timed.output, Event::Received { .. }));
+        });
+        *acted == u64::from(self.processes) * u64::from(self.actions)
     }
 
     fn outcome<'a>(

@@ -107,9 +107,10 @@ impl Setup for Roles {
     }
 
     fn is_done(&self, progress: &Progress<'_, Self::Node>) -> bool {
-        let released =
-            progress.outputs().iter().filter(|timed| matches!(timed.output, Output::Released(_))).count();
-        released as u64 == self.total_requests()
+        let released = progress.fold(|count: &mut u64, timed| {
+            *count += u64::from(matches!(timed.output, Output::Released(_)));
+        });
+        *released == self.total_requests()
     }
 
     fn outcome<'a>(

@@ -158,10 +158,10 @@ impl Setup for BankRoles {
     }
 
     fn is_done(&self, progress: &Progress<'_, Self::Node>) -> bool {
-        let outputs = progress.outputs();
-        let completed =
-            outputs.iter().filter(|timed| matches!(timed.output, Output::Completed { .. })).count();
-        completed as u64 == u64::from(self.initiators) * u64::from(self.snapshots)
+        let completed = progress.fold(|count: &mut u64, timed| {
+            *count += u64::from(matches!(timed.output, Output::Completed { .. }));
+        });
+        *completed == u64::from(self.initiators) * u64::from(self.snapshots)
     }
 
     fn outcome<'a>(
@@ -284,7 +284,7 @@ impl Setup for DiffusingRoles {
     }
 
     fn is_done(&self, progress: &Progress<'_, Self::Node>) -> bool {
-        progress.outputs().iter().any(|timed| matches!(timed.output, Output::Terminated(_)))
+        *progress.fold(|found: &mut bool, timed| *found |= matches!(timed.output, Output::Terminated(_)))
     }
 
     fn outcome<'a>(

@@ -19,7 +19,7 @@ use serde_json::{Map, Value, json};
 use simnet::delay::Micros;
 use simnet::lab::experiment::{self, File};
 use simnet::lab::programs::{Arrival, Client, Programs, Summary};
-use simnet::topology::Link;
+use simnet::topology::{Link, Rate};
 use simnet::trace::Name;
 use simnet::{Count, Violation};
 use std::path::{Path, PathBuf};
@@ -37,6 +37,8 @@ const CLOCK_TOPIC: &str = "clock";
 const EXCHANGES: usize = 4;
 /// The maximum of `messages` times `subscribers`, because a run keeps every delivery in memory.
 const MAX_DELIVERIES: u64 = 1_000_000;
+/// The size of the largest Ethernet frame, in bytes.
+const MAX_FRAME_BYTES: u64 = 1_514;
 /// The timeout for writing the time series.
 const STORE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The default time limit, which allows for the largest workload.
@@ -274,6 +276,21 @@ fn path_delay(path: &[Link]) -> Micros {
     Micros(path.iter().map(|link| link.delay_us).sum())
 }
 
+/// Returns the latency of a small message that finds each limited queue on `path` full of the largest packets, or
+/// `None` if no queue is limited.
+fn predicted_peak(path: &[Link]) -> Option<Micros> {
+    let mut waits_us = Vec::new();
+    for link in path {
+        if let (Some(packets), Some(bits)) = (link.queue_packets, link.bits_per_second) {
+            waits_us.push(Rate::bits_per_second(bits).takes_us(u64::from(packets) * MAX_FRAME_BYTES));
+        }
+    }
+    if waits_us.is_empty() {
+        return None;
+    }
+    Some(Micros(path_delay(path).0 + waits_us.iter().sum::<u64>()))
+}
+
 /// Builds the point for a delivery. With a topology, its tags describe the path from the publisher.
 fn point(client: &Client<Observed>, delivery: &Delivery) -> Point {
     let point = Point::new("delivery")
@@ -327,7 +344,11 @@ fn outcome(clients: &[Client<Observed>]) -> Map<String, Value> {
     for client in clients {
         let Some(path) = &client.path else { continue };
         let delay = path_delay(path);
-        outcome.insert(client.name.to_string(), json!({"hops": path.len(), "path_delay_us": delay.0}));
+        let mut known = json!({"hops": path.len(), "path_delay_us": delay.0});
+        if let Some(peak) = predicted_peak(path) {
+            known["predicted_peak_us"] = json!(peak.0);
+        }
+        outcome.insert(client.name.to_string(), known);
         excesses_ns
             .extend(client.observed.deliveries.iter().map(|delivery| excess_ns(delivery, delay) as f64));
     }

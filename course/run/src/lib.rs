@@ -4,6 +4,7 @@
 pub mod cargo;
 pub mod lab;
 pub mod limits;
+pub mod links;
 pub mod measures;
 pub mod network;
 pub mod picture;

@@ -5,6 +5,7 @@ use crate::outcome::Outcome;
 use anyhow::{Result, bail};
 use serde_json::{Map, Value};
 use simnet::delay::Micros;
+use simnet::lab::links::LinkCounts;
 use simnet::lab::measure::{Hold, Unit};
 use simnet::nearest::hint;
 
@@ -32,8 +33,23 @@ impl Measured {
     }
 }
 
-/// Returns all metrics of a run.
-pub fn of(outcome: &Outcome) -> Vec<Measured> {
+/// Returns all metrics of a run, followed by the counters of its links, such as `s1>s2 bytes`.
+pub fn with_counters(outcome: &Outcome, counts: &LinkCounts) -> Vec<Measured> {
+    let mut all = of(outcome);
+    for (link, count) in counts {
+        all.push(Measured::new(format!("{link} bytes"), Unit::Count, count.bytes));
+        all.push(Measured::new(format!("{link} drops"), Unit::Count, count.drops));
+    }
+    all
+}
+
+/// Returns whether `name` is that of a link counter.
+pub fn is_counter(name: &str) -> bool {
+    name.contains('>') && (name.ends_with(" bytes") || name.ends_with(" drops"))
+}
+
+/// Returns the metrics of a run's outputs and messages.
+fn of(outcome: &Outcome) -> Vec<Measured> {
     let times = &outcome.times;
     let mut all = Vec::new();
     for (kind, at) in &times.last_us {
@@ -209,9 +225,13 @@ pub fn find(measures: &[Measured], table: &str, name: &str) -> Result<Measured> 
         return Ok(Measured::new(name, Unit::Count, found.number));
     }
     let names: Vec<&str> = measures.iter().map(|measured| &*measured.name).collect();
+    let (counters, mut listed): (Vec<&str>, Vec<&str>) = names.iter().partition(|name| is_counter(name));
+    if let [bytes, drops, ..] = counters[..] {
+        listed.extend([bytes, drops, "and likewise for each link and direction"]);
+    }
     bail!(
         "{table} must name metrics of the run ({}), got `{name}`{}",
-        names.join(", "),
+        listed.join(", "),
         hint(name, names.iter().copied())
     );
 }

@@ -35,17 +35,20 @@ pub struct Run<'a> {
     pub seed: u64,
     /// The experiment file, or `None` for the binary's defaults.
     pub experiment: Option<&'a Path>,
+    /// The values for `--exec`: commands that run on Mininet's hosts.
+    pub exec: &'a [String],
     /// Where to write the trace, relative to the workspace root, or `None` to skip tracing.
     pub trace: Option<&'a Path>,
-    /// Whether to capture the binary's stderr. Captured text is shown only if the run produces no report.
+    /// Whether to capture the binary's stderr. It is returned if the run produces no report.
     pub quiet: bool,
 }
 
 /// The result of running a lab's binary.
 pub enum Ended {
-    /// The binary printed a JSON report on its last line, and exited with status 0, 1 or 3.
-    #[expect(missing_docs, reason = "the variant's comment covers both fields")]
-    Reported { status: u8, line: String },
+    /// The binary printed a JSON report on its last line, and exited with status 0, 1 or 3. A quiet run returns
+    /// the warnings that the binary has printed.
+    #[expect(missing_docs, reason = "the variant's comment covers the fields")]
+    Reported { status: u8, line: String, warnings: Vec<String> },
     /// The binary printed no report, and exited with status 2 (usage error) or 130 (interrupted). A quiet run
     /// returns the error message.
     #[expect(missing_docs, reason = "the variant's comment covers both fields")]
@@ -88,6 +91,9 @@ impl Run<'_> {
         }
         if let Some(transport) = self.transport {
             command.args(["--transport", transport]);
+        }
+        for line in self.exec {
+            command.args(["--exec", line]);
         }
 
         let mut json = tempfile::Builder::new().suffix(".json").tempfile()?;
@@ -138,6 +144,7 @@ impl Run<'_> {
                 lab.folder.name
             );
         };
-        Ok(Ended::Reported { status, line: line.to_owned() })
+        let warnings = said.lines().filter(|line| line.starts_with("warning: ")).map(str::to_owned).collect();
+        Ok(Ended::Reported { status, line: line.to_owned(), warnings })
     }
 }

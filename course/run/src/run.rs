@@ -5,9 +5,10 @@ use crate::outcome::{self, Outcome};
 use crate::picture::Size;
 use crate::program::{self, Ended, Profile, Run};
 use crate::workspace::{Workspace, files};
-use crate::{lab, measures, network, picture, seed, show, study, table};
+use crate::{lab, links, measures, network, picture, seed, show, study};
 use anyhow::{Result, bail};
 use simnet::lab::experiment::{self, Claims};
+use simnet::lab::links::LinkCounts;
 use simnet::lab::result::{self, timeline};
 use simnet::page::Explained;
 use simnet::text::quoted;
@@ -37,6 +38,10 @@ pub struct Args {
     /// The seed, decimal or 0x… [default: the experiment's, or else 7]
     #[arg(long, value_name = "SEED", value_parser = seed::parse, allow_hyphen_values = true)]
     pub seed: Option<u64>,
+    /// On Mininet: also run a shell command on a host until the run ends, as in 'h2 ping h4'. Repeat the flag for
+    /// more commands
+    #[arg(long, value_name = "'HOST COMMAND'")]
+    pub exec: Vec<String>,
     /// The Cargo profile. `release` compiles more slowly but runs faster
     #[arg(long, value_enum, default_value_t = Profile::Dev)]
     pub profile: Profile,
@@ -53,7 +58,7 @@ pub struct Args {
     /// Do not print the diagram
     #[arg(long)]
     no_diagram: bool,
-    /// Also print the message counts per sender and receiver
+    /// Also print the message counts per sender and receiver and, with a topology, the traffic on each link
     #[arg(long)]
     links: bool,
     #[command(flatten)]
@@ -132,12 +137,14 @@ pub fn once(request: Request) -> Result<u8> {
     let transport = args.transport.as_deref();
     let trace = files::reserve(&workspace.root, &path(&lab, world, transport, seed, "jsonl"))?;
     let trace_path = workspace.root.join(&*trace);
-    let run = Run { world, transport, seed, experiment: file.as_deref(), trace: Some(&trace), quiet: false };
+    let experiment = file.as_deref();
+    let run = Run { world, transport, seed, experiment, exec: &args.exec, trace: Some(&trace), quiet: false };
     let (status, line) = match run.of(workspace, &lab, &program)? {
-        Ended::Reported { status, line } => (status, line),
+        Ended::Reported { status, line, .. } => (status, line),
         Ended::Refused { status, .. } => return Ok(status),
     };
     let outcome = outcome::parse(&line)?;
+    let link_counts = links::counts(&line)?;
     // The binary may have written the trace to a different path, which it then reports.
     let reported = outcome.trace.as_ref().map(|reported| workspace.root.join(reported));
     let written = [reported.as_deref(), Some(&trace_path)].into_iter().flatten().find(|path| path.is_file());
@@ -153,12 +160,13 @@ pub fn once(request: Request) -> Result<u8> {
         if let Some(file) = &file {
             show::out(&network::drawn(file, &outcome)?);
         }
-        show::out(&drawn(args, workspace, &outcome, written)?);
+        show::out(&drawn(args, workspace, &outcome, &link_counts, written)?);
     }
     if status == 0 {
         measures::check_warmup(claims.measure.warmup, &outcome)?;
     }
-    let (held, bounds_report) = measures::hold(&claims.hold, &measures::of(&outcome))?;
+    let (held, bounds_report) =
+        measures::hold(&claims.hold, &measures::with_counters(&outcome, &link_counts))?;
     args.print(&bounds_report);
     if let Some(file) = &args.page {
         let file = file.clone().unwrap_or_else(|| trace_path.with_extension("html"));
@@ -187,24 +195,15 @@ pub fn path(lab: &Lab, world: &str, transport: Option<&str>, seed: u64, extensio
     format!("target/course/runs/{}-{}{transport}-{seed}.{extension}", lab.folder.name, part(world)).into()
 }
 
-/// Formats the message counts by sender, receiver and type. The table is long, so it is shown only with
-/// `--links`.
-fn links(outcome: &Outcome) -> String {
-    if outcome.links.is_empty() {
-        return "\nthis lab does not report messages by sender and receiver\n".to_owned();
-    }
-    let mut links = table::with_header(&["from", "to", "message", ">count", ">bytes"]);
-    for link in &outcome.links {
-        let count = link.count.count.to_string();
-        let bytes = link.count.bytes.to_string();
-        links.add_row([link.from.clone(), link.to.clone(), link.message.clone(), count, bytes]);
-    }
-    format!("\n{}", table::text(&links))
-}
-
-/// Formats the diagram, the `--links` table if requested, and the path of the trace.
-fn drawn(args: &Args, workspace: &Workspace, outcome: &Outcome, trace: Option<&Path>) -> Result<String> {
-    let links = if args.links { links(outcome) } else { String::new() };
+/// Formats the diagram, the `--links` tables if requested, and the path of the trace.
+fn drawn(
+    args: &Args,
+    workspace: &Workspace,
+    outcome: &Outcome,
+    link_counts: &LinkCounts,
+    trace: Option<&Path>,
+) -> Result<String> {
+    let links = if args.links { links::tables(outcome, link_counts) } else { String::new() };
     let Some(path) = trace else { return Ok(format!("{links}\nno trace was written\n")) };
     let mut diagram = String::new();
     if !args.no_diagram {
@@ -226,6 +225,9 @@ fn command(args: &Args, lab: &Lab, outcome: &Outcome) -> String {
     command.push_str(&format!(" --seed {}", outcome.seed));
     if let Some(experiment) = &args.experiment {
         command.push_str(&format!(" --experiment {}", quoted(experiment)));
+    }
+    for line in &args.exec {
+        command.push_str(&format!(" --exec {}", quoted(line)));
     }
     command
 }

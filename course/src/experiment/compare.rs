@@ -100,10 +100,11 @@ pub fn report(worlds: &[String; 2], points: &Points<'_>) -> Result<bool> {
     Ok(held)
 }
 
-/// Returns the rows of the metrics in `wanted`, or all rows if it is empty. Fails if a metric is not in `known`.
+/// Returns the rows of the metrics in `wanted`, or all but the link counters if it is empty. Fails if a metric is
+/// not in `known`.
 fn select_rows<'a>(rows: &'a [Row], known: &[Measured], wanted: &[String]) -> Result<Vec<&'a Row>> {
     if wanted.is_empty() {
-        return Ok(rows.iter().collect());
+        return Ok(rows.iter().filter(|row| !measures::is_counter(&row.name)).collect());
     }
 
     let mut selected = Vec::new();

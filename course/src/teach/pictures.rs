@@ -85,6 +85,7 @@ pub fn recorded(workspace: &Workspace, lab: &Lab) -> Result<(Trace, Option<Strin
         transport: None,
         seed,
         experiment: Some(&file),
+        exec: &[],
         trace: Some(&trace),
         quiet: false,
     };

@@ -6,9 +6,10 @@
     reason = "floats only position the plot; they cannot affect a run"
 )]
 
-use super::points::Points;
+use super::points::{Point, Points};
 use super::style;
 use super::table::Row;
+use crate::measures::UNREACHED;
 use anyhow::{Result, ensure};
 use course_run::study::Flags;
 use simnet::lab::Times;
@@ -99,28 +100,42 @@ fn steps(mut samples: Vec<(u64, f64)>, scale: f64) -> Vec<(f64, f64)> {
 /// Writes the CDF to `path`. Returns a warning to print if some lines did not fit, or else an empty string.
 pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
     let study = points.study;
-    let metric = points.measure()?.name;
-    let latency = latency_of(&metric);
+    let measure = points.measure()?;
+    let metric = &measure.name;
+    let latency = latency_of(metric);
 
     let mut pooled: Vec<Vec<(u64, f64)>> = Vec::new();
     for point in &points.all {
         pooled.push(point.rows.iter().flat_map(|row| samples(row, latency)).collect());
     }
-    let all_us: Vec<f64> = pooled.iter().flatten().map(|(us, _)| *us as f64).collect();
+    let mut all_us: Vec<f64> = pooled.iter().flatten().map(|(us, _)| *us as f64).collect();
     ensure!(
         !all_us.is_empty(),
         "--cdf needs a latency that has a distribution, such as `Asked to Answered`, got `{metric}`; next: select one with --measure"
     );
+    let prediction = points.predicted(&measure)?;
+    let predicted_us = |point: &Point<'_>| {
+        let median = point.quartiles(prediction.as_ref()?)?.median;
+        // A logarithmic axis has no place for 0.
+        if (1..UNREACHED).contains(&median) { Some(median as f64) } else { None }
+    };
+    all_us.extend(points.all.iter().filter_map(predicted_us));
     let (unit, scale) = style::unit_of(all_us.iter().copied().fold(0.0, f64::max));
     let axes = axes(&study.args.study, all_us.iter().map(|us| us / scale), style::label(latency, unit))?;
 
     let varies = |key: &str| study.sweeps.iter().any(|sweep| sweep.key == key && sweep.values.len() > 1);
-    let mut lines = Vec::new();
+    let mut measured = Vec::new();
+    let mut predicted = Vec::new();
     for (point, samples) in points.all.iter().zip(pooled) {
         let swept = point.swept.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-        let name = style::legend(swept.filter(|(key, _)| varies(key)));
-        lines.push(Line { name, strokes: vec![steps(samples, scale)], bars: Vec::new() });
+        let name = style::legend(swept.filter(|(key, _)| varies(key)), &study.measure);
+        if let Some(us) = predicted_us(point) {
+            let vertical = vec![(us / scale, 0.0), (us / scale, 1.0)];
+            predicted.push(Line { name: name.clone(), strokes: vec![vertical], bars: Vec::new() });
+        }
+        measured.push(Line { name, strokes: vec![steps(samples, scale)], bars: Vec::new() });
     }
+    let lines = style::with_predictions(measured, predicted, latency, &study.measure);
 
     let mut notes = vec![format!(
         "Each line pools the completed requests of {}.",

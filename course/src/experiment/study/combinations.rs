@@ -82,7 +82,10 @@ pub fn all(
             Err(error) => bail!(sweep::explain_error(&error, file.as_deref(), &swept)),
         };
 
-        let parameters = csv_parameters(lab, &world, transport.as_deref(), &contents);
+        let mut parameters = csv_parameters(lab, &world, transport.as_deref(), &contents);
+        if !args.exec.is_empty() {
+            parameters.push(("exec".to_owned(), args.exec.join("; ")));
+        }
         let nodes = node_names(list.as_ref());
         let combination = Combination { swept, parameters, world, transport, experiment, nodes };
         for line in ignored_key_warnings(&combination, list.as_ref()) {

@@ -21,6 +21,7 @@ use crate::workspace::{Workspace, files};
 use crate::{measures, outcome, terminal};
 use anyhow::{Result, bail};
 use combinations::Combination;
+use course_run::links;
 use course_run::study::MAX_RUNS;
 use course_run::sweep::{self, Sweep, WORLD};
 use simnet::delay::Micros;
@@ -244,8 +245,14 @@ impl Study<'_> {
         missing
     }
 
-    /// Returns whether `row` has the latency distribution that `--cdf` needs, or none is needed.
+    /// Returns whether `row` has the latency distribution that `--cdf` needs, and link counters if the study names one.
     fn is_complete(&self, row: &Row) -> bool {
+        let mut named =
+            self.args.study.measure.iter().chain(&self.measure.only).chain(self.claims.hold.keys());
+        let has_counters = row.measures.iter().any(|measured| measures::is_counter(&measured.name));
+        if !has_counters && named.any(|name| measures::is_counter(name)) {
+            return false;
+        }
         !self.measure.quantiles || !cdf::lacks_distribution(row, self.selected())
     }
 
@@ -260,6 +267,7 @@ impl Study<'_> {
 
         let progress = Progress { started: wall_clock(), all: missing.len() };
         let mut file = table::CsvWriter::at(self.args.study.csv.as_deref());
+        let mut warned = BTreeSet::new();
         // This is a closure so that the finished runs are saved below, even after an early return.
         let run_all = || {
             for (done, (seed, combination)) in missing.into_iter().enumerate() {
@@ -272,7 +280,7 @@ impl Study<'_> {
                     warn(format_args!("\nwarning, after the first run of each combination: {error}"));
                 }
                 progress.print(done, combination, seed);
-                let row = match self.once(combination, seed)? {
+                let row = match self.once(combination, seed, &mut warned)? {
                     Ok(row) => row,
                     Err(status) => return Ok(Some(status)),
                 };
@@ -290,8 +298,14 @@ impl Study<'_> {
         ended
     }
 
-    /// Performs one run. The inner result is its row, or its exit status if it produced no report.
-    fn once(&self, combination: &Combination, seed: u64) -> Result<Result<Row, u8>> {
+    /// Performs one run. The inner result is its row, or its exit status if it produced no report. Prints the
+    /// run's warnings, unless they are in `warned`.
+    fn once(
+        &self,
+        combination: &Combination,
+        seed: u64,
+        warned: &mut BTreeSet<String>,
+    ) -> Result<Result<Row, u8>> {
         let Combination { world, transport, experiment, .. } = combination;
         let transport = transport.as_deref();
         // Record traces only if nothing other than `world` is swept, because the traces of a large sweep
@@ -310,11 +324,19 @@ impl Study<'_> {
             transport,
             seed,
             experiment: Some(experiment),
+            exec: &self.args.exec,
             trace: trace.as_deref(),
             quiet: true,
         };
         let (status, line) = match run.of(self.workspace, self.lab, &self.program)? {
-            Ended::Reported { status, line } => (status, line),
+            Ended::Reported { status, line, warnings } => {
+                for warning in warnings {
+                    if warned.insert(warning.clone()) {
+                        warn(format_args!("\n{warning}"));
+                    }
+                }
+                (status, line)
+            }
             Ended::Refused { status, said } => {
                 if status == USAGE_ERROR {
                     let file = self.lab.experiment(self.args.experiment.as_deref());
@@ -341,7 +363,7 @@ impl Study<'_> {
             seed,
             commit: self.commit.clone(),
             result: if status == 0 { HELD } else { outcome::status(status) }.to_owned(),
-            measures: measures::of(&outcome),
+            measures: measures::with_counters(&outcome, &links::counts(&line)?),
             others,
         }))
     }

@@ -139,10 +139,15 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
     let x = x_sweep(study.args, &study.sweeps)?;
     let (across, positions, is_connected) = x_axis(x, &study.measure)?;
 
-    let series = series(points, x, &positions, &measure.name);
+    let measured = series(points, x, &positions, &measure.name);
+    let predicted = match points.predicted(&measure)? {
+        Some(name) => series(points, x, &positions, &name),
+        None => Vec::new(),
+    };
 
     let mut reached: Vec<u64> = Vec::new();
-    for (_, quartiles) in series.iter().take(MAX_LINES).flat_map(|series| &series.values) {
+    for (_, quartiles) in measured.iter().take(MAX_LINES).chain(&predicted).flat_map(|series| &series.values)
+    {
         reached.extend([quartiles.low, quartiles.median, quartiles.high]);
     }
     reached.retain(|number| *number != UNREACHED);
@@ -150,9 +155,26 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
         bail!("there is nothing to plot, because most runs did not produce `{}`", measure.name)
     };
     let (unit, scale) = if measure.unit == Unit::Time { unit_of(*max as f64) } else { ("", 1.0) };
-    let label = study.measure.y_label.clone().unwrap_or_else(|| style::label(&measure.name, unit));
+    // The file's label describes the file's own measure.
+    let is_other_measure = study.measure.only.first().is_some_and(|first| *first != measure.name);
+    let given_label = if is_other_measure { &study.args.study.y_label } else { &study.measure.y_label };
+    let label = given_label.clone().unwrap_or_else(|| style::label(&measure.name, unit));
     let up = style::axis(reached.iter().map(|number| *number as f64 / scale), study.measure.y_scale, label)?;
 
+    let measured = lines(measured, is_connected, scale, up.to);
+    let mut predicted = lines(predicted, is_connected, scale, up.to);
+    for line in &mut predicted {
+        // Only measurements get dots, unless the prediction would then be invisible.
+        if line.strokes.iter().any(|stroke| stroke.len() > 1) {
+            line.strokes.retain(|stroke| stroke.len() > 1);
+        }
+    }
+    let all = style::with_predictions(measured, predicted, &measure.name, &study.measure);
+    style::write(points, (across, up), all, notes(points, measure.unit), path)
+}
+
+/// Builds a [`line()`] for each of `series`.
+fn lines(series: Vec<Series>, is_connected: bool, scale: f64, top: f64) -> Vec<Line> {
     // A numeric axis is to scale, so only the dots of a category are moved apart.
     let offset = if is_connected { 0.0 } else { DOT_OFFSET };
     let center = (series.len().min(MAX_LINES) as f64 - 1.0) / 2.0;
@@ -162,9 +184,9 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
             *x += (index as f64 - center) * offset;
         }
         values.sort_unstable_by(|(a, _), (b, _)| a.total_cmp(b));
-        lines.push(line(name, &values, is_connected, scale, up.to));
+        lines.push(line(name, &values, is_connected, scale, top));
     }
-    style::write(points, (across, up), lines, notes(points, measure.unit), path)
+    lines
 }
 
 /// The data of one line of the plot.
@@ -185,7 +207,8 @@ fn series(points: &Points<'_>, x: &Sweep, positions: &[f64], measure: &str) -> V
     for point in &points.all {
         let Some(index) = x.values.iter().position(|value| value == point.value(&x.key)) else { continue };
         let Some(quartiles) = point.quartiles(measure) else { continue };
-        let name = style::legend(others.iter().map(|other| (&*other.key, point.value(&other.key))));
+        let swept = others.iter().map(|other| (&*other.key, point.value(&other.key)));
+        let name = style::legend(swept, &points.study.measure);
         named_values.push((name, (positions[index], quartiles)));
     }
 

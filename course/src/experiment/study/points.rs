@@ -207,11 +207,19 @@ impl<'a> Points<'a> {
         named("end").cloned().context("no run has a measure")
     }
 
+    /// Returns the name of the metric `measure.predicted`, if the experiment has one and it has the unit of
+    /// `measure`.
+    pub fn predicted(&self, measure: &Measured) -> Result<Option<String>> {
+        let Some(name) = &self.study.measure.predicted else { return Ok(None) };
+        let predicted = measures::find(&self.measures(), "measure.predicted", name)?;
+        Ok(if predicted.unit == measure.unit { Some(predicted.name) } else { None })
+    }
+
     /// Prints one row per parameter combination, and returns whether the metrics meet all bounds in the
     /// experiment's `[hold]` table.
     pub fn report(&self) -> Result<bool> {
         let Study { args, lab, runs, seed, .. } = self.study;
-        let measure = self.measure()?.name;
+        let shown = self.shown_measures()?;
         let (held, mut bounds_report) = self.holds()?;
         bounds_report.push_str(&overload::report(self));
 
@@ -222,7 +230,7 @@ impl<'a> Points<'a> {
             eprint!("{bounds_report}");
         } else {
             let spread = if *runs == 1 { "" } else { ": medians with interquartile ranges" };
-            let table = self.format_table(&measure);
+            let table = self.format_table(&shown);
             show::out(&format!(
                 "\nLab {}, seeds from {seed}{spread}\n\n{table}\n{bounds_report}",
                 lab.short()
@@ -231,20 +239,35 @@ impl<'a> Points<'a> {
         Ok(held)
     }
 
-    /// Formats the quartiles of `measure`, with one row per parameter combination.
-    fn format_table(&self, measure: &str) -> String {
+    /// Returns the columns of the table: the selected measure, the others in `measure.only`, and the prediction.
+    fn shown_measures(&self) -> Result<Vec<String>> {
+        let measure = self.measure()?;
+        let predicted = self.predicted(&measure)?;
+        let mut shown = vec![measure.name];
+        if self.study.args.study.measure.is_none() {
+            shown.extend(self.study.measure.only.iter().skip(1).cloned());
+        }
+        shown.extend(predicted.filter(|name| !self.study.measure.only.contains(name)));
+        Ok(shown)
+    }
+
+    /// Formats the quartiles of `measures`, with one row per parameter combination.
+    fn format_table(&self, measures: &[String]) -> String {
+        let measure_heads: Vec<String> = measures.iter().map(|measure| format!(">{measure}")).collect();
         let mut heads: Vec<&str> = self.study.sweeps.iter().map(|sweep| &*sweep.key).collect();
-        let head = format!(">{measure}");
-        heads.extend([">finished", &head]);
+        heads.push(">finished");
+        heads.extend(measure_heads.iter().map(String::as_str));
 
         let mut rows = table::with_header(&heads);
         for point in &self.all {
             let mut cells: Vec<String> = point.swept.iter().map(|(_, value)| value.clone()).collect();
             cells.push(format!("{} of {}", point.finished(), point.rows.len()));
-            cells.push(match point.quartiles(measure) {
-                Some(quartiles) => quartiles.show(),
-                None => "–".to_owned(),
-            });
+            for measure in measures {
+                cells.push(match point.quartiles(measure) {
+                    Some(quartiles) => quartiles.show(),
+                    None => "–".to_owned(),
+                });
+            }
             rows.add_row(cells);
         }
         table::text(&rows)

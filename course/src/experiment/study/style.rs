@@ -4,9 +4,9 @@
 
 use super::sweep::WORLD;
 use super::{Points, Study, overload};
-use crate::{picture, run, show};
+use crate::{measures, picture, run, show};
 use anyhow::{Context, Result, bail, ensure};
-use simnet::lab::measure::Scale;
+use simnet::lab::measure::{Measure, Scale};
 use simnet::text;
 use simnet_chart::{Axis, Chart, Line, MAX_LINES};
 use std::io::Write;
@@ -22,6 +22,10 @@ pub fn unit_of(us: f64) -> (&'static str, f64) {
 
 /// Formats an axis label, such as `Election (ms)`.
 pub fn label(name: &str, unit: &str) -> String {
+    // A link counter starts with the name of a host or switch, whose case matters.
+    if measures::is_counter(name) {
+        return name.to_owned();
+    }
     let mut characters = name.chars();
     let capitalized: String = match characters.next() {
         Some(first) => first.to_uppercase().chain(characters).collect(),
@@ -37,18 +41,51 @@ pub fn key_in_words(key: &str) -> String {
     match key.split(['.', '[']).next() {
         Some("weather") => format!("message {name}"),
         Some("topology") if ["delay", "jitter", "loss", "rate"].contains(&&*name) => format!("link {name}"),
+        Some("topology") if key.starts_with("topology.queues.") => format!("queue limit of {name}"),
         Some("faults") => format!("fault {name}"),
         _ => name,
     }
 }
 
-/// Returns the legend entry for a combination of swept values.
-pub fn legend<'a>(swept: impl Iterator<Item = (&'a str, &'a str)>) -> String {
-    let entry = |(key, value): (&str, &str)| match key {
-        WORLD | "placement.first" => value.to_owned(),
-        _ => format!("{} {value}", key.rsplit('.').next().unwrap_or(key).replace('_', " ")),
-    };
-    swept.map(entry).collect::<Vec<_>>().join(", ")
+/// Returns the legend entry for a combination of swept values. `settings.legend` may rename a value.
+pub fn legend<'a>(swept: impl Iterator<Item = (&'a str, &'a str)>, settings: &Measure) -> String {
+    let mut entries = Vec::new();
+    for (key, value) in swept {
+        entries.push(match (settings.legend.get(value), key) {
+            (Some(name), _) => name.clone(),
+            (None, WORLD | "placement.first") => value.to_owned(),
+            (None, _) => format!("{} {value}", key.rsplit('.').next().unwrap_or(key).replace('_', " ")),
+        });
+    }
+    entries.join(", ")
+}
+
+/// Adds the lines of the metric `measure.predicted`, one for each of the `measured` lines. If they all coincide,
+/// it adds only one. A measured line without a name is named after `metric`.
+pub fn with_predictions(
+    mut measured: Vec<Line>,
+    mut predicted: Vec<Line>,
+    metric: &str,
+    settings: &Measure,
+) -> Vec<Line> {
+    let (Some(prediction), false) = (&settings.predicted, predicted.is_empty()) else { return measured };
+    let rename = |name: &str| settings.legend.get(name).map_or(name, String::as_str).to_owned();
+
+    if predicted.windows(2).all(|pair| pair[0].strokes == pair[1].strokes) {
+        predicted.truncate(1);
+        for line in &mut predicted {
+            line.name = rename(prediction);
+        }
+    } else {
+        for line in &mut predicted {
+            line.name = format!("{}, {}", line.name, rename(prediction));
+        }
+    }
+    for line in measured.iter_mut().filter(|line| line.name.is_empty()) {
+        line.name = rename(metric);
+    }
+    measured.append(&mut predicted);
+    measured
 }
 
 /// Creates an axis that covers `values`. A linear axis also covers 0.
@@ -127,4 +164,29 @@ pub fn write(
             show::count(more, "line")
         ),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn line(name: &str, y: f64) -> Line {
+        Line { name: name.to_owned(), strokes: vec![vec![(0.0, y), (1.0, y)]], bars: Vec::new() }
+    }
+
+    #[test]
+    fn coinciding_predictions_share_one_line() {
+        let settings: Measure =
+            toml::from_str("predicted = 'sub1 delay'\nlegend = { 'sub1 delay' = 'delay' }").unwrap();
+        let names = |measured, predicted| -> Vec<String> {
+            with_predictions(measured, predicted, "p99", &settings)
+                .into_iter()
+                .map(|line| line.name)
+                .collect()
+        };
+        let both = || vec![line("a", 1.0), line("b", 2.0)];
+        assert_eq!(names(both(), both()), ["a", "b", "a, delay", "b, delay"]);
+        assert_eq!(names(both(), vec![line("a", 3.0), line("b", 3.0)]), ["a", "b", "delay"]);
+        assert_eq!(names(vec![line("", 1.0)], vec![line("", 3.0)]), ["p99", "delay"]);
+    }
 }

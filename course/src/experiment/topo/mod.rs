@@ -5,13 +5,14 @@ mod graphml;
 mod import;
 mod matrix;
 mod middleware;
+mod python;
 mod shape;
 mod sites;
 
 use crate::experiment::nodes;
 use crate::workspace::{Workspace, files};
 use crate::{lab, seed, show};
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result, anyhow, ensure};
 use course_run::network::{self, Place, places};
 use middleware::Middleware;
 use shape::Shape;
@@ -32,9 +33,9 @@ pub struct Args {
     lab: Option<String>,
     #[command(flatten)]
     shape: Shape,
-    /// Import a real network from GraphML, such as a Topology Zoo file, or from a CSV matrix of round-trip times in
-    /// milliseconds
-    #[arg(long, visible_alias = "from", value_name = "FILE", conflicts_with_all = ["networks", "lans", "switches", "depth", "fanout", "topo"])]
+    /// Import a Mininet `Topo` class from a Python file, which is executed. Or import a real network from GraphML,
+    /// such as a Topology Zoo file, or from a CSV matrix of round-trip times in milliseconds
+    #[arg(long, visible_alias = "from", value_name = "FILE", conflicts_with_all = ["networks", "lans", "switches", "depth", "fanout"])]
     import: Option<PathBuf>,
     /// The imported matrix holds one-way delays instead of round-trip times
     #[arg(long, requires = "import")]
@@ -68,6 +69,16 @@ pub struct Args {
     /// The output directory
     #[arg(short, long, value_name = "FOLDER", default_value = "target/course/topo")]
     out: PathBuf,
+    /// The command-line arguments of an imported Python file
+    #[arg(last = true, value_name = "ARGUMENT", requires = "import")]
+    script_arguments: Vec<String>,
+}
+
+impl Args {
+    /// Returns whether the network is imported from a file that describes geographic sites.
+    fn has_sites(&self) -> bool {
+        self.import.as_deref().is_some_and(|file| !python::is_python(file))
+    }
 }
 
 /// Converts a controller's address into an argument for `mn --controller`.
@@ -99,7 +110,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let seed = args.seed.or(experiment.get("seed").and_then(seed_of)).unwrap_or(crate::run::SEED);
     experiment.insert("seed".into(), seed_value(seed));
     override_roles(args, &mut experiment)?;
-    let (topology, placement) = network(args, &mut experiment)?;
+    let (topology, placement) = network(args, workspace, &mut experiment)?;
 
     let folder = std::path::absolute(&args.out)?;
     let write = |name: &str, text: &str| files::write(&folder.join(name), text);
@@ -117,7 +128,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     if args.import.is_some() {
         if places.is_empty() {
             warn(
-                "the nodes are not pinned to sites, because no lab was named; next: cargo course topo LAB --import FILE",
+                "the nodes are not pinned to hosts, because no lab was named; next: cargo course topo LAB --import FILE",
             );
         } else {
             experiment.insert("placement".into(), pinned(&places).into());
@@ -141,17 +152,13 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     };
     write("commands", &commands)?;
 
-    let switches = match &args.controller {
-        Some(remote) => format!("--switch ovsk --controller {remote}"),
-        None => "--switch lxbr --controller none".to_owned(),
-    };
     let lab = match &lab {
         Some(lab) => lab.short(),
         None if places.is_empty() => "LAB".to_owned(),
         // Publishers and subscribers run lab 01's middleware.
         None => "01".to_owned(),
     };
-    show::out(&summary(graph, &places, &lab, shown, &switches));
+    show::out(&summary(graph, &places, &lab, shown, args.controller.as_deref()));
     print_note_on_long_limit(&experiment);
     Ok(0)
 }
@@ -197,7 +204,7 @@ fn write_network(args: &Args, graph: &Graph, places: &[Place], folder: &Path) ->
     files::write(&folder.join("network.json"), json.to_string())?;
 
     files::write(&folder.join("network.dot"), network::dot(graph, places))?;
-    let diagram = if args.import.is_some() { sites::svg(graph, places) } else { network::svg(graph, places) };
+    let diagram = if args.has_sites() { sites::svg(graph, places) } else { network::svg(graph, places) };
     files::write(&folder.join("network.svg"), diagram)
 }
 
@@ -230,10 +237,26 @@ fn seed_value(seed: u64) -> Value {
 
 /// Adds the topology to the experiment, and validates it with the same parser that reads it when the
 /// experiment runs.
-fn network(args: &Args, experiment: &mut Table) -> Result<(Topology, Placement)> {
+fn network(args: &Args, workspace: &Workspace, experiment: &mut Table) -> Result<(Topology, Placement)> {
     let mut topology = match &args.import {
-        Some(file) => import::topology(file, args.one_way, args.delay.is_some())?,
-        None => args.shape.topology(),
+        Some(file) if python::is_python(file) => {
+            ensure!(
+                !args.one_way,
+                "--one-way applies only to a latency matrix, but {} is Python",
+                file.display()
+            );
+            let spec = args.shape.topo.as_deref().unwrap_or_default();
+            python::topology(workspace, file, spec, &args.script_arguments)?
+        }
+        Some(file) => {
+            ensure!(
+                args.shape.topo.is_none() && args.script_arguments.is_empty(),
+                "--topo and arguments after `--` can be used with --import only for a .py file, got {}",
+                file.display()
+            );
+            import::topology(file, args.one_way, args.delay.is_some())?
+        }
+        None => args.shape.topology().map_err(|error| anyhow!("--topo: {error}"))?,
     };
     for (key, value) in [("delay", &args.delay), ("loss", &args.loss), ("rate", &args.rate)] {
         if let Some(value) = value {
@@ -252,7 +275,7 @@ fn network(args: &Args, experiment: &mut Table) -> Result<(Topology, Placement)>
 }
 
 /// Formats a summary of the topology, and the commands that use the generated files.
-fn summary(graph: &Graph, places: &[Place], lab: &str, folder: &Path, switches: &str) -> String {
+fn summary(graph: &Graph, places: &[Place], lab: &str, folder: &Path, controller: Option<&str>) -> String {
     let file = |name: &str| simnet::text::quoted(&folder.join(name)).into_owned();
     let routers = match graph.routers.len() {
         0 => String::new(),
@@ -265,7 +288,15 @@ fn summary(graph: &Graph, places: &[Place], lab: &str, folder: &Path, switches: 
     let is_impaired = |link: &Link| {
         link.delay_us > 0 || link.jitter_us > 0 || link.loss_ppm > 0 || link.bits_per_second.is_some()
     };
-    let cli_note = if graph.links.iter().any(is_impaired) {
+    let prompt = match controller {
+        // Only plain `mn` can reach a controller, because the prompt's own network namespace is private.
+        Some(remote) => format!(
+            "mn --custom mininet/topo.py --topo experiment,{} --switch ovsk --controller {remote}",
+            file("network.json")
+        ),
+        None => format!("mininet/prompt.py {}", file("network.json")),
+    };
+    let cli_note = if controller.is_some() && graph.links.iter().any(is_impaired) {
         "\n  (these links have no delay, loss or rate limit; `--on mininet` applies them)"
     } else {
         ""
@@ -273,14 +304,13 @@ fn summary(graph: &Graph, places: &[Place], lab: &str, folder: &Path, switches: 
     format!(
         "{}, {} {}{routers}{nodes}\n\n\
          as an experiment, in any world:\n  cargo course run {lab} --on sim --experiment {}\n\
-         in the Mininet CLI, from the workspace root:\n  sudo mn --custom mininet/topo.py --topo experiment,{} {switches}\n  \
+         in the Mininet CLI, from the workspace root:\n  sudo {prompt}\n  \
          mininet> source {}{cli_note}\n\
          as a diagram:\n  {}\n  {}\n",
         show::count(graph.hosts.len(), "host"),
         graph.switches.len(),
         if graph.switches.len() == 1 { "switch" } else { "switches" },
         file("experiment.toml"),
-        file("network.json"),
         file("commands"),
         file("network.svg"),
         file("network.dot"),

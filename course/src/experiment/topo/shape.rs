@@ -20,14 +20,15 @@ pub struct Shape {
     /// The number of children per switch; at depth 1, these are hosts
     #[arg(short, long, value_name = "N", default_value_t = 2)]
     fanout: u32,
-    /// Use a Mininet topology without routers instead: `single,N`, `linear,N` or `tree,fanout=N,depth=N`
-    #[arg(short, long, value_name = "SHAPE", value_parser = read, conflicts_with_all = ["networks", "lans", "switches", "depth", "fanout"])]
-    topo: Option<Table>,
+    /// Use a Mininet topology without routers instead: `single,N`, `linear,N` or `tree,fanout=N,depth=N`. With
+    /// --import FILE.py: the topology in that file and its arguments, as for `mn --topo`
+    #[arg(short, long, value_name = "SHAPE", conflicts_with_all = ["networks", "lans", "switches", "depth", "fanout"])]
+    pub topo: Option<String>,
 }
 
 impl Shape {
     /// Returns the experiment's `[topology]` table.
-    pub fn topology(&self) -> Table {
+    pub fn topology(&self) -> Result<Table, String> {
         let Shape { networks, lans, switches, depth, fanout, ref topo } = *self;
         let counts = [
             ("routers", networks),
@@ -36,7 +37,10 @@ impl Shape {
             ("depth", depth),
             ("fanout", fanout),
         ];
-        topo.clone().unwrap_or_else(|| table([("networks", table(counts))]))
+        match topo {
+            Some(text) => read(text),
+            None => Ok(table([("networks", table(counts))])),
+        }
     }
 }
 

@@ -39,6 +39,7 @@ pub fn run(workspace: &Workspace, labs: &[(Lab, Vec<Question>)]) -> Result<u8> {
                 transport: None,
                 seed,
                 experiment: Some(&file),
+                exec: &[],
                 trace: Some(&trace),
                 quiet: false,
             };

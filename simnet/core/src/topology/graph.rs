@@ -1,7 +1,7 @@
 //! Expands a topology into its hosts, switches and links, and finds the path between two hosts.
 
 use super::networks::{Subnet, SubnetAllocator};
-use super::{Cut, Kind, LinkEntry, Quality, Rate, Routing, Topology};
+use super::{Cut, Flow, Kind, LinkEntry, Quality, Rate, Routing, Topology};
 use crate::delay::Micros;
 use crate::nearest::hint;
 use crate::node::Name;
@@ -31,6 +31,12 @@ pub struct Graph {
     pub subnets: Vec<Subnet>,
     /// All links, with their effective settings.
     pub links: Vec<Link>,
+    /// The flows of cross traffic.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub traffic: Vec<Flow>,
+    /// Whether equal messages to several nodes cross each link once.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub multicast: bool,
     /// The vertex indices of each link's endpoints. Hosts are numbered first, then switches, then routers.
     #[serde(skip)]
     pub(super) vertices: Vec<[usize; 2]>,
@@ -64,6 +70,9 @@ pub struct Link {
     /// The start and end of each outage, in microseconds since the start of the run. An end of `None` means
     /// never.
     pub down_us: Vec<(u64, Option<u64>)>,
+    /// The number of packets that may wait in each direction, or `None` if it is unlimited.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub queue_packets: Option<u32>,
 }
 
 impl Link {
@@ -239,6 +248,8 @@ impl Graph {
             routers,
             subnets,
             links,
+            traffic: topology.traffic.clone(),
+            multicast: topology.multicast.unwrap_or(false),
             vertices: Vec::new(),
             neighbors: Vec::new(),
             routing: topology.routing.unwrap_or_default(),
@@ -263,12 +274,15 @@ impl Graph {
             graph.links[link].down_us.push((at.0, lasts.map(|lasts| at.0.saturating_add(lasts.0))));
         }
 
+        graph.limit_queues(topology)?;
         graph.build_tree()?;
+        graph.check_traffic()?;
+        graph.check_multicast()?;
         Ok(graph)
     }
 
     /// Returns the index of the link called `name`. `key` is used in the error message.
-    fn find(&self, key: &str, name: &str) -> Result<usize, String> {
+    pub(super) fn find(&self, key: &str, name: &str) -> Result<usize, String> {
         if let Some(link) = self.links.iter().position(|link| link.is_called(name)) {
             return Ok(link);
         }
@@ -415,6 +429,7 @@ impl Topology {
             loss_ppm: quality.loss.or(self.loss).unwrap_or(Chance::NEVER).as_millionths(),
             bits_per_second: quality.rate.or(self.rate).map(Rate::as_bits_per_second),
             down_us: Vec::new(),
+            queue_packets: None,
         })
     }
 }

@@ -41,6 +41,9 @@
 //! | `routing` | what a shortest path minimizes | `"delay"`, `"hops"` | `"delay"` |
 //! | `links` | per-link settings | see below | none |
 //! | `cuts` | link outages | see below | none |
+//! | `queues` | the queue limit of single links, in packets: `{ s1-s2 = 100 }` | 1–100000, on a link with a rate | unlimited |
+//! | `traffic` | flows of cross traffic, on Mininet only | see [`Flow`] | none |
+//! | `multicast` | whether equal messages to several nodes cross each link once | a tree of switches | `false` |
 //!
 //! `kind` is one of:
 //!
@@ -132,28 +135,34 @@
 //! # Ok::<(), String>(())
 //! ```
 
+mod counters;
 mod graph;
+mod multicast;
 mod networks;
 mod placement;
 mod queue;
 mod route;
 mod routing;
 mod stream;
+mod traffic;
 
 use crate::delay::Micros;
 use crate::node::Name;
 use crate::random::Chance;
 use crate::text::plural;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 
 pub use crate::network::rate::Rate;
+pub use counters::{LinkCount, LinkCounters};
 pub use graph::{Graph, Link};
 pub use networks::{Networks, Subnet};
 pub use placement::{Order, Placed, Placement};
 pub use route::{CUT, LOST_ON_LINK, Routed};
 pub use routing::Routing;
 pub use stream::Streamed;
+pub use traffic::Flow;
 
 /// The shape of a network.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -223,6 +232,16 @@ pub struct Topology {
     /// The scheduled link outages.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub cuts: Vec<Cut>,
+    /// The number of packets that may wait for each of these links, per direction. Further packets are dropped.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub queues: BTreeMap<Name, u32>,
+    /// The flows of cross traffic, which only Mininet generates.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub traffic: Vec<Flow>,
+    /// Whether equal messages that a node sends in a row to different nodes cross each link once. The default is
+    /// `false`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub multicast: Option<bool>,
 }
 
 /// An entry of `topology.links`, which overrides the settings of one link.
@@ -352,6 +371,12 @@ impl fmt::Display for Topology {
         }
         for cut in &self.cuts {
             write!(f, ", {cut}")?;
+        }
+        for (link, packets) in &self.queues {
+            write!(f, ", {link} queues {}", plural(*packets, "packet"))?;
+        }
+        if self.multicast == Some(true) {
+            f.write_str(", multicast")?;
         }
         Ok(())
     }

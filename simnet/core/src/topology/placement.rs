@@ -1,6 +1,6 @@
 //! Assigns the nodes of a cluster to the hosts of a topology.
 
-use super::{CUT, Graph, Link, Routed, Streamed, Topology};
+use super::{CUT, Graph, Link, LinkCounters, Routed, Streamed, Topology};
 use crate::hub::Hub;
 use crate::monitor::{Judgement, Violation};
 use crate::nearest::hint;
@@ -179,20 +179,44 @@ impl Placed {
     /// Builds a hub (a network model for the simulator) that routes messages over the links. The loss,
     /// duplication, stragglers and ordering of `conditions` apply in addition.
     pub fn hub<M: Message>(&self, conditions: &NetworkConditions) -> Box<dyn Hub<M>> {
-        conditions.over(Box::new(Routed::new(self.graph.clone(), self.host_of.clone())))
+        conditions.over(Box::new(self.routed()))
     }
 
     /// Builds a network model that routes messages over the links as [`hub`](Self::hub) does, but as
     /// [TCP-like streams](Streamed), which retransmit lost packets.
     pub fn stream_hub<M: Message>(&self, conditions: &NetworkConditions) -> Box<dyn Hub<M>> {
-        let streamed = Streamed::over(Routed::new(self.graph.clone(), self.host_of.clone()));
-        let adds_deliveries = [conditions.straggling, conditions.duplication] != [Chance::NEVER; 2];
-        if adds_deliveries {
-            return conditions.over(Box::new(streamed.with_fixed_deliveries()));
-        }
-        // Streams are already FIFO, and a FIFO hub around them would not know that a delivery has moved.
-        NetworkConditions { fifo: false, ..*conditions }.over(Box::new(streamed))
+        streams_over(self.routed(), conditions)
     }
+
+    /// Like [`hub`](Self::hub) if `has_datagrams`, and else like [`stream_hub`](Self::stream_hub). Also returns
+    /// the counters in which that hub records the traffic on each link.
+    #[doc(hidden)]
+    pub fn counting_hub<M: Message>(
+        &self,
+        conditions: &NetworkConditions,
+        has_datagrams: bool,
+    ) -> (Box<dyn Hub<M>>, LinkCounters) {
+        let counters = LinkCounters::new(&self.graph);
+        let routed = self.routed().counting(counters.clone());
+        let hub =
+            if has_datagrams { conditions.over(Box::new(routed)) } else { streams_over(routed, conditions) };
+        (hub, counters)
+    }
+
+    fn routed(&self) -> Routed {
+        Routed::new(self.graph.clone(), self.host_of.clone())
+    }
+}
+
+/// Builds a hub whose streams use the links of `routed`, and to which `conditions` apply in addition.
+fn streams_over<M: Message>(routed: Routed, conditions: &NetworkConditions) -> Box<dyn Hub<M>> {
+    let streamed = Streamed::over(routed);
+    let adds_deliveries = [conditions.straggling, conditions.duplication] != [Chance::NEVER; 2];
+    if adds_deliveries {
+        return conditions.over(Box::new(streamed.with_fixed_deliveries()));
+    }
+    // Streams are already FIFO, and a FIFO hub around them would not know that a delivery has moved.
+    NetworkConditions { fifo: false, ..*conditions }.over(Box::new(streamed))
 }
 
 impl fmt::Display for Placed {
@@ -210,7 +234,7 @@ impl fmt::Display for Placed {
 }
 
 /// Returns the index of `host` in [`Graph::hosts`]. `requirement` is the start of the error message.
-fn find_host(graph: &Graph, requirement: &str, host: &Name) -> Result<usize, String> {
+pub(super) fn find_host(graph: &Graph, requirement: &str, host: &Name) -> Result<usize, String> {
     if let Some(index) = graph.hosts.iter().position(|name| name == host) {
         return Ok(index);
     }

@@ -1,19 +1,47 @@
 //! The transmit queue for one direction of a link. Packets are transmitted one at a time and arrive in that
 //! order.
 
-use std::collections::VecDeque;
+use std::collections::BTreeMap;
 
 /// How long a packet's slot is kept after it arrives, in microseconds. Faults can delay a message's entry
 /// into the network, so messages are not always routed in order of entry time.
 const RETENTION_US: u64 = 1_000_000;
 
-/// The interval in which one packet is transmitted, with its entry and arrival times.
+/// The position of a slot in its queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Position {
+    enters_us: u64,
+    /// Orders the slots that enter at the same time.
+    serial: u64,
+}
+
+impl Position {
+    /// Returns the position behind all slots that enter by `enters_us`.
+    fn behind(enters_us: u64) -> Self {
+        Position { enters_us, serial: u64::MAX }
+    }
+}
+
+/// The interval in which a payload is transmitted, with its arrival time.
 #[derive(Clone, Copy, Debug)]
 struct Slot {
-    enters_us: u64,
     starts_us: u64,
     ends_us: u64,
     arrives_us: u64,
+    packets: u64,
+}
+
+/// A payload that enters a link. A long datagram consists of several packets, which are sent in a row.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Transmission {
+    /// The time at which its message was sent.
+    pub sent_us: u64,
+    pub enters_us: u64,
+    /// The time that the link needs to transmit it.
+    pub takes_us: u64,
+    /// The propagation delay.
+    pub delay_us: u64,
+    pub packets: u64,
 }
 
 /// The packets that are scheduled on one direction of a link.
@@ -23,76 +51,141 @@ struct Slot {
 /// packet uses the first gap that is large enough.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Queue {
-    /// Sorted by transmission time.
-    slots: VecDeque<Slot>,
+    /// The order of the keys is the order of transmission.
+    slots: BTreeMap<Position, Slot>,
+    next_serial: u64,
 }
 
 impl Queue {
-    /// Schedules a packet and returns its arrival time. No packet overtakes one that is transmitted before
+    /// Returns the number of packets that wait for their transmission at `at_us`.
+    pub fn waiting(&self, at_us: u64) -> u64 {
+        let entered = self.slots.range(..Position::behind(at_us)).map(|(_, slot)| slot);
+        entered.rev().take_while(|slot| slot.starts_us > at_us).map(|slot| slot.packets).sum()
+    }
+
+    /// Schedules a transmission and returns its arrival time. No packet overtakes one that is transmitted before
     /// it.
-    ///
-    /// The packet's message was sent at `sent_us`, and the packet enters this link at `enters_us`. `takes_us`
-    /// is its transmission time, and `delay_us` is its propagation delay.
-    pub fn pass(&mut self, sent_us: u64, enters_us: u64, takes_us: u64, delay_us: u64) -> u64 {
-        while self.slots.front().is_some_and(|slot| slot.arrives_us.saturating_add(RETENTION_US) < sent_us) {
-            self.slots.pop_front();
+    pub fn pass(&mut self, transmission: Transmission) -> u64 {
+        let Transmission { sent_us, enters_us, takes_us, delay_us, packets } = transmission;
+        self.forget_before(sent_us);
+
+        let position = Position::behind(enters_us);
+        let mut starts_us = enters_us;
+        let mut earliest_arrival_us = 0;
+        if let Some((_, previous)) = self.slots.range(..position).next_back() {
+            starts_us = starts_us.max(previous.ends_us);
+            earliest_arrival_us = previous.arrives_us;
         }
 
-        let mut index =
-            self.slots.iter().rposition(|slot| slot.enters_us <= enters_us).map_or(0, |last| last + 1);
-        let mut starts_us = enters_us;
-        if index > 0 {
-            starts_us = starts_us.max(self.slots[index - 1].ends_us);
-        }
-        while let Some(slot) = self.slots.get(index)
-            && slot.starts_us < starts_us.saturating_add(takes_us)
-        {
-            starts_us = starts_us.max(slot.ends_us);
-            index += 1;
+        let mut latest_arrival_us = u64::MAX;
+        while let Some((&next_position, &next)) = self.slots.range(position..).next() {
+            if next.starts_us >= starts_us.saturating_add(takes_us) {
+                latest_arrival_us = next.arrives_us;
+                break;
+            }
+            // The gap before `next` is too short. Give it the new entry time, so that the keys stay in order.
+            self.slots.remove(&next_position);
+            self.insert(enters_us, next);
+            starts_us = starts_us.max(next.ends_us);
+            earliest_arrival_us = next.arrives_us;
         }
 
         let ends_us = starts_us.saturating_add(takes_us);
-        let mut arrives_us = ends_us.saturating_add(delay_us);
-        if let Some(before) = index.checked_sub(1) {
-            arrives_us = arrives_us.max(self.slots[before].arrives_us);
-        }
-        if let Some(after) = self.slots.get(index) {
-            arrives_us = arrives_us.min(after.arrives_us);
-        }
-        self.slots.insert(index, Slot { enters_us, starts_us, ends_us, arrives_us });
+        let arrives_us = ends_us.saturating_add(delay_us).max(earliest_arrival_us).min(latest_arrival_us);
+        self.insert(enters_us, Slot { starts_us, ends_us, arrives_us, packets });
         arrives_us
+    }
+
+    fn insert(&mut self, enters_us: u64, slot: Slot) {
+        self.slots.insert(Position { enters_us, serial: self.next_serial }, slot);
+        self.next_serial += 1;
+    }
+
+    /// Removes the slots that cannot affect a message that is sent at `sent_us`.
+    fn forget_before(&mut self, sent_us: u64) {
+        while let Some(first) = self.slots.first_entry()
+            && first.get().arrives_us.saturating_add(RETENTION_US) < sent_us
+        {
+            first.remove();
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::random::{Purpose, Random, RandomSource};
+
+    fn pass(queue: &mut Queue, sent_us: u64, enters_us: u64, takes_us: u64, delay_us: u64) -> u64 {
+        queue.pass(Transmission { sent_us, enters_us, takes_us, delay_us, packets: 1 })
+    }
 
     #[test]
     fn packets_queue_behind_earlier_packets() {
         let mut queue = Queue::default();
-        assert_eq!(queue.pass(0, 0, 10, 100), 110);
-        assert_eq!(queue.pass(0, 0, 10, 100), 120);
-        assert_eq!(queue.pass(15, 15, 10, 100), 130);
-        assert_eq!(queue.pass(50, 50, 10, 100), 160);
+        assert_eq!(pass(&mut queue, 0, 0, 10, 100), 110);
+        assert_eq!(pass(&mut queue, 0, 0, 10, 100), 120);
+        assert_eq!(pass(&mut queue, 15, 15, 10, 100), 130);
+        assert_eq!(pass(&mut queue, 50, 50, 10, 100), 160);
     }
 
     #[test]
     fn a_packet_uses_a_gap_before_an_already_scheduled_packet() {
         let mut queue = Queue::default();
-        assert_eq!(queue.pass(0, 1_000, 10, 100), 1_110);
-        assert_eq!(queue.pass(5, 5, 10, 100), 115);
+        assert_eq!(pass(&mut queue, 0, 1_000, 10, 100), 1_110);
+        assert_eq!(pass(&mut queue, 5, 5, 10, 100), 115);
         // The 5 us gap before the packet at 1,000 is too short, so this packet is transmitted after it.
-        assert_eq!(queue.pass(6, 995, 10, 100), 1_120);
+        assert_eq!(pass(&mut queue, 6, 995, 10, 100), 1_120);
         // A smaller packet would fit in the gap, but must not overtake the one that entered at 995.
-        assert_eq!(queue.pass(7, 996, 1, 100), 1_121);
+        assert_eq!(pass(&mut queue, 7, 996, 1, 100), 1_121);
     }
 
     #[test]
     fn jitter_does_not_reorder_packets() {
         let mut queue = Queue::default();
-        assert_eq!(queue.pass(0, 0, 0, 100), 100);
-        assert_eq!(queue.pass(10, 10, 0, 50), 100);
-        assert_eq!(queue.pass(20, 20, 0, 100), 120);
+        assert_eq!(pass(&mut queue, 0, 0, 0, 100), 100);
+        assert_eq!(pass(&mut queue, 10, 10, 0, 50), 100);
+        assert_eq!(pass(&mut queue, 20, 20, 0, 100), 120);
+    }
+
+    #[test]
+    fn the_packet_in_transmission_does_not_count_as_waiting() {
+        let mut queue = Queue::default();
+        for _ in 0..3 {
+            pass(&mut queue, 0, 0, 10, 100);
+        }
+        assert_eq!([0, 9, 10, 20].map(|at_us| queue.waiting(at_us)), [2, 2, 1, 0]);
+    }
+
+    /// Schedules a packet by scanning a list of (entry time, slot) pairs, which is in order of transmission.
+    fn pass_by_scan(slots: &mut Vec<(u64, Slot)>, enters_us: u64, takes_us: u64, delay_us: u64) -> u64 {
+        let mut index = slots.iter().rposition(|(entry, _)| *entry <= enters_us).map_or(0, |last| last + 1);
+        let mut starts_us = enters_us.max(slots[..index].last().map_or(0, |(_, slot)| slot.ends_us));
+        while index < slots.len() && slots[index].1.starts_us < starts_us + takes_us {
+            starts_us = starts_us.max(slots[index].1.ends_us);
+            index += 1;
+        }
+        let ends_us = starts_us + takes_us;
+        let earliest_us = slots[..index].last().map_or(0, |(_, slot)| slot.arrives_us);
+        let latest_us = slots.get(index).map_or(u64::MAX, |(_, slot)| slot.arrives_us);
+        let arrives_us = (ends_us + delay_us).max(earliest_us).min(latest_us);
+        slots.insert(index, (enters_us, Slot { starts_us, ends_us, arrives_us, packets: 1 }));
+        arrives_us
+    }
+
+    #[test]
+    fn the_queue_agrees_with_a_linear_scan_on_random_packets() {
+        for seed in 0..100 {
+            let mut random = Random::new(seed, Purpose::Workload);
+            let mut queue = Queue::default();
+            let mut slots = Vec::new();
+            for sent_us in (0..5_000).step_by(10) {
+                let enters_us = sent_us + random.below(1 + 10 * seed);
+                let takes_us = random.below(20);
+                let delay_us = random.below(50);
+                let expected = pass_by_scan(&mut slots, enters_us, takes_us, delay_us);
+                assert_eq!(pass(&mut queue, sent_us, enters_us, takes_us, delay_us), expected, "seed {seed}");
+            }
+        }
     }
 }

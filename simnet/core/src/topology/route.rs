@@ -1,8 +1,9 @@
 //! A hub (a network model for the simulator) that forwards each message hop by hop along the links of a
 //! topology.
 
-use super::queue::Queue;
-use super::{Graph, Rate};
+use super::multicast::Packet;
+use super::queue::{Queue, Transmission};
+use super::{Graph, Link, LinkCounters, Rate};
 use crate::hub::{Copies, Envelope, Hub};
 use crate::node::NodeId;
 use crate::process::{Message, encoded_len};
@@ -17,6 +18,8 @@ pub const CUT: &str = "link_down";
 /// The label for a message that was lost to a link's random packet loss.
 #[doc(hidden)]
 pub const LOST_ON_LINK: &str = "link_loss";
+/// The label for a message that was dropped because a link's queue was full.
+const QUEUE_FULL: &str = "queue_full";
 
 /// The header bytes per packet: 14 for Ethernet, 20 for IPv4 and 32 for TCP with timestamps.
 const HEADER_BYTES: u64 = 66;
@@ -29,15 +32,17 @@ type PathKey = (usize, usize, Vec<usize>);
 /// A hub that routes messages over the links of a topology, using store-and-forward switching.
 ///
 /// On each link, a message waits for the messages ahead of it, is transmitted at the link's rate, and then
-/// takes the link's propagation delay. It is dropped if the link loses any of its packets, or is down
-/// at any time while the message is on it. Messages from one node to another stay in order while their path is unchanged. A message between
-/// two nodes on the same host crosses no link and takes 1 µs.
+/// takes the link's propagation delay. It is dropped if the link's queue has no room for it, if the link loses any
+/// of its packets, or if the link is down at any time while the message is on it. Messages from one node to
+/// another stay in order while their path is unchanged. A message between two nodes on the same host crosses no
+/// link and takes 1 µs.
 #[derive(Clone, Debug)]
 pub struct Routed {
     graph: Graph,
     host_of: Vec<usize>,
-    /// The transmit queues of each link, one per direction.
-    queues: Vec<[Queue; 2]>,
+    links: Links,
+    /// With multicast, the latest packet, which may carry the next message too.
+    packet: Option<Packet>,
     /// A cache of the paths between pairs of hosts.
     paths: BTreeMap<PathKey, Vec<(usize, usize)>>,
     /// A cache of the shortest-path trees of a network with loops, by destination and links that are down.
@@ -46,12 +51,100 @@ pub struct Routed {
     can_reroute: bool,
 }
 
+/// The state of all links.
+#[derive(Clone, Debug)]
+struct Links {
+    /// The transmit queues of each link, one per direction.
+    queues: Vec<[Queue; 2]>,
+    counters: Option<LinkCounters>,
+}
+
+/// A payload that is about to cross one link.
+struct Hop<'a> {
+    link: &'a Link,
+    /// The link's index in [`Graph::links`].
+    index: usize,
+    /// The index in [`Link::ends`] of the end at which the payload enters.
+    enters: usize,
+    sent_us: u64,
+    enters_us: u64,
+    /// Computes the length of the payload, which only some links need.
+    bytes: &'a dyn Fn() -> u64,
+}
+
+impl Hop<'_> {
+    fn packets(&self) -> u64 {
+        (self.bytes)().div_ceil(MAX_SEGMENT_BYTES).max(1)
+    }
+
+    fn bytes_with_headers(&self) -> u64 {
+        (self.bytes)() + HEADER_BYTES * self.packets()
+    }
+}
+
+impl Links {
+    /// Takes a payload across one link. Returns its arrival time, or the reason why one of its packets was lost.
+    fn cross(&mut self, hop: &Hop<'_>, random: &mut Random) -> Result<u64, &'static str> {
+        let Hop { link, index, enters, sent_us, enters_us, .. } = *hop;
+        let queue = &mut self.queues[index][enters];
+        if let Some(limit) = link.queue_packets
+            && queue.waiting(enters_us) + hop.packets() > limit.into()
+        {
+            if let Some(counters) = &self.counters {
+                counters.count_drops(index, enters, hop.packets());
+            }
+            return Err(QUEUE_FULL);
+        }
+
+        let takes_us = match link.bits_per_second {
+            Some(bits) => Rate::bits_per_second(bits).takes_us(hop.bytes_with_headers()),
+            None => 0,
+        };
+        // Sample from 0 to twice the jitter, so that the delay is uniform in `delay ± jitter`.
+        let jitter_us = if link.jitter_us == 0 { 0 } else { random.below(2 * link.jitter_us + 1) };
+        let delay_us = link.delay_us - link.jitter_us + jitter_us;
+        let arrives_us = if takes_us == 0 && link.jitter_us == 0 {
+            enters_us.saturating_add(delay_us)
+        } else {
+            queue.pass(Transmission { sent_us, enters_us, takes_us, delay_us, packets: hop.packets() })
+        };
+        if is_down(&link.down_us, enters_us, arrives_us) {
+            return Err(CUT);
+        }
+        if let Some(counters) = &self.counters {
+            counters.count_bytes(index, enters, hop.bytes_with_headers());
+        }
+
+        let draws = if link.loss_ppm == 0 { 1 } else { hop.packets() };
+        for _ in 0..draws {
+            if random.happens(Chance::millionths(link.loss_ppm)) {
+                return Err(LOST_ON_LINK);
+            }
+        }
+        Ok(arrives_us)
+    }
+}
+
 impl Routed {
     /// Creates a hub for `graph`, where `host_of[node]` is the index of the node's host in [`Graph::hosts`].
     pub fn new(graph: Graph, host_of: Vec<usize>) -> Self {
-        let queues = vec![<[Queue; 2]>::default(); graph.links.len()];
+        let links = Links { queues: vec![<[Queue; 2]>::default(); graph.links.len()], counters: None };
         let can_reroute = graph.has_loops() && graph.links.iter().any(|link| !link.down_us.is_empty());
-        Routed { graph, host_of, queues, paths: BTreeMap::new(), trees: BTreeMap::new(), can_reroute }
+        Routed {
+            graph,
+            host_of,
+            links,
+            packet: None,
+            paths: BTreeMap::new(),
+            trees: BTreeMap::new(),
+            can_reroute,
+        }
+    }
+
+    /// Records the traffic on each link in `counters`.
+    pub(super) fn counting(mut self, counters: LinkCounters) -> Self {
+        self.links.counters = Some(counters);
+        self
     }
 
     /// Returns the key of the path between two nodes at `at_us`, and computes the path if it is not cached.
@@ -101,33 +194,17 @@ impl Routed {
     ) -> Result<u64, &'static str> {
         let mut at_us = leaves_us;
         let bytes = LazyCell::new(bytes);
-        let packets = || bytes.div_ceil(MAX_SEGMENT_BYTES).max(1);
         let key = self.find_path(ends, Some(leaves_us));
         for &(index, enters) in &self.paths[&key] {
             let link = &self.graph.links[index];
-            let takes_us = match link.bits_per_second {
-                Some(bits) => Rate::bits_per_second(bits).takes_us(*bytes + HEADER_BYTES * packets()),
-                None => 0,
-            };
-            // Sample from 0 to twice the jitter, so that the delay is uniform in `delay ± jitter`.
-            let jitter_us = if link.jitter_us == 0 { 0 } else { random.below(2 * link.jitter_us + 1) };
-            let delay_us = link.delay_us - link.jitter_us + jitter_us;
-            let arrives_us = if takes_us == 0 && link.jitter_us == 0 {
-                at_us.saturating_add(delay_us)
-            } else {
-                self.queues[index][enters].pass(sent_us, at_us, takes_us, delay_us)
-            };
-
-            if is_down(&link.down_us, at_us, arrives_us) {
-                return Err(CUT);
-            }
-            let draws = if link.loss_ppm == 0 { 1 } else { packets() };
-            for _ in 0..draws {
-                if random.happens(Chance::millionths(link.loss_ppm)) {
-                    return Err(LOST_ON_LINK);
+            let hop = Hop { link, index, enters, sent_us, enters_us: at_us, bytes: &|| *bytes };
+            at_us = match &mut self.packet {
+                // All receivers behind a link share what happens to a multicast packet on it.
+                Some(packet) => {
+                    (*packet.crossed.entry(index).or_insert_with(|| self.links.cross(&hop, random)))?
                 }
-            }
-            at_us = arrives_us;
+                None => self.links.cross(&hop, random)?,
+            };
         }
         Ok(at_us)
     }
@@ -162,6 +239,9 @@ impl<M: Message> Hub<M> for Routed {
     fn route(&mut self, envelope: &Envelope<'_, M>, random: &mut Random, copies: &mut Copies) {
         let ends = (envelope.from, envelope.to);
         let sent_us = envelope.at.0;
+        if self.graph.multicast {
+            self.packet = Some(Packet::carrying(envelope, self.packet.take()));
+        }
         if self.can_reroute {
             let (_, is_detour) = self.delay_us(ends, sent_us);
             if is_detour {
@@ -181,7 +261,7 @@ impl<M: Message> Hub<M> for Routed {
 mod tests {
     use super::*;
     use crate::delay::Micros;
-    use crate::topology::{Placed, Placement, Quality, Topology};
+    use crate::topology::{LinkCount, Placed, Placement, Quality, Topology};
     use crate::{Cluster, Context, NetworkConditions, Process, Sim};
     use serde::{Deserialize, Serialize};
 
@@ -390,5 +470,53 @@ mod tests {
         );
         let conditions = NetworkConditions { loss: Chance::ALWAYS, ..NetworkConditions::default() };
         assert_eq!(arrivals(&Topology::single(2), &conditions, &[(0, 1)]).0, [0; 0]);
+    }
+
+    /// Sends a message of 932 bytes, or 1,000 on a link, from n0 on h1 to each of `receivers` in turn. Returns the
+    /// arrival times, and the counters.
+    fn burst(topology: &str, receivers: &[u32]) -> (Vec<u64>, BTreeMap<String, LinkCount>) {
+        let mut cluster = Cluster::new();
+        let nodes: Vec<NodeId> = (0..4).map(|number| cluster.node(format!("n{number}"), || Sink)).collect();
+        let topology: Topology = serde_json::from_str(topology).unwrap();
+        let placed = topology.place(&Placement::default(), cluster.names(), 1).unwrap();
+        let (hub, counters) = placed.counting_hub(&NetworkConditions::default(), true);
+        let mut sim = Sim::new(1, &cluster).with_hub(hub);
+        for receiver in receivers {
+            sim.inject(nodes[0], NodeId(*receiver), Data(vec![0; 932]));
+        }
+        sim.run_for(Duration::from_secs(10));
+        (sim.outputs().iter().map(|event| event.at.0).collect(), counters.read(placed.graph()))
+    }
+
+    #[test]
+    fn a_full_queue_drops_the_packets_that_enter_it() {
+        let limited = r#"{"links": [{"link": "h1-s1", "rate": "1mbit"}], "queues": {"s1-h1": 2}}"#;
+        let (times, counts) = burst(limited, &[1; 5]);
+        // One packet is transmitted at once, and two wait.
+        assert_eq!(times, [8 * MS, 16 * MS, 24 * MS]);
+        assert_eq!(counts["h1>s1"], LinkCount { bytes: 3_000, drops: 2 });
+        assert_eq!(counts["s1>h2"], LinkCount { bytes: 3_000, drops: 0 });
+        assert_eq!(counts["s1>h1"], LinkCount::default());
+    }
+
+    #[test]
+    fn a_multicast_packet_crosses_each_link_once() {
+        let line = |multicast| format!(r#"{{"kind": "linear", "rate": "1mbit", "multicast": {multicast}}}"#);
+        let bytes = |counts: BTreeMap<String, LinkCount>| {
+            ["h1>s1", "s2>s3", "s3>s4", "s2>h2"].map(|direction| counts[direction].bytes)
+        };
+        let (times, counts) = burst(&line(true), &[1, 2, 3]);
+        assert_eq!((times, bytes(counts)), (vec![24 * MS, 32 * MS, 40 * MS], [1_000; 4]));
+        assert_eq!(bytes(burst(&line(false), &[1, 2, 3]).1), [3_000, 2_000, 1_000, 1_000]);
+        // A second message to the same receiver starts another packet.
+        assert_eq!(bytes(burst(&line(true), &[1, 2, 1, 2]).1), [2_000, 2_000, 0, 2_000]);
+    }
+
+    #[test]
+    fn the_receivers_behind_a_link_lose_the_same_multicast_packets() {
+        let lossy = r#"{"multicast": true, "links": [{"link": "h1-s1", "loss": "50%", "rate": "1mbit"}]}"#;
+        let (times, _) = burst(lossy, &[1, 2, 3].repeat(100));
+        assert!((90..=210).contains(&times.len()), "{}", times.len());
+        assert!(times.chunks(3).all(|copies| copies == [copies[0]; 3]), "{times:?}");
     }
 }

@@ -23,7 +23,8 @@
 //! | `node` | a manually started cluster finishes its workload, whatever the start order |
 
 use super::nodes::NodeList;
-use super::setup::{Progress, Setup};
+use super::progress::Progress;
+use super::setup::Setup;
 use crate::test_kit::run_locally;
 #[cfg(unix)]
 use crate::test_kit::{Program, TIMEOUT, reserve_ports, signal, wait_for};

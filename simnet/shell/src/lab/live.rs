@@ -1,6 +1,7 @@
 //! `run` in the worlds with real sockets. Each node runs as an OS process, and the recorded trace is then
 //! replayed against the same invariants as in the simulator.
 
+use super::links;
 use super::node::delay;
 use super::result;
 use super::roles::{Conditions, Roles, RunSummary};
@@ -109,6 +110,7 @@ pub(super) fn run(
 
             let mut base_report = played.report(shell.lab, run.transport, &replayed, waits);
             base_report.more.insert("host".to_string(), serde_json::json!(host));
+            links::report_counts(&world.link_counts(), &mut base_report.more);
             let violation = base_report.violation.or(final_violation.as_ref());
             let report = times.in_report(RunReport {
                 outcome,

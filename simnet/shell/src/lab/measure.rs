@@ -39,6 +39,10 @@ pub struct Measure {
     pub warmup: Micros,
     /// Whether the report includes the quantiles of each latency, from which a CDF is drawn.
     pub quantiles: bool,
+    /// A metric that holds the known answer. A plot or a CDF draws it as a further line.
+    pub predicted: Option<String>,
+    /// The names by which a legend refers to swept values, as in `{ h2 = "3 hops" }`.
+    pub legend: BTreeMap<String, String>,
     /// The label of a plot's x-axis, instead of the parameter's name and unit.
     pub x_label: Option<String>,
     /// The label of a plot's y-axis, instead of the metric's name and unit.
@@ -69,6 +73,8 @@ impl Default for Measure {
             sweep: Vec::new(),
             warmup: Micros(0),
             quantiles: false,
+            predicted: None,
+            legend: BTreeMap::new(),
             x_label: None,
             y_label: None,
             x_scale: Scale::default(),

@@ -78,12 +78,15 @@ mod check;
 pub mod conformance;
 mod custom_commands;
 pub mod experiment;
+#[doc(hidden)]
+pub mod links;
 mod live;
 pub mod measure;
 mod node;
 mod nodes;
 mod position;
 pub mod programs;
+mod progress;
 #[doc(hidden)]
 pub mod result;
 mod roles;
@@ -102,7 +105,8 @@ pub use bounds::{Bounds, in_range, keep_links_reliable, reliable_fifo};
 pub use custom_commands::{block_on, fresh_seed};
 pub use node::{NodeArgs, delay, run_node};
 pub use nodes::{NodeInfo, NodeList};
-pub use setup::{GatewayOf, Outputs, Progress, Setup, facts};
+pub use progress::Progress;
+pub use setup::{GatewayOf, Outputs, Setup, facts};
 pub use shell::{NoCommands, Shell};
 pub use simnet_core::history::{Call, history_of};
 pub use stopwatch::{Latencies, Stopwatch};

@@ -3,8 +3,10 @@
 
 use super::bounds::Bounds;
 use super::experiment::with_changes;
+use super::links::LinkCounts;
 use super::measure::Measure;
-use super::setup::{Outputs, Progress, Setup};
+use super::progress::{Folds, Progress};
+use super::setup::{Outputs, Setup};
 use super::test_case::TestCase;
 use super::times::{NodeLocations, Times, TimingMonitor};
 use crate::local::child::{Ended, play_with_gateway, serve_member};
@@ -61,6 +63,7 @@ pub(super) type CompletionCheck<'a> = Box<dyn FnMut(&RunEvent<Value>, bool) -> s
 pub(super) trait Roles: Sync {
     fn check(&self) -> Result<(), String>;
     fn check_simulated(&self) -> Result<(), String>;
+    fn multicasts(&self) -> bool;
     fn clients(&self) -> Vec<NodeId>;
     fn bounds(&self) -> Bounds;
     fn sized(&self, count: &dyn Fn(&str) -> u32) -> Box<dyn Roles>;
@@ -74,7 +77,7 @@ pub(super) trait Roles: Sync {
     /// Returns a copy of the setup in which the fields of the JSON object `changes` override its parameters.
     fn with_changes(&self, changes: Option<&str>) -> anyhow::Result<Box<dyn Roles>>;
     /// Runs an experiment in the simulator and checks its invariants.
-    fn simulate(&self, conditions: &Conditions, trial: &Trial) -> (Box<dyn Run>, RunSummary);
+    fn simulate(&self, conditions: &Conditions, trial: &Trial) -> (Box<dyn Run>, RunSummary, LinkCounts);
     /// Runs the script of `trial` under the invariants, and then checks the outputs.
     fn replay_script(&self, trial: &Trial) -> Box<dyn Run>;
     /// Creates a [`CompletionCheck`] for a live run with this many nodes.
@@ -113,6 +116,10 @@ impl<S: Setup> Roles for Typed<S> {
         self.0.check_simulated()
     }
 
+    fn multicasts(&self) -> bool {
+        self.0.multicasts()
+    }
+
     fn clients(&self) -> Vec<NodeId> {
         self.0.clients()
     }
@@ -145,16 +152,16 @@ impl<S: Setup> Roles for Typed<S> {
         Ok(erased(with_changes(self.0.clone(), changes)?))
     }
 
-    fn simulate(&self, conditions: &Conditions, trial: &Trial) -> (Box<dyn Run>, RunSummary) {
+    fn simulate(&self, conditions: &Conditions, trial: &Trial) -> (Box<dyn Run>, RunSummary, LinkCounts) {
         let Conditions { storm, limit, transport, placed, locations, longest, measure } = conditions;
         let case = TestCase { setup: self.0.clone(), storm: storm.clone(), length: *limit };
         let sim = case.begin_with(self.0.rules_in(storm), trial);
         let mut sim = sim.counting_bytes().with_max_message_bytes(self.0.longest_message(*transport));
+        let mut counted = None;
         if let Some(placed) = placed {
-            let weather = &storm.weather;
-            let hub =
-                if transport.has_datagrams() { placed.hub(weather) } else { placed.stream_hub(weather) };
+            let (hub, counters) = placed.counting_hub(&storm.weather, transport.has_datagrams());
             sim = sim.with_hub(hub).described(format!("{case}; {placed}"));
+            counted = Some((counters, placed.graph()));
         }
         let (timing, recorded) = TimingMonitor::new(S::LEADS, S::LATENCIES, measure);
         if S::LEADS.is_some() || S::LATENCIES.is_some() {
@@ -174,7 +181,8 @@ impl<S: Setup> Roles for Typed<S> {
             times: Times::of(sim.outputs(), recorded.take(), sim.now().as_micros(), locations),
             waits: sim.waits(),
         };
-        (Box::new(sim), ending)
+        let link_counts = counted.map(|(counters, graph)| counters.read(graph));
+        (Box::new(sim), ending, link_counts.unwrap_or_default())
     }
 
     fn replay_script(&self, trial: &Trial) -> Box<dyn Run> {
@@ -190,6 +198,7 @@ impl<S: Setup> Roles for Typed<S> {
         let mut node_outputs = Vec::new();
         // For each node, the number of outputs when it last started, or `None` while it is down.
         let mut outputs_before_start = vec![Some(0); nodes];
+        let folds = Folds::default();
         Box::new(move |event, more_follow| {
             match *event {
                 // Only the order of the outputs matters here. Their timestamps are in the trace.
@@ -201,8 +210,8 @@ impl<S: Setup> Roles for Typed<S> {
                 RunEvent::Killed(node) => outputs_before_start[node.index()] = None,
                 RunEvent::StartedAgain(node) => outputs_before_start[node.index()] = Some(node_outputs.len()),
             }
-            Ok(!more_follow
-                && self.0.is_done(&Progress::new(&node_outputs, &|node| outputs_before_start[node.index()])))
+            let life = |node: NodeId| outputs_before_start[node.index()];
+            Ok(!more_follow && self.0.is_done(&Progress::continuing(&node_outputs, &life, &folds)))
         })
     }
 

@@ -1,6 +1,7 @@
 //! The `run` command, which runs one experiment in one world. The `course` tool depends on its JSON report.
 
 use super::experiment::{self, read};
+use super::links;
 use super::live;
 use super::result;
 use super::roles::{Conditions, Roles, RunSummary};
@@ -66,6 +67,10 @@ pub(super) struct Arguments {
     /// should detect
     #[arg(long, alias = "forget", requires = "kill_after")]
     pub wipe: bool,
+    /// On Mininet: also run a shell command on a host until the run ends, as in 'h2 ping h4'. Repeat the flag for
+    /// more commands
+    #[arg(long, value_name = "'HOST COMMAND'")]
+    exec: Vec<String>,
 }
 
 /// Selects the protocol from `--protocol` and the experiment file, which must agree if both name one.
@@ -136,12 +141,14 @@ pub(super) fn exit_when_tool_dies() {
 pub(super) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let path = arguments.experiment.as_deref();
     let protocol = protocol_of(shell, arguments.protocol.as_deref(), path)?;
+    check_exec(&arguments.exec, &arguments.on)?;
     exit_when_tool_dies();
 
     let mut file = experiment::shared(path)?;
     let roles = &*(protocol.read)(path)?;
     let seed = arguments.seed.or(file.seed).unwrap_or(DEFAULT_SEED);
     let topology = file.topology.take();
+    let mentions_multicast = topology.as_ref().is_some_and(|topology| topology.multicast.is_some());
     let placement = file.placement.take();
     let experiment = file.experiment((protocol.weather)());
 
@@ -168,20 +175,43 @@ pub(super) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
     // no maximum message delay.
     let longest = if placed.is_some() && has_links { None } else { longest_delay(&storm) };
     let transport = arguments.transport.unwrap_or(protocol.transport);
+    if let Some(placed) = &placed
+        && has_links
+    {
+        links::check(placed.graph(), &arguments.on, transport).map_err(invalid)?;
+    }
+    let lacks_multicast = placed.is_some() && has_links && roles.multicasts() && !mentions_multicast;
     let claims = path.map(read::<experiment::Claims>).transpose()?;
     let measure = claims.unwrap_or_default().measure;
     let conditions =
         Conditions { storm, limit: experiment.limit.into(), transport, placed, locations, longest, measure };
 
     match arguments.on.as_str() {
-        "sim" => simulated(shell, arguments, roles, conditions, seed),
+        "sim" => {
+            if lacks_multicast {
+                links::warn_of_missing_multicast();
+            }
+            simulated(shell, arguments, roles, conditions, seed)
+        }
         world if REAL_WORLDS.contains(&world) => {
-            in_real_world(world, conditions.placed.clone(), &roster.names, seed, |world| {
+            in_real_world(world, conditions.placed.clone(), &roster.names, seed, &arguments.exec, |world| {
+                // On Mininet, two copies of this program run the code above, but only one gets here.
+                if lacks_multicast {
+                    links::warn_of_missing_multicast();
+                }
                 live::run(shell, arguments, world, (protocol.name, roles), conditions, seed)
             })
         }
         other => bail!("the world must be one of: sim local docker mininet, got `{other}`"),
     }
+}
+
+/// Checks that `world` has hosts for the `commands` of `--exec`.
+pub(super) fn check_exec(commands: &[String], world: &str) -> anyhow::Result<()> {
+    if !commands.is_empty() && world != "mininet" {
+        bail!("--exec needs the hosts of the mininet world, got the world {world}; next: pass --on mininet");
+    }
+    Ok(())
 }
 
 /// Warns that the experiment's topology has no effect in `world`.
@@ -190,12 +220,13 @@ pub(super) fn warn_of_ignored_topology(world: &str) {
 }
 
 /// Calls `run` with the world `name`, which is one of [`REAL_WORLDS`]. On Mininet, a copy of this program
-/// makes that call inside the network of `placed`, or else of one switch.
+/// makes that call inside the network of `placed`, or else of one switch, beside the `commands` of `--exec`.
 pub(super) fn in_real_world(
     name: &str,
     placed: Option<Placed>,
     nodes: &[Name],
     seed: u64,
+    commands: &[String],
     run: impl FnOnce(&mut dyn World) -> anyhow::Result<ExitCode>,
 ) -> anyhow::Result<ExitCode> {
     match name {
@@ -209,7 +240,7 @@ pub(super) fn in_real_world(
                     .place(&Placement::default(), nodes, seed)
                     .map_err(anyhow::Error::msg)?,
             };
-            match mininet::enter(&placed)? {
+            match mininet::enter_with_commands(&placed, commands)? {
                 Entered::Inside(mut world) => run(&mut world),
                 Entered::Ended(status) => Ok(ExitCode::from(status)),
             }
@@ -234,7 +265,7 @@ fn simulated(
     }
     let is_recorded =
         arguments.trace.is_some() || result::is_drawn(arguments, conditions.locations.names.len());
-    let (sim, RunSummary { done, outcome, times, waits }) =
+    let (sim, RunSummary { done, outcome, times, waits }, link_counts) =
         roles.simulate(&conditions, &Trial::new(seed, is_recorded));
     let real_us = real_us_since(started);
 
@@ -245,7 +276,8 @@ fn simulated(
 
     let trace = arguments.trace.as_deref();
     let report = RunReport { outcome, done, real_us, trace, ..sim.results().report(shell.lab, waits) };
-    let report = times.in_report(report);
+    let mut report = times.in_report(report);
+    links::report_counts(&link_counts, &mut report.more);
     Ok(ExitCode::from(result::print_report(shell, arguments, &report, recorded.as_ref())))
 }
 

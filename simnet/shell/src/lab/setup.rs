@@ -1,6 +1,7 @@
 //! The [`Setup`] trait, which describes a lab's protocol so that it can run in every world.
 
 use super::bounds::Bounds;
+use super::progress::Progress;
 use super::stopwatch::Latencies;
 use super::times::LeaderFn;
 use crate::local::gateway::Gateway;
@@ -64,6 +65,12 @@ pub trait Setup:
     /// message as a violation. Override this with a small limit to test large values without slow runs.
     fn longest_message(&self, transport: TransportKind) -> usize {
         transport.longest_message()
+    }
+
+    /// Returns whether the protocol is meant for a network with multicast. If so, `run` warns about a topology that
+    /// does not set the key `multicast`.
+    fn multicasts(&self) -> bool {
+        false
     }
 
     /// Validates the parameters.
@@ -149,6 +156,8 @@ pub trait Setup:
 
     /// Returns whether the outputs show that the workload is complete. A node that has crashed permanently
     /// does not have to finish.
+    ///
+    /// It is called after every output, so use the `fold` and `count` methods of [`Progress`] instead of a scan.
     fn is_done(&self, progress: &Progress<'_, Self::Node>) -> bool;
 
     /// Applies [`is_done`](Self::is_done) to the outputs of a simulation.
@@ -284,35 +293,4 @@ pub trait Setup:
 /// Builds an [outcome](Setup::outcome) from (label, value) pairs, preserving their order.
 pub fn facts<'a>(facts: impl IntoIterator<Item = (&'a str, Value)>) -> Map<String, Value> {
     facts.into_iter().map(|(what, value)| (what.to_string(), value)).collect()
-}
-
-/// The progress of a run in any world: the outputs so far, and when each node last started.
-pub struct Progress<'a, P: Process> {
-    outputs: &'a [TimedOutput<P::Output>],
-    life: &'a dyn Fn(NodeId) -> Option<usize>,
-}
-
-impl<'a, P: Process> Progress<'a, P> {
-    /// Creates a view of `outputs`, the outputs of all nodes. `life` returns the number of outputs that had
-    /// been emitted when a node's current incarnation started, or `None` if the node is down.
-    pub fn new(outputs: &'a [TimedOutput<P::Output>], life: &'a dyn Fn(NodeId) -> Option<usize>) -> Self {
-        Progress { outputs, life }
-    }
-
-    /// Returns the outputs of all nodes and all their incarnations, in order.
-    pub fn outputs(&self) -> &'a [TimedOutput<P::Output>] {
-        self.outputs
-    }
-
-    /// Returns whether `node` is running, as opposed to crashed.
-    pub fn is_up(&self, node: NodeId) -> bool {
-        (self.life)(node).is_some()
-    }
-
-    /// Returns the outputs of `node`'s current incarnation, or nothing if it is down. Earlier outputs are
-    /// excluded because the node may have lost the state behind them.
-    pub fn outputs_since_start(&self, node: NodeId) -> impl Iterator<Item = &'a P::Output> {
-        let from = (self.life)(node).unwrap_or(self.outputs.len());
-        self.outputs[from..].iter().filter(move |outputs| outputs.node == node).map(|outputs| &outputs.output)
-    }
 }

@@ -1,6 +1,7 @@
 //! Test cases for the simulator, as used by the labs' tests, `simulate` and `run --on sim`.
 
 use super::bounds::reliable_fifo;
+use super::progress::{Folds, Progress};
 use super::setup::Setup;
 use simnet_core::campaign::Trial;
 use simnet_core::delay::Delay;
@@ -192,16 +193,18 @@ impl<S: Setup> TestCase<S> {
     /// Returns a condition for [`Sim::run_until`] and [`Sim::must_reach`] that holds once the workload is
     /// complete.
     ///
-    /// Scanning all outputs after every event would take longer than the run itself, so the result is cached
-    /// until a node emits an output, starts or crashes.
+    /// The result is cached until a node emits an output, starts or crashes, so use the condition for only one
+    /// simulation.
     pub fn when_done(&self) -> impl FnMut(&Sim<S::Node>) -> bool {
         let mut checked_counts = None;
         let mut done = false;
+        let folds = Folds::default();
         move |sim| {
             let counts = Some((sim.outputs().len(), sim.starts_and_crashes()));
             if checked_counts != counts {
                 checked_counts = counts;
-                done = self.setup.is_done_in(sim);
+                let life = |node| sim.first_output_index(node);
+                done = self.setup.is_done(&Progress::continuing(sim.outputs(), &life, &folds));
             }
             done && S::SETTLED.is_none_or(|goal| sim.coverage().count(goal) > 0)
         }

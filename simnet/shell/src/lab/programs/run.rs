@@ -3,9 +3,11 @@
 use super::node::Finished;
 use super::{Arrival, Client, Programs, TRANSPORT, names, print_json, read_checked};
 use crate::lab::experiment::{self, Claims, File};
+use crate::lab::links;
 use crate::lab::measure::Measure;
 use crate::lab::run::{
-    DEFAULT_SEED, REAL_WORLDS, exit_when_tool_dies, in_real_world, shown, warn_of_ignored_topology,
+    DEFAULT_SEED, REAL_WORLDS, check_exec, exit_when_tool_dies, in_real_world, shown,
+    warn_of_ignored_topology,
 };
 use crate::lab::times::{NodeLocations, Recording, Times};
 use crate::local::fault_injector::WireFaults;
@@ -52,6 +54,10 @@ pub struct Arguments {
     /// Print the report as one line of JSON
     #[arg(long)]
     json: bool,
+    /// On Mininet: also run a shell command on a host until the run ends, as in 'h2 ping h4'. Repeat the flag for
+    /// more commands
+    #[arg(long, value_name = "'HOST COMMAND'")]
+    exec: Vec<String>,
 }
 
 /// A validated experiment.
@@ -68,7 +74,7 @@ pub(super) fn run<P: Programs>(arguments: &Arguments) -> Result<ExitCode> {
     check_flags(arguments)?;
     exit_when_tool_dies();
     let run = Run::<P>::read(arguments)?;
-    in_real_world(&arguments.on, run.placed.clone(), &run.roster.names, run.seed, |world| {
+    in_real_world(&arguments.on, run.placed.clone(), &run.roster.names, run.seed, &arguments.exec, |world| {
         run.warn_of_ignored_settings(arguments);
         run.perform(world, arguments.json)
     })
@@ -84,7 +90,7 @@ fn check_flags(arguments: &Arguments) -> Result<()> {
     if arguments.transport != TRANSPORT {
         bail!("unsupported transport `{}`: expected {TRANSPORT}", arguments.transport);
     }
-    Ok(())
+    check_exec(&arguments.exec, &arguments.on)
 }
 
 impl<P: Programs> Run<P> {
@@ -107,6 +113,9 @@ impl<P: Programs> Run<P> {
         if placed.is_some() && arguments.on != "mininet" {
             warn_of_ignored_topology(&arguments.on);
             placed = None;
+        }
+        if let Some(placed) = &placed {
+            links::check(placed.graph(), &arguments.on, TransportKind::Zmq).map_err(invalid)?;
         }
         Ok(Run { file, measure, roster, seed, placed })
     }
@@ -168,7 +177,7 @@ impl<P: Programs> Run<P> {
             end_us = self.file.limit.0;
         }
 
-        let report = json!({
+        let mut report = json!({
             "lab": P::LAB,
             "world": world.name(),
             "seed": self.seed,
@@ -186,6 +195,7 @@ impl<P: Programs> Run<P> {
             "transport": TRANSPORT,
             "host": host,
         });
+        links::report_counts(&world.link_counts(), report.as_object_mut().expect("the report is an object"));
         print_json(&report, as_one_line)?;
 
         if !summary.violations.is_empty() {

@@ -12,10 +12,12 @@ use crate::local::child::Signals;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use simnet_core::fault::Fault;
-use simnet_core::topology::{CUT, Placed};
+use simnet_core::nearest::hint;
+use simnet_core::topology::{CUT, LinkCount, Placed};
+use std::collections::BTreeMap;
 use std::env;
 use std::io::{self, BufRead, BufReader, Write};
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
@@ -30,6 +32,8 @@ const SOCKET: &str = "SIMNET_MININET";
 const PYTHON: &str = "/usr/bin/python3";
 /// The maximum number of hosts or nodes. Larger networks take too long to build; use the simulation for them.
 const MAX_HOSTS: usize = 250;
+/// The group that all nodes join if the topology has multicast. Each node has its own host, so all use this port.
+const GROUP: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(239, 192, 0, 1), 5554);
 
 /// The result of [`enter`], which depends on whether the caller is inside the emulated network.
 #[derive(Debug)]
@@ -49,6 +53,8 @@ pub struct Mininet {
     /// The address of each node.
     addresses: Vec<IpAddr>,
     changes: Vec<(Change, Value)>,
+    has_multicast: bool,
+    link_counts: BTreeMap<String, LinkCount>,
 }
 
 /// Outside the emulated network, reruns this program inside the network of `placed` and waits for it to exit.
@@ -58,10 +64,20 @@ pub struct Mininet {
 /// Fails if the network is too large or `run.py` cannot be started. The script itself reports any other
 /// missing requirement before the run starts.
 pub fn enter(placed: &Placed) -> io::Result<Entered> {
+    enter_with_commands(placed, &[])
+}
+
+/// Like [`enter`], but the network also runs `commands`, each of which is a host's name and a shell command.
+pub(crate) fn enter_with_commands(placed: &Placed, commands: &[String]) -> io::Result<Entered> {
     if let Some(socket) = env::var_os(SOCKET) {
-        let socket = socket.into();
-        let changes = changes(placed);
-        return Ok(Entered::Inside(Mininet { socket, driver: None, addresses: Vec::new(), changes }));
+        return Ok(Entered::Inside(Mininet {
+            socket: socket.into(),
+            driver: None,
+            addresses: Vec::new(),
+            changes: changes(placed),
+            has_multicast: placed.graph().multicast,
+            link_counts: BTreeMap::new(),
+        }));
     }
     let hosts = placed.graph().hosts.len().max(placed.nodes().count());
     if hosts > MAX_HOSTS {
@@ -70,12 +86,14 @@ pub fn enter(placed: &Placed) -> io::Result<Entered> {
         );
         return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
     }
+    let network =
+        network(placed, commands).map_err(|why| io::Error::new(io::ErrorKind::InvalidInput, why))?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(outside(placed)).map(Entered::Ended)
+    runtime.block_on(outside(&network)).map(Entered::Ended)
 }
 
 /// Starts `run.py`, sends it the topology, and forwards any shutdown signal to it. Returns its exit status.
-async fn outside(placed: &Placed) -> io::Result<u8> {
+async fn outside(network: &Value) -> io::Result<u8> {
     let driver = find_driver(&env::current_exe()?);
     for (needed, what) in
         [(Path::new(PYTHON), "the system's Python"), (&driver, "the course's Mininet script")]
@@ -91,7 +109,7 @@ async fn outside(placed: &Placed) -> io::Result<u8> {
     let mut child = command.stdin(Stdio::piped()).kill_on_drop(true).spawn()?;
     let mut stdin = child.stdin.take().expect("it is piped");
     // Ignore errors: if the script has already exited, it has printed the reason.
-    let _ = stdin.write_all(format!("{}\n", network(placed)).as_bytes()).await;
+    let _ = stdin.write_all(format!("{network}\n").as_bytes()).await;
     let status = tokio::select! {
         status = child.wait() => status?,
         () = signals.arrive() => {
@@ -132,11 +150,29 @@ fn code(status: ExitStatus) -> u8 {
     u8::try_from(code).unwrap_or(1)
 }
 
-/// Builds the input for `run.py`: the topology, and the host of each node.
-fn network(placed: &Placed) -> Value {
-    let mut network = placed.graph().to_mininet_json();
+/// Builds the input for `run.py`: the topology, the host of each node, and the `commands` of `--exec`.
+fn network(placed: &Placed, commands: &[String]) -> Result<Value, String> {
+    let graph = placed.graph();
+    let mut host_commands = Vec::new();
+    for line in commands {
+        let Some((host, command)) = line.trim().split_once(char::is_whitespace) else {
+            return Err(format!(
+                "--exec must be a host and a command in quotes, such as 'h2 ping h4', got `{line}`"
+            ));
+        };
+        let hosts = || graph.hosts.iter().chain(&graph.routers).map(|name| &**name);
+        if !hosts().any(|name| name == host) {
+            let known: Vec<&str> = hosts().collect();
+            let hint = hint(host, hosts());
+            return Err(format!("--exec must start with a host ({}), got `{host}`{hint}", known.join(" ")));
+        }
+        host_commands.push(json!({ "host": host, "command": command }));
+    }
+
+    let mut network = graph.to_mininet_json();
     network["nodes"] = placed.nodes().map(|(_, host)| &**host).collect();
-    network
+    network["commands"] = host_commands.into();
+    Ok(network)
 }
 
 /// Returns the scheduled link failures and recoveries, each with its request for `run.py`.
@@ -183,19 +219,24 @@ fn merge_intervals(times: &[(u64, Option<u64>)]) -> Vec<(u64, Option<u64>)> {
     merged
 }
 
+/// The reply of `run.py` to a request.
+#[derive(Deserialize)]
+struct Reply {
+    error: Option<String>,
+    /// The answer to the request `counters`.
+    #[serde(default)]
+    counters: BTreeMap<String, LinkCount>,
+}
+
 impl Mininet {
-    /// Sends a network change to `run.py`, and waits until it has been applied.
-    fn send_request(&mut self, request: &Value) -> io::Result<()> {
-        #[derive(Deserialize)]
-        struct Reply {
-            error: Option<String>,
-        }
+    /// Sends a request to `run.py`, and waits until it has been applied.
+    fn send_request(&mut self, request: &Value) -> io::Result<Reply> {
         let driver = self.driver.as_mut().ok_or(io::ErrorKind::NotConnected)?;
         writeln!(driver.get_mut(), "{request}")?;
         let reply: Reply = read(driver)?;
         match reply.error {
             Some(error) => Err(io::Error::other(error)),
-            None => Ok(()),
+            None => Ok(reply),
         }
     }
 }
@@ -237,7 +278,12 @@ impl World for Mininet {
         self.addresses = host_infos.iter().map(|info| info.address).collect();
         let host = |info: &HostInfo| {
             let prefix = ["mnexec", "-a", &info.process.to_string()].map(Into::into).to_vec();
-            Host::new(prefix, info.address, run.folder)
+            let host = Host::new(prefix, info.address, run.folder);
+            if self.has_multicast {
+                Host { listen: GROUP.into(), announce: Some(info.address), ..host }
+            } else {
+                host
+            }
         };
         Ok(host_infos.iter().map(host).collect())
     }
@@ -247,7 +293,7 @@ impl World for Mininet {
             .iter()
             .map(|(from, to)| [self.addresses[from.index()], self.addresses[to.index()]])
             .collect();
-        self.send_request(&json!({ "cut": pairs }))
+        self.send_request(&json!({ "cut": pairs })).map(drop)
     }
 
     fn changes(&self) -> Vec<Change> {
@@ -256,13 +302,20 @@ impl World for Mininet {
 
     fn change(&mut self, index: usize) -> io::Result<()> {
         let request = self.changes[index].1.clone();
-        self.send_request(&request)
+        self.send_request(&request).map(drop)
     }
 
-    /// Only closes the control socket. `run.py` removes the network when this program exits.
+    /// Reads the link counters, and closes the control socket. `run.py` removes the network when this program exits.
     fn close(&mut self) -> io::Result<()> {
+        if self.driver.is_some() {
+            self.link_counts = self.send_request(&json!({ "counters": true }))?.counters;
+        }
         self.driver = None;
         Ok(())
+    }
+
+    fn link_counts(&self) -> BTreeMap<String, LinkCount> {
+        self.link_counts.clone()
     }
 }
 
@@ -295,7 +348,12 @@ mod tests {
     fn script_input_lists_the_links_and_the_host_of_each_node() {
         let names = ["a", "b", "c"].map(Name::from);
         let placed = Topology::single(2).place(&Placement::default(), &names, 1).unwrap();
-        let network = network(&placed);
+        let refusal = |line: &str| network(&placed, &[line.to_string()]).unwrap_err();
+        assert!(refusal("h3 ping h1").starts_with("--exec must start with a host (h1 h2), got `h3`"));
+        assert!(refusal("h1").starts_with("--exec must be a host and a command"));
+
+        let network = network(&placed, &["h2 ping h1".to_string()]).unwrap();
+        assert_eq!(network["commands"], json!([{ "host": "h2", "command": "ping h1" }]));
         assert_eq!(network["nodes"], json!(["h1", "h2", "h1"]));
         assert_eq!(network["switches"], json!(["s1"]));
         assert_eq!(network["links"][0]["ends"], json!(["h1", "s1"]));

@@ -11,8 +11,9 @@
 
 use simnet_core::NodeId;
 use simnet_core::fault::Fault;
+use simnet_core::topology::LinkCount;
 use simnet_core::trace::Name;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -179,6 +180,12 @@ pub trait World {
     /// # Errors
     /// Fails if a resource cannot be removed. The message names the resource.
     fn close(&mut self) -> io::Result<()>;
+
+    /// Returns the traffic on each emulated link between the last calls of `open` and `close`.
+    #[doc(hidden)]
+    fn link_counts(&self) -> BTreeMap<String, LinkCount> {
+        BTreeMap::new()
+    }
 }
 
 /// A portable stand-in for SIGSTOP, SIGCONT and SIGKILL.

@@ -6,6 +6,9 @@
 //!
 //! A datagram holds two [frames](super::frame): a hello, because there is no connection to identify the
 //! sender, and an envelope.
+//!
+//! A node that is bound to an IPv4 multicast address joins that group. It sends equal messages to several nodes as
+//! one datagram to the group, which lists the receivers. `topology.multicast` selects this on Mininet.
 
 use super::datagram_socket::{DatagramSocket, TransportTask};
 use super::fault_injector::FaultInjector;
@@ -13,7 +16,9 @@ use super::fault_injector::FaultInjector;
 use super::fault_injector::WireFaults;
 use super::frame::{Decoder, Envelope, Frame};
 use super::loss::Loss;
+use super::multicast::{self, Broadcast};
 use super::transport::{Addresses, Identity, OutgoingFrame, QUEUE, QUEUE_BYTES, Rejection, Transport, Wire};
+use std::collections::VecDeque;
 use std::io;
 use std::net::SocketAddr;
 
@@ -24,18 +29,25 @@ pub const MAX_DATAGRAM: usize = 65_507;
 #[derive(Debug)]
 pub struct Datagram {
     socket: DatagramSocket,
+    /// The multicast group that the socket has joined, if any.
+    group: Option<SocketAddr>,
 }
 
 impl Datagram {
     /// Passes every outgoing datagram through `injector`.
     pub fn over(self, injector: FaultInjector) -> Self {
-        Datagram { socket: self.socket.over(injector) }
+        Datagram { socket: self.socket.over(injector), ..self }
     }
 }
 
 impl Transport for Datagram {
     async fn bind(address: SocketAddr) -> io::Result<Self> {
-        Ok(Datagram { socket: DatagramSocket::bind(address).await? })
+        match address {
+            SocketAddr::V4(group) if group.ip().is_multicast() => {
+                Ok(Datagram { socket: DatagramSocket::join(group).await?, group: Some(address) })
+            }
+            _ => Ok(Datagram { socket: DatagramSocket::bind(address).await?, group: None }),
+        }
     }
 
     fn address(&self) -> SocketAddr {
@@ -43,11 +55,11 @@ impl Transport for Datagram {
     }
 
     fn start(self, identity: Identity, addresses: Addresses) -> Wire {
-        self.socket.start(identity, addresses, run)
+        self.socket.start(identity, addresses, move |task| run(task, self.group))
     }
 }
 
-async fn run(mut task: TransportTask) {
+async fn run(mut task: TransportTask, group: Option<SocketAddr>) {
     // One more byte, to detect a datagram that is too long.
     let mut buffer = vec![0; MAX_DATAGRAM + 1];
     // Messages for nodes whose address is not known yet, up to the queue limits. They are kept because late
@@ -56,9 +68,10 @@ async fn run(mut task: TransportTask) {
     let mut addresses_open = true;
     loop {
         tokio::select! {
-            queued = task.outgoing.recv() => match queued {
-                Some(queued) => send(&mut task, queued, &mut waiting).await,
-                None => return,
+            queued = task.outgoing.recv() => match (queued, group) {
+                (Some(queued), Some(group)) => send_merged(&mut task, queued, group, &mut waiting).await,
+                (Some(queued), None) => send(&mut task, queued, &mut waiting).await,
+                (None, _) => return,
             },
             changed = task.addresses.changed(), if addresses_open => {
                 addresses_open = changed.is_ok();
@@ -67,9 +80,10 @@ async fn run(mut task: TransportTask) {
                 }
             }
             (length, remote) = task.socket.receive(&mut buffer, &task.counts) => match read(&task.identity, &buffer[..length]) {
-                Ok(envelope) => if !task.arrived.send(envelope).await {
+                Ok(Some(envelope)) => if !task.arrived.send(envelope).await {
                     return;
                 },
+                Ok(None) => {}
                 Err(why) => task.counts.refuse(task.identity.me, &remote, &why),
             }
         }
@@ -101,17 +115,58 @@ async fn send(task: &mut TransportTask, (to, envelope): OutgoingFrame, waiting: 
     }
 }
 
+/// Sends `first` and all other queued envelopes. Consecutive copies of one message become one datagram to `group`.
+async fn send_merged(
+    task: &mut TransportTask,
+    first: OutgoingFrame,
+    group: SocketAddr,
+    waiting: &mut Vec<OutgoingFrame>,
+) {
+    let mut queued = VecDeque::from([first]);
+    queued.extend(std::iter::from_fn(|| task.outgoing.try_recv()));
+
+    while let Some((to, frame)) = queued.front() {
+        let mut broadcast = Broadcast::new(*to, envelope_of(frame));
+        let later = queued.iter().skip(1);
+        let copies = 1 + later.take_while(|(to, frame)| broadcast.add(*to, &envelope_of(frame))).count();
+        let datagram = broadcast.encode(task.identity.run);
+        let merged: Vec<OutgoingFrame> = queued.drain(..copies).collect();
+
+        if copies == 1 || datagram.len() > MAX_DATAGRAM {
+            for frame in merged {
+                send(task, frame, waiting).await;
+            }
+        } else if let Err(error) = task.socket.send(datagram, group, &task.counts).await {
+            for (to, _) in merged {
+                task.drop_message(to, Loss::SendFailed(error.kind()));
+            }
+        }
+    }
+}
+
+/// Decodes a frame from the outgoing queue.
+fn envelope_of(frame: &[u8]) -> Envelope {
+    match Frame::decode(frame) {
+        Ok(Frame::Letter(envelope)) => envelope,
+        _ => unreachable!("`Wire::send` queues only envelopes"),
+    }
+}
+
 fn has_capacity(waiting: &[OutgoingFrame]) -> bool {
     waiting.len() < QUEUE && waiting.iter().map(|(_, envelope)| envelope.len()).sum::<usize>() < QUEUE_BYTES
 }
 
-/// Decodes a datagram, which must hold exactly a peer's hello and one envelope.
-fn read(identity: &Identity, datagram: &[u8]) -> Result<Envelope, Rejection> {
+/// Decodes a datagram, which must hold exactly a peer's hello and one envelope, or else a broadcast. Returns `None`
+/// for a broadcast to other nodes.
+fn read(identity: &Identity, datagram: &[u8]) -> Result<Option<Envelope>, Rejection> {
+    if multicast::is_multicast(datagram) {
+        return multicast::decode(identity, datagram);
+    }
     let mut decoder = Decoder::default();
     decoder.push(datagram);
     match (decoder.next()?, decoder.next()?) {
         (Some(Frame::Hello(hello)), Some(frame)) if decoder.is_empty() => {
-            identity.envelope(identity.admit(&hello)?, frame)
+            identity.envelope(identity.admit(&hello)?, frame).map(Some)
         }
         _ => Err(Rejection::Datagram(datagram.len())),
     }

@@ -8,7 +8,7 @@ use super::transport::{Addresses, Identity, OutgoingFrame, Wire, WireCounts};
 use simnet_core::NodeId;
 use socket2::SockRef;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::sync::Arc;
 use tokio::net::UdpSocket;
 use tokio::task::JoinSet;
@@ -48,6 +48,15 @@ impl DatagramSocket {
         SockRef::from(&socket).set_send_buffer_size(SEND_BUFFER_BYTES)?;
         let injector = FaultInjector::new(0, WireFaults::NONE);
         Ok(DatagramSocket { address: socket.local_addr()?, socket, injector })
+    }
+
+    /// Binds the port of `group` on all interfaces, and joins that multicast group. The socket receives unicast
+    /// datagrams too, because a second socket would reorder the two kinds.
+    pub(crate) async fn join(group: SocketAddrV4) -> io::Result<Self> {
+        let joined = DatagramSocket::bind((Ipv4Addr::UNSPECIFIED, group.port()).into()).await?;
+        joined.socket.join_multicast_v4(*group.ip(), Ipv4Addr::UNSPECIFIED)?;
+        joined.socket.set_multicast_loop_v4(false)?;
+        Ok(joined)
     }
 
     pub(crate) fn over(self, injector: FaultInjector) -> Self {

@@ -10,6 +10,7 @@ pub mod frame;
 mod framing;
 mod keepalive;
 mod loss;
+mod multicast;
 pub mod mutation;
 pub mod packet;
 mod queue;

@@ -1,0 +1,160 @@
+#!/usr/bin/python3
+"""Converts a Mininet `Topo` class into an experiment's `[topology]`. This implements `cargo course topo --import`.
+
+    convert.py FILE NAME,ARGS [ARGUMENT…]
+
+It prints the table as JSON. Whatever would change the network's behavior is refused by name. Renamed nodes and
+ignored settings, such as addresses, are reported on standard error.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import sys
+from typing import Any
+
+# Starters check that provided directories are unchanged, so do not write `__pycache__` here.
+sys.dont_write_bytecode = True
+
+import namespaces
+
+namespaces.require_mininet("importing a Python topology")
+
+from mininet.topo import Topo
+
+import custom
+from commands import SetupError
+
+# The options of hosts and switches that an experiment replaces with its own choice, by what they set.
+IGNORED_OPTIONS = {
+    "addresses": {"ip", "mac", "defaultRoute"},
+    "CPU limits": {"cpu", "cores", "sched"},
+    "switch settings": {"dpid", "protocols", "failMode", "stp", "listenPort", "datapath", "inband", "prio"},
+}
+
+
+def is_switch_name(name: str) -> bool:
+    """Returns whether an experiment takes `name` for a switch."""
+    return re.fullmatch(r"s\d+", name, re.ASCII) is not None
+
+
+def unused(pattern: str, taken: set[str]) -> str:
+    """Returns `pattern` with the lowest number that gives a new name, and adds that name to `taken`."""
+    number = 1
+    while pattern.format(number) in taken:
+        number += 1
+    taken.add(pattern.format(number))
+    return pattern.format(number)
+
+
+def experiment_names(topo: Topo) -> dict[str, str]:
+    """Returns each node's name in the experiment, where exactly the switches are named `s1`, `s2`, …."""
+    taken = set(topo.nodes())
+    names = {}
+    for name in topo.switches():
+        names[name] = name if is_switch_name(name) else unused("s{}", taken)
+    for name in topo.hosts():
+        is_valid = re.fullmatch(r"[^\W_][\w.]*", name) and not is_switch_name(name)
+        names[name] = name if is_valid else unused("h{}", taken)
+    return names
+
+
+def check_nodes(topo: Topo, notes: list[str]) -> None:
+    """Refuses the nodes that an experiment cannot represent, and adds the ignored options to `notes`."""
+    if not topo.hosts():
+        raise SetupError("the topology has no host; next: check that its class adds them in `build`")
+    ends = [end for link in topo.links() for end in link]
+    for name in topo.nodes():
+        options = topo.nodeInfo(name)
+        if options.get("cls") and not custom.is_from_mininet(options["cls"]):
+            raise SetupError(f"{name} has the class {custom.class_name(options['cls'])}, whose code would not run")
+        unknown = options.keys() - {"cls", "isSwitch"} - set().union(*IGNORED_OPTIONS.values())
+        if unknown:
+            raise SetupError(f"{name} has options that are not supported: {', '.join(sorted(unknown))}")
+        if name not in ends:
+            raise SetupError(f"{name} has no link")
+        if not topo.isSwitch(name) and ends.count(name) > 1:
+            raise SetupError(f"the host {name} has {ends.count(name)} links, but only a switch may have several")
+
+    for what, keys in IGNORED_OPTIONS.items():
+        nodes = [name for name in topo.nodes() if topo.nodeInfo(name).keys() & keys]
+        if nodes:
+            notes.append(f"ignoring the {what} of {', '.join(nodes)}")
+
+
+def link_entry(name: str, quality: dict[str, Any]) -> dict[str, str]:
+    """Returns the entry of `topology.links` for a link."""
+    entry = {"link": name}
+    for key in ("delay", "jitter"):
+        us = quality[f"{key}_us"]
+        if us:
+            entry[key] = f"{us}us" if us % 1000 else f"{us // 1000}ms"
+    if quality["loss_ppm"]:
+        entry["loss"] = f"{quality['loss_ppm'] / 1e4:.4f}".rstrip("0").rstrip(".") + "%"
+    if quality["bits_per_second"]:
+        entry["rate"] = f"{quality['bits_per_second'] / 1e6:.6f}".rstrip("0").rstrip(".") + "mbit"
+    return entry
+
+
+def convert(topo: Topo, notes: list[str]) -> dict[str, Any]:
+    """Returns the `[topology]` table, and adds what the user should know to `notes`."""
+    check_nodes(topo, notes)
+    names = experiment_names(topo)
+    renamed = [f"{old} to {new}" for old, new in names.items() if old != new]
+    if renamed:
+        notes.append(f"renaming {', '.join(renamed)}")
+
+    links, queues = [], {}
+    pairs: set[frozenset[str]] = set()
+    addressed, unlimited = [], []
+    for first, second, options in topo.links(sort=True, withInfo=True):
+        if frozenset((first, second)) in pairs:
+            raise SetupError(f"{first} and {second} have parallel links")
+        pairs.add(frozenset((first, second)))
+        if not (topo.isSwitch(first) or topo.isSwitch(second)):
+            raise SetupError(f"the link {first}-{second} connects two hosts; next: put a switch between them")
+
+        quality = custom.link_quality(first, second, options)
+        name = f"{names[first]}-{names[second]}"
+        links.append(link_entry(name, quality))
+        if options.keys() & custom.ADDRESS_OPTIONS:
+            addressed.append(name)
+        if quality["queue_packets"] and quality["bits_per_second"]:
+            queues[name] = quality["queue_packets"]
+        elif quality["queue_packets"]:
+            unlimited.append(name)
+
+    if addressed:
+        notes.append(f"ignoring the addresses and interface names of the links {', '.join(addressed)}")
+    if unlimited:
+        notes.append(f"ignoring max_queue_size of {', '.join(unlimited)}, because no packet waits without bw")
+    table = {"kind": "custom", "routing": "hops", "links": links}
+    return {**table, "queues": queues} if queues else table
+
+
+def main() -> None:
+    """Prints the table for the file on the command line."""
+    if len(sys.argv) < 3:
+        namespaces.fail("usage: convert.py FILE NAME,ARGS [ARGUMENT…]")
+    path, spec, *arguments = sys.argv[1:]
+    # Whatever the file prints goes to standard error.
+    result = os.fdopen(os.dup(sys.stdout.fileno()), "w")
+    os.dup2(sys.stderr.fileno(), sys.stdout.fileno())
+
+    notes: list[str] = []
+    try:
+        table = convert(custom.load(path, spec, arguments), notes)
+    except SetupError as error:
+        sys.stdout.flush()
+        print(f"error: {path}: {error}", file=sys.stderr)
+        sys.exit(namespaces.USAGE_ERROR)
+    for note in notes:
+        print(note, file=sys.stderr)
+    with result:
+        json.dump(table, result)
+
+
+if __name__ == "__main__":
+    main()

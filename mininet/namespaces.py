@@ -1,0 +1,54 @@
+"""Moves a program into private network, mount and PID namespaces.
+
+The machine's firewall does not apply there, and the kernel removes all hosts, bridges and processes when the
+program exits, even after SIGKILL.
+"""
+
+import os
+import shutil
+import subprocess
+import sys
+from typing import NoReturn
+
+USAGE_ERROR = 2
+INSTALL = "sudo apt-get install mininet bridge-utils iperf iputils-ping nftables vde-wirefilter"
+INSIDE = "--inside-the-namespaces"
+# A private tmpfs is mounted here. It hides the shared memory of other programs, which no lab uses.
+PRIVATE = "/dev/shm"
+
+
+def fail(message: object) -> NoReturn:
+    """Prints a one-line error and exits with the status of a usage error."""
+    print(f"error: {message}", file=sys.stderr, flush=True)
+    os._exit(USAGE_ERROR)
+
+
+def require_mininet(user: str) -> None:
+    """Fails unless Mininet can be imported. `user` is what needs it."""
+    try:
+        import mininet.net  # noqa: F401
+    except ImportError:
+        fail(f"{user} needs Mininet for {sys.executable}; install it: {INSTALL}")
+
+
+def enter(user: str) -> None:
+    """Executes this program again in new namespaces, and returns only there. `user` is its name in errors."""
+    if sys.argv[1:2] == [INSIDE]:
+        del sys.argv[1]
+        subprocess.run(["mount", "-t", "tmpfs", "tmpfs", PRIVATE], check=True)
+        return
+
+    require_mininet(user)
+    os.environ["PATH"] = os.environ.get("PATH", "") + ":/usr/sbin:/sbin"
+    tools = ("unshare", "mnexec", "ip", "brctl", "ping", "nft")
+    missing = [tool for tool in tools if not shutil.which(tool)]
+    if missing:
+        fail(f"{user} needs {', '.join(missing)}; install: {INSTALL}")
+    unshare = ["unshare", *(["-Ur"] if os.getuid() else []), "-nmpf", "--kill-child", "--mount-proc"]
+    probe = subprocess.run([*unshare, "true"], stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    if probe.returncode:
+        fail(
+            f"{user} needs root or unprivileged user namespaces ({probe.stderr.strip()}); "
+            "run it with sudo, or see mininet/README.md"
+        )
+    os.execvp(unshare[0], [*unshare, sys.executable, os.path.abspath(sys.argv[0]), INSIDE, *sys.argv[1:]])

@@ -1,0 +1,144 @@
+#!/usr/bin/python3
+"""Opens Mininet's prompt on a topology, in private namespaces, where Docker's firewall rules do not apply.
+
+The switches are Linux bridges. Links keep their options `bw`, `delay`, `jitter`, `loss` and `max_queue_size`.
+"""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from typing import Any
+
+# Starters check that provided directories are unchanged, so do not write `__pycache__` here.
+sys.dont_write_bytecode = True
+
+import namespaces
+
+namespaces.enter("mininet/prompt.py")
+
+from mininet.cli import CLI
+from mininet.link import Link
+from mininet.log import setLogLevel
+from mininet.net import Mininet
+from mininet.nodelib import LinuxBridge
+from mininet.topo import Topo
+
+import cable
+import custom
+import network
+import workspace
+from commands import SetupError
+from topo import Experiment
+
+
+class SpanningTreeBridge(LinuxBridge):
+    """A switch for a topology with loops. The spanning tree protocol blocks the redundant links."""
+
+    def start(self, controllers: Any) -> None:
+        """Creates the bridge, whose ports forward after 4 s instead of the usual 30."""
+        self.stp = True
+        super().start(controllers)
+        self.cmd(f"ip link set {self} down; ip link set {self} up type bridge forward_delay 200")
+
+
+def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
+    """Returns the options, and the arguments after `--`, which are for the topology's file."""
+    parser = argparse.ArgumentParser(description=__doc__, epilog="Arguments after -- are passed to FILE.")
+    parser.add_argument("file", nargs="?", metavar="FILE", help="a Python file with a Topo class, or a network.json")
+    parser.add_argument(
+        "--topo", default="", metavar="NAME,ARGS", help="a topology of FILE or, without FILE, one such as single,4"
+    )
+    parser.add_argument("--delay", default="0ms", help="the one-way delay of each link that has none, such as 10ms")
+    parser.add_argument("--loss", default="0%", help="the packet loss of each link that has none, such as 5%%")
+    end = sys.argv.index("--") if "--" in sys.argv else len(sys.argv)
+    options = parser.parse_args(sys.argv[1:end])
+    if not options.file and not options.topo:
+        parser.error("expected a FILE such as 00-sockets/mininet/topo.py, or --topo single,4")
+    if not options.delay.endswith("s"):
+        parser.error(f"--delay needs a unit, as in 10ms, got `{options.delay}`")
+    try:
+        options.delay_us = custom.microseconds(options.delay)
+        options.loss_ppm = custom.parts_per_million(options.loss)
+    except ValueError as error:
+        parser.error(str(error))
+    return options, sys.argv[end + 1 :]
+
+
+def load(options: argparse.Namespace, arguments: list[str]) -> Topo:
+    """Builds the topology, and gives each of its links the option `experiment`, which `Experiment` sets itself."""
+    if options.file and options.file.endswith(".json"):
+        try:
+            return Experiment(network=options.file)
+        except (OSError, ValueError, KeyError, TypeError) as error:
+            raise SetupError(f"expected a network that `cargo course topo` has written: {error!r}") from None
+
+    topo = custom.load(options.file, options.topo, arguments)
+    links = topo.links(withInfo=True)
+    if any("experiment" in link_options for _, _, link_options in links):
+        return topo
+    for first, second, link_options in links:
+        link_options["experiment"] = custom.link_quality(first, second, link_options)
+        link_options["cls"] = Link
+        for key in (*custom.QUALITY_OPTIONS, "intf"):
+            link_options.pop(key, None)
+    switch = SpanningTreeBridge if has_loop(topo) else LinuxBridge
+    for name in topo.switches():
+        cls = topo.nodeInfo(name).get("cls")
+        if cls and not custom.is_from_mininet(cls):
+            raise SetupError(f"the switch {name} has the class {custom.class_name(cls)}; next: use plain `mn`")
+        topo.nodeInfo(name)["cls"] = switch
+    return topo
+
+
+def has_loop(topo: Topo) -> bool:
+    """Returns whether the links between switches form a loop."""
+    component = {switch: {switch} for switch in topo.switches()}
+    for first, second in topo.links():
+        if first not in component or second not in component:
+            continue
+        if second in component[first]:
+            return True
+        merged = component[first] | component[second]
+        component.update(dict.fromkeys(merged, merged))
+    return False
+
+
+def emulate_links(net: Mininet, delay_us: int, loss_ppm: int) -> None:
+    """Applies each link's settings. A link without its own delay or loss gets the given one."""
+    emulated = []
+    for link in net.links:
+        quality = link.intf1.params.get("experiment")
+        if not quality:
+            continue
+        quality["delay_us"] = quality["delay_us"] or delay_us
+        quality["loss_ppm"] = quality["loss_ppm"] or loss_ppm
+        # A cable is spliced in at the second end.
+        if link.intf2.node not in net.switches:
+            link.intf1, link.intf2 = link.intf2, link.intf1
+        emulated.append(cable.connect(link, quality, namespaces.PRIVATE))
+    network.send_single_packets(net)
+    network.wait_for_carriers()
+    for link in emulated:
+        link.enable_loss()
+
+
+def main() -> None:
+    """Builds the network, and reads commands until the end of the input."""
+    options, arguments = parse_arguments()
+    try:
+        topo = load(options, arguments)
+        workspace.add_programs_to_path()
+        net = network.start(topo)
+        emulate_links(net, options.delay_us, options.loss_ppm)
+    except SetupError as error:
+        print(f"error: {options.file}: {error}" if options.file else f"error: {error}", file=sys.stderr)
+        sys.exit(namespaces.USAGE_ERROR)
+
+    print(f"hosts: {' '.join(host.name for host in net.hosts)}; type `help` for the commands, and `exit` to end")
+    setLogLevel("output")
+    CLI(net)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,123 @@
+"""Runs what shares the network with the nodes: the flows of `topology.traffic`, and the commands of `--exec`."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable
+from typing import Any
+
+from mininet.node import Node
+
+from commands import SetupError, inside, run
+
+# How long the flows run before the nodes start, so that TCP's slow start is over.
+LEAD_S = 2
+# The duration of a flow, which exceeds that of any run.
+FLOW_S = 1_000_000
+FIRST_PORT = 5001
+# The UDP payload of a full Ethernet frame, and the size of that frame, in bytes.
+PAYLOAD_BYTES, FRAME_BYTES = 1472, 1514
+# How long a command may take to exit after SIGINT.
+GRACE_S = 2
+BITS_PER_UNIT = {"kbit": 1e3, "mbit": 1e6, "gbit": 1e9}
+
+
+def start_flows(flows: list[dict[str, str]], hosts: dict[str, Node], on_exit: Callable[[str], None]) -> None:
+    """Starts iperf for each flow, and waits for the lead time. `on_exit` receives an error if an iperf exits."""
+    if not flows:
+        return
+    if not shutil.which("iperf"):
+        raise SetupError("topology.traffic needs iperf; install it: sudo apt-get install iperf")
+
+    for port, flow in enumerate(flows, FIRST_PORT):
+        source, sink = hosts[flow["from"]], hosts[flow["to"]]
+        name = f"the flow from {flow['from']} to {flow['to']}"
+        options = client_options(flow, source)
+        start_iperf(sink, ["-s", "-p", str(port), *(["-u"] if "udp" in flow else [])], name, on_exit)
+        wait_until_listening(sink, port)
+        start_iperf(source, ["-c", sink.IP(), "-p", str(port), "-t", str(FLOW_S), *options], name, on_exit)
+    time.sleep(LEAD_S)
+
+
+def client_options(flow: dict[str, str], source: Node) -> list[str]:
+    """Returns the options with which iperf sends `flow`."""
+    if "udp" in flow:
+        bits_per_second = float(flow["udp"][:-4]) * BITS_PER_UNIT[flow["udp"][-4:]]
+        # iperf counts the payload, and a link counts whole frames.
+        return ["-u", "-l", str(PAYLOAD_BYTES), "-b", str(round(bits_per_second * PAYLOAD_BYTES / FRAME_BYTES))]
+
+    # iperf only warns about an algorithm that it cannot select, and then uses the kernel's default.
+    probe = "import socket, sys; socket.socket().setsockopt(6, socket.TCP_CONGESTION, sys.argv[1].encode())"
+    try:
+        run(*inside(source, sys.executable, "-c", probe, flow["tcp"]))
+    except SetupError:
+        raise SetupError(
+            f"topology.traffic cannot use the congestion control `{flow['tcp']}`; next: use reno, or see "
+            "`sysctl net.ipv4.tcp_available_congestion_control`, of which some need sudo"
+        ) from None
+    return ["-Z", flow["tcp"]]
+
+
+def start_iperf(host: Node, options: list[str], name: str, on_exit: Callable[[str], None]) -> None:
+    """Starts iperf on `host`. It has its own session, so that Ctrl-C does not look like its failure."""
+    iperf = subprocess.Popen(
+        inside(host, "iperf", *options),
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.PIPE,
+        text=True,
+        start_new_session=True,
+    )
+
+    def watch() -> None:
+        _, stderr = iperf.communicate()
+        on_exit(f"iperf for {name} has exited with status {iperf.returncode}: {stderr.strip() or 'no message'}")
+
+    threading.Thread(target=watch, daemon=True).start()
+
+
+def wait_until_listening(host: Node, port: int) -> None:
+    """Waits until a program on `host` has bound `port`."""
+    deadline = time.monotonic() + 10
+    while not run(*inside(host, "ss", "-Hltun", f"sport = :{port}")):
+        if time.monotonic() > deadline:
+            raise SetupError(f"iperf did not listen on port {port} of {host} within 10 s")
+        time.sleep(0.02)
+
+
+class HostCommand:
+    """A shell command of `--exec`. Its output goes to standard error, because the report needs standard output."""
+
+    def __init__(self, entry: dict[str, Any], hosts: dict[str, Node]) -> None:
+        self.name = f"`{entry['command']}` on {entry['host']}"
+        # As at Mininet's prompt, a word that is a host's name stands for its address.
+        addresses = {name: host.IP() for name, host in hosts.items()}
+        command = re.sub(r"\S+", lambda word: addresses.get(word[0], word[0]), entry["command"])
+        self.process = subprocess.Popen(
+            inside(hosts[entry["host"]], "sh", "-c", command),
+            stdin=subprocess.DEVNULL,
+            stdout=sys.stderr,
+            start_new_session=True,
+        )
+
+    def stop(self) -> None:
+        """Interrupts the command as Ctrl-C would, so that it can finish its output. Warns if it has failed."""
+        status = self.process.poll()
+        if status:
+            print(f"warning: {self.name} exited with status {status} during the run", file=sys.stderr, flush=True)
+
+        # The shell may exit before its children, so wait for the whole process group.
+        deadline = time.monotonic() + GRACE_S
+        with contextlib.suppress(ProcessLookupError, ChildProcessError):
+            os.killpg(self.process.pid, signal.SIGINT)
+            while time.monotonic() < deadline:
+                os.waitpid(-self.process.pid, os.WNOHANG)
+                time.sleep(0.01)

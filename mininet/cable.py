@@ -22,8 +22,8 @@ from mininet.link import Intf, Link
 
 from commands import SetupError, inside, run
 
-# A link of the network's JSON: `ends`, `delay_us`, `jitter_us`, `loss_ppm`, `bits_per_second` and, if its queue
-# is limited, `queue_packets`.
+# A link of the network's JSON: `ends`, `delay_us`, `jitter_us`, `loss_ppm`, `bits_per_second` and, if its
+# queue is limited, `queue_packets`.
 Quality = dict[str, Any]
 
 
@@ -46,7 +46,11 @@ def connect(link: Link, quality: Quality, directory: str) -> EmulatedLink:
         quality = {**quality, "bits_per_second": None}
     if link.intf2.node.inNamespace and (quality["delay_us"] or quality["loss_ppm"]):
         raise SetupError(f"the link {name} needs a switch at one end to have a delay or a loss")
-    if has_netem() and not link.intf2.node.inNamespace and (quality["delay_us"] or quality["loss_ppm"] or quality["bits_per_second"]):
+    if (
+        has_netem()
+        and not link.intf2.node.inNamespace
+        and (quality["delay_us"] or quality["loss_ppm"] or quality["bits_per_second"])
+    ):
         return Netem(link, quality, name)
     if quality["bits_per_second"]:
         for intf in (link.intf1, link.intf2):

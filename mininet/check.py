@@ -8,8 +8,8 @@ checked alone.
 
 A transcript is a code block marked `mininet`. Its first line starts Mininet, lines that begin with
 `mininet> ` are commands, and the other lines are the expected output. `…` matches any text, or any number of
-lines if it is alone on its line. The first line runs in private namespaces that have Docker's firewall policy.
-SHOW=1 prints the actual output.
+lines if it is alone on its line. The first line runs in private namespaces that have Docker's firewall
+policy. SHOW=1 prints the actual output.
 
 A practical has its own build, so its transcripts run only with `--practical`, and then no others do.
 """

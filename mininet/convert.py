@@ -1,10 +1,10 @@
 #!/usr/bin/python3
-"""Converts a Mininet `Topo` class into an experiment's `[topology]`. This implements `cargo course topo --import`.
+"""Converts a Mininet `Topo` class into an experiment's `[topology]`, for `cargo course topo --import`.
 
     convert.py FILE NAME,ARGS [ARGUMENT…]
 
-It prints the table as JSON. Whatever would change the network's behavior is refused by name. Renamed nodes and
-ignored settings, such as addresses, are reported on standard error.
+It prints the table as JSON. Whatever would change the network's behavior is refused by name. Renamed nodes
+and ignored settings, such as addresses, are reported on standard error.
 """
 
 from __future__ import annotations
@@ -69,14 +69,18 @@ def check_nodes(topo: Topo, notes: list[str]) -> None:
     for name in topo.nodes():
         options = topo.nodeInfo(name)
         if options.get("cls") and not custom.is_from_mininet(options["cls"]):
-            raise SetupError(f"{name} has the class {custom.class_name(options['cls'])}, whose code would not run")
+            raise SetupError(
+                f"{name} has the class {custom.class_name(options['cls'])}, whose code would not run"
+            )
         unknown = options.keys() - {"cls", "isSwitch"} - set().union(*IGNORED_OPTIONS.values())
         if unknown:
             raise SetupError(f"{name} has options that are not supported: {', '.join(sorted(unknown))}")
         if name not in ends:
             raise SetupError(f"{name} has no link")
         if not topo.isSwitch(name) and ends.count(name) > 1:
-            raise SetupError(f"the host {name} has {ends.count(name)} links, but only a switch may have several")
+            raise SetupError(
+                f"the host {name} has {ends.count(name)} links, but only a switch may have several"
+            )
 
     for what, keys in IGNORED_OPTIONS.items():
         nodes = [name for name in topo.nodes() if topo.nodeInfo(name).keys() & keys]

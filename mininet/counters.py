@@ -24,7 +24,10 @@ def read(net: Mininet) -> Counts:
         first, second = quality["ends"]
         if first == link.intf2.node.name:
             first, second = second, first
-        for name, direction, sender in ((f"{first}>{second}", "rx", link.intf1), (f"{second}>{first}", "tx", link.intf2)):
+        for name, direction, sender in (
+            (f"{first}>{second}", "rx", link.intf1),
+            (f"{second}>{first}", "tx", link.intf2),
+        ):
             drops = queue_drops(sender) if quality.get("queue_packets") else 0
             counts[name] = {"bytes": ports[str(link.intf2)][direction]["bytes"], "drops": drops}
     return counts
@@ -32,7 +35,9 @@ def read(net: Mininet) -> Counts:
 
 def queue_drops(intf: Intf) -> int:
     """Returns the number of packets that the limited queue of `intf` has dropped."""
-    qdiscs = run(*inside(intf.node, "tc", "-j", "-s", "qdisc", "show", "dev", cable.queue_device(intf), "root"))
+    qdiscs = run(
+        *inside(intf.node, "tc", "-j", "-s", "qdisc", "show", "dev", cable.queue_device(intf), "root")
+    )
     return int(json.loads(qdiscs)[0]["drops"])
 
 

@@ -62,7 +62,7 @@ def load(path: str | None, spec: str, arguments: list[str]) -> Topo:
 
 @contextlib.contextmanager
 def isolated(path: str, arguments: list[str]) -> Iterator[None]:
-    """Lets the file at `path` import its neighbors instead of this directory's modules, but not start Mininet."""
+    """Lets the file at `path` import its neighbors instead of our modules, but not start Mininet."""
 
     def refuse(*_args: Any, **_kwargs: Any) -> NoReturn:
         raise SetupError('the file starts a network; next: move that under `if __name__ == "__main__":`')
@@ -90,7 +90,9 @@ def choose(names: dict[str, Any], name: str) -> Callable[..., Any]:
     }
     offered = names.get("topos") or classes
     if not offered:
-        raise SetupError("the file has no subclass of `Topo`; next: move its `add…` calls into the `build` of one")
+        raise SetupError(
+            "the file has no subclass of `Topo`; next: move its `add…` calls into the `build` of one"
+        )
     if not name and len(offered) == 1:
         name = next(iter(offered))
     maker: Callable[..., Any] | None = {**classes, **offered}.get(name)
@@ -131,7 +133,7 @@ def parts_per_million(value: object) -> int:
 
 
 def link_quality(first: str, second: str, options: dict[str, Any]) -> dict[str, Any]:
-    """Converts the options of `addLink` to a link of the network's JSON. Refuses options that it cannot honor."""
+    """Converts the options of `addLink` to a link of the network's JSON. Refuses all other options."""
     name = f"{first}-{second}"
     given = {key: value for key, value in options.items() if value is not None and value is not False}
     unknown = given.keys() - QUALITY_OPTIONS - ADDRESS_OPTIONS - NEUTRAL_OPTIONS
@@ -141,7 +143,9 @@ def link_quality(first: str, second: str, options: dict[str, Any]) -> dict[str, 
         raise SetupError(f"the link {name} has options that are not supported: {', '.join(sorted(unknown))}")
     for key in ("cls", "intf"):
         if key in given and not is_from_mininet(given[key]):
-            raise SetupError(f"the link {name} has the class {class_name(given[key])}, whose code would not run")
+            raise SetupError(
+                f"the link {name} has the class {class_name(given[key])}, whose code would not run"
+            )
 
     try:
         return {

@@ -14,7 +14,10 @@ class Faults:
     """
 
     def __init__(
-        self, links: dict[str, EmulatedLink], port_of: dict[str, str], reroute: Callable[[list[list[int]]], None]
+        self,
+        links: dict[str, EmulatedLink],
+        port_of: dict[str, str],
+        reroute: Callable[[list[list[int]]], None],
     ) -> None:
         """`port_of` maps the address of each node to the switch port that leads to its host."""
         self.reroute = reroute

@@ -8,7 +8,7 @@ from commands import run
 
 
 def enable(net: Mininet, members: set[str], links: dict[str, EmulatedLink]) -> None:
-    """Lets the hosts in `members` join groups, and keeps multicast off the links that lead to none of them."""
+    """Lets the hosts in `members` join groups, and keeps multicast off the links that lead to none."""
     for name in members:
         net[name].cmd(f"ip route add 224.0.0.0/4 dev {net[name].defaultIntf()}")
 

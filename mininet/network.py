@@ -81,7 +81,7 @@ def send_single_packets(net: Mininet) -> None:
 
 
 def announce_hosts(net: Mininet) -> None:
-    """Has each host broadcast its address once. A switch floods the packets for a host that it has not seen."""
+    """Has each host broadcast its address once. A switch floods the packets for an unknown host."""
     for host in net.hosts:
         for port in host.intfList():
             notify = f"echo 1 >/proc/sys/net/ipv4/conf/{port}/arp_notify"

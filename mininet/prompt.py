@@ -45,12 +45,21 @@ class SpanningTreeBridge(LinuxBridge):
 def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
     """Returns the options, and the arguments after `--`, which are for the topology's file."""
     parser = argparse.ArgumentParser(description=__doc__, epilog="Arguments after -- are passed to FILE.")
-    parser.add_argument("file", nargs="?", metavar="FILE", help="a Python file with a Topo class, or a network.json")
     parser.add_argument(
-        "--topo", default="", metavar="NAME,ARGS", help="a topology of FILE or, without FILE, one such as single,4"
+        "file", nargs="?", metavar="FILE", help="a Python file with a Topo class, or a network.json"
     )
-    parser.add_argument("--delay", default="0ms", help="the one-way delay of each link that has none, such as 10ms")
-    parser.add_argument("--loss", default="0%", help="the packet loss of each link that has none, such as 5%%")
+    parser.add_argument(
+        "--topo",
+        default="",
+        metavar="NAME,ARGS",
+        help="a topology of FILE or, without FILE, one such as single,4",
+    )
+    parser.add_argument(
+        "--delay", default="0ms", help="the one-way delay of each link that has none, such as 10ms"
+    )
+    parser.add_argument(
+        "--loss", default="0%", help="the packet loss of each link that has none, such as 5%%"
+    )
     end = sys.argv.index("--") if "--" in sys.argv else len(sys.argv)
     options = parser.parse_args(sys.argv[1:end])
     if not options.file and not options.topo:
@@ -66,7 +75,7 @@ def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
 
 
 def load(options: argparse.Namespace, arguments: list[str]) -> Topo:
-    """Builds the topology, and gives each of its links the option `experiment`, which `Experiment` sets itself."""
+    """Builds the topology, with each link's settings in its option `experiment`."""
     if options.file and options.file.endswith(".json"):
         try:
             return Experiment(network=options.file)
@@ -86,7 +95,9 @@ def load(options: argparse.Namespace, arguments: list[str]) -> Topo:
     for name in topo.switches():
         cls = topo.nodeInfo(name).get("cls")
         if cls and not custom.is_from_mininet(cls):
-            raise SetupError(f"the switch {name} has the class {custom.class_name(cls)}; next: use plain `mn`")
+            raise SetupError(
+                f"the switch {name} has the class {custom.class_name(cls)}; next: use plain `mn`"
+            )
         topo.nodeInfo(name)["cls"] = switch
     return topo
 
@@ -135,7 +146,9 @@ def main() -> None:
         print(f"error: {options.file}: {error}" if options.file else f"error: {error}", file=sys.stderr)
         sys.exit(namespaces.USAGE_ERROR)
 
-    print(f"hosts: {' '.join(host.name for host in net.hosts)}; type `help` for the commands, and `exit` to end")
+    print(
+        f"hosts: {' '.join(host.name for host in net.hosts)}; type `help` for the commands, and `exit` to end"
+    )
     setLogLevel("output")
     CLI(net)
 

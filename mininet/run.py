@@ -4,8 +4,8 @@
     run.py COMMAND ARGUMENT…
 
 The first line of standard input is the network, as JSON. The command connects to the Unix socket named by
-SIMNET_MININET to learn the hosts of its nodes, and to request faults and counters. A later line `interrupt` on
-standard input sends SIGTERM to the command, and the end of standard input stops everything.
+SIMNET_MININET to learn the hosts of its nodes, and to request faults and counters. A later line `interrupt`
+on standard input sends SIGTERM to the command, and the end of standard input stops everything.
 
 Everything runs in private namespaces, so the kernel removes all hosts, bridges and processes when this
 process exits, even after SIGKILL.

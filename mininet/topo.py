@@ -90,7 +90,7 @@ class Experiment(Topo):
 
     If several nodes are placed on one host, a switch represents that host, and each node gets its own Mininet
     host and address behind it. The nodes share the link, but a fault can still isolate any one of them.
-    Cross traffic and commands on such a host get one more Mininet host there, which has the host's own address.
+    Cross traffic and commands on such a host get one more Mininet host there, with the host's own address.
     """
 
     def build(self, network: Any) -> None:

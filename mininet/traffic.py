@@ -1,4 +1,4 @@
-"""Runs what shares the network with the nodes: the flows of `topology.traffic`, and the commands of `--exec`."""
+"""Runs the flows of `topology.traffic` and the commands of `--exec`, beside the nodes."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ BITS_PER_UNIT = {"kbit": 1e3, "mbit": 1e6, "gbit": 1e9}
 
 
 def start_flows(flows: list[dict[str, str]], hosts: dict[str, Node], on_exit: Callable[[str], None]) -> None:
-    """Starts iperf for each flow, and waits for the lead time. `on_exit` receives an error if an iperf exits."""
+    """Starts iperf for each flow, and waits for the lead time. `on_exit` gets an error if one exits."""
     if not flows:
         return
     if not shutil.which("iperf"):
@@ -52,7 +52,13 @@ def client_options(flow: dict[str, str], source: Node) -> list[str]:
     if "udp" in flow:
         bits_per_second = float(flow["udp"][:-4]) * BITS_PER_UNIT[flow["udp"][-4:]]
         # iperf counts the payload, and a link counts whole frames.
-        return ["-u", "-l", str(PAYLOAD_BYTES), "-b", str(round(bits_per_second * PAYLOAD_BYTES / FRAME_BYTES))]
+        return [
+            "-u",
+            "-l",
+            str(PAYLOAD_BYTES),
+            "-b",
+            str(round(bits_per_second * PAYLOAD_BYTES / FRAME_BYTES)),
+        ]
 
     # iperf only warns about an algorithm that it cannot select, and then uses the kernel's default.
     probe = "import socket, sys; socket.socket().setsockopt(6, socket.TCP_CONGESTION, sys.argv[1].encode())"
@@ -79,7 +85,9 @@ def start_iperf(host: Node, options: list[str], name: str, on_exit: Callable[[st
 
     def watch() -> None:
         _, stderr = iperf.communicate()
-        on_exit(f"iperf for {name} has exited with status {iperf.returncode}: {stderr.strip() or 'no message'}")
+        on_exit(
+            f"iperf for {name} has exited with status {iperf.returncode}: {stderr.strip() or 'no message'}"
+        )
 
     threading.Thread(target=watch, daemon=True).start()
 
@@ -94,7 +102,7 @@ def wait_until_listening(host: Node, port: int) -> None:
 
 
 class HostCommand:
-    """A shell command of `--exec`. Its output goes to standard error, because the report needs standard output."""
+    """A shell command of `--exec`. It prints to standard error, because the report needs standard output."""
 
     def __init__(self, entry: dict[str, Any], hosts: dict[str, Node]) -> None:
         self.name = f"`{entry['command']}` on {entry['host']}"
@@ -109,10 +117,14 @@ class HostCommand:
         )
 
     def stop(self) -> None:
-        """Interrupts the command as Ctrl-C would, so that it can finish its output. Warns if it has failed."""
+        """Interrupts the command as Ctrl-C would, so that it can finish its output. Warns if it failed."""
         status = self.process.poll()
         if status:
-            print(f"warning: {self.name} exited with status {status} during the run", file=sys.stderr, flush=True)
+            print(
+                f"warning: {self.name} exited with status {status} during the run",
+                file=sys.stderr,
+                flush=True,
+            )
 
         # The shell may exit before its children, so wait for the whole process group.
         deadline = time.monotonic() + GRACE_S

@@ -152,13 +152,16 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     };
     write("commands", &commands)?;
 
+    // Labs that read real clocks have no simulation.
+    let has_simulation = lab.as_ref().is_none_or(|lab| lab.sheet.worlds.iter().any(|world| world == "sim"));
+    let world = if has_simulation { "sim" } else { "mininet" };
     let lab = match &lab {
         Some(lab) => lab.short(),
         None if places.is_empty() => "LAB".to_owned(),
         // Publishers and subscribers run lab 01's middleware.
         None => "01".to_owned(),
     };
-    show::out(&summary(graph, &places, &lab, shown, args.controller.as_deref()));
+    show::out(&summary(graph, &places, &format!("{lab} --on {world}"), shown, args.controller.as_deref()));
     print_note_on_long_limit(&experiment);
     Ok(0)
 }
@@ -275,7 +278,13 @@ fn network(args: &Args, workspace: &Workspace, experiment: &mut Table) -> Result
 }
 
 /// Formats a summary of the topology, and the commands that use the generated files.
-fn summary(graph: &Graph, places: &[Place], lab: &str, folder: &Path, controller: Option<&str>) -> String {
+fn summary(
+    graph: &Graph,
+    places: &[Place],
+    lab_and_world: &str,
+    folder: &Path,
+    controller: Option<&str>,
+) -> String {
     let file = |name: &str| simnet::text::quoted(&folder.join(name)).into_owned();
     let routers = match graph.routers.len() {
         0 => String::new(),
@@ -303,7 +312,7 @@ fn summary(graph: &Graph, places: &[Place], lab: &str, folder: &Path, controller
     };
     format!(
         "{}, {} {}{routers}{nodes}\n\n\
-         as an experiment, in any world:\n  cargo course run {lab} --on sim --experiment {}\n\
+         as an experiment, in any world:\n  cargo course run {lab_and_world} --experiment {}\n\
          in the Mininet CLI, from the workspace root:\n  sudo {prompt}\n  \
          mininet> source {}{cli_note}\n\
          as a diagram:\n  {}\n  {}\n",

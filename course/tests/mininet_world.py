@@ -1,0 +1,229 @@
+#!/usr/bin/python3
+"""Tests imported topologies, queues, cross traffic, multicast and the prompt on Mininet.
+
+It needs root, Mininet's packages and `cargo build --bins`. The checks hold on a busy machine, because they
+count bytes and packets, or give only lower bounds for times.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+from typing import Any
+
+ROOT = Path(__file__).resolve().parents[2]
+PROGRAMS = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target") / "debug"
+PRIVATE = ["unshare", "-nmpf", "--kill-child", "--mount-proc"]
+TWO_HOSTS = (
+    's1 = self.addSwitch("s1"); h1 = self.addHost("h1"); h2 = self.addHost("h2"); self.addLink(h1, s1)'
+)
+
+
+class Case(unittest.TestCase):
+    """A test with a temporary directory."""
+
+    def setUp(self) -> None:
+        directory = tempfile.TemporaryDirectory()
+        self.addCleanup(directory.cleanup)
+        self.directory = Path(directory.name)
+
+    def write(self, name: str, text: str) -> Path:
+        (self.directory / name).write_text(text)
+        return self.directory / name
+
+    def topology(self, body: str, head: str = "") -> Path:
+        """Writes a file with a class whose `build` method is the line `body`."""
+        imports = (
+            "from mininet.net import Mininet\nfrom mininet.node import Node\nfrom mininet.topo import Topo"
+        )
+        return self.write("mine.py", f"{imports}\n{head}\nclass Mine(Topo):\n def build(self, n=1): {body}\n")
+
+    def execute(self, *argv: object, status: int = 0, stdin: str = "") -> subprocess.CompletedProcess[str]:
+        environment = {**os.environ, "TMPDIR": str(self.directory), "PYTHONDONTWRITEBYTECODE": "1"}
+        result = subprocess.run(
+            list(map(str, argv)),
+            cwd=ROOT,
+            env=environment,
+            input=stdin,
+            capture_output=True,
+            text=True,
+            timeout=120,
+        )
+        self.assertEqual(result.returncode, status, f"{argv}\n{result.stdout}{result.stderr}")
+        return result
+
+    def run_lab(
+        self, program: str, world: str, experiment: str, *flags: str, status: int = 0
+    ) -> subprocess.CompletedProcess[str]:
+        file = self.write("experiment.toml", experiment)
+        argv = [PROGRAMS / program, "run", "--on", world, "--json", "--experiment", file, *flags]
+        return self.execute(*argv, status=status)
+
+    def report(self, program: str, world: str, experiment: str, *flags: str, status: int = 0) -> Any:
+        return json.loads(self.run_lab(program, world, experiment, *flags, status=status).stdout)
+
+
+class Import(Case):
+    def convert(self, file: Path, *arguments: str, status: int = 0) -> subprocess.CompletedProcess[str]:
+        return self.execute("mininet/convert.py", file, *(arguments or [""]), status=status)
+
+    def test_options_are_converted_and_changes_are_reported(self) -> None:
+        self.write("topo.py", "DELAY = 1500")
+        body = (
+            'core = self.addSwitch("core"); self.addLink(self.addHost("s1", ip="10.1.1.1"), core, bw=n, '
+            "delay=DELAY, jitter=sys.argv[1], loss=0.5, max_queue_size=7); print('built')"
+        )
+        result = self.convert(self.topology(body, "import sys\nfrom topo import DELAY"), "Mine,2.5", "1ms")
+        link = {"link": "h1-s2", "delay": "1500us", "jitter": "1ms", "loss": "0.5%", "rate": "2.5mbit"}
+        table = {"kind": "custom", "routing": "hops", "links": [link], "queues": {"h1-s2": 7}}
+        self.assertEqual(json.loads(result.stdout), table)
+        self.assertIn("renaming core to s2, s1 to h1", result.stderr)
+        self.assertIn("ignoring the addresses of s1", result.stderr)
+
+    def test_what_cannot_be_converted_is_refused_by_name(self) -> None:
+        switches = (
+            's2 = self.addSwitch("s2"); self.addLink(h2, s2); self.addLink(s1, s2); self.addLink(s2, s1)'
+        )
+        refused = [
+            ("pass", "", "h2 has no link"),
+            ("self.addLink(h2, s1); self.addLink(h2, s1)", "", "the host h2 has 2 links"),
+            ('self.addLink(h2, self.addHost("h3"))', "", "the link h2-h3 connects two hosts"),
+            (switches, "", "have parallel links"),
+            ("self.addLink(h2, s1, enable_red=True)", "", "not supported: enable_red"),
+            ("self.addLink(h2, s1, params1={'bw': 1})", "", "not supported: params1['bw']"),
+            ("self.addLink(h2, s1, delay='soon')", "", "got `soon`"),
+            (
+                'self.addLink(h2, s1); self.addHost("r", cls=Router)',
+                "class Router(Node): pass",
+                "class Router",
+            ),
+            ('self.addLink(h2, s1); self.addHost("h3", privateDirs=[])', "", "not supported: privateDirs"),
+            ("pass", "class Other(Topo): pass", "--topo must name one of the topologies Other, Mine"),
+            ("pass", "print 'hello'", "convert it to Python 3"),
+            ("pass", "Mininet().start()", "the file starts a network"),
+            ("1 / 0", "", "line 6: ZeroDivisionError"),
+        ]
+        for body, head, expected in refused:
+            with self.subTest(expected):
+                self.assertIn(
+                    expected, self.convert(self.topology(f"{TWO_HOSTS}; {body}", head), status=2).stderr
+                )
+
+
+class Traffic(Case):
+    def test_the_documented_study_fills_the_queue_of_an_imported_dumbbell(self) -> None:
+        page = (ROOT / "docs/experiments.md").read_text().partition("## A complete study")[2]
+        tool = ["env", f"COURSE_PROGRAM={PROGRAMS / 'metrics'}", PROGRAMS / "course"]
+        roles = ["--role", "messages=100", "--role", "every=20ms"]
+        self.execute(
+            *tool, "topo", "03", "--import", "03-metrics/mininet/dumbbell.py", *roles, "-o", self.directory
+        )
+        imported = (self.directory / "experiment.toml").read_text()
+        appended = re.findall(r"(?s)```toml\n(.*?)```", page)[0]
+        file = self.write("experiment.toml", imported.replace('h2 = ["sub1"]', 'h3 = ["sub1"]') + appended)
+
+        plot = self.directory / "plot.svg"
+        flags = ["--sweep", "topology.queues.s1-s2=30", "--plot", plot, "--json"]
+        study = self.execute(*tool, "run", "03", "--on", "mininet", "--experiment", file, *flags)
+        measures = json.loads(study.stdout)["points"][0]["measures"]
+        self.assertEqual(measures["sub1 predicted peak"]["median"], 46_336)
+        self.assertGreater(measures["Received latency p99"]["median"], 30_000)
+        self.assertGreater(measures["s1>s2 drops"]["median"], 0)
+        self.assertGreater(measures["s1>s2 bytes"]["median"], 10 * measures["s2>s1 bytes"]["median"])
+        self.assertIn("sub1 predicted peak", plot.read_text())
+
+    def test_flows_and_commands_run_on_a_host_with_several_nodes(self) -> None:
+        experiment = '[topology]\nhosts = 2\ntraffic = [{ from = "h1", to = "h2", udp = "8mbit" }]'
+        ping = self.directory / "ping"
+        result = self.run_lab(
+            "paxos", "mininet", experiment, "--exec", f"h1 ping h2 >{ping}", "--exec", "h2 false"
+        )
+        counters = json.loads(result.stdout)["link_counters"]
+        self.assertGreater(counters["h1>s1"]["bytes"], counters["h2>s1"]["bytes"] + 20_000)
+        self.assertRegex(ping.read_text(), r"(?s)bytes from 10\.0\.0\.2.*packets transmitted")
+        self.assertIn("warning: `false` on h2 exited with status 1", result.stderr)
+
+    def test_a_flow_that_cannot_run_fails_the_run(self) -> None:
+        flow = '[topology]\ntraffic = [{{ from = "h1", to = "h2", tcp = "{}" }}]'
+        unknown = self.run_lab("paxos", "mininet", flow.format("renno"), status=2)
+        self.assertIn("cannot use the congestion control `renno`", unknown.stderr)
+
+        self.write("iperf", '#!/bin/sh\n[ $1 = -c ] && echo broken >&2 || exec /usr/bin/iperf "$@"').chmod(
+            0o755
+        )
+        file = self.write("experiment.toml", flow.format("reno"))
+        program = ["env", f"PATH={self.directory}:{os.environ['PATH']}", PROGRAMS / "paxos"]
+        exited = self.execute(*program, "run", "--on", "mininet", "--experiment", file, status=2)
+        self.assertIn("iperf for the flow from h1 to h2 has exited with status 0: broken", exited.stderr)
+
+
+class Multicast(Case):
+    EXPERIMENT = """
+        [roles]
+        receivers = 3
+        messages = 30
+        length = 1000
+        [topology]
+        kind = "linear"
+        hosts = 5
+        multicast = true
+    """
+
+    def test_both_worlds_send_each_packet_once_and_only_toward_nodes(self) -> None:
+        for world in ("sim", "mininet"):
+            with self.subTest(world):
+                report = self.report("mcast", world, self.EXPERIMENT)
+                self.assertEqual(report["messages"]["ODATA"]["count"], 90)
+                for link in ("h1>s1", "s1>s2", "s3>s4", "s4>h4"):
+                    self.assertIn(report["link_counters"][link]["bytes"], range(30_000, 45_000), link)
+                self.assertLess(report["link_counters"]["s4>s5"]["bytes"], 1_000)
+
+    def test_a_partition_stops_multicast(self) -> None:
+        fault = '[[faults]]\nfault = "isolate"\nnode = "r2"\nat = "0ms"'
+        report = self.report("mcast", "mininet", f'limit = "2s"\n{self.EXPERIMENT}\n{fault}', status=3)
+        self.assertEqual(report["outcome"]["r2"], "got 0")
+        self.assertNotEqual(report["outcome"]["r3"], "got 0")
+
+
+class Prompt(Case):
+    def round_trip_ms(self, *arguments: object) -> float:
+        output = self.execute("mininet/prompt.py", *arguments, stdin="h1 ping -c 1 -W 10 h2\n")
+        times = re.findall(r"time=([0-9.]+) ms", output.stdout + output.stderr)
+        self.assertEqual(len(times), 1, output)
+        return float(times[0])
+
+    def test_the_flags_apply_to_the_links_without_their_own_settings(self) -> None:
+        file = self.topology(f'{TWO_HOSTS}; self.addLink(s1, h2, delay="30ms", bw=10, max_queue_size=5)')
+        # wirefilter can be 1 ms early on each link in each direction.
+        self.assertGreater(self.round_trip_ms(file, "--delay", "20ms"), 96)
+        lost = self.execute(
+            "mininet/prompt.py", "--topo", "single,2", "--loss", "100%", stdin="h1 ping -c 1 -W 1 h2\n"
+        )
+        self.assertIn("100% packet loss", lost.stdout + lost.stderr)
+
+    def test_a_topology_may_have_loops(self) -> None:
+        loop = 's2 = self.addSwitch("s2"); self.addLink(h2, s2); self.addLink(s1, s2); self.addLink(s1, s2)'
+        self.round_trip_ms(self.topology(f"{TWO_HOSTS}; {loop}"))
+
+    def test_each_topology_works_with_plain_mn(self) -> None:
+        for file in sorted(ROOT.glob("[0-9][0-9]-*/mininet/topo.py")):
+            name = file.parents[1].name.partition("-")[2]
+            flags = ["--topo", name, "--switch", "lxbr", "--controller", "none", "--test", "build"]
+            output = self.execute(*PRIVATE, "mn", "--custom", file, *flags)
+            self.assertIn("completed in", output.stderr)
+            self.assertNotIn("Caught exception", output.stderr)
+
+    def test_the_documented_script_runs_a_lab(self) -> None:
+        page = (ROOT / "docs/experiments.md").read_text().partition("## Your own programs on Mininet")[2]
+        script = re.findall(r"(?s)```python\n(.*?)```", page)[0].replace("target/debug", str(PROGRAMS))
+        output = self.execute(*PRIVATE, "/usr/bin/python3", self.write("script.py", script))
+        self.assertEqual(json.loads(output.stdout)["output"]["humidity"]["count"], 50)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -108,7 +108,15 @@ def kademlia_lookups(scratch: Path) -> Claims:
         yield "05-kademlia/APPENDIX.md", f"| {' | '.join(cells)} |"
 
 
-def multicast_bytes(_scratch: Path) -> Claims:
+def multicast_bytes(scratch: Path) -> Claims:
+    runs, plot = run_study("08-mcast/experiments/savings.toml", scratch)
+    yield "08-mcast/experiments/savings.svg", plot
+    for key, network, counts in (("true", "multicast", (1, 5, 20)), ("false", "copies", (5, 20))):
+        for count in counts:
+            point = select(select(runs, "topology.multicast", key), "roles.receivers", str(count))
+            sent, repairs = median(point, "h1>s1 bytes"), median(point, "RDATA messages") / count
+            yield "08-mcast/APPENDIX.md", f"| {count} | {network} | {sent:,.0f} | {repairs:.0f} |"
+
     rows = run_lab("mcast", "links").splitlines()[2:]
     for row in rows:
         receivers, multicast, unicast = map(int, row.split()[:3])

@@ -104,7 +104,7 @@ impl Rules {
     }
 
     /// Checks invariant 8: releasing a lock wakes at most one writer.
-    fn check_herd_effect(server: &Server) -> Result<(), Violation> {
+    fn check_herd_effect(&self, server: &Server) -> Result<(), Violation> {
         let queue: Vec<&str> = server.tree().nodes().children("/lock").collect();
         // Several readers may legitimately watch the same writer, so check only queues without readers.
         if queue.iter().any(|name| name.contains("-read-")) {
@@ -114,6 +114,11 @@ impl Rules {
         let mut paths: Vec<String> = queue.into_iter().map(|name| path::join("/lock", name)).collect();
         paths.push("/lock".to_string());
         for path in paths {
+            // Asking the server scans all of its watches, so first see whether two connections have set one.
+            let requesters = self.watches.values().filter(|paths| paths.contains_key(&path)).count();
+            if requesters + self.persistent.len() <= 1 {
+                continue;
+            }
             let watchers = server.watchers(&path);
             if watchers > 1 {
                 return broken(
@@ -395,7 +400,7 @@ impl Monitor<Node> for Rules {
                 if let Some(Node::Server(server)) = nodes.process(*node) {
                     Self::check_sessions(server)?;
                     Self::check_tree(server)?;
-                    Self::check_herd_effect(server)?;
+                    self.check_herd_effect(server)?;
                 }
             }
             MonitorEvent::Crashed { node } => {

@@ -9,7 +9,7 @@ use simnet::lab::conformance;
 use simnet::{Message, NodeId, Solo};
 use std::net::Ipv4Addr;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Output};
 
 #[test]
 fn program_passes_the_conformance_test() {
@@ -117,4 +117,43 @@ fn multicast_costs_the_source_the_same_for_any_number_of_receivers() {
     assert_eq!(one[1], twenty[1], "{text}");
     assert_eq!(20 * one[2], twenty[2], "{text}");
     assert!(twenty[3] < twenty[4], "{text}");
+}
+
+/// Runs 4 receivers on a topology with the keys `topology`. Each `test` has its own file.
+fn run_on_topology(test: &str, topology: &str, flags: &[&str]) -> Output {
+    let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("mcast-{test}.toml"));
+    std::fs::write(&file, format!("[roles]\nreceivers = 4\n[topology]\n{topology}")).expect("it is writable");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_mcast"));
+    command.args(["run", "--json", "--experiment"]).arg(file).args(flags).output().expect("it starts")
+}
+
+#[test]
+fn multicast_crosses_the_link_of_the_source_once() {
+    let source_bytes = |topology| {
+        let output = run_on_topology("once", topology, &[]);
+        assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
+        let report: Value = serde_json::from_slice(&output.stdout).expect("the output is a JSON report");
+        report["link_counters"]["h1>s1"]["bytes"].as_u64().expect("the report has counters")
+    };
+    assert_eq!(source_bytes("multicast = false"), 4 * source_bytes("multicast = true"));
+}
+
+#[test]
+fn run_reports_a_topology_that_misleads_or_that_the_world_cannot_honor() {
+    let cases: [(&str, &[&str], i32, &str); 4] = [
+        ("", &[], 0, "warning: this protocol multicasts"),
+        ("multicast = true", &["--transport", "tcp"], 2, "topology.multicast needs the datagram transport"),
+        (
+            "traffic = [{ from = 'h1', to = 'h2', udp = '1mbit' }]",
+            &[],
+            2,
+            "topology.traffic needs the mininet",
+        ),
+        ("", &["--exec", "h1 true"], 2, "--exec needs the hosts of the mininet world"),
+    ];
+    for (topology, flags, status, expected) in cases {
+        let output = run_on_topology("reports", topology, flags);
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.code() == Some(status) && stderr.contains(expected), "{topology}: {stderr}");
+    }
 }

@@ -42,6 +42,10 @@ EOF
 span="{\"count\":1,\"p50_us\":$at,\"p90_us\":$at,\"p99_us\":$at,\"longest_us\":$at}"
 grep -q quantiles "$experiment" && more="\"quantiles_us\":{\"Asked to Answered\":[$at]},"
 grep -q warmup "$experiment" && more="$more\"warmup_us\":1,"
+if [ -e counts-links ]; then
+  echo "warning: a remark" >&2
+  host="$host\"link_counters\":{\"s1>s2\":{\"bytes\":${acceptors:-2}00,\"drops\":1}},"
+fi
 times="{$more\"last_us\":{\"Answered\":$at},\"latencies\":{\"Asked to Answered\":$span}}"
 echo "{$host\"lab\":\"01-counter\",\"world\":\"$world\",\"seed\":$seed,\"nodes\":[\"c1\"],\"outcome\":{\"steps\":2},\"violations\":[],\"messages\":{\"Step\":{\"count\":$sent,\"bytes\":8}},\"faults\":{},\"times\":$times,\"trace_hash\":\"0x1\",\"virtual_us\":$at,\"real_us\":12,\"trace\":null}"
 # With 4 acceptors and seed 6, the run does not finish.
@@ -143,6 +147,7 @@ fn topo_generates_commands_for_the_middleware() {
 fn invalid_topology_is_rejected_with_the_offending_key() {
     let Course { course, .. } = &Course::new();
     for (line, message) in [
+        ("topo --import sites.csv -t ring", "can be used with --import only for a .py file"),
         ("topo -t ring,5", "a shape must be single,N or linear,N or tree,fanout=N,depth=N, got `ring,5`"),
         ("topo -t single,5 -n 3", "cannot be used with"),
         ("topo -n 0", "topology.networks.routers must be 1–100, got 0"),
@@ -241,6 +246,23 @@ fn sweep_writes_a_row_per_run_and_resumes_from_its_csv_file() {
         .run("run 01 --sweep roles.acceptors=2 --csv out.csv --plot b.svg --measure messages")
         .expect(0, &["4"]);
     assert_eq!(runs(&course), 6);
+}
+
+#[test]
+fn link_counters_are_measures_and_saved_runs_without_them_are_repeated() {
+    let course = Course::new();
+    let study = "run 01 --sweep roles.acceptors=2,3 --csv out.csv --experiment e.toml";
+    course.course.write("e.toml", "");
+    course.run(study).expect(0, &[]);
+    course.course.write("counts-links", "");
+
+    course.course.write("e.toml", "[measure]\nonly = [\"s1>s2 bytes\"]\n");
+    let result = course.run(study);
+    result.expect(0, &["s1>s2 bytes", "200", "300"]);
+    assert_eq!((runs(&course), result.stderr.matches("warning: a remark").count()), (4, 1));
+    assert!(course.course.read("out.csv").contains("s1>s2 drops"));
+    course.run("run 01 --links").expect(0, &["s1>s2", "drops"]);
+    assert!(!course.run("run 01 --compare sim,local").stdout.contains("s1>s2"));
 }
 
 #[test]

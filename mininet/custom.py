@@ -167,5 +167,5 @@ def is_from_mininet(cls: object) -> bool:
 
 
 def class_name(cls: object) -> str:
-    """Returns the name of a class, or of the function that stands in for one."""
+    """Returns the name of a class, or of a function that is used as one."""
     return str(getattr(cls, "__name__", type(cls).__name__))

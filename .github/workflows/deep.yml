@@ -14,6 +14,8 @@ permissions:
 
 jobs:
   deep:
+    # A private repository pays for its minutes, so there the schedule needs the Actions variable DEEP_SCHEDULE=true.
+    if: github.event_name != 'schedule' || github.event.repository.visibility == 'public' || vars.DEEP_SCHEDULE == 'true'
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     steps:

@@ -7,10 +7,15 @@ mod debug;
 mod experiment;
 mod learn;
 #[allow(dead_code, reason = "only the instructor commands use some items")]
+mod prebuilt;
+#[allow(dead_code, reason = "only the instructor commands use some items")]
 mod syntax;
 mod teach;
 mod testing;
+#[allow(dead_code, reason = "only the instructor commands use some items")]
+mod tree;
 
+use autograde::submit;
 use clap::{Parser, Subcommand};
 use course_run::{
     cargo, ended, lab, limits, measures, picture, program, run, running, seed, show, workspace,
@@ -48,6 +53,8 @@ enum Command {
     Hint(hint::Args),
     /// Restore a file as it was handed out, and keep your version
     Reset(reset::Args),
+    /// Pack a lab's files for handing in, and print the score that they earn
+    Submit(submit::Args),
     /// Show your progress in every lab, part by part
     Progress(progress::Args),
     /// Run a lab in simulation or on a real network and draw a space-time diagram
@@ -112,6 +119,7 @@ pub fn main() -> ExitCode {
         Command::Next(args) => next::run(&args, &workspace),
         Command::Hint(args) => hint::run(&args, &workspace),
         Command::Reset(args) => reset::run(&args, &workspace),
+        Command::Submit(args) => submit::run(&args, &workspace),
         Command::Progress(args) => progress::run(&args, &workspace),
         Command::Run(args) => match run::Request::read(&args, &workspace)? {
             request if request.is_study() => study::run(&request),

@@ -3,23 +3,27 @@
 //!
 //! Unlike `cargo course test`, it reverts changes to provided files, compiles as much of the code as
 //! possible, and runs every test even after one has timed out. It edits the sources while it runs, so it is
-//! meant for a disposable checkout.
+//! meant for a disposable checkout. [`submit`] applies the same rules to a copy.
 
+pub mod modules;
+pub mod own_files;
 pub mod partial_build;
 mod stub_function;
+pub mod submit;
 pub mod unsafe_code;
 
 use crate::lab::Lab;
 use crate::learn::selection::Selection;
 use crate::limits::Clock;
-use crate::testing::given;
 use crate::testing::graded::{Graded, Report, TestRun, Verdict};
 use crate::testing::results::LabResults;
 use crate::testing::test::failure_heading;
 use crate::testing::times::{self, Allowance};
+use crate::testing::{external, given};
 use crate::workspace::{Workspace, files};
-use crate::{cargo, show};
+use crate::{cargo, show, tree};
 use anyhow::{Context, Result, bail};
+use own_files::OwnFiles;
 use partial_build::{Compile, CompileError, Files};
 use std::collections::BTreeSet;
 use std::fs;
@@ -53,14 +57,56 @@ const FAILURE_LINES: usize = 40;
 /// Runs the graded tests, prints each failure, and saves the results as `cargo course test` does. Failing
 /// tests do not affect the exit status.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
-    given::restore(workspace, &Selection::parse(workspace, &args.lab)?.lab)?;
+    let lab = Selection::parse(workspace, &args.lab)?.lab;
+    let originals = workspace.root.join(given::FOLDER).join(&lab.folder.name);
+    if originals.is_dir() {
+        adopt_own_files(workspace, &lab, &OwnFiles::read(&lab, &originals)?)?;
+    }
+    given::restore(workspace, &lab)?;
+
     // Load the lab again, because the student may have edited `lab.toml`.
     let lab = Selection::parse(workspace, &args.lab)?.lab;
-    let checkout = Checkout::read(workspace, &lab)?;
-    let tests = build_and_test(&checkout, args);
+    let checkout = Checkout::read(workspace, &lab, originals)?;
+    let settings = Settings {
+        limit: args.limit.map(Duration::from_secs),
+        total: Duration::from_secs(args.total),
+        prints_failures: true,
+    };
+    let tests = build_and_test(&checkout, &settings);
     checkout.write(&checkout.submitted)?;
     LabResults::update(workspace, &lab, &tests?)?;
     Ok(0)
+}
+
+/// Puts the student's files where `grade` would, and reports the doubts about them. The autograder's script reads those
+/// from a file, which has one per line.
+fn adopt_own_files(workspace: &Workspace, lab: &Lab, own: &OwnFiles) -> Result<()> {
+    for file in &own.moved {
+        fs::remove_file(lab.folder.path.join(file)).with_context(|| format!("cannot remove {file}"))?;
+    }
+    for (file, bytes) in &own.taken {
+        let path = lab.folder.path.join(file);
+        tree::write_file(&path, &tree::File { bytes: bytes.clone(), executable: false })?;
+        // A program that was committed on Windows is not executable.
+        if external::contains(lab, file) {
+            tree::set_mode(&path, 0o755)?;
+        }
+    }
+
+    for doubt in &own.doubts {
+        show::out(&format!("warning: {doubt}\n"));
+    }
+    let path = workspace.target().join("course").join(format!("{}-doubts.txt", lab.folder.name));
+    files::write(&path, own.doubts.join("\n"))
+}
+
+/// How the tests are run.
+struct Settings {
+    /// The time limit for each test, if it is not derived from the reference solution's time.
+    limit: Option<Duration>,
+    /// The time for the build and all tests.
+    total: Duration,
+    prints_failures: bool,
 }
 
 /// The time by which the results must be complete.
@@ -75,9 +121,9 @@ impl Deadline {
     }
 }
 
-fn build_and_test(checkout: &Checkout, args: &Args) -> Result<Vec<Graded>> {
-    let deadline = Deadline { clock: Clock::start(), total: Duration::from_secs(args.total) };
-    let limit = args.limit.map(Duration::from_secs);
+fn build_and_test(checkout: &Checkout, settings: &Settings) -> Result<Vec<Graded>> {
+    let deadline = Deadline { clock: Clock::start(), total: settings.total };
+    let limit = settings.limit.or(external::limit(checkout.lab).map(Duration::from_secs));
     let Checkout { workspace, lab, submitted, .. } = checkout;
     for broken in
         partial_build::build(lab, submitted.clone(), unsafe_code::is_forbidden(workspace, lab)?, checkout)?
@@ -87,7 +133,7 @@ fn build_and_test(checkout: &Checkout, args: &Args) -> Result<Vec<Graded>> {
     if deadline.time_left().is_zero() {
         bail!(
             "the build used up all {} s, so nothing was graded; next: run the job again, or on a faster runner",
-            args.total
+            settings.total.as_secs()
         );
     }
 
@@ -103,6 +149,7 @@ fn build_and_test(checkout: &Checkout, args: &Args) -> Result<Vec<Graded>> {
         };
         let mut run = TestRun {
             tests: BTreeSet::from([&*test.name]),
+            target: checkout.target.as_deref(),
             isolated: true,
             limit: Some(limit.unwrap_or(measured)),
             memory_mb: MEMORY_LIMIT_MB,
@@ -113,17 +160,13 @@ fn build_and_test(checkout: &Checkout, args: &Args) -> Result<Vec<Graded>> {
 
         let tests = run_with_retry(&run, has_hung, &deadline)?;
         if tests.iter().any(was_killed) {
-            bail!(
-                "{} was killed twice from outside, so nothing was graded; next: run the job again",
-                test.name
-            );
+            bail!("{} was killed twice from outside, so nothing was graded; next: try again", test.name);
         }
-        for failure in tests.iter().filter_map(|result| result.verdict.failure()) {
-            show::out(&format!(
-                "{}  {}\n\n",
-                failure_heading(lab, test),
-                failure.rule_first(FAILURE_LINES).join("\n  ")
-            ));
+        if settings.prints_failures {
+            for failure in tests.iter().filter_map(|result| result.verdict.failure()) {
+                let text = failure.rule_first(FAILURE_LINES).join("\n  ");
+                show::out(&format!("{}  {text}\n\n", failure_heading(lab, test)));
+            }
         }
         results.extend(tests);
     }
@@ -132,7 +175,7 @@ fn build_and_test(checkout: &Checkout, args: &Args) -> Result<Vec<Graded>> {
     if not_run > 0 {
         show::out(&format!(
             "warning: the job's {} s were used up, so {} did not run and earned no points here\n",
-            args.total,
+            settings.total.as_secs(),
             show::count(not_run, "test")
         ));
     }
@@ -185,11 +228,12 @@ struct Checkout<'a> {
     originals: PathBuf,
     /// The source files that the student has added or changed.
     submitted: Files,
+    /// Cargo's target directory, if it is not the default one.
+    target: Option<PathBuf>,
 }
 
 impl<'a> Checkout<'a> {
-    fn read(workspace: &'a Workspace, lab: &'a Lab) -> Result<Self> {
-        let originals = workspace.root.join(given::FOLDER).join(&lab.folder.name);
+    fn read(workspace: &'a Workspace, lab: &'a Lab, originals: PathBuf) -> Result<Self> {
         // A student file that was deleted counts as unchanged.
         for file in lab.sheet.student_files.iter().filter(|file| !lab.folder.path.join(file).exists()) {
             files::write(&lab.folder.path.join(file), files::read(&originals.join(file))?)?;
@@ -206,7 +250,7 @@ impl<'a> Checkout<'a> {
                 }
             }
         }
-        Ok(Checkout { workspace, lab, originals, submitted })
+        Ok(Checkout { workspace, lab, originals, submitted, target: None })
     }
 
     /// Replaces each submitted file with its version in `sources` or, if it has none, with the starter's.
@@ -233,6 +277,7 @@ impl Compile for Checkout<'_> {
         self.write(sources)?;
         let output = Command::new(cargo::program())
             .current_dir(&self.workspace.root)
+            .envs(self.target.iter().map(|target| ("CARGO_TARGET_DIR", target)))
             .args(["test", "--no-run", "--quiet", "--message-format=json", "--package", &self.lab.package()])
             .args(self.lab.test_files().into_iter().flat_map(|file| ["--test", file]))
             .output()

@@ -3,6 +3,7 @@
 mod input;
 mod screen;
 
+use crate::autograde::submit;
 use crate::lab::{self, Lab, Part, Test};
 use crate::learn::hints::STEPS;
 use crate::learn::paths::route::Route;
@@ -108,7 +109,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         let Some(assignment) = route.current(workspace) else { return Ok(0) };
 
         let text = format!("All those tests pass. Now: {}", route.describe(assignment));
-        banner = show::wrap(&text, 0, table::width());
+        banner = show::wrap(&text, 0, table::width()) + &submit::reminder(workspace, &lab);
         lab = Lab::load(assignment.lab().folder.clone())?;
     }
 }

@@ -12,10 +12,10 @@ mod pictures;
 mod similar;
 mod slides;
 mod starter;
-mod tree;
 
 use crate::lab::{self, Lab};
 use crate::learn::selection::Selection;
+use crate::tree;
 use crate::workspace::Workspace;
 use anyhow::Result;
 pub use grade::called;

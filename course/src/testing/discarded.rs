@@ -39,6 +39,25 @@ enum Kind {
 /// Returns a paragraph that lists the changes to `lab` that grading would discard. It is empty if there are none, or
 /// if the workspace has no copy of the original files.
 pub fn warning(workspace: &Workspace, lab: &Lab) -> String {
+    list(
+        workspace,
+        lab,
+        MAX_LISTED,
+        "warning: grading discards these changes, so your grade may be lower than this score:",
+    )
+}
+
+/// Like [`warning`], but lists all changes, for a score that was earned without them.
+pub fn complete_list(workspace: &Workspace, lab: &Lab) -> String {
+    list(
+        workspace,
+        lab,
+        usize::MAX,
+        "warning: grading discards these changes, so the archive leaves them out:",
+    )
+}
+
+fn list(workspace: &Workspace, lab: &Lab, max_listed: usize, heading: &str) -> String {
     // The primer is not graded.
     if lab.is_primer() {
         return String::new();
@@ -52,13 +71,12 @@ pub fn warning(workspace: &Workspace, lab: &Lab) -> String {
         return String::new();
     }
 
-    let heading = "warning: grading discards these changes, so your grade may be lower than this score:";
     let mut text = format!("\n{}", show::wrap(heading, 0, table::width()));
-    for change in changes.iter().take(MAX_LISTED) {
+    for change in changes.iter().take(max_listed) {
         text.push_str(&change.describe());
     }
-    if changes.len() > MAX_LISTED {
-        text.push_str(&format!("  … and {}\n", show::count(changes.len() - MAX_LISTED, "more file")));
+    if changes.len() > max_listed {
+        text.push_str(&format!("  … and {}\n", show::count(changes.len() - max_listed, "more file")));
     }
     text
 }
@@ -103,6 +121,7 @@ fn changed_provided_files(workspace: &Workspace, lab: &Lab) -> Vec<Change> {
     let mut changes = Vec::new();
     for file in files {
         let Ok(original) = files::read(&originals.join(&file)) else { continue };
+        let file = given::current_path(lab, file);
         let Some(own) = lab.read(&file) else {
             changes.push(Change { file: lab.file(&file), line: None, kind: Kind::Missing });
             continue;

@@ -6,7 +6,9 @@
 
 pub mod additions;
 
+use crate::autograde::modules::{module_dir, other_path};
 use crate::lab::Lab;
+use crate::learn::tasks;
 use crate::workspace::{Workspace, files};
 use anyhow::{Result, bail};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,7 +23,6 @@ const MAX_DIFF_TABLE_ENTRIES: usize = 16_000_000;
 
 /// A provided file merged with a student's allowed additions.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(dead_code, reason = "only the grader reads the text")]
 pub struct Merged {
     /// The provided text plus the allowed additions.
     pub text: String,
@@ -268,6 +269,7 @@ pub fn restore(workspace: &Workspace, lab: &Lab) -> Result<()> {
     }
     for file in given_files(&originals, lab)? {
         let given = files::read(&originals.join(&file))?;
+        let file = current_path(lab, file);
         let text = match lab.read(&file) {
             Some(text) if file.starts_with("src/") => merge(&given, &text).text,
             _ => given,
@@ -275,6 +277,16 @@ pub fn restore(workspace: &Workspace, lab: &Lab) -> Result<()> {
         files::write(&lab.folder.path.join(file), text)?;
     }
     Ok(())
+}
+
+/// Returns the path that the provided `file` has now, because a student may have moved `x.rs` to `x/mod.rs`, or the
+/// reverse.
+pub fn current_path(lab: &Lab, file: String) -> String {
+    let exists = |file: &str| lab.folder.path.join(file).exists();
+    match other_path(&file) {
+        Some(other) if !exists(&file) && exists(&other) => other,
+        _ => file,
+    }
 }
 
 /// Returns the text of the student files and of the new Rust files in `src/`, by their path within the lab.
@@ -309,7 +321,13 @@ pub fn given_files(originals: &Path, lab: &Lab) -> Result<BTreeSet<String>> {
         |file: &String| file.ends_with(".rs") || ["Cargo.toml", "lab.toml"].contains(&&**file);
     let all = files::list_recursive(originals)?.into_iter();
     let edited_by_students = lab.with_practical().sheet.student_files;
-    Ok(all.filter(|file| affects_tests(file) && !edited_by_students.contains(file)).collect())
+    // A whole-file task that was handed out solved has submodules, which are the student's too.
+    let designs = tasks::all(lab).into_iter().filter(|task| task.is_whole_file);
+    let design_dirs: Vec<String> = designs.map(|task| module_dir(&task.file)).collect();
+    let is_own = |file: &String| {
+        edited_by_students.contains(file) || design_dirs.iter().any(|dir| file.starts_with(dir))
+    };
+    Ok(all.filter(|file| affects_tests(file) && !is_own(file)).collect())
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ mod limits;
 mod manual;
 mod rules;
 mod standard;
+mod uploads;
 
 use crate::fixture;
 use crate::fixture::{CommandOutput, Fixture};
@@ -190,7 +191,8 @@ fn every_archive_format_is_graded_and_regrading_is_deterministic() {
     // under /tmp.
     class.submit(&format!("imports/{FILE}"), &format!("{right}\nuse simnet as _;\n"));
 
-    let result = class.grade(&["--lab", "1"]);
+    let flags = ["--lab", "1", "--accept", "empty"];
+    let result = class.grade(&flags);
     result
         .expect(
             0,
@@ -212,7 +214,7 @@ fn every_archive_format_is_graded_and_regrading_is_deterministic() {
     assert!(class.result("students/empty/index.html").contains("no file of 01-counter was found"));
 
     // Results are cached, so that an interrupted run can resume.
-    let again = class.grade(&["--lab", "1"]);
+    let again = class.grade(&flags);
     assert!(again.stderr.contains("Cached right: 6 of 6"), "{}", again.stderr);
     assert!(!again.stderr.contains("Graded"), "{}", again.stderr);
 
@@ -220,7 +222,7 @@ fn every_archive_format_is_graded_and_regrading_is_deterministic() {
     let files = ["students/wrong/index.html", "students/half/index.html", "grades.csv", "table.txt"];
     let before = files.map(|file| class.result(file));
     fs::remove_dir_all(class.path("results")).unwrap();
-    let regraded = class.grade(&["--lab", "1"]);
+    let regraded = class.grade(&flags);
     assert!(regraded.stderr.contains("Graded wrong: 1 of 6"), "{}", regraded.stderr);
     assert_eq!(files.map(|file| class.result(file)), before);
 }
@@ -419,7 +421,7 @@ fn forged_results_earn_no_points() {
     fs::create_dir_all(class.path("class/links/01-counter/src")).unwrap();
     std::os::unix::fs::symlink(class.course.path(FILE), class.path(&format!("class/links/{FILE}"))).unwrap();
 
-    class.grade(&["--lab", "1"]).expect(0, &["7 submissions"]);
+    class.grade(&["--lab", "1", "--accept", "links"]).expect(0, &["7 submissions"]);
     class.expect_one_point_each();
     let marks = |name: &str| class.result(&format!("students/{name}/marks.json"));
     assert!(marks("prints-and-exits").contains("exited with status 0 before the test returned"));
@@ -631,8 +633,8 @@ fn path_traversal_and_zip_bombs_are_rejected() {
     zip.finish().unwrap();
     fs::write(class.path("class/broken.zip"), "PK not a zip").unwrap();
     fs::write(class.path("class/broken.tar.gz.zip"), "").unwrap();
-    class.grade(&["--lab", "1"]).expect(0, &["4 submissions"]);
-    class.expect_points(&[("a", 1), ("broken", 1), ("broken.tar.gz", 1), ("tricks", 1)]);
+    class.grade(&["--lab", "1"]).expect(3, &["4 submissions"]);
+    assert!(class.points().values().all(String::is_empty), "{}", class.result("grades.csv"));
     let marks = class.result("students/tricks/marks.json");
     for text in ["points outside the archive", "is larger than 1 MB", "is a link or a special file"] {
         assert!(marks.contains(text), "{text}: {marks}");

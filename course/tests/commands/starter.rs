@@ -565,3 +565,47 @@ fn starter_without_original_copies_is_updated_without_data_loss() {
         "a student's new file is included, as in grading"
     );
 }
+
+#[test]
+fn update_takes_windows_line_endings_for_no_change() {
+    let course = Fixture::new();
+    course.write("01-counter/run", "#!/bin/sh\n");
+    let directory = tempfile::tempdir().unwrap();
+    let out = directory.path().join("my-labs");
+    course.course(&["starter", out.to_str().unwrap()]).expect(0, &[]);
+    let counter = out.join("01-counter/src/counter.rs");
+    let solved = fs::read_to_string(&counter).unwrap().replace("todo!(\"Part A: count a step\")", "41 + 1");
+    fs::write(&counter, solved).unwrap();
+    for file in course_run::workspace::files::list_recursive(&out).unwrap() {
+        let text = fs::read_to_string(out.join(&file)).unwrap();
+        fs::write(out.join(file), text.replace('\n', "\r\n")).unwrap();
+    }
+    course.replace("01-counter/src/counter.rs", "//! The counter.", "//! The new counter.");
+
+    course.course(&["starter", out.to_str().unwrap(), "--update"]).expect(0, &["updated 2 files"]);
+
+    let merged = fs::read_to_string(&counter).unwrap();
+    assert!(merged.contains("The new counter") && merged.contains("41 + 1"), "{merged}");
+    assert_eq!(fs::read_to_string(out.join("01-counter/run")).unwrap(), "#!/bin/sh\n");
+}
+
+#[test]
+fn starter_gets_the_git_attributes_and_the_instructors_advice_for_assistants() {
+    let course = Fixture::new();
+    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let template = "course/src/teach/starter/agents_template.md";
+    for file in [".gitattributes", template] {
+        course.write(file, &fs::read_to_string(repository.join(file)).unwrap());
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let out = directory.path().to_str().unwrap();
+    let read = |file: &str| fs::read_to_string(directory.path().join(file)).unwrap();
+
+    course.course(&["starter", out]).expect(0, &[]);
+    assert!(read(".gitattributes").contains("eol=lf") && read("AGENTS.md").contains("hint"));
+    assert!(!repository.join("AGENTS.md").exists());
+
+    course.write(template, "Our own policy.\n");
+    course.course(&["starter", out, "--update"]).expect(0, &[]);
+    assert_eq!(read("AGENTS.md"), "Our own policy.\n");
+}

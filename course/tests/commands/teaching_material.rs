@@ -258,3 +258,36 @@ fn autograder_gives_partial_credit_after_a_compile_error_or_a_hang() {
     let save = "- if: steps.cache.outputs.cache-hit != 'true'\n        uses: actions/cache/save@";
     assert!(workflow.contains(save) && !workflow.contains("grading-reporter"), "{workflow}");
 }
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
+fn autograder_takes_a_moved_module_and_an_external_program_and_names_an_unused_file() {
+    let course = Fixture::new();
+    course.replace("01-counter/lab.toml", "worlds =", "external_limit = 20\nworlds =");
+    course.write("01-counter/external/commands.toml", "# No program is selected.\n");
+    let runs_program = "let got = std::process::Command::new(std::fs::read_to_string(\"external/commands.toml\").unwrap()).status().unwrap().code().unwrap();";
+    course.replace("01-counter/tests/part_b_undo.rs", "let got = counter.undo();", runs_program);
+    let directory = tempfile::tempdir().unwrap();
+    let [out, summary, output] = ["my-labs", "summary", "output"].map(|name| directory.path().join(name));
+    let folder = out.to_str().unwrap();
+    course.course(&["starter", folder]).expect(0, &[]);
+    course.course(&["grade", "--package", "github", "--lab", "01", "--out", folder]).expect(0, &[]);
+
+    std::fs::remove_file(out.join("01-counter/src/counter.rs")).unwrap();
+    std::fs::create_dir(out.join("01-counter/src/counter")).unwrap();
+    for (file, text) in [
+        ("src/counter/mod.rs", &*course.read("01-counter/src/counter.rs")),
+        ("src/spare.rs", "fn spare() {}\n"),
+        ("external/commands.toml", "external/mine.sh"),
+        ("external/mine.sh", "#!/bin/sh\nexit 0\n"),
+    ] {
+        std::fs::write(out.join("01-counter").join(file), text).unwrap();
+    }
+    let environment =
+        [("GITHUB_OUTPUT", output.to_str().unwrap()), ("GITHUB_STEP_SUMMARY", summary.to_str().unwrap())];
+    let printed = points(&out.join(".github/points-01-counter.py"), &out, &environment);
+
+    assert!(printed.contains("::Points 6/6"), "{printed}");
+    let summary = std::fs::read_to_string(summary).unwrap();
+    assert!(summary.starts_with("**This score may be too low:** src/spare.rs is not compiled"), "{summary}");
+}

@@ -149,6 +149,7 @@ fn fixing_a_test_advances_to_the_next_failure() {
 
     student.edit_source("todo!(\"Part B: take a step back\")", "self.steps -= 1");
     student.wait_for("all 6 points; next: cargo course run 01");
+    student.wait_for("to hand in lab 01: cargo course submit 01");
     student.type_line("q");
     assert_eq!(student.wait_for_exit(), Some(0));
     // Other commands see the results that `watch` saved.

@@ -1,6 +1,7 @@
 //! Saves the results of a round of `watch`, and draws them.
 
 use super::{Round, Shown, Watch};
+use crate::autograde::submit;
 use crate::lab::{Lab, Part, Test};
 use crate::learn::hints::STEPS;
 use crate::learn::next_failure::View;
@@ -159,7 +160,7 @@ impl Watch<'_> {
             if !discarded.is_empty() {
                 return Ok(format!("The tests pass here, but you are not done.\n{discarded}"));
             }
-            return Ok(self.done(results) + &warning);
+            return Ok(self.done(results) + &self.hand_in() + &warning);
         };
 
         let view = View::of(self.lab, &red.test, Some(&red.failure), results)?;
@@ -174,6 +175,14 @@ impl Watch<'_> {
         warning.push_str(discarded);
         // The progress may scroll away, because a long failure needs those lines more.
         Ok(view.page(open, &format!("{warning}\n{}", self.keys())) + &warning)
+    }
+
+    /// Returns the line that leads to `submit`, once all parts that are being watched pass.
+    fn hand_in(&self) -> String {
+        if self.offer.is_some() || self.only.is_some() {
+            return String::new();
+        }
+        submit::reminder(self.workspace, self.lab)
     }
 
     fn done(&self, results: &LabResults) -> String {

@@ -5,9 +5,8 @@ use crate::lab::Lab;
 use crate::teach::bugs::patch::{self, Header};
 use crate::teach::starter::regions::SyntaxError;
 use crate::teach::tree;
-use anyhow::{Context, Result};
+use anyhow::Result;
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 /// A wrong solution: a patch that introduces a bug into a lab's reference solution.
@@ -83,18 +82,7 @@ impl Bug {
     /// Returns the patched contents of each file that the patch changes, without modifying the workspace at
     /// `root`.
     pub fn changed(&self, root: &Path) -> Result<BTreeMap<&str, String>> {
-        let scratch = tempfile::tempdir()?;
-        for file in &self.files {
-            tree::write_file(&scratch.path().join(file), &tree::read_file(&root.join(file))?)?;
-        }
-        self.apply(scratch.path(), false)
-            .with_context(|| format!("{} does not apply", self.path.display()))?;
-
-        let mut patched = BTreeMap::new();
-        for file in &self.files {
-            patched.insert(file.as_str(), fs::read_to_string(scratch.path().join(file))?);
-        }
-        Ok(patched)
+        patch::patched(&self.path, &self.files, root)
     }
 
     /// Returns whether the patch changes the practical of `lab`, whose tests must then catch it.

@@ -108,6 +108,20 @@ pub fn natural_order(id: &str) -> (String, u64, String) {
     (prefix, number, id.to_owned())
 }
 
+/// Returns the contents that the patch at `path` gives to the `files` that it changes, without modifying the workspace
+/// at `root`. A file that it deletes is left out.
+pub fn patched<'a>(path: &Path, files: &'a [String], root: &Path) -> Result<BTreeMap<&'a str, String>> {
+    let scratch = tempfile::tempdir()?;
+    tree::write(scratch.path(), &tree::read_existing(root, files.iter().map(String::as_str))?)?;
+    apply(path, scratch.path(), false).with_context(|| format!("{} does not apply", path.display()))?;
+
+    let mut patched = BTreeMap::new();
+    for file in files.iter().filter(|file| scratch.path().join(file).exists()) {
+        patched.insert(file.as_str(), std::fs::read_to_string(scratch.path().join(file))?);
+    }
+    Ok(patched)
+}
+
 /// Applies the patch at `path` to the workspace at `root`. With `dry_run`, only checks that it would apply.
 pub fn apply(path: &Path, root: &Path, dry_run: bool) -> Result<()> {
     let mut git = Command::new("git");

@@ -1,8 +1,11 @@
 //! Parses correct variants: patches that give the reference solution another valid design, which the graded
 //! tests must accept. Each is a file `variants/<name>.patch`.
 
+use crate::autograde::partial_build::Files;
+use crate::lab::Lab;
 use crate::teach::bugs::patch::{self, Header};
 use crate::teach::starter::regions::SyntaxError;
+use crate::workspace::Workspace;
 use anyhow::Result;
 use std::path::{Path, PathBuf};
 
@@ -29,6 +32,19 @@ impl Variant {
         let title = header.required("Title")?;
         header.required("Right")?;
         Ok(Variant { id, title, files: patch::changed_files(text), path: path.to_owned() })
+    }
+
+    /// Returns the files of the reference `solution` of `lab` as the variant has them, with the files that it adds.
+    pub fn applied_to(&self, mut solution: Files, lab: &Lab, workspace: &Workspace) -> Result<Files> {
+        let patched = patch::patched(&self.path, &self.files, &workspace.root)?;
+        for path in &self.files {
+            let Some(file) = path.strip_prefix(&lab.file("")) else { continue };
+            match patched.get(path.as_str()) {
+                Some(text) => solution.insert(file.to_owned(), text.clone().into_bytes()),
+                None => solution.remove(file),
+            };
+        }
+        Ok(solution)
     }
 }
 

@@ -6,8 +6,8 @@
 use super::Linter;
 use crate::experiment::installed::PROGRAMS;
 use crate::lab::{self, Folder};
+use crate::prebuilt::WORKSPACE_HACK;
 use crate::teach::starter::manifest;
-use crate::teach::starter::subset::WORKSPACE_HACK;
 use crate::workspace::files;
 use anyhow::Result;
 use std::collections::BTreeSet;

@@ -5,7 +5,6 @@ use super::Linter;
 use crate::book::chapters;
 use crate::lab::{Lab, Part};
 use crate::learn::hints::Section;
-use crate::teach::starter::dead_links;
 use crate::teach::tree::{self, Tree};
 use anyhow::Result;
 use pulldown_cmark::{Event, Parser, Tag};
@@ -53,7 +52,7 @@ pub fn check_files_to_read(linter: &mut Linter, lab: &Lab, starter: &Tree) {
         let mut file = linter.file(&page);
         let Some(opening) = Opening::parse(&file.text) else { continue };
         for link in opening.read {
-            if !dead_links::resolve(&page, &link).is_some_and(|path| starter.contains_key(&path)) {
+            if !tree::resolve(&page, &link).is_some_and(|path| starter.contains_key(&path)) {
                 let line = file.line(|line| line.starts_with(READ));
                 let found = format!("a link to `{link}`, which is not a file of a starter");
                 file.at_line(line, &found, "files that students have", "correct or remove the link");

@@ -6,9 +6,10 @@
 use super::{Checked, Linter};
 use crate::cargo::{Build, Built};
 use crate::lab::{Folder, Lab, Part};
+use crate::prebuilt;
 use crate::teach::bugs;
 use crate::teach::starter::manifest;
-use crate::teach::starter::{prebuilt, regions, subset};
+use crate::teach::starter::{regions, subset};
 use crate::teach::tree::{self, Tree};
 use crate::testing::graded::{Graded, TestRun, Verdict};
 use crate::testing::times::{self, Times};

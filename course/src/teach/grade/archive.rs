@@ -4,22 +4,17 @@
 //! ever written to the path in its name.
 
 use super::design;
-use super::sources::is_external;
+use super::sources::{is_external, is_os_metadata};
+use crate::autograde::own_files;
 use crate::workspace::files;
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
-use std::io::{self, BufReader, ErrorKind, Read};
+use std::io::{self, BufReader, ErrorKind, Read, Seek};
 use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 use tempfile::TempDir;
-
-/// The maximum size of one submitted file.
-pub const MAX_FILE_BYTES: u64 = 1 << 20;
-
-/// The maximum size of one file of an external program, which may be a compiled executable.
-const MAX_EXTERNAL_FILE_BYTES: u64 = 16 << 20;
 
 /// The maximum total size of the files that are taken from one archive or directory.
 const MAX_TOTAL_BYTES: u64 = 256 << 20;
@@ -44,20 +39,34 @@ pub struct Found {
     pub files: BTreeMap<String, Vec<u8>>,
     /// The contents of the design documents, keyed by path. They are not among `files`.
     pub documents: BTreeMap<String, Vec<u8>>,
+    /// The text files that were uploaded one by one and are not Rust files, keyed by name. They are never graded.
+    pub other_texts: BTreeMap<String, Vec<u8>>,
     /// One message for each file that was skipped, with the reason.
     pub notes: Vec<String>,
+    /// The wanted files that could not be read.
+    pub skipped: Vec<Skipped>,
+    /// The path of an archive within this archive, if there is one.
+    pub inner_archive: Option<String>,
     total_bytes: u64,
+}
+
+/// A wanted file that could not be read.
+pub struct Skipped {
+    /// The path in the archive or directory.
+    pub path: String,
+    /// A message that names the file and the cause.
+    pub reason: String,
 }
 
 impl Found {
     /// Adds a file, or a note if the file is too large or its path has already been added.
     pub fn take(&mut self, path: String, length: u64, reader: impl Read) -> Result<()> {
-        let max = if is_external(&path) { MAX_EXTERNAL_FILE_BYTES } else { MAX_FILE_BYTES };
+        let max = own_files::max_bytes(is_external(&path));
         let mut bytes = Vec::new();
         // The length declared in an archive cannot be trusted, so limit the read itself.
         reader.take(max + 1).read_to_end(&mut bytes).with_context(|| format!("cannot read {path}"))?;
         if length > max || bytes.len() as u64 > max {
-            self.notes.push(format!("{path} is larger than {} MB and was ignored", max >> 20));
+            self.skip(&path, format!("{path} is larger than {} MB and was ignored", max >> 20));
             return Ok(());
         }
 
@@ -82,22 +91,44 @@ impl Found {
     /// Adds an archive entry if it is wanted. `length` is `None` for anything but a regular file.
     fn entry(&mut self, name: &str, length: Option<u64>, reader: impl Read, wanted: Wanted) -> Result<()> {
         let Some(path) = normalized_path(name) else {
-            self.notes.push(format!("`{}` points outside the archive and was ignored", name.escape_debug()));
+            let reason = format!("`{}` points outside the archive and was ignored", name.escape_debug());
+            if wanted(name) {
+                self.skip(name, reason);
+            } else {
+                self.notes.push(reason);
+            }
             return Ok(());
         };
         if !wanted(&path) {
+            if is_archive(&path) && !path.split('/').any(is_os_metadata) {
+                self.inner_archive = Some(path);
+            }
             return Ok(());
         }
-        match length {
-            Some(length) => self.take(path, length, reader)?,
-            None => self.note_skipped_link(&path),
+
+        let Some(length) = length else {
+            self.note_skipped_link(&path);
+            return Ok(());
+        };
+        let Some(first) = self.files.remove(&path) else { return self.take(path, length, reader) };
+        self.take(path.clone(), length, reader)?;
+        if self.files.insert(path.clone(), first.clone()) != Some(first) {
+            self.skip(&path, format!("{path} appears more than once; the first copy was used"));
         }
         Ok(())
     }
 
+    /// Records that the wanted file at `path` was not read. A design document is never graded, so it gets only a note.
+    fn skip(&mut self, path: &str, reason: String) {
+        if !design::is_document(path) {
+            self.skipped.push(Skipped { path: path.to_owned(), reason: reason.clone() });
+        }
+        self.notes.push(reason);
+    }
+
     /// Notes that a wanted path was skipped because it is not a regular file.
     pub fn note_skipped_link(&mut self, path: &str) {
-        self.notes.push(format!("{path} is a link or a special file and was ignored"));
+        self.skip(path, format!("{path} is a link or a special file and was ignored"));
     }
 }
 
@@ -129,16 +160,20 @@ pub fn stem(name: &str) -> Option<&str> {
     name.get(..name.len() - end.len())
 }
 
-/// Reads the wanted files from a `.zip`, `.tar` or gzipped tar archive.
+/// Reads the wanted files from a `.zip`, `.tar` or gzipped tar archive, whichever its first bytes show it to be.
 pub fn read(path: &Path, wanted: Wanted) -> Result<Found> {
-    let file = File::open(path)?;
-    let name = path.to_string_lossy().to_ascii_lowercase();
-    if name.ends_with(".zip") {
-        zip(file, wanted)
-    } else if name.ends_with(".tar") {
-        tar(BufReader::new(file), wanted)
-    } else {
+    let mut file = File::open(path)?;
+    let mut start = Vec::new();
+    (&mut file).take(4).read_to_end(&mut start)?;
+    file.rewind()?;
+
+    if start.starts_with(b"\x1f\x8b") {
         tar(flate2::read::GzDecoder::new(BufReader::new(file)), wanted)
+    } else if start == b"PK\x03\x04" || is_zip(&path.to_string_lossy()) {
+        zip(file, wanted)
+    } else {
+        ensure!(!start.is_empty(), "the file is empty");
+        tar(BufReader::new(file), wanted)
     }
 }
 
@@ -217,6 +252,7 @@ fn zip(file: File, wanted: Wanted) -> Result<Found> {
     let mut archive = open_zip(file)?;
     let mut found = Found::default();
     for index in 0..archive.len() {
+        let path = archive.name_for_index(index).unwrap_or_default().replace('\\', "/");
         match archive.by_index(index) {
             Ok(entry) if entry.is_dir() => {}
             Ok(entry) => {
@@ -225,7 +261,8 @@ fn zip(file: File, wanted: Wanted) -> Result<Found> {
                 found.entry(&name, length, entry, wanted)?;
             }
             Err(zip::result::ZipError::Io(error)) if is_machine_fault(&error) => return Err(error.into()),
-            Err(error) => found.notes.push(format!("cannot read entry {}: {error}", index + 1)),
+            Err(error) if wanted(&path) => found.skip(&path, format!("cannot read {path}: {error}")),
+            Err(error) => found.notes.push(format!("cannot read {path}: {error}")),
         }
     }
     Ok(found)
@@ -251,6 +288,8 @@ fn tar(reader: impl Read, wanted: Wanted) -> Result<Found> {
             found.entry(&name, length, entry, wanted)?;
         }
     }
+    // If the limit falls between two entries, the archive seems to end there.
+    ensure!(archive.into_inner().limit() > 0, "larger than {} GB when extracted", MAX_TAR_BYTES >> 30);
     Ok(found)
 }
 

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 #[derive(clap::Args)]
 pub struct Args {
     /// A download from Canvas, Moodle, Gradescope or Classroom 50 (zipped or extracted), or a directory with one
-    /// subdirectory, .zip or .tar.gz per student; omit it to apply only --manual or --roster to earlier results
-    #[arg(required_unless_present_any = ["package", "manual", "roster"])]
+    /// subdirectory, .zip or .tar.gz per student; omit it to apply only --manual, --roster or --accept to earlier results
+    #[arg(required_unless_present_any = ["package", "manual", "roster", "accept"])]
     pub(super) submissions: Option<PathBuf>,
     /// The directory for the results; earlier results of the same lab are kept, so you can resume or regrade some students
     #[arg(long, value_name = "RESULTS")]
@@ -34,6 +34,9 @@ pub struct Args {
     /// Export a score even if the roster shows a grade that was entered in Canvas or Moodle
     #[arg(long, conflicts_with = "package")]
     pub(super) overwrite: bool,
+    /// Export the score of this student's doubtful upload as it is, instead of holding it back (repeatable)
+    #[arg(long, value_name = "STUDENT", conflicts_with = "package")]
+    pub(super) accept: Vec<String>,
     /// A file that contains the first seed for the simulated tests, to use instead of 0
     #[arg(long, value_name = "FILE")]
     pub(super) seeds: Option<PathBuf>,

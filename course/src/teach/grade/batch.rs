@@ -3,9 +3,10 @@
 use super::gradebook::Gradebook;
 use super::grader::Grader;
 use super::not_graded::NotGraded;
-use super::score::SubmissionScore;
+use super::score::{Doubt, SubmissionScore};
 use super::slot::Slot;
 use super::standard::Standard;
+use super::submissions::Submission;
 use super::uploads::Upload;
 use super::{digest, fault, submissions, timestamp, write};
 use crate::learn::selection::Selection;
@@ -64,9 +65,13 @@ impl Batch<'_> {
             let count = format!("({done} of {})", self.class_uploads.len());
             match graded {
                 Ok((score, cached)) => {
+                    let verb = match (score.open_doubts(), cached) {
+                        (Some(_), _) => "Held back",
+                        (None, true) => "Cached",
+                        (None, false) => "Graded",
+                    };
                     warn(format_args!(
-                        "{:>12} {}: {} of {} in {} {count}",
-                        if cached { "Cached" } else { "Graded" },
+                        "{verb:>12} {}: {} of {} in {} {count}",
                         upload.student,
                         score.points,
                         score.possible,
@@ -92,20 +97,24 @@ impl Batch<'_> {
     /// reused. Every error is a fault of the machine.
     fn grade_one(&self, upload: &Upload, slot: &Slot) -> Result<(SubmissionScore, bool)> {
         let name = upload.student.as_str();
-        let (mut submission, design) = submissions::read_for_grading(upload, self.grader.lab, self.given)?;
+        let (mut submission, design) = submissions::read_for_grading(upload, self.selection, self.given)?;
         submission.note_missing_files(self.selection);
         let digest = digest(&(self.setup_digest, &upload.account, &submission.notes, &submission.files));
         let folder = write::student_dir(self.out, name);
-        if let Some(mut cached) = files::read_json::<SubmissionScore>(&folder.join("marks.json"))
+        let earlier = files::read_json::<SubmissionScore>(&folder.join("marks.json"));
+        let doubt = doubt_about(&submission, earlier.as_ref());
+        if let Some(mut cached) = earlier
             && cached.digest == digest
             && cached.student == name
         {
             cached.design = design;
+            cached.doubt = doubt;
             write::student(&folder, self.selection, &cached)?;
             return Ok((cached, true));
         }
         let mut score = self.grader.grade(&submission, slot)?;
         score.design = design;
+        score.doubt = doubt;
         score.digest = digest;
         score.standard = Some(self.standard.clone());
         score.first_seed = self.first_seed;
@@ -114,4 +123,16 @@ impl Batch<'_> {
         write::student(&folder, self.selection, &score)?;
         Ok((score, false))
     }
+}
+
+/// Returns the doubt about `submission`, if there is one. It stays accepted if the `earlier` result had the same doubt
+/// about the same files.
+fn doubt_about(submission: &Submission, earlier: Option<&SubmissionScore>) -> Option<Doubt> {
+    if submission.doubts.is_empty() {
+        return None;
+    }
+    let digest = digest(&(&submission.doubts, &submission.files));
+    let earlier = earlier.and_then(|score| score.doubt.as_ref());
+    let is_accepted = earlier.is_some_and(|doubt| doubt.is_accepted && doubt.digest == digest);
+    Some(Doubt { reasons: submission.doubts.clone(), digest, is_accepted })
 }

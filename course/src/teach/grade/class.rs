@@ -15,7 +15,6 @@ use crate::workspace::Workspace;
 use anyhow::{Context, Result, bail};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::Write;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
@@ -89,7 +88,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     for (index, generated) in class.iter().enumerate() {
         match index % 3 {
             0 => tree::write(&args.out.join(&generated.name), &generated.files)?,
-            1 => zip(&args.out.join(format!("{}.zip", generated.name)), &generated.files)?,
+            1 => tree::write_zip(&args.out.join(format!("{}.zip", generated.name)), &generated.files)?,
             _ => tar(&args.out.join(format!("{}.tar.gz", generated.name)), &generated.files)?,
         }
         let min_points = generated.points.start();
@@ -234,14 +233,18 @@ fn broken(lab: &Lab, complete: &Tree) -> Vec<Synthetic> {
     let mut type_error = complete.clone();
     type_error.insert(path.clone(), format!("{text}\nfn unfinished() -> u64 {{ \"seven\" }}\n").into());
 
-    let mut missing_file = complete.clone();
-    missing_file.remove(&path);
-
-    vec![
+    let mut generated = vec![
         Synthetic::new("unfinished-syntax", syntax_error, before..=all_but_one),
         Synthetic::new("unfinished-types", type_error, all..=all),
-        Synthetic::new("unfinished-missing-file", missing_file, before..=all_but_one),
-    ]
+    ];
+
+    // Without any student file, the submission would be held back instead.
+    if *last != lab.sheet.student_files[0] {
+        let mut missing_file = complete.clone();
+        missing_file.remove(&path);
+        generated.push(Synthetic::new("unfinished-missing-file", missing_file, before..=all_but_one));
+    }
+    generated
 }
 
 /// Returns the student files with the parts up to `last` solved, as a student would submit them.
@@ -276,21 +279,6 @@ fn with_bug(workspace: &Workspace, complete: &Tree, bug: &Bug) -> Result<Tree> {
         files.insert(path.to_owned(), text.into());
     }
     Ok(files)
-}
-
-/// Writes `files` to a zip archive, preserving their execute permissions.
-pub fn zip(path: &Path, files: &Tree) -> Result<()> {
-    let mut archive = zip::ZipWriter::new(File::create(path)?);
-    let options = zip::write::SimpleFileOptions::default();
-    for (name, file) in files {
-        archive.start_file(
-            name.as_str(),
-            options.unix_permissions(if file.executable { 0o755 } else { 0o644 }),
-        )?;
-        archive.write_all(&file.bytes)?;
-    }
-    archive.finish()?;
-    Ok(())
 }
 
 fn tar(path: &Path, files: &Tree) -> Result<()> {

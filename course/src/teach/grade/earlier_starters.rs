@@ -2,6 +2,7 @@
 //!
 //! The earlier versions come from the course's git history.
 
+use crate::autograde::own_files::is_same_text;
 use crate::lab::Lab;
 use crate::teach::starter::update;
 use crate::teach::tree::File;
@@ -30,6 +31,11 @@ pub fn updated(lab: &Lab, file: &str, own: &str, current: &str) -> Option<String
     }
     let [own, base, current] = [own, base, current].map(|text| File::from(text.replace("\r\n", "\n")));
     String::from_utf8(update::merge_file(&own, &base, &current, &[]).ok()??).ok()
+}
+
+/// Whether `own` is a committed version of `file`, which the course may have removed since.
+pub fn was_provided(lab: &Lab, file: &str, own: &[u8]) -> bool {
+    versions(lab, file).iter().any(|version| is_same_text(version.as_bytes(), own))
 }
 
 /// Whether the course has the git history of `file`.

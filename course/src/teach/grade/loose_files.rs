@@ -1,11 +1,12 @@
 //! Finds the paths in a lab of the files that were uploaded without `src/`: one by one, or as the contents of a
 //! directory.
 
-use super::uploads::numbered;
+use super::uploads::repeated;
+use crate::autograde::modules::module_dir;
+use crate::autograde::own_files::is_same_text;
 use crate::autograde::partial_build::Files;
 use crate::lab::Lab;
 use crate::syntax::tokens;
-use crate::teach::starter::whole_file::module_dir;
 use crate::teach::tree::{self, Tree};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -122,7 +123,10 @@ impl Layout<'_> {
             };
 
             if let Some(other) = placed.get(&file) {
-                if other.upload_number >= upload_number {
+                let original = self.starter.get(&self.lab.file(&file));
+                let is_changed =
+                    |bytes: &[u8]| !original.is_some_and(|given| is_same_text(&given.bytes, bytes));
+                if (is_changed(&other.bytes), other.upload_number) >= (is_changed(&bytes), upload_number) {
                     notes.push(format!("{path} was ignored in favor of {}", other.path));
                     continue;
                 }
@@ -144,7 +148,7 @@ impl Layout<'_> {
 
         let mut candidates = Vec::from_iter(all);
         prefer(&mut candidates, |file| directory_name(file) == directory);
-        let similar = self.similar(&candidates, bytes);
+        let similar = self.resemblance(&candidates).files_like(bytes);
         prefer(&mut candidates, |file| similar.contains(file));
         // A student may rewrite their own files, but may only add to the provided ones.
         prefer(&mut candidates, |file| !self.is_provided(file));
@@ -159,14 +163,14 @@ impl Layout<'_> {
         in_lab.filter(|file| file.starts_with("src/")).chain(student_files)
     }
 
-    fn is_provided(&self, file: &str) -> bool {
+    /// Whether `file` is in the starter's `src/`, and is not a student file.
+    pub fn is_provided(&self, file: &str) -> bool {
         let is_student_file = self.lab.sheet.student_files.iter().any(|own| own == file);
-        !is_student_file && self.starter.contains_key(&self.lab.file(file))
+        file.starts_with("src/") && !is_student_file && self.starter.contains_key(&self.lab.file(file))
     }
 
-    /// Returns the `candidates` from which `bytes` seem to be derived: `bytes` have more than a third of the lines
-    /// that the starter has in that file and in no other candidate.
-    fn similar(&self, candidates: &[String], bytes: &[u8]) -> BTreeSet<String> {
+    /// Prepares to compare uploaded files with the starter's version of the `candidates`.
+    pub fn resemblance(&self, candidates: &[String]) -> Resemblance<'_> {
         let mut lines_by_file = BTreeMap::new();
         for file in candidates {
             if let Ok(text) = tree::text(self.starter, &self.lab.file(file)) {
@@ -174,13 +178,29 @@ impl Layout<'_> {
             }
         }
 
+        let is_unique = |line: &str| lines_by_file.values().filter(|lines| lines.contains(line)).count() == 1;
+        let mut unique_lines = BTreeMap::new();
+        for (&file, lines) in &lines_by_file {
+            unique_lines.insert(file.clone(), lines.iter().copied().filter(|line| is_unique(line)).collect());
+        }
+        Resemblance { unique_lines }
+    }
+}
+
+/// Recognizes the file of the starter from which an uploaded file is derived.
+pub struct Resemblance<'a> {
+    /// The lines that the starter has in each candidate and in no other.
+    unique_lines: BTreeMap<String, BTreeSet<&'a str>>,
+}
+
+impl Resemblance<'_> {
+    /// Returns the candidates of whose unique lines `bytes` have more than a third.
+    pub fn files_like(&self, bytes: &[u8]) -> BTreeSet<String> {
         let text = String::from_utf8_lossy(bytes);
         let uploaded = line_set(&text);
-        let is_unique = |line: &str| lines_by_file.values().filter(|lines| lines.contains(line)).count() == 1;
         let mut similar = BTreeSet::new();
-        for (&file, lines) in &lines_by_file {
-            let unique: BTreeSet<&str> = lines.iter().copied().filter(|line| is_unique(line)).collect();
-            if unique.intersection(&uploaded).count() * 3 > unique.len() {
+        for (file, unique) in &self.unique_lines {
+            if uploaded.iter().filter(|line| unique.contains(**line)).count() * 3 > unique.len() {
                 similar.insert(file.clone());
             }
         }
@@ -207,16 +227,9 @@ fn directory_name(path: &str) -> Option<&str> {
 
 /// Splits a file name into its original name and its re-upload number, as in `log (1).rs` or Canvas's
 /// `log-1.rs`.
-fn split_upload_number(path: &str) -> (String, u32) {
+pub fn split_upload_number(path: &str) -> (String, u32) {
     let name = path.rsplit('/').next().unwrap_or(path);
-    let stem = name.strip_suffix(".rs").unwrap_or(name);
-    let (stem, number) = numbered(stem);
-    if number == 0
-        && let Some((original, digits)) = stem.rsplit_once('-')
-        && let Ok(canvas_number) = digits.parse::<u32>()
-    {
-        return (format!("{original}.rs"), canvas_number);
-    }
+    let (stem, number) = repeated(name.strip_suffix(".rs").unwrap_or(name));
     (format!("{stem}.rs"), number)
 }
 

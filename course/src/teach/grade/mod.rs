@@ -8,12 +8,14 @@ pub mod class;
 pub mod compile;
 pub mod confine;
 mod design;
+mod doubts;
 mod earlier_starters;
 pub mod fault;
 mod gradebook;
 pub mod grader;
 mod harness;
 pub mod identify;
+mod kernel;
 mod loose_files;
 mod manual;
 mod not_graded;
@@ -65,7 +67,7 @@ use std::path::Path;
 use std::process::ExitCode;
 use uploads::{Upload, UploadedFile};
 
-/// The exit status if a submission has no score.
+/// The exit status if a submission has no score, or is held back.
 pub const NOT_GRADED_STATUS: u8 = 3;
 
 /// If the tool was re-executed as a sandbox process or a rustc wrapper, runs that role and returns its exit
@@ -84,7 +86,8 @@ pub fn accepted_files(folder: &Path, lab: &Lab, starter: &Tree) -> BTreeMap<Stri
     // The instructor chose this path, so it is safe to follow if it is a symlink.
     let path = folder.canonicalize().unwrap_or_else(|_| folder.to_owned());
     let files = vec![UploadedFile { name: uploads::name_of(&path), path, attempt: 0 }];
-    submissions::read(&Upload { student: String::new(), account: None, files }, lab, starter).files
+    let upload = Upload { student: String::new(), account: None, files };
+    submissions::read(&upload, &Selection::whole(lab.clone()), starter).files
 }
 
 /// Whether the effective user is root. Always false on platforms other than Unix.
@@ -116,6 +119,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let first_seed = args.seeds.as_deref().map(seeds::read).transpose()?;
     let standard = Standard::current(workspace, &selection, args, first_seed)?;
     let book = open_gradebook(args, &selection, &standard, std::mem::take(&mut download.uploads), roster)?;
+    let accepted = book.uploads_of(&args.accept)?;
 
     files::create_dir(&args.out)?;
     let setup = Setup::new(workspace, &selection.lab, args.in_container.as_deref(), &args.private_paths())?;
@@ -140,7 +144,9 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         out: &args.out,
         setup_digest: &digest(&(&setup_digest, &standard)),
     };
-    let book = batch.grade(&setup.base, args.jobs(), book)?;
+    let mut book = batch.grade(&setup.base, args.jobs(), book)?;
+    book.accept(&accepted)?;
+    write::class(&args.out, &book, &book.rows())?;
 
     let summary = format!(
         "{} of lab {} graded in {}, each test isolated by {}",
@@ -173,7 +179,7 @@ fn describe_isolation(isolation: Isolation) -> &'static str {
     }
 }
 
-/// Applies new manual points or a new roster to earlier results, without grading anything.
+/// Applies new manual points, a new roster or `--accept` to earlier results, without grading anything.
 fn update_results(args: &Args, workspace: &Workspace) -> Result<u8> {
     let stored = gradebook::stored_selection(&args.out).with_context(|| {
         format!("{} holds no results; next: name the submissions to grade", args.out.display())
@@ -191,8 +197,10 @@ fn update_results(args: &Args, workspace: &Workspace) -> Result<u8> {
     if let Some(last) = gradebook::stored_standard(&args.out) {
         standard = Standard { lab: standard.lab, ..last };
     }
-    let book = open_gradebook(args, &selection, &standard, Vec::new(), roster)?;
+    let mut book = open_gradebook(args, &selection, &standard, Vec::new(), roster)?;
+    let accepted = book.uploads_of(&args.accept)?;
     book.prepare_results()?;
+    book.accept(&accepted)?;
     write::class(&args.out, &book, &book.rows())?;
     finish(&args.out, &book, &format!("the results of lab {stored} were updated without grading"))
 }

@@ -1,6 +1,6 @@
 //! `cargo course grade --package`: writes everything that a hosted autograder needs to grade one lab.
 
-use super::{Args, class, seeds};
+use super::{Args, seeds};
 use crate::lab::Lab;
 use crate::learn::selection::Selection;
 use crate::show;
@@ -114,7 +114,7 @@ fn gradescope(args: &Args, workspace: &Workspace, selection: &Selection) -> Resu
         let bytes = text.replace("--lab LAB", &options).into_bytes();
         files.insert(name.to_owned(), File { bytes, executable: true });
     }
-    class::zip(&args.out, &files).with_context(|| format!("cannot write {}", args.out.display()))?;
+    tree::write_zip(&args.out, &files).with_context(|| format!("cannot write {}", args.out.display()))?;
     show::out(&format!(
         "wrote {} for lab {}\n\nnext: upload it to Gradescope, under \"Configure Autograder\" in a programming assignment, and raise the autograder's timeout to 20 minutes\n",
         args.out.display(),

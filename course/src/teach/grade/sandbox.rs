@@ -19,7 +19,6 @@ use crate::limits::Clock;
 use crate::teach::tree;
 use crate::workspace::files;
 use anyhow::{Context, Result, bail};
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{CWD, FileType, Mode, makedev, mknodat};
 use rustix::io::Errno;
 use rustix::mount::{
@@ -27,9 +26,9 @@ use rustix::mount::{
     mount_remount, unmount,
 };
 use rustix::process::{
-    Pid, PidfdFlags, Resource, Rlimit, Signal, WaitOptions, chdir, chroot, getegid, geteuid, getpid,
-    kill_process, pidfd_open, pivot_root, set_child_subreaper, set_parent_process_death_signal, setrlimit,
-    wait,
+    Pid, Resource, Rlimit, Signal, WaitId, WaitIdOptions, WaitOptions, chdir, chroot, getegid, geteuid,
+    getpid, kill_process, pivot_root, set_child_subreaper, set_parent_process_death_signal, setrlimit, wait,
+    waitid,
 };
 use rustix::thread::{
     CapabilitySet, UnshareFlags, capabilities, clear_ambient_capability_set,
@@ -196,18 +195,14 @@ fn watch(
 ) -> Result<Option<Termination>> {
     let clock = Clock::start();
     let pid = Pid::from_raw(i32::try_from(root_pid)?).context("invalid process ID")?;
-    let handle = pidfd_open(pid, PidfdFlags::empty())?;
     let page = page_size();
     let mut process_tree = ProcessTree::of(root_pid);
     let mut poll_interval = Duration::from_millis(10);
     loop {
-        let timeout = Timespec { tv_sec: 0, tv_nsec: i64::from(poll_interval.subsec_nanos()) };
-        let polled = poll(&mut [PollFd::new(&handle, PollFlags::IN)], Some(&timeout));
+        let has_exited = wait_for_exit(pid, poll_interval)?;
         time.elapsed = clock.elapsed();
-        match polled {
-            Ok(0) | Err(Errno::INTR) => {}
-            Ok(_) => return Ok(None),
-            Err(error) => return Err(error.into()),
+        if has_exited {
+            return Ok(None);
         }
 
         let tree = process_tree.now();
@@ -239,6 +234,27 @@ fn watch(
         }
         poll_interval = (poll_interval * 2).min(Duration::from_millis(40));
     }
+}
+
+/// How often [`wait_for_exit`] checks the child, and so the most that it adds to a program's time.
+const EXIT_CHECK_INTERVAL: Duration = Duration::from_millis(2);
+
+/// Returns whether the child `pid` exits within `timeout`. The child is not reaped.
+///
+/// This polls, because `pidfd_open` needs Linux 5.3, and because a process that has created a PID namespace cannot
+/// start a thread to wait in.
+#[allow(clippy::disallowed_methods, reason = "other programs run in real time")]
+fn wait_for_exit(pid: Pid, timeout: Duration) -> Result<bool> {
+    let clock = Clock::start();
+    let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+    while waitid(WaitId::Pid(pid), options)?.is_none() {
+        let left = timeout.saturating_sub(clock.elapsed());
+        if left.is_zero() {
+            return Ok(false);
+        }
+        std::thread::sleep(left.min(EXIT_CHECK_INTERVAL));
+    }
+    Ok(true)
 }
 
 /// The length of a clock tick in `/proc`, which Linux fixes at 100 ticks per second.

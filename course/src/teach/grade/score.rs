@@ -12,8 +12,8 @@ use crate::lab::{Part, Test};
 use serde::{Deserialize, Serialize};
 
 /// The version of the rules by which a score was produced. Results without a version may contain faults of the
-/// machine, and those before version 3 have no standard.
-pub const FORMAT: u32 = 3;
+/// machine, those before version 3 have no standard, and those before version 4 are never doubtful.
+pub const FORMAT: u32 = 4;
 
 /// The result of grading one submission.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,9 +57,27 @@ pub struct SubmissionScore {
     /// The student's manual points, if the class has any. Only the rows of a gradebook have them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub manual: Option<ManualScore>,
+    /// Why the upload is doubtful, if it is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub doubt: Option<Doubt>,
     /// Why the submission has no score. If this is set, the points are meaningless and must not be written.
     #[serde(skip)]
     pub not_graded: Option<String>,
+}
+
+/// The start of the reason why a doubtful upload has no score in the class's files.
+pub const HELD_BACK: &str = "held back";
+
+/// The doubt that a score is that of the code which the student meant to hand in.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Doubt {
+    /// One message for each cause.
+    pub reasons: Vec<String>,
+    /// A hash of the graded files and the reasons. An acceptance lasts as long as it stays the same.
+    pub digest: String,
+    /// Whether the instructor has decided to export the score as it is.
+    #[serde(rename = "accepted")]
+    pub is_accepted: bool,
 }
 
 /// The result of one graded test.
@@ -102,6 +120,9 @@ pub struct TestScore {
 /// If a submission's tests print more bytes than this in total, the instructor's table notes it, because that
 /// much output slows the tests down.
 const EXCESSIVE_OUTPUT_BYTES: u64 = 1 << 20;
+
+/// The maximum number of notes in a remark.
+const MAX_NOTES: usize = 10;
 
 /// The outcome of a graded test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -206,6 +227,28 @@ impl SubmissionScore {
         self.tests.iter().any(|test| matches!(test.verdict, Verdict::Stopped | Verdict::NotRun))
     }
 
+    /// Returns the reasons for which the score is held back, in one line, or `None` if it is not.
+    pub fn open_doubts(&self) -> Option<String> {
+        match &self.doubt {
+            Some(doubt) if !doubt.is_accepted => Some(doubt.reasons.join("; ")),
+            _ => None,
+        }
+    }
+
+    /// Returns the text with which the student's own results start if the score is held back.
+    pub fn doubt_for_student(&self) -> Option<String> {
+        Some(format!(
+            "This score may be too low: {}. Upload the archive that `cargo course submit {}` writes.",
+            self.open_doubts()?,
+            self.lab_number()
+        ))
+    }
+
+    /// Returns the lab's number, such as `07`.
+    pub fn lab_number(&self) -> &str {
+        self.lab.split('-').next().unwrap_or_default()
+    }
+
     /// Whether one of the remarks ends with `note`.
     pub fn has_note(&self, note: &str) -> bool {
         self.notes.iter().any(|known| known.ends_with(note))
@@ -217,12 +260,15 @@ impl SubmissionScore {
     }
 
     /// Summarizes compile errors, exceeded limits and ignored files in one line, for the instructor's table.
-    /// Notes after the first `max_notes` are only counted.
-    pub fn remark(&self, max_notes: usize) -> String {
+    /// Notes after the first [`MAX_NOTES`] are only counted.
+    pub fn remark(&self) -> String {
         if let Some(reason) = &self.not_graded {
             return format!("not graded: {reason}");
         }
         let mut remarks = Vec::new();
+        if let Some(doubt) = &self.doubt {
+            remarks.push(format!("accepted although {}", doubt.reasons.join("; ")));
+        }
         if !self.broken.is_empty() {
             let files: Vec<&str> = self.broken.iter().map(|broken| broken.file.as_str()).collect();
             remarks.push(format!("does not compile: {}", files.join(", ")));
@@ -239,8 +285,8 @@ impl SubmissionScore {
         if printed > EXCESSIVE_OUTPUT_BYTES {
             remarks.push(format!("{} MB of debug output", printed >> 20));
         }
-        remarks.extend(self.notes.iter().take(max_notes).cloned());
-        match self.notes.len().saturating_sub(max_notes) {
+        remarks.extend(self.notes.iter().take(MAX_NOTES).cloned());
+        match self.notes.len().saturating_sub(MAX_NOTES) {
             0 => remarks.join("; "),
             more => format!("{} (and {more} more)", remarks.join("; ")),
         }

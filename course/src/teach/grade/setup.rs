@@ -4,11 +4,12 @@ use super::confine::{Isolation, Limits};
 use super::grader::{self, Grader};
 use super::plan::{self, Plan};
 use super::slot::Slot;
-use super::{digest, fault, permissions, seeds};
+use super::{digest, fault, kernel, permissions, seeds};
 use crate::autograde::PROPTEST_SEED;
 use crate::lab::{self, Lab};
+use crate::prebuilt;
 use crate::teach::bugs;
-use crate::teach::starter::{self, manifest, prebuilt};
+use crate::teach::starter::{self, manifest};
 use crate::teach::tree::{self, Tree};
 use crate::testing::graded::{FAIL_ON_UNREAD_VIOLATION, OPTIONAL_COVERAGE, PROPTEST_NO_PERSISTENCE};
 use crate::workspace::Workspace;
@@ -55,6 +56,9 @@ impl Setup {
             None => workspace.target().join("grade"),
         };
         let lock = bugs::lock(&folder, "grade")?;
+        for warning in kernel::warnings(isolation, &folder) {
+            warn(format_args!("warning: {warning}"));
+        }
 
         let base = folder.join(&lab.folder.name);
         let given = derive_starter(workspace, lab, &[])?;

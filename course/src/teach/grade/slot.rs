@@ -4,7 +4,7 @@ use super::confine::{Isolation, Mount};
 use super::grader::secret;
 use super::harness;
 use crate::lab::Lab;
-use crate::teach::starter::prebuilt;
+use crate::prebuilt;
 use crate::teach::tree::{self, Tree, set_mode};
 use crate::workspace::files;
 use anyhow::Result;

@@ -1,14 +1,17 @@
 //! Reads the Rust files, external programs and design documents in all directories, archives and single files that one student
 //! submitted.
 
+use super::account;
 use super::archive::{self, Found, MAX_ENTRIES};
 use super::design::{self, Document};
 use super::uploads::{self, Upload, UploadedFile, name_of};
+use crate::autograde::own_files;
 use crate::lab::{Folder, primer};
 use crate::testing::external;
 use anyhow::{Context, Result, bail};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
+use std::time::{Duration, UNIX_EPOCH};
 
 /// The directories that never contain a student's own code.
 const IGNORED_DIRS: [&str; 7] =
@@ -25,6 +28,12 @@ const MAX_DEPTH: usize = 16;
 
 /// The maximum number of archives that are read from one directory.
 const MAX_ARCHIVES: usize = 20;
+
+/// The maximum number of single files, other than Rust files, that are compared with the lab's files.
+const MAX_OTHER_TEXTS: usize = 50;
+
+/// Archives whose modification times are closer than this were uploaded or copied together.
+const MIN_AGE_DIFFERENCE: Duration = Duration::from_secs(2);
 
 /// How files were submitted. Among files that were submitted together, a later variant takes precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,7 +54,52 @@ pub struct Source {
     pub kind: Kind,
     /// The files, keyed by their path in the archive or directory.
     pub found: Found,
+    /// Why the upload could not be read at all.
+    pub error: Option<String>,
     attempt: usize,
+    /// What shows when an archive was uploaded.
+    age: Option<Age>,
+}
+
+impl Source {
+    /// Whether the precedence itself puts this source before `other`, which follows it in [`Contents::sources`].
+    /// Otherwise their order is arbitrary.
+    pub fn is_known_to_precede(&self, other: &Source) -> bool {
+        let (Some(own), Some(others)) = (&self.age, &other.age) else { return true };
+        let is_same_upload = own.stem == others.stem && own.number == others.number;
+        // `anna.zip` and `anna.tar.gz` count as two attempts, although their names do not order them.
+        let is_later_attempt = self.attempt != other.attempt && (!is_same_upload || self.name == other.name);
+        is_later_attempt
+            || own.file_id != others.file_id
+            || (own.stem == others.stem && own.number > others.number)
+            || own.modified >= others.modified + MIN_AGE_DIFFERENCE
+    }
+}
+
+/// The evidence of when a file was uploaded.
+struct Age {
+    /// Canvas's ID of the file.
+    file_id: Option<u64>,
+    /// The name without its extension and without `number`.
+    stem: String,
+    /// The number of a repeated upload, or 0.
+    number: u32,
+    /// The modification time, since 1970.
+    modified: Duration,
+}
+
+impl Age {
+    fn of(file: &UploadedFile) -> Self {
+        let stem = archive::stem(&file.name).or_else(|| file.name.split('.').next()).unwrap_or_default();
+        let (stem, number) = uploads::repeated(stem);
+        let modified = file.path.symlink_metadata().and_then(|metadata| metadata.modified());
+        Age {
+            file_id: account::parse(&name_of(&file.path)).and_then(|name| name.file_id),
+            stem: stem.to_owned(),
+            number,
+            modified: modified.unwrap_or(UNIX_EPOCH).duration_since(UNIX_EPOCH).unwrap_or_default(),
+        }
+    }
 }
 
 /// The contents of one student's upload.
@@ -77,29 +131,44 @@ pub fn read(upload: &Upload) -> Contents {
         for file in files.iter().rev() {
             contents.add(file, &mut single_files);
         }
-        contents.push("", Kind::SingleFiles, single_files, files[0].attempt);
+        contents.push("", Kind::SingleFiles, single_files, files[0].attempt, None);
     }
     contents.sources.sort_by_key(|source| std::cmp::Reverse((source.attempt, source.kind)));
 
     let is_form = |name: &String| FORM_FILES.contains(&&**name);
-    if contents.sources.is_empty()
+    if contents.sources.iter().all(|source| source.kind == Kind::SingleFiles && source.found.files.is_empty())
         && !contents.other_files.is_empty()
         && contents.other_files.iter().all(is_form)
     {
-        let error = "the upload contains only text typed into the submission form; next: ask the student for the files";
-        contents.errors.push(error.to_owned());
+        let error = "the upload contains only text typed into the submission form";
+        let newest = upload.files.last().expect("the text is in a file");
+        contents.push_error(newest, error.to_owned());
     }
     contents
 }
 
 impl Contents {
-    fn push(&mut self, name: &str, kind: Kind, mut found: Found, attempt: usize) {
+    fn push(&mut self, name: &str, kind: Kind, mut found: Found, attempt: usize, age: Option<Age>) {
         for (path, bytes) in std::mem::take(&mut found.documents) {
             self.documents.push(Document { path, bytes, attempt, is_archived: kind == Kind::Archive });
         }
-        if kind == Kind::Archive || !found.files.is_empty() || !found.notes.is_empty() {
-            self.sources.push(Source { name: name.to_owned(), kind, found, attempt });
+        let is_empty = found.files.is_empty() && found.other_texts.is_empty() && found.notes.is_empty();
+        if kind == Kind::Archive || !is_empty {
+            self.sources.push(Source { name: name.to_owned(), kind, found, error: None, attempt, age });
         }
+    }
+
+    /// Records a file that cannot be read. It has the precedence of an archive.
+    fn push_error(&mut self, file: &UploadedFile, message: String) {
+        self.errors.push(message.clone());
+        self.sources.push(Source {
+            name: file.name.clone(),
+            kind: Kind::Archive,
+            found: Found::default(),
+            error: Some(message),
+            attempt: file.attempt,
+            age: Some(Age::of(file)),
+        });
     }
 
     fn add(&mut self, file: &UploadedFile, single_files: &mut Found) {
@@ -108,7 +177,7 @@ impl Contents {
             if error.chain().filter_map(|cause| cause.downcast_ref()).any(archive::is_machine_fault) {
                 self.machine_fault = Some(message.clone());
             }
-            self.errors.push(message);
+            self.push_error(file, message);
         }
     }
 
@@ -122,17 +191,29 @@ impl Contents {
         } else if !metadata.is_file() {
             single_files.note_skipped_link(name);
         } else if archive::is_archive(name) {
-            self.push(name, Kind::Archive, archive::read(path, &is_wanted)?, *attempt);
+            self.push(name, Kind::Archive, archive::read(path, &is_wanted)?, *attempt, Some(Age::of(file)));
         } else if let Some(extension) = archive::unsupported_extension(name) {
-            self.errors.push(format!(
-                "{} is a {extension} archive, which is not supported; next: extract it into a directory of the same name, or ask for a .zip",
-                name_of(path)
-            ));
+            self.push_error(
+                file,
+                format!("{} is a {extension} archive, which is not supported", name_of(path)),
+            );
         } else if name.ends_with(".rs") || design::is_document(name) {
             let reader = File::open(path)?;
             single_files.take(name.clone(), reader.metadata()?.len(), reader)?;
+        } else if archive::read(path, &is_wanted).is_ok_and(|found| !found.files.is_empty()) {
+            self.push_error(
+                file,
+                format!("{name} is an archive, but its name does not end in .zip or .tar.gz"),
+            );
         } else {
             self.other_files.push(name.clone());
+            // The file may be code under another name. Since it is not graded, an error costs nothing.
+            if metadata.len() <= own_files::max_bytes(false)
+                && single_files.other_texts.len() < MAX_OTHER_TEXTS
+                && let Ok(text) = fs::read_to_string(path)
+            {
+                single_files.other_texts.insert(name.clone(), text.into_bytes());
+            }
         }
         Ok(())
     }
@@ -145,7 +226,7 @@ impl Contents {
             walk.top_level
                 .retain(|path| name_of(path).ends_with(".rs") || design::is_document(&name_of(path)));
         }
-        self.push(&folder.name, Kind::Directory, walk.found, folder.attempt);
+        self.push(&folder.name, Kind::Directory, walk.found, folder.attempt, None);
 
         walk.archives.sort_by_key(|path| std::cmp::Reverse(uploads::upload_order(path)));
         if walk.archives.len() > MAX_ARCHIVES {
@@ -173,6 +254,8 @@ fn is_wanted(path: &str) -> bool {
         None => &parts[..],
     };
     (path.ends_with(".rs") || is_external(path) || design::is_document(path))
+        // macOS adds a `._NAME` for each file, and editors keep their locks in hidden files.
+        && !parts.last().is_some_and(|name| name.starts_with('.'))
         && !parts.iter().any(|part| IGNORED_DIRS.contains(part))
         && !inside
             .iter()
@@ -192,7 +275,7 @@ struct Walk {
     seen: usize,
     /// The Rust files in subdirectories.
     found: Found,
-    /// The supported archives at any depth.
+    /// The supported archives at any depth, and the others that are not in a subdirectory.
     archives: Vec<PathBuf>,
     /// The other regular files that are not in a subdirectory.
     top_level: Vec<PathBuf>,
@@ -212,11 +295,13 @@ impl Walk {
             let Some(name) = entry.file_name().to_str().map(str::to_owned) else { continue };
             let path = format!("{inside}{name}");
             let kind = entry.file_type()?;
+            let is_archive =
+                archive::is_archive(&name) || (depth == 0 && archive::unsupported_extension(&name).is_some());
             if kind.is_dir() {
                 if !IGNORED_DIRS.contains(&name.as_str()) && depth < MAX_DEPTH {
                     self.folder(&entry.path(), &format!("{path}/"), depth + 1)?;
                 }
-            } else if kind.is_file() && archive::is_archive(&name) && !is_os_metadata(&name) {
+            } else if kind.is_file() && is_archive && !is_os_metadata(&name) {
                 self.archives.push(entry.path());
             } else if kind.is_file() && depth == 0 {
                 if !is_os_metadata(&name) {

@@ -1,13 +1,15 @@
 //! Extracts the files that count for grading from whatever a student has uploaded.
 
+use super::doubts::Review;
 use super::loose_files::{Layout, LooseFile, Modules};
 use super::sources::{self, Contents, Kind, Source};
 use super::uploads::Upload;
 use super::{design, earlier_starters};
+use crate::autograde::modules::{ModuleTree, module_dir, other_path};
+use crate::autograde::own_files::is_same_text;
 use crate::autograde::partial_build::Files;
 use crate::lab::{Folder, Lab};
 use crate::learn::selection::Selection;
-use crate::teach::starter::whole_file::module_dir;
 use crate::teach::tree::{self, Tree};
 use crate::testing::{external, given};
 use anyhow::{Result, bail};
@@ -27,6 +29,8 @@ pub struct Submission {
     pub files: Files,
     /// Remarks about the files that were used, were ignored or are missing.
     pub notes: Vec<String>,
+    /// Why the files may not be those that the student meant to hand in. It is empty for most uploads.
+    pub doubts: Vec<String>,
 }
 
 impl Submission {
@@ -50,40 +54,58 @@ impl Submission {
 }
 
 /// One submitted version of a file of the lab.
-struct Version {
-    bytes: Vec<u8>,
-    /// The name of the archive, directory or single file that contained it.
-    origin: String,
-    /// The submitted path, if the file had to be matched by its name alone.
-    matched_from: Option<String>,
+#[derive(Clone)]
+pub struct Version {
+    /// The contents.
+    pub bytes: Vec<u8>,
+    /// The position of its source in the order of precedence.
+    pub source: usize,
+    /// The path within that source.
+    pub path: String,
+    /// Whether the file had to be matched by its name alone.
+    pub is_loose: bool,
     /// Whether the file is as it was handed out.
-    is_unchanged: bool,
+    pub is_unchanged: bool,
 }
 
 /// Versions of a lab's files, keyed by their path within the lab.
-type Versions = BTreeMap<String, Version>;
+pub type Versions = BTreeMap<String, Version>;
 
-/// Reads one student's submission for `lab`. `starter` holds the files as they were handed out.
+/// The files that one source has for the lab.
+pub struct Offer {
+    /// The lab's directory within the source, with a final slash unless it is empty. `None` if there is none.
+    pub root: Option<String>,
+    /// The files.
+    pub versions: Versions,
+}
+
+/// Reads one student's submission for the lab of `selection`. `starter` holds the files as they were handed out.
 ///
-/// An unreadable upload produces a note rather than an error, so that the rest of the class is still graded.
-pub fn read(upload: &Upload, lab: &Lab, starter: &Tree) -> Submission {
-    from_contents(sources::read(upload), upload, lab, starter)
+/// An unreadable upload produces a doubt rather than an error, so that the rest of the class is still graded.
+pub fn read(upload: &Upload, selection: &Selection, starter: &Tree) -> Submission {
+    from_contents(sources::read(upload), upload, selection, starter)
 }
 
 /// Like [`read`], but also returns the text of the student's design document, and fails if the machine could not read
 /// a file.
-pub fn read_for_grading(upload: &Upload, lab: &Lab, starter: &Tree) -> Result<(Submission, Option<String>)> {
+pub fn read_for_grading(
+    upload: &Upload,
+    selection: &Selection,
+    starter: &Tree,
+) -> Result<(Submission, Option<String>)> {
     let contents = sources::read(upload);
     if let Some(fault) = &contents.machine_fault {
         bail!("{fault}");
     }
-    let design = design::newest_text(&contents.documents, lab);
-    Ok((from_contents(contents, upload, lab, starter), design))
+    let design = design::newest_text(&contents.documents, &selection.lab);
+    Ok((from_contents(contents, upload, selection, starter), design))
 }
 
-fn from_contents(contents: Contents, upload: &Upload, lab: &Lab, starter: &Tree) -> Submission {
+fn from_contents(contents: Contents, upload: &Upload, selection: &Selection, starter: &Tree) -> Submission {
+    let lab = &selection.lab;
+    let sources = &contents.sources;
     let mut uploaded = contents.other_files;
-    for source in &contents.sources {
+    for source in sources {
         match source.kind {
             Kind::SingleFiles => uploaded.extend(source.found.files.keys().cloned()),
             Kind::Archive | Kind::Directory => uploaded.push(source.name.clone()),
@@ -91,30 +113,61 @@ fn from_contents(contents: Contents, upload: &Upload, lab: &Lab, starter: &Tree)
     }
 
     let mut details = Vec::new();
-    let merge = Merge::of(&contents.sources, &layout(&contents.sources, lab, starter), &mut details);
-    if let Some(note) = matched_by_name_note(&merge.chosen, lab) {
-        details.push(note);
-    }
+    let layout = layout(sources, lab, starter);
+    let merge = Merge::of(sources, &layout, &mut details);
     let files = accepted(&merge.chosen, lab, starter, &mut details);
+    let modules = module_tree(&files, lab, starter);
+    let review =
+        Review { selection, layout: &layout, sources, merge: &merge, accepted: &files, modules: &modules };
+    let mut doubts = review.reasons();
 
     let mut notes = contents.errors;
     if files.is_empty() {
         notes.append(&mut details);
-        notes.push(format!(
-            "no file of {0} was found; expected {0}/{1} and the other student files",
-            lab.folder.name, lab.sheet.student_files[0]
-        ));
+        notes.push(no_file_note(lab));
         if !uploaded.is_empty() {
-            notes.push(format!("ignored: {}", uploaded.join(", ")));
+            let ignored = format!("ignored: {}", uploaded.join(", "));
+            doubts.push(ignored.clone());
+            notes.push(ignored);
         }
     } else {
-        let used: BTreeSet<&str> = files.keys().map(|file| &*merge.chosen[file].origin).collect();
-        if let Some(note) = used_files_note(&used, uploaded, merge.has_older_attempt) {
-            notes.push(note);
-        }
+        let mut used = merge.chosen;
+        used.retain(|file, _| {
+            files.contains_key(file) && (modules.compiled.contains(file) || external::contains(lab, file))
+        });
+        let origins: BTreeSet<&str> = used.values().map(|version| origin(version, sources)).collect();
+        notes.extend(used_files_note(&origins, uploaded, merge.has_older_attempt));
         notes.append(&mut details);
+        notes.extend(matched_by_name_note(&used, lab));
     }
-    Submission { name: upload.student.clone(), files, notes }
+    Submission { name: upload.student.clone(), files, notes, doubts }
+}
+
+/// Returns the remark about an upload without any file of `lab`.
+pub fn no_file_note(lab: &Lab) -> String {
+    format!(
+        "no file of {0} was found; expected {0}/{1} and the other student files",
+        lab.folder.name, lab.sheet.student_files[0]
+    )
+}
+
+/// Returns the name of the archive, directory or single file that contained `version`.
+fn origin<'a>(version: &'a Version, sources: &'a [Source]) -> &'a str {
+    let source = &sources[version.source];
+    if source.kind == Kind::SingleFiles { &version.path } else { &source.name }
+}
+
+/// Returns the modules of the starter's `lab` with `files` laid over it.
+pub fn module_tree(files: &Files, lab: &Lab, starter: &Tree) -> ModuleTree {
+    let src = lab.file("src/");
+    let mut sources = Files::new();
+    for (path, file) in starter {
+        if let Some(inside) = path.strip_prefix(&src) {
+            sources.insert(format!("src/{inside}"), file.bytes.clone());
+        }
+    }
+    sources.extend(files.clone());
+    ModuleTree::of(&sources)
 }
 
 /// Returns the layout of a submission, with the modules that the files chosen from its `sources` declare.
@@ -138,15 +191,28 @@ fn layout<'a>(sources: &[Source], lab: &'a Lab, starter: &'a Tree) -> Layout<'a>
 }
 
 /// Returns the files of which a submission for `lab` has at least one.
-fn main_files(lab: &Lab) -> impl Iterator<Item = &str> {
+pub fn main_files(lab: &Lab) -> impl Iterator<Item = &str> {
     let commands = if lab.sheet.external_limit.is_some() { Some(external::COMMANDS) } else { None };
     lab.sheet.student_files.iter().map(String::as_str).chain(commands)
 }
 
+/// Returns every path that one of the [`main_files`] can have.
+fn main_paths(lab: &Lab) -> Vec<String> {
+    main_files(lab).map(str::to_owned).chain(main_files(lab).filter_map(other_path)).collect()
+}
+
+/// Whether the student has changed one of the [`main_files`] in `versions`.
+pub fn has_work(versions: &Versions, lab: &Lab) -> bool {
+    main_files(lab).filter_map(|file| versions.get(file)).any(|version| !version.is_unchanged)
+}
+
 /// Combines all sources of a student into one version of each file.
 #[derive(Default)]
-struct Merge {
-    chosen: Versions,
+pub struct Merge {
+    /// The version of each file that takes precedence.
+    pub chosen: Versions,
+    /// What each source has, whether or not it was used.
+    pub offers: Vec<Offer>,
     /// The student files that an archive or a directory has supplied, each with whether it was unchanged.
     from_trees: BTreeMap<String, bool>,
     /// Whether a source was skipped because newer ones have all of its student files.
@@ -157,9 +223,11 @@ impl Merge {
     /// Combines `sources`, which start with the one that takes precedence, and adds the remarks on them to `notes`.
     fn of(sources: &[Source], layout: &Layout, notes: &mut Vec<String>) -> Self {
         let mut merge = Merge::default();
-        for source in sources {
+        for (index, source) in sources.iter().enumerate() {
             notes.extend_from_slice(&source.found.notes);
-            merge.add(versions(source, layout, notes), source.kind, layout.lab);
+            let offer = offer(source, index, layout, notes);
+            merge.add(&offer.versions, source.kind, layout.lab);
+            merge.offers.push(offer);
         }
         merge
     }
@@ -167,7 +235,7 @@ impl Merge {
     /// Adds the files of a source that has lower precedence than all sources added so far.
     ///
     /// A student file as it was handed out never hides a version that the student has worked on.
-    fn add(&mut self, versions: Versions, kind: Kind, lab: &Lab) {
+    fn add(&mut self, versions: &Versions, kind: Kind, lab: &Lab) {
         let is_student_file = |file: &String| main_files(lab).any(|main| main == file);
         let student_files: Vec<(&String, &Version)> =
             versions.iter().filter(|(file, _)| is_student_file(file)).collect();
@@ -191,12 +259,12 @@ impl Merge {
         }
 
         for (file, version) in versions {
-            let is_preferred = match self.chosen.get(&file) {
-                Some(chosen) => chosen.is_unchanged && !version.is_unchanged && is_student_file(&file),
-                None => true,
+            let is_preferred = match self.chosen.get(file) {
+                Some(chosen) => chosen.is_unchanged && !version.is_unchanged && is_student_file(file),
+                None => !other_path(file).is_some_and(|other| self.chosen.contains_key(&other)),
             };
             if is_preferred {
-                self.chosen.insert(file, version);
+                self.chosen.insert(file.clone(), version.clone());
             }
         }
     }
@@ -208,39 +276,63 @@ impl Merge {
     }
 }
 
-/// Returns the files of `source` that belong to the lab.
-fn versions(source: &Source, layout: &Layout, notes: &mut Vec<String>) -> Versions {
+/// Returns the files for the lab in `source`, which has the position `index` in the order of precedence.
+fn offer(source: &Source, index: usize, layout: &Layout, notes: &mut Vec<String>) -> Offer {
     let Layout { lab, starter, .. } = *layout;
     // If the whole workspace was submitted, `.given/` holds the files as this student received them.
     let is_pristine_copy = |path: &str| path.split('/').any(|part| part == given::FOLDER);
     let (pristine, files): (Files, Files) =
         source.found.files.clone().into_iter().partition(|(path, _)| is_pristine_copy(path));
+    let add = |versions: &mut Versions, file: &str, path: &str, bytes: &[u8], is_loose: bool| {
+        let file = path_in_starter(file, lab, starter);
+        let is_unchanged = is_as_handed_out(&lab.file(&file), bytes, &pristine, starter);
+        // A source may have both `x.rs` and `x/mod.rs`.
+        if versions.get(&file).is_none_or(|other| other.is_unchanged) {
+            let path = path.to_owned();
+            versions
+                .insert(file, Version { bytes: bytes.to_vec(), source: index, path, is_loose, is_unchanged });
+        }
+    };
+    let under = |root: &str| {
+        let mut versions = Versions::new();
+        for (path, bytes) in files.range(root.to_owned()..) {
+            let Some(file) = path.strip_prefix(root) else { break };
+            add(&mut versions, file, path, bytes, false);
+        }
+        versions
+    };
 
-    let mut versions = Versions::new();
-    let roots = roots(files.keys(), lab);
+    let mut roots = roots(files.keys(), lab);
+    // A hidden directory, such as `.replaced/`, has backups.
+    roots.sort_by_cached_key(|root| {
+        (root.split('/').any(|part| part.starts_with('.')), !has_work(&under(root), lab))
+    });
     if let Some((root, others)) = roots.split_first() {
         notes.extend(others.iter().map(|other| format!("{other} was ignored in favor of {root}")));
-        for (path, bytes) in files {
-            let Some(file) = path.strip_prefix(root) else { continue };
-            let is_unchanged = is_as_handed_out(&lab.file(file), &bytes, &pristine, starter);
-            let origin = source.name.clone();
-            versions.insert(file.to_owned(), Version { bytes, origin, matched_from: None, is_unchanged });
-        }
-    } else {
-        for (file, LooseFile { path, bytes, .. }) in layout.place(files, notes) {
-            let is_unchanged = is_as_handed_out(&lab.file(&file), &bytes, &pristine, starter);
-            let origin = if source.kind == Kind::SingleFiles { path.clone() } else { source.name.clone() };
-            versions.insert(file, Version { bytes, origin, matched_from: Some(path), is_unchanged });
-        }
+        return Offer { root: Some(root.clone()), versions: under(root) };
     }
-    versions
+
+    let mut versions = Versions::new();
+    for (file, LooseFile { path, bytes, .. }) in layout.place(files, notes) {
+        add(&mut versions, &file, &path, &bytes, true);
+    }
+    Offer { root: None, versions }
 }
 
-/// Whether `bytes` equal the workspace's `file` in the student's `pristine` copies or, apart from line endings, in
-/// the starter.
+/// Returns the path under which the starter has the module in `file`, because `x.rs` and `x/mod.rs` are the same
+/// module. Any other file keeps its path.
+fn path_in_starter(file: &str, lab: &Lab, starter: &Tree) -> String {
+    match other_path(file) {
+        Some(other) if starter.contains_key(&lab.file(&other)) => other,
+        _ => file.to_owned(),
+    }
+}
+
+/// Whether `bytes` equal the workspace's `file` in the student's `pristine` copies or in the starter, apart from line
+/// endings.
 fn is_as_handed_out(file: &str, bytes: &[u8], pristine: &Files, starter: &Tree) -> bool {
     let pristine_path = format!("{}/{file}", given::FOLDER);
-    if pristine.iter().any(|(path, given)| given.as_slice() == bytes && path.ends_with(&pristine_path)) {
+    if pristine.iter().any(|(path, given)| path.ends_with(&pristine_path) && is_same_text(given, bytes)) {
         return true;
     }
     let Ok(given) = tree::text(starter, file) else { return false };
@@ -273,9 +365,9 @@ fn matched_by_name_note(chosen: &Versions, lab: &Lab) -> Option<String> {
     let mut matched = Vec::new();
     for file in &lab.sheet.student_files {
         if let Some(version) = chosen.get(file)
-            && let Some(path) = &version.matched_from
+            && version.is_loose
         {
-            matched.push((file, path));
+            matched.push((file, &version.path));
         }
     }
 
@@ -291,7 +383,7 @@ fn matched_by_name_note(chosen: &Versions, lab: &Lab) -> Option<String> {
 
 /// Selects the files that count: student files, new source files, and the permitted additions to provided
 /// files.
-fn accepted(chosen: &Versions, lab: &Lab, starter: &Tree, notes: &mut Vec<String>) -> Files {
+pub fn accepted(chosen: &Versions, lab: &Lab, starter: &Tree, notes: &mut Vec<String>) -> Files {
     let mut taken = Files::new();
     for (file, version) in chosen {
         let file = file.clone();
@@ -365,14 +457,18 @@ fn external_programs(chosen: &Versions, lab: &Lab, notes: &mut Vec<String>) -> F
 pub fn labs_in<'a>(upload: &Upload, labs: &'a [Lab]) -> Vec<&'a Lab> {
     let sources = sources::read(upload).sources;
     let files = || sources.iter().flat_map(|source| source.found.files.keys());
-    labs.iter().filter(|lab| files().any(|file| named_lab_dir(file, lab).is_some())).collect()
+    let is_in_upload = |lab: &&Lab| {
+        let main_paths = main_paths(lab);
+        files().any(|file| named_lab_dir(file, lab, &main_paths).is_some())
+    };
+    labs.iter().filter(is_in_upload).collect()
 }
 
-/// If `path` is a student file in a directory with the lab's name, returns that directory, such as
+/// If `path` is one of the `main_paths` in a directory with the lab's name, returns that directory, such as
 /// `work/07-paxos/`.
-fn named_lab_dir(path: &str, lab: &Lab) -> Option<String> {
+fn named_lab_dir(path: &str, lab: &Lab, main_paths: &[String]) -> Option<String> {
     let lab_dir = format!("{}/", lab.folder.name);
-    for file in main_files(lab) {
+    for file in main_paths {
         if let Some(root) = path.strip_suffix(file)
             && let Some(above) = root.strip_suffix(&lab_dir)
             && (above.is_empty() || above.ends_with('/'))
@@ -386,14 +482,15 @@ fn named_lab_dir(path: &str, lab: &Lab) -> Option<String> {
 /// Returns the candidates for the lab's directory, shallowest first. Directories with the lab's name take
 /// precedence over others that contain student files.
 fn roots<'a>(paths: impl Iterator<Item = &'a String>, lab: &Lab) -> Vec<String> {
+    let main_paths = main_paths(lab);
     let mut named = BTreeSet::new();
     let mut bare = BTreeSet::new();
     for path in paths {
-        if let Some(root) = named_lab_dir(path, lab) {
+        if let Some(root) = named_lab_dir(path, lab, &main_paths) {
             named.insert((root.matches('/').count(), root));
             continue;
         }
-        for file in main_files(lab) {
+        for file in &main_paths {
             let Some(root) = path.strip_suffix(file) else { continue };
             let other_lab = Folder::read(Path::new(root)).is_some();
             if (root.is_empty() || root.ends_with('/')) && !other_lab {
@@ -408,7 +505,7 @@ fn roots<'a>(paths: impl Iterator<Item = &'a String>, lab: &Lab) -> Vec<String> 
 #[cfg(test)]
 mod tests {
     use super::super::identify::KnownClass;
-    use super::super::{class, uploads};
+    use super::super::uploads;
     use super::*;
     use crate::workspace::files;
 
@@ -417,36 +514,48 @@ mod tests {
     const PROVIDED: &str = "one\ntwo\nthree";
 
     /// Reads the only student's submission for a lab with the student files `a.rs` and `b.rs`, which the starter
-    /// has as `todo`, and the provided files `a/given.rs`, `lib.rs` and `provided/b.rs`, with the text [`PROVIDED`].
+    /// has as `todo`, a `lib.rs` that declares them, and the provided files `a/given.rs` and `provided/b.rs`, with the
+    /// text [`PROVIDED`].
     /// Each upload is a path, and its text or, for a `.zip`, its entries as `path=text path=text`.
-    ///
-    /// Returns the accepted files in the form of those entries, and the first note.
-    fn submit(prefix: &str, uploaded: &[(&str, &str)]) -> (String, String) {
+    fn submission(prefix: &str, uploaded: &[(&str, &str)]) -> Submission {
         let folder = tempfile::tempdir().unwrap();
         for (name, text) in uploaded {
             let path = folder.path().join(format!("{prefix}{name}"));
             files::write(&path, text).unwrap();
             if name.ends_with(".zip") && text.contains('=') {
                 let entries = text.split(' ').filter_map(|entry| entry.split_once('='));
-                class::zip(
+                tree::write_zip(
                     &path,
                     &entries.map(|(path, text)| (path.to_owned(), text.to_owned().into())).collect(),
                 )
                 .unwrap();
             }
         }
-        let sheet = "number = 1\ntopic = \"x\"\ntitle = \"\"\nsummary = \"\"\nstudent_files = [\"src/a.rs\", \"src/b.rs\"]\nworlds = []\nexternal_limit = 9\npart = []\n";
+        submission_in(folder.path())
+    }
+
+    /// Like [`submission`], for the uploads in `folder`.
+    fn submission_in(folder: &Path) -> Submission {
+        let sheet = "number = 1\ntopic = \"x\"\ntitle = \"\"\nsummary = \"\"\nstudent_files = [\"src/a.rs\", \"src/b.rs\"]\nworlds = []\nexternal_limit = 9\n[[part]]\nid = \"a\"\ntitle = \"\"\nhours = 1\nfiles = [\"src/a.rs\", \"src/b.rs\"]\n";
         let lab = Lab {
             folder: Folder::read(Path::new("01-x")).unwrap(),
             sheet: crate::lab::parse(sheet).unwrap(),
         };
         let mut starter: Tree = lab.student_paths().map(|path| (path, "todo".to_owned().into())).collect();
-        for file in ["src/a/given.rs", "src/lib.rs", "src/provided/b.rs"] {
+        for file in ["src/a/given.rs", "src/provided/b.rs"] {
             starter.insert(lab.file(file), PROVIDED.to_owned().into());
         }
-        let download = uploads::all(folder.path(), &KnownClass::default()).unwrap();
+        starter.insert(lab.file("src/lib.rs"), "mod\ta;\nmod\tb;\n".to_owned().into());
+        starter.insert(lab.file(external::COMMANDS), "# none".to_owned().into());
+        starter.insert("course/src/lib.rs".to_owned(), String::new().into());
+        let download = uploads::all(folder, &KnownClass::default()).unwrap();
         let [upload] = &download.uploads[..] else { panic!("expected 1 student: {:?}", download.uploads) };
-        let Submission { files, notes, .. } = read(upload, &lab, &starter);
+        read(upload, &Selection::whole(lab), &starter)
+    }
+
+    /// Returns the accepted files of a [`submission`] in the form of an archive's entries, and the first note.
+    fn submit(prefix: &str, uploaded: &[(&str, &str)]) -> (String, String) {
+        let Submission { files, notes, .. } = submission(prefix, uploaded);
         let entries: Vec<String> =
             files.iter().map(|(file, bytes)| format!("{file}={}", String::from_utf8_lossy(bytes))).collect();
         (entries.join(" "), notes.first().cloned().unwrap_or_default())
@@ -549,7 +658,7 @@ mod tests {
         for parent in ["src/own/...rs", "src/..rs"] {
             let code = format!("src/a.rs=1 {parent}=mod\tlib;");
             let (files, _) = submit("ada/", &[("code.zip", &code), ("lib.rs", "2")]);
-            assert!(files.contains(parent) && !files.contains("lib.rs"), "{files}");
+            assert_eq!(files, "src/a.rs=1");
         }
     }
 
@@ -632,6 +741,102 @@ mod tests {
             "src/a.rs=2 src/b.rs=2",
             "graded the newest upload, ada; ignored: a.rs, old.zip",
         );
+    }
+
+    #[test]
+    fn a_module_counts_under_either_of_its_paths() {
+        for code in [
+            "src/a/mod.rs=1 src/b.rs=1",
+            "01-x/src/a.rs=todo 01-x/src/a/mod.rs=1 01-x/src/b/mod.rs=1",
+            "01-x/src/a.rs=1 01-x/src/a/mod.rs=todo 01-x/src/b.rs=1",
+        ] {
+            expect("ada/", &[("code.zip", code)], "src/a.rs=1 src/b.rs=1", "");
+        }
+        let uploaded = [("code.zip", "src/a.rs=mod\tpart; src/a/part/mod.rs=1"), ("part.rs", "2")];
+        expect("ada/", &uploaded, "src/a.rs=mod\tpart; src/a/part.rs=2", "used code.zip, part.rs");
+    }
+
+    #[test]
+    fn a_file_that_is_not_compiled_is_not_reported_as_used() {
+        let uploaded = [("5_code.zip", "src/a.rs=1 src/b.rs=1"), ("6_a (1)-1.rs", "2")];
+        assert_eq!(submit("ada_1001_", &uploaded).1, "used code.zip; ignored: a (1)-1.rs");
+    }
+
+    const CODE: (&str, &str) =
+        ("5_code.zip", "01-x/src/a.rs=mod\tpart; 01-x/src/a/part.rs=1 01-x/src/b.rs=1");
+
+    #[test]
+    fn an_upload_is_doubtful_if_other_code_may_have_been_meant() {
+        for (uploaded, reason) in [
+            (&[("5_report.pdf", "")][..], "no file of 01-x"),
+            (&[CODE, ("6_code.zip", "damaged")], "cannot read code.zip"),
+            (&[CODE, ("6_code.tar-1.gz", "")], "is a .gz archive"),
+            (&[("5_code.rar", ""), ("6_a.rs", "2")], "is a .rar archive"),
+            (&[CODE, ("6_final.zip", "code.zip=1")], "an archive in an archive"),
+            (&[CODE, ("6_final.zip", "/home/01-x/src/a.rs=2")], "points outside"),
+            (&[CODE, ("6_b (1)-1.rs", "2")], "b (1)-1.rs is not compiled, because no module"),
+            (&[("5_code.zip", "src/a.rs=1 src/B.rs=1")], "src/B.rs is not compiled, because no module"),
+            (&[CODE, ("6_mine.txt", "# none\na = 1")], "mine.txt is not compiled, but may be"),
+            (&[("5_a.rs", "1"), ("6_b.rs", "one\ntwo\nmine")], "version of src/b.rs"),
+            (&[CODE, ("6_code-1.zip", "part.rs=2")], "version of src/a/part.rs"),
+            (&[("5_code.zip", "new/01-x/src/a.rs=2 old/01-x/src/a.rs=1")], "old/01-x/src/a.rs in code.zip"),
+            (&[("5_code.zip", "01-x/src/a.rs=1 01-x-final/src/a.rs=2")], "version of src/a.rs"),
+            (&[("5_code.zip", "01-x/src/a.rs=todo a.rs=2")], "version of src/a.rs"),
+            (&[("5_code.zip", "new/a.rs=2 old/a.rs=1")], "version of src/a.rs"),
+            (&[("5_code.zip", "src/a.rs=1 src/a/mod.rs=2")], "version of src/a.rs"),
+            (&[("5_code.zip", "a.rs=mod\tpart; b.rs=mod\tpart; part.rs=1")], "part.rs in code.zip"),
+        ] {
+            let doubts = submission("ada_1001_", uploaded).doubts;
+            assert!(doubts.iter().any(|doubt| doubt.contains(reason)), "{uploaded:?}: {doubts:?}");
+        }
+    }
+
+    #[test]
+    fn a_file_in_an_encoding_that_rustc_rejects_is_doubtful() {
+        let folder = tempfile::tempdir().unwrap();
+        files::write(&folder.path().join("ada/src/a.rs"), b"// caf\xe9").unwrap();
+        assert_eq!(submission_in(folder.path()).doubts, ["src/a.rs cannot be read, because it is not UTF-8"]);
+    }
+
+    #[test]
+    fn archives_of_the_same_age_are_ordered_only_by_their_numbers() {
+        let folder = tempfile::tempdir().unwrap();
+        let is_ordered = |names: [&str; 2], seconds: [u64; 2]| {
+            let dir = folder.path().join(format!("{names:?}{seconds:?}"));
+            files::create_dir(&dir).unwrap();
+            for (name, seconds) in names.into_iter().zip(seconds) {
+                let time = std::time::UNIX_EPOCH + std::time::Duration::from_secs(seconds);
+                std::fs::File::create(dir.join(name)).unwrap().set_modified(time).unwrap();
+            }
+            let files = vec![uploads::UploadedFile { path: dir, name: "ada".to_owned(), attempt: 0 }];
+            let sources = sources::read(&Upload { student: String::new(), account: None, files }).sources;
+            sources[0].is_known_to_precede(&sources[1])
+        };
+        assert!(is_ordered(["draft.zip", "final.zip"], [10, 20]));
+        assert!(is_ordered(["code.zip", "code (1).zip"], [10, 10]));
+        assert!(is_ordered(["code.zip", "code-1.zip"], [10, 10]));
+        assert!(!is_ordered(["draft.zip", "final.zip"], [10, 11]));
+        assert!(!is_ordered(["draft (1).zip", "final.zip"], [10, 20]));
+    }
+
+    #[test]
+    fn a_resubmission_a_workspace_little_work_or_a_remark_is_not_doubtful() {
+        let workspace = "w/01-x/src/a.rs=1 w/01-x/src/._a.rs=0 w/01-x/src/b.rs=todo w/01-x.zip=0 w/02-y/src/a.rs=2 \
+            w/.given/01-x/src/a.rs=todo w/.replaced/1/01-x/src/a.rs=3 w/course/src/a.rs=4 w/copy/01-x/src/a.rs=1";
+        for uploaded in [
+            &[CODE, ("6_code-1.zip", "src/a.rs=2 src/b.rs=2")][..],
+            &[("4_code.zip", "damaged"), ("3_code.rar", ""), CODE],
+            &[CODE, ("6_a.rs", "without the module")],
+            &[CODE, ("6_b.rs", "2"), ("7_b-1.rs", "3")],
+            &[CODE, ("6_report.zip", "plot.rs=9"), ("7_notes.txt", "late")],
+            &[("5_code.zip", workspace)],
+            &[("5_code.zip", "01-x/src/a.rs=todo mine/01-x/src/a.rs=1")],
+            &[("5_code.zip", "src/a.rs=todo")],
+            &[("5_code.zip", "src/a.rs=1 src/provided/b.rs=changed src/bin/tool.rs=1")],
+            &[("5_code.zip", "src/a.rs=1 src/lib.rs=mod\ta;\nmod\tb;\n#[cfg(test)]mod\tmine; src/mine.rs=1")],
+        ] {
+            assert_eq!(submission("ada_1001_", uploaded).doubts, [""; 0], "{uploaded:?}");
+        }
     }
 
     #[test]

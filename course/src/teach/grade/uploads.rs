@@ -337,6 +337,18 @@ pub fn numbered(name: &str) -> (&str, u32) {
     (name, 0)
 }
 
+/// Like [`numbered`], but also splits off the number that Canvas appends, as in `a-1`.
+pub fn repeated(name: &str) -> (&str, u32) {
+    let (stem, number) = numbered(name);
+    if number == 0
+        && let Some((original, digits)) = stem.rsplit_once('-')
+        && let Ok(canvas_number) = digits.parse()
+    {
+        return (original, canvas_number);
+    }
+    (stem, number)
+}
+
 /// Returns a sort key that orders repeated uploads by the number in their name, then by modification time, and
 /// then by name, in which `code-1.zip` follows `code.zip`.
 pub fn upload_order(path: &Path) -> impl Ord + use<> {
@@ -352,7 +364,6 @@ pub fn name_of(path: &Path) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::class;
     use super::*;
     use crate::teach::tree::{self, File, Tree};
 
@@ -394,7 +405,8 @@ mod tests {
     fn students_in_archives(names: &[&str], known: &KnownClass) -> Vec<String> {
         let folder = tempfile::tempdir().unwrap();
         for name in names {
-            class::zip(&folder.path().join(format!("{name}.zip")), &empty_files("", &["src/a.rs"])).unwrap();
+            tree::write_zip(&folder.path().join(format!("{name}.zip")), &empty_files("", &["src/a.rs"]))
+                .unwrap();
         }
         students_of(folder.path(), known)
     }
@@ -438,7 +450,7 @@ mod tests {
             (&["anna/a.rs", "anna/b.rs"], &["anna: 1"]),
             (&["anna/code.zip", "anna/report.pdf"], &["anna: 1"]),
         ] {
-            class::zip(&zip, &empty_files("", files)).unwrap();
+            tree::write_zip(&zip, &empty_files("", files)).unwrap();
             assert_eq!(students(&zip), expected, "{files:?}");
         }
     }
@@ -474,10 +486,10 @@ mod tests {
             let (class, zip) = (folder.path().join("class"), folder.path().join("class/submissions.zip"));
             tree::write(&class, &empty_files("", files)).unwrap();
             assert_eq!(students(&class), expected, "extracted");
-            class::zip(&zip, &empty_files("", files)).unwrap();
+            tree::write_zip(&zip, &empty_files("", files)).unwrap();
             assert_eq!(students(&zip), expected, "zipped");
             assert_eq!(students(&class), expected, "both in one directory");
-            class::zip(&zip, &empty_files("Lab 7/", files)).unwrap();
+            tree::write_zip(&zip, &empty_files("Lab 7/", files)).unwrap();
             assert_eq!(students(&zip), expected, "zipped again with its directory");
         }
     }
@@ -502,7 +514,7 @@ mod tests {
     fn the_archive_of_one_student_is_not_mistaken_for_a_class() {
         let folder = tempfile::tempdir().unwrap();
         let zip = |name: &str| {
-            class::zip(&folder.path().join(name), &empty_files("", &["07-paxos/src/a.rs"])).unwrap();
+            tree::write_zip(&folder.path().join(name), &empty_files("", &["07-paxos/src/a.rs"])).unwrap();
             folder.path().join(name)
         };
         assert_eq!(students(&zip("ada_1001_50001_code.zip")), ["ada_1001: 1"]);

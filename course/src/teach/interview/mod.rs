@@ -151,7 +151,7 @@ impl Interviewer<'_> {
     /// Reads a submission. If the machine cannot read it, the student's sheet is removed, because it may be outdated.
     fn read(&self, upload: &Upload) -> Result<Submission> {
         let contents = fault::with_retries(&upload.student, || {
-            submissions::read_for_grading(upload, &self.selection.lab, self.given)
+            submissions::read_for_grading(upload, self.selection, self.given)
         });
         match contents {
             Ok((submission, _design)) => Ok(submission),

@@ -7,6 +7,7 @@ mod languages;
 mod pairs;
 
 use crate::lab::Lab;
+use crate::teach::bugs::variant;
 use crate::teach::grade::submissions::{self, Submission};
 use crate::teach::grade::{choose_lab, known_class, solved_files, uploads};
 use crate::teach::starter::{self, unfinished, whole_file};
@@ -35,7 +36,7 @@ pub struct Args {
     json: bool,
 }
 
-/// Compares all submissions with each other and with the reference solution, and prints the similar pairs.
+/// Compares all submissions with each other, with the reference solution and with its variants, and prints the similar pairs.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let download = uploads::all(&args.submissions, &known_class(workspace)?)?;
     let selection = choose_lab(workspace, args.lab.as_deref(), &download.uploads)?;
@@ -56,7 +57,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 
     let mut class = Class::new();
     for upload in &download.uploads {
-        let submission = match submissions::read_for_grading(upload, lab, &starter) {
+        let submission = match submissions::read_for_grading(upload, &selection, &starter) {
             Ok((submission, _design)) => submission,
             Err(error) => {
                 warn(format_args!("warning: {} was not compared: {error}", upload.student));
@@ -71,7 +72,17 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     }
 
     let solution = fingerprints::of_submission(&solved_files(lab)?, &provided);
-    let mut pairs = pairs::find(class, solution, usize::try_from(args.over)?);
+    let mut variants = Class::new();
+    for variant in variant::all(&lab.folder.path)? {
+        let name = format!("(variant {})", variant.id);
+        match variant.applied_to(solved_files(lab)?, lab, workspace) {
+            Ok(files) => {
+                variants.insert(name, fingerprints::of_submission(&files, &provided));
+            }
+            Err(error) => warn(format_args!("warning: {name} was not compared: {error:#}")),
+        }
+    }
+    let mut pairs = pairs::find(class, solution, variants, usize::try_from(args.over)?);
     if args.json {
         show::out(&format!("{}\n", serde_json::to_string(&pairs)?));
     } else {

@@ -46,21 +46,49 @@ pub struct Pair {
     is_copy: bool,
 }
 
-/// Returns the pairs that share at least `over` percent, including pairs with the reference solution. The most
-/// similar ones come first.
-pub fn find(mut class: Class, solution: Vec<Fingerprint>, over: usize) -> Vec<Pair> {
+/// Returns the pairs that share at least `over` percent, including pairs with the reference solution and with its
+/// `variants`. The most similar ones come first.
+pub fn find(mut class: Class, solution: Vec<Fingerprint>, variants: Class, over: usize) -> Vec<Pair> {
+    let variant_names: BTreeSet<String> = variants.keys().cloned().collect();
+    let mut published = variants;
+    published.insert(SOLUTION.to_owned(), solution);
+
     let mut unfiltered = class.clone();
-    unfiltered.insert(SOLUTION.to_owned(), solution.clone());
+    unfiltered.extend(published.clone());
     unfiltered.retain(|_, fingerprints| fingerprints.len() >= MIN_COPY_FINGERPRINTS);
     let mut found = compare_all(&unfiltered, COPY_PERCENT.max(over), &[]);
 
     remove_common_fingerprints(&mut class);
-    class.insert(SOLUTION.to_owned(), solution);
+    class.extend(published);
     found.extend(compare_all(&class, over, &found));
+    let mut found = with_closest_variants(found, &variant_names);
     found.sort_by_cached_key(|pair| {
         (Reverse((pair.shared, pair.same_names)), pair.left.clone(), pair.right.clone())
     });
     found
+}
+
+/// Removes the pairs with `variants`, except for each student's closest one, if that is closer than the reference
+/// solution. Variants share most of their code with it, so one copy would otherwise be reported many times.
+fn with_closest_variants(pairs: Vec<Pair>, variants: &BTreeSet<String>) -> Vec<Pair> {
+    let is_published = |name: &str| name == SOLUTION || variants.contains(name);
+    let has_variant = |pair: &Pair| variants.contains(&pair.left) || variants.contains(&pair.right);
+    let closeness = |pair: &Pair| (pair.shared, !has_variant(pair));
+
+    let mut closest: BTreeMap<String, Pair> = BTreeMap::new();
+    for pair in &pairs {
+        let student = match (is_published(&pair.left), is_published(&pair.right)) {
+            (true, false) => &pair.right,
+            (false, true) => &pair.left,
+            _ => continue,
+        };
+        if closest.get(student).is_none_or(|best| closeness(pair) > closeness(best)) {
+            closest.insert(student.clone(), pair.clone());
+        }
+    }
+
+    let others = pairs.into_iter().filter(|pair| !has_variant(pair));
+    others.chain(closest.into_values().filter(has_variant)).collect()
 }
 
 /// Removes fingerprints that occur in more than half of the submissions, and in at least 5, because those are the
@@ -242,7 +270,7 @@ mod tests {
                 ("third", given.clone() + &work(2, 12)),
             ];
             let class = texts.map(|(name, text)| (name.to_owned(), read(path, &text, &given)));
-            let found = find(class.into(), Vec::new(), 40);
+            let found = find(class.into(), Vec::new(), Class::new(), 40);
             let [pair] = &found[..] else { panic!("{found:?}") };
             assert_eq!((&*pair.left, &*pair.right, pair.same_names), ("one", "other", 0));
             assert!(pair.shared >= 80, "{pair:?}");
@@ -254,7 +282,7 @@ mod tests {
     fn copies_of_any_length_are_found_when_most_have_copied() {
         for lines in [6, 25, 150] {
             let class = class(12, |student| work(if student < 7 { 99 } else { student }, lines));
-            let mut found = find(class, read("a.rs", &work(99, lines), ""), 40);
+            let mut found = find(class, read("a.rs", &work(99, lines), ""), Class::new(), 40);
             // The 7 copiers and the reference solution form 28 pairs.
             assert_eq!(found.len(), 8 * 7 / 2, "{lines} lines: {found:?}");
             let groups = group(&mut found);
@@ -264,23 +292,36 @@ mod tests {
     }
 
     #[test]
+    fn a_copy_is_reported_against_the_closest_variant_only() {
+        let texts = [work(99, 60), work(99, 30) + &work(7, 30), work(8, 60), work(1, 60)];
+        let [solution, similar, rewritten, _] = texts.each_ref().map(|text| read("a.rs", text, ""));
+        let variants =
+            Class::from([("(variant A1)".to_owned(), similar), ("(variant A2)".to_owned(), rewritten)]);
+        let found = find(class(4, |student| texts[student as usize].clone()), solution, variants, 80);
+        let mut names: Vec<String> =
+            found.iter().map(|pair| format!("{} {}", pair.left, pair.right)).collect();
+        names.sort();
+        assert_eq!(names, ["(the solution) s00", "(variant A1) s01", "(variant A2) s02"]);
+    }
+
+    #[test]
     fn long_passage_counts_even_if_everybody_has_it() {
         let class = class(6, |student| work(99, 40) + &work(student, 30));
-        let found = find(class, read("a.rs", &work(99, 80), ""), 40);
+        let found = find(class, read("a.rs", &work(99, 80), ""), Class::new(), 40);
         assert_eq!(found.iter().filter(|pair| pair.left == SOLUTION).count(), 6, "{found:?}");
     }
 
     #[test]
     fn short_passages_that_everybody_has_are_ignored() {
         let text = |student| (0..9).map(|task| work(task, 6) + &work(100 + 10 * student + task, 2)).collect();
-        assert_eq!(find(class(2, text), Vec::new(), 40).len(), 1);
-        assert!(find(class(8, text), Vec::new(), 40).is_empty());
+        assert_eq!(find(class(2, text), Vec::new(), Class::new(), 40).len(), 1);
+        assert!(find(class(8, text), Vec::new(), Class::new(), 40).is_empty());
     }
 
     #[test]
     fn small_submission_does_not_hide_the_pairs_among_larger_ones() {
         let class = class(4, |student| work(99, if student == 0 { 10 } else { 60 }));
-        let mut found = find(class, Vec::new(), 40);
+        let mut found = find(class, Vec::new(), Class::new(), 40);
         assert!(group(&mut found).is_empty());
         assert_eq!(found.len(), 6);
     }
@@ -289,7 +330,7 @@ mod tests {
     fn executables_match_only_if_they_are_identical() {
         let programs = [("a", "\0one"), ("b", "\0one"), ("c", "\0two")];
         let class = programs.map(|(name, bytes)| (name.to_owned(), read("external/node", bytes, "")));
-        let found = find(class.into(), Vec::new(), 40);
+        let found = find(class.into(), Vec::new(), Class::new(), 40);
         let [pair] = &found[..] else { panic!("{found:?}") };
         assert_eq!((&*pair.right, pair.shared, &*pair.at), ("b", 100, "external/node"));
     }

@@ -1,7 +1,7 @@
 //! Removes the Markdown links that would be broken in a starter, such as links to labs that it omits.
 
 use crate::book::render;
-use crate::teach::tree::{File, Tree};
+use crate::teach::tree::{File, Tree, resolve};
 use pulldown_cmark::{Event, LinkType, Options, Parser, Tag};
 use std::ops::Range;
 
@@ -33,22 +33,6 @@ fn is_dead(tree: &Tree, page: &str, target: &str) -> bool {
         Some(_) => false,
         None => !path.is_empty() && !tree.keys().any(|file| file.starts_with(&format!("{path}/"))),
     }
-}
-
-/// Resolves a path that is relative to `page`. Returns `None` if the result is outside the workspace.
-pub fn resolve(page: &str, relative: &str) -> Option<String> {
-    let mut components: Vec<&str> = page.split('/').collect();
-    components.pop();
-    for component in relative.split('/') {
-        match component {
-            "" | "." => {}
-            ".." => {
-                components.pop()?;
-            }
-            name => components.push(name),
-        }
-    }
-    Some(components.join("/"))
 }
 
 /// Removes the markup of the links and images whose target `is_dead`, and keeps their text.

@@ -4,7 +4,6 @@ pub mod dead_links;
 mod docker;
 pub mod hint_data;
 pub mod manifest;
-pub mod prebuilt;
 pub mod prerequisites;
 mod readme;
 pub mod regions;
@@ -20,12 +19,12 @@ use crate::learn::paths::{self, Paths};
 use crate::learn::selection::Selection;
 pub use crate::learn::solved::Solved;
 use crate::learn::{mistakes, tasks};
-use crate::show;
 use crate::teach::bugs::variant;
 use crate::teach::exam;
 use crate::teach::tree::{self, Tree};
 use crate::testing::{external, given};
 use crate::workspace::Workspace;
+use crate::{prebuilt, show};
 use anyhow::{Result, bail};
 use prerequisites::Graph;
 use simnet::text::{quoted, warn};
@@ -80,6 +79,10 @@ const INSTRUCTOR_DIRS: [&str; 8] = [
 /// The settings for editors and the dev container, which a starter includes if they exist.
 const EDITOR_FILES: [&str; 3] =
     [".devcontainer/Dockerfile", ".devcontainer/devcontainer.json", ".vscode/settings.json"];
+
+/// The file that students get as `AGENTS.md`, if it exists. It has another name, so that it does not apply to the
+/// course's own repository.
+const AGENTS_TEMPLATE: &str = "course/src/teach/starter/agents_template.md";
 
 /// The reference pages that a starter includes, if they exist, each with its description for the README.
 const STUDENT_DOCS: [(&str, &str); 13] = [
@@ -333,14 +336,20 @@ pub fn derive(workspace: &Workspace, requested: &[Folder], solved: &Solved) -> R
     derive_with(workspace, requested, solved, None, None)
 }
 
-/// Like [`derive()`], but the starter includes the primer, and follows `route` if there is one.
+/// Like [`derive()`], but the starter includes the primer and `AGENTS.md`, and follows `route` if there is one.
 pub fn derive_for_students(
     workspace: &Workspace,
     requested: &[Folder],
     solved: &Solved,
     route: Option<&Route>,
 ) -> Result<(Vec<Lab>, Tree)> {
-    derive_with(workspace, requested, solved, route, primer::find(workspace)?.as_ref())
+    let (labs, mut tree) =
+        derive_with(workspace, requested, solved, route, primer::find(workspace)?.as_ref())?;
+    let template = workspace.root.join(AGENTS_TEMPLATE);
+    if template.is_file() {
+        tree.insert("AGENTS.md".to_owned(), tree::read_file(&template)?);
+    }
+    Ok((labs, tree))
 }
 
 fn derive_with(

@@ -114,18 +114,20 @@ ignores other changes to provided files, and `watch` and `test` warn about them.
 }
 
 fn hand_in(lab: &Lab) -> String {
-    let name = &lab.folder.name;
     format!(
         "
 ## Hand in
 
-Unless your instructor says otherwise, upload one archive of the lab's directory. Include the parts that came solved, and
-leave out every `target` directory. Practicals and the primer are not graded.
+```
+cargo course submit {}
+```
 
-```
-tar --exclude=target -czf {name}.tar.gz {name}
-```
-"
+This packs the files that count into `target/submit/{}.zip`, prints the points that they earn, and names every change that it
+leaves out. Unless your instructor says otherwise, upload that archive and nothing else. After a correction, run the command again,
+and upload the new archive. Practicals and the primer are not graded.
+",
+        lab.short(),
+        lab.folder.name
     )
 }
 

@@ -1,18 +1,17 @@
 //! Copies the subset of the workspace that is needed to build some labs.
 
 use crate::lab::{self, Folder};
+use crate::prebuilt::WORKSPACE_HACK;
 use crate::teach::starter::manifest;
 use crate::teach::tree::{self, Tree};
 use crate::workspace::Workspace;
 use anyhow::Result;
 
-/// The directory and package name of the crate that unifies the features of third-party dependencies.
-pub const WORKSPACE_HACK: &str = "workspace-hack";
-
 /// The top-level files that every copy of the workspace includes, if they exist.
-const ROOT_FILES: [&str; 9] = [
+const ROOT_FILES: [&str; 10] = [
     manifest::CARGO_CONFIG,
     manifest::ROOT,
+    ".gitattributes",
     ".gitignore",
     "Cargo.lock",
     "LICENSE-APACHE",

@@ -158,7 +158,7 @@ fn read_merge_base(existing: &Workspace) -> Result<Tree> {
     let mut base = Tree::new();
     if base_dir.is_dir() {
         for path in files::list_recursive(&base_dir)? {
-            let file = tree::read_file(&base_dir.join(&path))?;
+            let file = with_unix_line_endings(tree::read_file(&base_dir.join(&path))?);
             base.insert(path, file);
         }
     }
@@ -284,6 +284,18 @@ impl Merge {
         kind: FileKind,
         lab: Option<&Lab>,
     ) -> Result<()> {
+        // Git may have changed the line endings, which is no edit. Only a script has to get its own back.
+        let has_crlf = local.as_ref().and_then(File::text).is_some_and(|text| text.contains("\r\n"));
+        let local = local.map(with_unix_line_endings);
+        if let Some(local) = &local
+            && has_crlf
+            && local.bytes.starts_with(b"#!")
+        {
+            self.plan_write(path, local);
+        }
+        let new = new.cloned().map(with_unix_line_endings);
+        let new = new.as_ref();
+
         let is_student_file = kind != FileKind::Provided;
         let is_up_to_date = same_contents(local.as_ref(), new);
         let is_unchanged_in_course = base.is_some() && same_contents(base, new);
@@ -294,6 +306,7 @@ impl Merge {
         let is_untouched = same_contents(base, local.as_ref());
         let Some(new) = new else {
             if is_untouched {
+                self.write.remove(path);
                 self.remove.push(path.to_owned());
             }
             return Ok(());
@@ -400,6 +413,14 @@ impl Merge {
             ));
         }
         Ok(summary + &self.conflicts.concat())
+    }
+}
+
+/// Replaces each CRLF in a text file with LF. Like Git, it takes a file with a zero byte for binary.
+fn with_unix_line_endings(file: File) -> File {
+    match file.text() {
+        Some(text) if !text.contains('\0') => File { bytes: text.replace("\r\n", "\n").into_bytes(), ..file },
+        _ => file,
     }
 }
 

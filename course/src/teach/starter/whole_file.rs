@@ -6,6 +6,7 @@
 //! Ordinary regions in the file are its **subtasks**. Each has its own title, part and hint, but the stub need
 //! not have a function for it.
 
+use crate::autograde::modules::module_dir;
 use crate::lab::Lab;
 use crate::learn::selection::Selection;
 use crate::teach::starter::regions::{self, Region};
@@ -46,12 +47,6 @@ pub fn files(lab: &Lab) -> BTreeMap<String, Region> {
         }
     }
     files
-}
-
-/// Returns the directory of the submodules of `file`, with a final slash.
-pub fn module_dir(file: &str) -> String {
-    let module = file.strip_suffix("/mod.rs").or_else(|| file.strip_suffix(".rs"));
-    format!("{}/", module.unwrap_or(file))
 }
 
 /// Returns the files that hold the reference solution: the student files, and the files that starters omit.

@@ -1,6 +1,7 @@
 //! Keeps the scores of a class across runs of `grade`, and joins them with the roster into one row per student.
 
 mod export;
+mod held_back;
 pub mod history;
 mod saved;
 mod stored;
@@ -11,7 +12,7 @@ use super::manual::ManualPoints;
 use super::not_graded::{self, NotGraded};
 use super::points::Points;
 use super::roster::{Member, Roster, Worksheet, is_named_after, simplified};
-use super::score::SubmissionScore;
+use super::score::{HELD_BACK, SubmissionScore};
 use super::standard::Standard;
 use super::uploads::{Upload, UploadedFile};
 use super::write;
@@ -278,6 +279,8 @@ impl<'a> Gradebook<'a> {
             if let Some(difference) = self.other_standard(row) {
                 row.not_graded = Some(format!("{OUTDATED}, because it was graded with {difference}"));
                 row.possible = self.selection.lab.points();
+            } else if let Some(reasons) = row.open_doubts() {
+                row.not_graded = Some(format!("{HELD_BACK}: {reasons}"));
             }
             row.manual = self.manual.score_of(row);
         }

@@ -2,9 +2,9 @@
 
 use super::super::account::Platform;
 use super::super::manual::ManualScore;
-use super::super::score::SubmissionScore;
+use super::super::score::{HELD_BACK, SubmissionScore};
 use super::export::LeftOut;
-use super::{GROUP_HINT, Gradebook, NOT_ON_ROSTER, OUTDATED};
+use super::{GROUP_HINT, Gradebook, NOT_ON_ROSTER, OUTDATED, held_back};
 use crate::show;
 use anyhow::Result;
 
@@ -87,15 +87,16 @@ impl Gradebook<'_> {
 pub fn missing_scores(rows: &[SubmissionScore]) -> Vec<String> {
     let mut failed = Vec::new();
     let mut outdated = Vec::new();
+    let mut errors = Vec::new();
     for row in rows {
         match &row.not_graded {
             Some(reason) if reason.starts_with(OUTDATED) => outdated.push((reason, &*row.student)),
+            Some(reason) if reason.starts_with(HELD_BACK) => errors.push(held_back::error(row, reason)),
             Some(_) => failed.push(&*row.student),
             None => {}
         }
     }
 
-    let mut errors = Vec::new();
     if let Some(problem) = naming(&failed, "not graded, and so not exported") {
         errors.push(format!(
             "{problem}; next: remove the cause in the remark, and grade these submissions again"

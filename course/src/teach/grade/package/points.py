@@ -20,6 +20,8 @@ PARTS = "THE-PARTS"
 PACKAGE = Path(__file__).resolve().parent
 # The files as they were handed out.
 GIVEN = Path(".given")
+# `cargo course autograde` lists the files here that seem to be part of the solution, but are unused.
+DOUBTS = Path("target/course", f"{LAB}-doubts.txt")
 TOOL = os.environ.get("COURSE", "cargo course").split()
 # The time for building and testing. A job ends after 15 minutes, which include its setup and
 # the upload of its results.
@@ -42,11 +44,18 @@ class TestResult:
         return self.max_score if self.passed else 0
 
 
+def has_moved(path: Path) -> bool:
+    """Returns whether the student has the module `x.rs` as `x/mod.rs`, or the reverse."""
+    if path.name == "mod.rs":
+        return path.parent.with_suffix(".rs").exists()
+    return path.suffix == ".rs" and (path.with_suffix("") / "mod.rs").exists()
+
+
 def restore_provided_files() -> None:
     """Undoes the student's changes to provided files, except in the sources of a lab.
 
     `cargo course autograde` restores those sources, and keeps permitted additions
-    such as new fields.
+    such as new fields. Programs in other languages, in `external/`, are sources too.
     """
     if (PACKAGE / "given").is_dir():
         shutil.rmtree(GIVEN, ignore_errors=True)
@@ -55,7 +64,9 @@ def restore_provided_files() -> None:
     for file in filter(Path.is_file, GIVEN.rglob("*")):
         path = file.relative_to(GIVEN)
         is_in_lab = (GIVEN / path.parts[0] / "lab.toml").exists()
-        is_lab_source = is_in_lab and path.parts[1:2] == ("src",)
+        is_lab_source = is_in_lab and path.parts[1:2] in (("src",), ("external",))
+        if is_lab_source and has_moved(path):
+            continue
         # An unchanged file keeps its modification time, so that Cargo can reuse its build.
         if not path.exists() or (not is_lab_source and path.read_bytes() != file.read_bytes()):
             path.parent.mkdir(parents=True, exist_ok=True)
@@ -74,6 +85,7 @@ def run_tests() -> list[TestResult]:
     """Runs the graded tests. The script's arguments are passed to `cargo course autograde`."""
     results_file = Path("target/course", f"{LAB}.json")
     results_file.unlink(missing_ok=True)
+    DOUBTS.unlink(missing_ok=True)
     # Incremental compilation would slow the first build and enlarge the cache.
     os.environ["CARGO_INCREMENTAL"] = "0"
     seconds_left = build_tool()
@@ -95,6 +107,11 @@ def run_tests() -> list[TestResult]:
         if part["id"] in PARTS
         for test in part["test"]
     ]
+
+
+def read_doubts() -> list[str]:
+    """Returns the reasons for which `cargo course grade` would hold this checkout back."""
+    return DOUBTS.read_text(encoding="utf-8").splitlines() if DOUBTS.exists() else []
 
 
 def commit_time() -> str:
@@ -145,7 +162,8 @@ def report_to_github(tests: list[TestResult]) -> None:
     print(f"::notice title=Autograding complete::Points {score}/{max_score}")
     print(f"::notice title=Autograding report::{report}")
     if summary := os.environ.get("GITHUB_STEP_SUMMARY"):
-        lines = [f"## {LAB}: {score} of {max_score} points", "", "| Test | Points |", "|---|--:|"]
+        lines = [f"**This score may be too low:** {doubt}\n" for doubt in read_doubts()]
+        lines += [f"## {LAB}: {score} of {max_score} points", "", "| Test | Points |", "|---|--:|"]
         for test in tests:
             proves = test.proves.replace("|", "\\|")
             lines.append(f"| {proves}<br>`{test.name}` | {test.score}/{test.max_score} |")
@@ -178,7 +196,10 @@ def main() -> None:
     """Grades the checkout in the current directory."""
     restore_provided_files()
     report = report_to_classroom50 if "CLASSROOM" in os.environ else report_to_github
-    report(run_tests())
+    tests = run_tests()
+    for doubt in read_doubts():
+        print(f"::warning title=This score may be too low::{doubt}")
+    report(tests)
 
 
 if __name__ == "__main__":

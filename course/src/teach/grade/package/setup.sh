@@ -11,6 +11,11 @@ if ! command -v cargo >/dev/null; then
   curl --proto '=https' --tlsv1.2 --fail --silent --show-error https://sh.rustup.rs | sh -s -- -y --profile minimal --no-modify-path
 fi
 cd /autograder/source/course
+# The sandbox shows only the interpreters in /usr. Install any others that you allow here too.
+if grep -qs '^external_limit' ./*/lab.toml && [ ! -x /usr/bin/python3 ]; then
+  apt-get update
+  apt-get install --yes python3
+fi
 CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=none cargo build --package course
 empty=$(mktemp -d)
 bash /autograder/source/run_autograder "$empty" "$empty"

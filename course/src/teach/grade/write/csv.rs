@@ -4,9 +4,6 @@ use super::super::points::Points;
 use super::super::score::SubmissionScore;
 use crate::lab::Lab;
 
-/// The maximum number of notes in the `remark` column.
-const MAX_NOTES: usize = 10;
-
 /// Returns `grades.csv`, which has one row per student with the points of the tests, of each part, and in total. The
 /// points of a submission that was not graded are empty.
 pub fn grades(lab: &Lab, all: &[&SubmissionScore]) -> String {
@@ -24,7 +21,7 @@ pub fn grades(lab: &Lab, all: &[&SubmissionScore]) -> String {
             score.possible.to_string(),
         ];
         fields.extend(lab.sheet.parts.iter().map(|part| cell(score, score.of_part(&part.id))));
-        fields.push(score.remark(MAX_NOTES));
+        fields.push(score.remark());
         fields.extend(match &score.account {
             Some(account) => {
                 [account.id.clone(), account.name.clone(), if account.late { "late" } else { "" }.to_owned()]

@@ -27,12 +27,17 @@ pub fn text(lab: &Lab, score: &SubmissionScore) -> Result<String> {
 }
 
 fn value(lab: &Lab, score: &SubmissionScore, max_chars: usize) -> Value {
+    // The format has no text above the tests, so a doubt goes into the first message.
+    let mut doubt = score.doubt_for_student();
     let tests: Vec<Value> = score
         .tests
         .iter()
         .map(|test| {
             let file = lab.test(&test.test).map(|config| lab.file_of(config));
             let mut message = super::test_message(test);
+            if let Some(doubt) = doubt.take() {
+                message = format!("{doubt}\n\n{message}").chars().take(max_chars).collect();
+            }
             if !test.passed() {
                 message = message.chars().take(max_chars).collect();
             }

@@ -78,9 +78,10 @@ fn without_output(test: &TestScore) -> String {
     )
 }
 
-/// Returns the text above the list of tests: the score, remarks and compile errors.
+/// Returns the text above the list of tests: any doubt, the score, remarks and compile errors.
 fn overview(score: &SubmissionScore) -> String {
-    let mut lines = vec![format!("{}: {} of {} points", score.lab, score.total(), score.total_possible())];
+    let mut lines = Vec::from_iter(score.doubt_for_student());
+    lines.push(format!("{}: {} of {} points", score.lab, score.total(), score.total_possible()));
     lines.extend(score.comment().lines().map(str::to_owned));
     for note in &score.notes {
         // The remark about a skipped test quotes its output.

@@ -30,6 +30,9 @@ pub fn text(selection: &Selection, score: &SubmissionScore) -> String {
     let title = escape_html(&selection.title());
     let student = escape_html(&score.student);
     out.push_str(&format!("<title>{title}, {student}</title>\n<h1>{title}</h1>\n"));
+    if let Some(doubt) = score.doubt_for_student() {
+        out.push_str(&format!("<p class=\"no\">{}</p>\n", escape_html(&doubt)));
+    }
     out.push_str(&format!(
         "<p><b>{student}</b>: {} of {} points</p>\n",
         score.total(),

@@ -26,7 +26,7 @@ pub fn text(lab: &Lab, all: &[&SubmissionScore]) -> String {
             row.push(score.manual_points().map(|points| points.to_string()).unwrap_or_default());
             row.push(cell(score, score.total()));
         }
-        row.push(sanitized(&score.remark(1)));
+        row.push(sanitized(&score.remark()));
         table.add_row(row);
     }
     table::text(&table)

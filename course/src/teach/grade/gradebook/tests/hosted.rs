@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::teach::grade::identify::KnownClass;
-use crate::teach::grade::{class, uploads};
+use crate::teach::grade::uploads;
 
 /// Zips a download with a Rust file in each of `dirs`, and gives the first of them 1 point, the second 2, and so on.
 /// Returns the ID and the points of each row that has a submission, after the results have been stored and read again.
@@ -15,7 +15,7 @@ fn matched(download: &str, index: (&str, &str), dirs: &[&str], roster: &str) -> 
         tree.insert(format!("{download}/{dir}/code/src/a.rs"), String::new().into());
     }
     let zip = out.join(format!("{download}.zip"));
-    class::zip(&zip, &tree).unwrap();
+    tree::write_zip(&zip, &tree).unwrap();
 
     for upload in uploads::all(&zip, &KnownClass::default()).unwrap().uploads {
         let position = dirs.iter().position(|dir| upload.files[0].name == *dir).unwrap();

@@ -5,6 +5,7 @@ use crate::workspace::files;
 use anyhow::{Context, Result};
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 
 /// Maps relative paths, with `/` as the separator, to files.
@@ -111,6 +112,37 @@ pub fn write_file(path: &Path, file: &File) -> Result<()> {
         set_mode(path, 0o755)?;
     }
     Ok(())
+}
+
+/// Writes `files` to a zip archive, preserving their execute permissions.
+pub fn write_zip(path: &Path, files: &Tree) -> Result<()> {
+    let mut archive = zip::ZipWriter::new(fs::File::create(path)?);
+    let options = zip::write::SimpleFileOptions::default();
+    for (name, file) in files {
+        archive.start_file(
+            name.as_str(),
+            options.unix_permissions(if file.executable { 0o755 } else { 0o644 }),
+        )?;
+        archive.write_all(&file.bytes)?;
+    }
+    archive.finish()?;
+    Ok(())
+}
+
+/// Resolves a path that is relative to `page`. Returns `None` if the result is outside the workspace.
+pub fn resolve(page: &str, relative: &str) -> Option<String> {
+    let mut components: Vec<&str> = page.split('/').collect();
+    components.pop();
+    for component in relative.split('/') {
+        match component {
+            "" | "." => {}
+            ".." => {
+                components.pop()?;
+            }
+            name => components.push(name),
+        }
+    }
+    Some(components.join("/"))
 }
 
 /// Recursively removes a directory, if it exists.

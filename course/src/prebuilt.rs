@@ -1,11 +1,13 @@
 //! Seeds a new target directory with the crates that the workspace has already built.
 
-use crate::teach::starter::subset;
 use crate::workspace::{Workspace, files};
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
 use std::path::Path;
+
+/// The directory and package name of the crate that unifies the features of third-party dependencies.
+pub const WORKSPACE_HACK: &str = "workspace-hack";
 
 /// Copies the `dev` builds of third-party crates from the workspace's target directory to `target`, unless it
 /// already has a `debug` directory.
@@ -23,7 +25,7 @@ pub fn fill_with_framework(workspace: &Workspace, root: &Path, target: &Path) {
     if target.join("debug").exists() {
         return;
     }
-    for directory in ["simnet", subset::WORKSPACE_HACK] {
+    for directory in ["simnet", WORKSPACE_HACK] {
         copy_modification_times(&workspace.root.join(directory), &root.join(directory));
     }
     fill_with(workspace, root, target, |package| is_third_party(package) || is_framework(package));
@@ -42,7 +44,7 @@ fn is_third_party(package: &toml::Value) -> bool {
 
 fn is_framework(package: &toml::Value) -> bool {
     let name = package.get("name").and_then(toml::Value::as_str).unwrap_or_default();
-    name.starts_with("simnet") || name == subset::WORKSPACE_HACK
+    name.starts_with("simnet") || name == WORKSPACE_HACK
 }
 
 /// Gives each file in `copy` that equals its counterpart in `original` the same modification time, so that Cargo

@@ -1,0 +1,194 @@
+//! `cargo course submit`: packs the files of a lab that grading takes, and scores them in a scratch copy of the starter.
+
+use super::own_files::{self, OwnFiles};
+use super::partial_build::Files;
+use super::{Checkout, Settings, build_and_test};
+use crate::lab::{self, Lab};
+use crate::learn::selection::Selection;
+use crate::testing::graded::Graded;
+use crate::testing::{discarded, external, given};
+use crate::tree::{self, File, Tree};
+use crate::workspace::{Workspace, files};
+use crate::{prebuilt, show, table};
+use anyhow::{Context, Result, ensure};
+use simnet::text::warn;
+use std::fs;
+use std::time::Duration;
+
+/// The arguments of `submit`.
+#[derive(clap::Args)]
+pub struct Args {
+    /// The lab (`07`); with parts (`07:a-c`), only those are scored, and the archive is the same
+    #[arg(value_name = "LAB[:PARTS]")]
+    lab: String,
+}
+
+/// The name of the document that the report of `grade` shows to the instructor.
+const DESIGN_DOCUMENT: &str = "DESIGN.md";
+
+/// Only each test has a time limit, because the first build on a slow machine can take long.
+const SETTINGS: Settings = Settings { limit: None, total: Duration::MAX, prints_failures: false };
+
+/// Writes the archive, and prints its files, its score and the changes that it leaves out. Failing tests do not affect
+/// the exit status.
+pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
+    let mut lab = Selection::parse(workspace, &args.lab)?.lab;
+    let given = Workspace { root: workspace.root.join(given::FOLDER) };
+    let originals = given.root.join(&lab.folder.name);
+    ensure!(
+        originals.is_dir(),
+        "{} does not exist, so your changes cannot be told from the provided code; next: run this command in a starter, and restore {}/ with git if you have deleted it",
+        workspace.shown(&originals),
+        given::FOLDER
+    );
+    // The student may have edited `lab.toml`.
+    lab.sheet = Selection::parse(&given, &args.lab)?.lab.sheet;
+
+    let dir = workspace.target().join("submit");
+    files::create_dir(&dir)?;
+    let lock = fs::File::create(dir.join("lock"))?;
+    // A file system without locks must not prevent the submission.
+    let _ = lock.lock();
+    let archive = dir.join(format!("{}.zip", lab.folder.name));
+    // After an error, an earlier archive must not be mistaken for the new one.
+    files::prepare_output_path(&archive)?;
+
+    let own = OwnFiles::read(&lab, &originals)?;
+    let packed = pack(&lab, &own.taken)?;
+    tree::write_zip(&archive, &packed).with_context(|| format!("cannot write {}", archive.display()))?;
+    let names: String = packed.keys().map(|path| format!("  {path}\n")).collect();
+    let archive = workspace.shown(&archive);
+    show::out(&format!("wrote {archive}, with {}:\n{names}\n", show::count(packed.len(), "file")));
+
+    let scratch = Workspace { root: dir.join("workspace") };
+    let score = write_scratch_copy(workspace, &lab, &packed, &scratch)
+        .and_then(|()| score(&scratch, &args.lab, &given));
+    if let Ok(score) = &score {
+        show::out(score);
+    }
+    show::out(&left_out(workspace, &lab, &own, &packed)?);
+    score.with_context(|| format!("{archive} is complete, but could not be scored"))?;
+    show::out(&format!("\nnext: upload {archive} as it is\n"));
+    Ok(0)
+}
+
+/// Returns the line that tells a student how to hand in `lab`. It is empty if there is nothing to hand in.
+pub fn reminder(workspace: &Workspace, lab: &Lab) -> String {
+    if lab.is_primer() || !workspace.is_starter() {
+        return String::new();
+    }
+    format!("to hand in lab {0}: cargo course submit {0}\n", lab.short())
+}
+
+/// Returns the contents of the archive: the `taken` files and the design document, under the lab's directory.
+fn pack(lab: &Lab, taken: &Files) -> Result<Tree> {
+    let mut packed = Tree::new();
+    for (file, bytes) in taken {
+        let is_external = external::contains(lab, file);
+        let max = own_files::max_bytes(is_external);
+        ensure!(
+            bytes.len() as u64 <= max,
+            "{} has {} bytes, but grading takes only files of up to {} MB; next: split it, or move it out of the lab",
+            lab.file(file),
+            bytes.len(),
+            max >> 20
+        );
+        packed.insert(lab.file(file), File { bytes: bytes.clone(), executable: is_external });
+    }
+
+    for file in files::list_recursive(&lab.folder.path)? {
+        let name = file.rsplit('/').next().unwrap_or(&file);
+        if name.eq_ignore_ascii_case(DESIGN_DOCUMENT) && !external::contains(lab, &file) {
+            packed.insert(lab.file(&file), tree::read_file(&lab.folder.path.join(&file))?);
+        }
+    }
+    Ok(packed)
+}
+
+/// Makes `scratch` a copy of the starter, with the `packed` files and the student's code of the labs that `lab` uses.
+fn write_scratch_copy(workspace: &Workspace, lab: &Lab, packed: &Tree, scratch: &Workspace) -> Result<()> {
+    let given = Workspace { root: workspace.root.join(given::FOLDER) };
+    let mut copy = Tree::new();
+    for path in files::list_recursive(&given.root)? {
+        let file = tree::read_file(&given.root.join(&path))?;
+        copy.insert(path, file);
+    }
+    copy.extend(tree::read_existing(&workspace.root, ["Cargo.lock"])?);
+
+    let imports = lab::with_imports(&given, &[lab::find_folder(&given, &lab.folder.name)?])?;
+    for earlier in imports.iter().filter(|folder| folder.name != lab.folder.name) {
+        let sources = format!("{}/src", earlier.name);
+        copy.retain(|path, _| !path.starts_with(&format!("{sources}/")));
+        copy.extend(tree::read_dir(&workspace.root, &sources)?);
+    }
+    copy.extend(packed.clone());
+
+    tree::write(&scratch.root, &copy)?;
+    // The copy needs a build directory of its own, because Cargo would mistake its builds for the workspace's.
+    prebuilt::fill_with_framework(workspace, &scratch.root, &scratch.target());
+    Ok(())
+}
+
+/// Grades the parts that `selected` names in `scratch`, and describes the result.
+fn score(scratch: &Workspace, selected: &str, given: &Workspace) -> Result<String> {
+    let selection = Selection::parse(scratch, selected)?;
+    let lab = &selection.lab;
+    warn(format_args!("{:>12} these files in a copy of the starter", "Grading"));
+    let mut checkout = Checkout::read(scratch, lab, given.root.join(&lab.folder.name))?;
+    checkout.target = Some(scratch.target());
+    let results = build_and_test(&checkout, &SETTINGS)?;
+
+    let has_passed = |name: &str| {
+        results.iter().any(|result: &Graded| result.name == name && result.verdict.earns_points())
+    };
+    let mut table = table::with_header(&["part", ">points", ">failing tests"]);
+    let mut total = 0;
+    for part in &lab.sheet.parts {
+        let (passed, failed): (Vec<_>, Vec<_>) = part.tests.iter().partition(|test| has_passed(&test.name));
+        let points: u32 = passed.iter().map(|test| test.points).sum();
+        total += points;
+        table.add_row([part.name(), format!("{points}/{}", part.points()), failed.len().to_string()]);
+    }
+
+    let mut note = format!(
+        "The archive earns {total} of {} points. This score uses your own earlier labs and the public seeds. Grading \
+         uses the course's solutions of earlier labs, and may use secret seeds.",
+        lab.points()
+    );
+    if total < lab.points() {
+        note.push_str(&format!(" `cargo course test {}` explains a test that fails there too.", lab.short()));
+    }
+    Ok(format!("{}\n{}\n{}", selection.title(), table::text(&table), show::wrap(&note, 0, table::width())))
+}
+
+/// Lists every change of the student's that the archive lacks. The text is empty if there is none.
+fn left_out(workspace: &Workspace, lab: &Lab, own: &OwnFiles, packed: &Tree) -> Result<String> {
+    let mut text = discarded::complete_list(workspace, lab);
+    for doubt in &own.doubts {
+        let advice = "Unless you no longer need the file, correct the `mod` lines.";
+        let warning = format!("warning: {doubt}, so the archive leaves it out. {advice}");
+        text.push_str(&format!("\n{}", show::wrap(&warning, 0, table::width())));
+    }
+
+    let originals = workspace.root.join(given::FOLDER).join(&lab.folder.name);
+    let provided = given::given_files(&originals, lab)?;
+    let mut others = Vec::new();
+    for file in files::list_recursive(&lab.folder.path)? {
+        let is_covered = packed.contains_key(&lab.file(&file))
+            || provided.contains(&file)
+            || own.moved.contains(&file)
+            || own.doubts.contains(&own_files::undeclared(&file));
+        if is_covered || lab.is_in_practical(&file) {
+            continue;
+        }
+        let bytes = tree::read_file(&lab.folder.path.join(&file))?.bytes;
+        if !fs::read(originals.join(&file)).is_ok_and(|original| own_files::is_same_text(&original, &bytes)) {
+            others.push(format!("  {}\n", lab.file(&file)));
+        }
+    }
+    if !others.is_empty() {
+        others.sort();
+        text.push_str(&format!("\nGrading does not use these new or changed files:\n{}", others.concat()));
+    }
+    Ok(text)
+}

@@ -1,0 +1,343 @@
+//! Decides whether an upload is **doubtful**: whether its score may be that of other code than the student meant to
+//! hand in.
+//!
+//! Every file that the student has changed must be compiled, or lose to another version by the documented precedence,
+//! or belong to something else than the lab. Names and contents are compared here only to raise a doubt, and never to
+//! choose a file.
+
+use super::archive::Skipped;
+use super::earlier_starters;
+use super::loose_files::{Layout, Resemblance, split_upload_number};
+use super::sources::{Kind, Source};
+use super::submissions::{self, Merge, Version};
+use crate::autograde::modules::ModuleTree;
+use crate::autograde::own_files;
+use crate::autograde::partial_build::Files;
+use crate::lab::Folder;
+use crate::learn::selection::Selection;
+use crate::testing::external;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+/// The maximum number of reasons that are given for one upload.
+const MAX_REASONS: usize = 10;
+
+/// The most files of one name that are considered, which bounds the work for each uploaded file.
+const MAX_NAMESAKES: usize = 16;
+
+/// An upload, and what was made of it.
+pub struct Review<'a> {
+    /// The parts that are graded.
+    pub selection: &'a Selection,
+    /// The lab and its starter.
+    pub layout: &'a Layout<'a>,
+    /// The student's uploads, starting with the one that takes precedence.
+    pub sources: &'a [Source],
+    /// The versions that were chosen from `sources`.
+    pub merge: &'a Merge,
+    /// The files that are graded.
+    pub accepted: &'a Files,
+    /// The modules of the starter with `accepted` laid over it.
+    pub modules: &'a ModuleTree,
+}
+
+impl Review<'_> {
+    /// Returns the reasons why the upload is doubtful, if there are any.
+    pub fn reasons(&self) -> Vec<String> {
+        let mut reasons = Vec::new();
+        for index in 0..self.sources.len() {
+            if !self.is_superseded(index) {
+                reasons.extend(self.unreadable(index));
+            }
+        }
+        if self.accepted.is_empty() {
+            reasons.push(submissions::no_file_note(self.layout.lab));
+        } else {
+            reasons.extend(self.badly_encoded());
+            reasons.extend(self.undeclared());
+            reasons.extend(self.unordered());
+        }
+        reasons.truncate(MAX_REASONS);
+        reasons
+    }
+
+    /// Whether the precedence puts the source `one` before the source `other`.
+    fn outranks(&self, one: usize, other: usize) -> bool {
+        one < other && self.sources[one].is_known_to_precede(&self.sources[other])
+    }
+
+    /// Whether sources that outrank this one have a complete solution, so that its contents cannot matter.
+    fn is_superseded(&self, index: usize) -> bool {
+        let lab = self.layout.lab;
+        let mut needed: Vec<&str> = lab.sheet.student_files.iter().map(String::as_str).collect();
+        needed.retain(|file| self.selection.needs(file));
+        if self.accepted.contains_key(external::COMMANDS) {
+            needed = vec![external::COMMANDS];
+        }
+
+        let mut has_work = false;
+        for file in needed {
+            match self.merge.chosen.get(file) {
+                Some(version) if self.outranks(version.source, index) => has_work |= !version.is_unchanged,
+                _ => return false,
+            }
+        }
+        has_work
+    }
+
+    /// Describes what could not be read in a source, as far as it may be a part of the lab.
+    fn unreadable(&self, index: usize) -> Vec<String> {
+        let Source { name, found, error, .. } = &self.sources[index];
+        let offer = &self.merge.offers[index];
+        let mut reasons = Vec::from_iter(error.clone());
+
+        for Skipped { path, reason } in &found.skipped {
+            let is_for_lab = match (&offer.root, path.strip_prefix(offer.root.as_deref().unwrap_or_default()))
+            {
+                (None, _) => !self.is_in_other_lab(path),
+                (Some(_), Some(file)) if external::contains(self.layout.lab, file) => {
+                    self.accepted.contains_key(external::COMMANDS)
+                }
+                (Some(_), file) => file.is_some_and(|file| file.starts_with("src/")),
+            };
+            if is_for_lab {
+                reasons.push(reason.clone());
+            }
+        }
+
+        // A workspace may contain an archive of itself, which then has lower precedence.
+        if let Some(inner) = &found.inner_archive
+            && !submissions::has_work(&offer.versions, self.layout.lab)
+        {
+            reasons.push(format!(
+                "{name} contains the archive {inner}, and an archive in an archive is not read"
+            ));
+        }
+        reasons
+    }
+
+    /// Describes the modules that the compiler cannot read, because an editor or a mail program has re-encoded them.
+    fn badly_encoded(&self) -> Vec<String> {
+        let mut reasons = Vec::new();
+        for (file, bytes) in self.accepted {
+            if self.modules.compiled.contains(file) && std::str::from_utf8(bytes).is_err() {
+                reasons.push(format!("{file} cannot be read, because it is not UTF-8"));
+            }
+        }
+        reasons
+    }
+
+    /// Describes the new and changed files in `src/` that no module declares.
+    fn undeclared(&self) -> Vec<String> {
+        let Layout { lab, starter, .. } = *self.layout;
+        let mut candidates: Vec<(&String, &Version)> = self.merge.chosen.iter().collect();
+        candidates.retain(|(file, version)| {
+            file.starts_with("src/")
+                && self.accepted.contains_key(*file)
+                && !version.is_unchanged
+                && !self.layout.is_provided(file)
+                && !self.modules.declares(file)
+        });
+        if candidates.is_empty() {
+            return Vec::new();
+        }
+
+        // Grading discards a `#[cfg(test)]` in a provided file, which cannot change a score.
+        let as_uploaded =
+            self.merge.chosen.iter().map(|(file, version)| (file.clone(), version.bytes.clone()));
+        let unit_tests = submissions::module_tree(&as_uploaded.collect(), lab, starter).unit_tests;
+        // A later upload may have replaced the file that declared a module.
+        let mut formerly_declared = Vec::new();
+        for (index, offer) in self.merge.offers.iter().enumerate() {
+            let mut tree = ModuleTree::default();
+            if self.is_outranked(index) {
+                let files = submissions::accepted(&offer.versions, lab, starter, &mut Vec::new());
+                tree = submissions::module_tree(&files, lab, starter);
+            }
+            formerly_declared.push(tree);
+        }
+
+        let mut reasons = Vec::new();
+        for (file, version) in candidates {
+            if formerly_declared[version.source].declares(file)
+                || unit_tests.contains(file)
+                || earlier_starters::was_provided(lab, file, &version.bytes)
+            {
+                continue;
+            }
+            reasons.push(own_files::undeclared(if version.is_loose { &version.path } else { file }));
+            if reasons.len() == MAX_REASONS {
+                break;
+            }
+        }
+        reasons
+    }
+
+    /// Describes the unused files that may be a better version of a file of the lab.
+    fn unordered(&self) -> Vec<String> {
+        let recognizer = self.recognizer();
+        let mut reasons = Vec::new();
+        for (index, source) in self.sources.iter().enumerate() {
+            let versions = &self.merge.offers[index].versions;
+            let placed: BTreeMap<&String, &String> =
+                versions.iter().map(|(file, version)| (&version.path, file)).collect();
+            let is_outranked = self.is_outranked(index);
+
+            for (path, bytes) in source.found.files.iter().chain(&source.found.other_texts) {
+                if self.belongs_elsewhere(index, path) || recognizer.known.contains(&without_returns(bytes)) {
+                    continue;
+                }
+                let contested = match placed.get(path).copied() {
+                    Some(file) if versions[file].is_unchanged => None,
+                    Some(file) if recognizer.own.contains(file) => self.unless_lost(file, index),
+                    Some(file) if self.layout.is_provided(file) => match self.merge.chosen.get(file) {
+                        Some(winner) if winner.source == index => self.unsolved_namesake(winner, &recognizer),
+                        _ if is_outranked => None,
+                        _ => Some(file.clone()),
+                    },
+                    _ => self.contested_file(index, path, recognizer.candidates(path, bytes)),
+                };
+                let Some(file) = contested else { continue };
+
+                let place = match source.kind {
+                    Kind::SingleFiles => path.clone(),
+                    Kind::Archive | Kind::Directory => format!("{path} in {}", source.name),
+                };
+                reasons.push(format!("{place} is not compiled, but may be the intended version of {file}"));
+                if reasons.len() == MAX_REASONS {
+                    return reasons;
+                }
+            }
+        }
+        reasons
+    }
+
+    fn recognizer(&self) -> Recognizer<'_> {
+        let Layout { lab, starter, .. } = *self.layout;
+        let lab_dir = lab.file("");
+        let handed_out = starter.iter().filter(|(path, _)| path.starts_with(&lab_dir));
+        let mut known: BTreeSet<Vec<u8>> = handed_out.map(|(_, file)| without_returns(&file.bytes)).collect();
+        for (file, version) in &self.merge.chosen {
+            if self.accepted.contains_key(file) || (!version.is_loose && self.layout.is_provided(file)) {
+                known.insert(without_returns(&version.bytes));
+            }
+        }
+
+        let main_files: Vec<String> = submissions::main_files(lab).map(str::to_owned).collect();
+        let mut own: BTreeSet<String> = main_files.iter().chain(&self.modules.missing).cloned().collect();
+        for file in self.accepted.keys().filter(|file| !self.layout.is_provided(file)) {
+            if self.modules.compiled.contains(file) || external::contains(lab, file) {
+                own.insert(file.clone());
+            }
+        }
+
+        let mut by_name: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for file in &own {
+            by_name.entry(module_name(file)).or_default().push(file.clone());
+            if file.ends_with("/mod.rs") || self.modules.missing.contains(file) {
+                by_name.entry(module_name("mod.rs")).or_default().push(file.clone());
+            }
+        }
+        Recognizer { known, own, by_name, resemblance: self.layout.resemblance(&main_files) }
+    }
+
+    /// Whether a source that outranks this one has supplied a file.
+    fn is_outranked(&self, index: usize) -> bool {
+        self.merge.chosen.values().any(|version| self.outranks(version.source, index))
+    }
+
+    /// Returns `file`, unless its chosen version outranks the one in this source.
+    fn unless_lost(&self, file: &str, index: usize) -> Option<String> {
+        match self.merge.chosen.get(file) {
+            Some(winner) if self.outranks(winner.source, index) => None,
+            _ => Some(file.to_owned()),
+        }
+    }
+
+    /// Returns a file of the student's that has no work and the name of `version`, which was taken for a provided file.
+    fn unsolved_namesake(&self, version: &Version, recognizer: &Recognizer) -> Option<String> {
+        let is_unsolved = |file: &String| self.merge.chosen.get(file).is_none_or(|own| own.is_unchanged);
+        recognizer.namesakes(&version.path).into_iter().find(is_unsolved)
+    }
+
+    /// Returns one of the `candidates`, the files of which `path` in a source may be a version, unless the precedence
+    /// decides against `path`.
+    fn contested_file(&self, index: usize, path: &str, candidates: Vec<String>) -> Option<String> {
+        if let Some(missing) = candidates.iter().find(|file| self.modules.missing.contains(*file)) {
+            return Some(missing.clone());
+        }
+        let has_lost = candidates.iter().filter_map(|file| self.merge.chosen.get(file)).any(|winner| {
+            let is_later_copy = winner.source == index && is_later_upload(&winner.path, path);
+            !winner.is_unchanged && (is_later_copy || self.outranks(winner.source, index))
+        });
+        if has_lost { None } else { candidates.into_iter().next() }
+    }
+
+    /// Whether `path` in a source is hidden, as `.given/` is, or is in another lab or another directory of the starter,
+    /// such as the tool or a practical.
+    fn belongs_elsewhere(&self, index: usize, path: &str) -> bool {
+        if path.split('/').any(|part| part.starts_with('.')) || self.is_in_other_lab(path) {
+            return true;
+        }
+        let Some(root) = &self.merge.offers[index].root else { return false };
+        let lab_dir = self.layout.lab.file("");
+        let (inside, in_starter) = match (path.strip_prefix(root), root.strip_suffix(&lab_dir)) {
+            (Some(inside), _) => (inside, &*lab_dir),
+            (None, Some(workspace)) => (path.strip_prefix(workspace).unwrap_or_default(), ""),
+            (None, None) => return false,
+        };
+
+        let Some((top, _)) = inside.split_once('/') else { return false };
+        let dir = format!("{in_starter}{top}/");
+        let first_after = self.layout.starter.range(dir.clone()..).next();
+        !["src", external::DIR].contains(&top) && first_after.is_some_and(|(file, _)| file.starts_with(&dir))
+    }
+
+    fn is_in_other_lab(&self, path: &str) -> bool {
+        let folder = path.rsplit('/').find_map(|part| Folder::read(Path::new(part)));
+        folder.is_some_and(|folder| folder.number != self.layout.lab.folder.number)
+    }
+}
+
+/// Finds the files of the lab of which an unused file may be a version.
+struct Recognizer<'a> {
+    /// The contents that raise no doubt wherever they are, because they were handed out or have been considered.
+    known: BTreeSet<Vec<u8>>,
+    /// The student's files of the lab, including those that are missing.
+    own: BTreeSet<String>,
+    /// Those files by their [`module_name`].
+    by_name: BTreeMap<String, Vec<String>>,
+    resemblance: Resemblance<'a>,
+}
+
+impl Recognizer<'_> {
+    fn namesakes(&self, path: &str) -> Vec<String> {
+        self.by_name.get(&module_name(path)).into_iter().flatten().take(MAX_NAMESAKES).cloned().collect()
+    }
+
+    /// Returns the student's files with the name of `path` or, if there are none, those that `bytes` resemble.
+    fn candidates(&self, path: &str, bytes: &[u8]) -> Vec<String> {
+        let namesakes = self.namesakes(path);
+        if namesakes.is_empty() { Vec::from_iter(self.resemblance.files_like(bytes)) } else { namesakes }
+    }
+}
+
+/// Returns `x` for `x.rs`, `X (1).rs` and `x/mod.rs`, and the name of any other file.
+fn module_name(path: &str) -> String {
+    let (name, _) = split_upload_number(path);
+    match (name.trim_end_matches(".rs"), path.rsplit('/').nth(1)) {
+        ("mod", Some(directory)) => directory.to_lowercase(),
+        (stem, _) => stem.to_lowercase(),
+    }
+}
+
+/// Whether `later` is a repeated upload of `earlier`, as `log (1).rs` is of `log.rs`.
+fn is_later_upload(later: &str, earlier: &str) -> bool {
+    Path::new(later).parent() == Path::new(earlier).parent()
+        && earlier.ends_with(".rs")
+        && split_upload_number(later).1 > split_upload_number(earlier).1
+}
+
+fn without_returns(bytes: &[u8]) -> Vec<u8> {
+    bytes.iter().copied().filter(|byte| *byte != b'\r').collect()
+}

@@ -1,6 +1,7 @@
 //! The Redis commands that the store supports, and their effect on keys. Provided code.
 
-use super::resp::Reply;
+use super::handshake;
+use super::resp::{Protocol, Reply};
 use crate::bytes::{Bytes, Key, Value};
 use crate::limits::{MAX_KEY_BYTES, MAX_VALUE_BYTES};
 use crate::message::Writes;
@@ -12,7 +13,7 @@ const NOT_AN_INTEGER: &str = "ERR value is not an integer or out of range";
 /// The options of `SET` that Redis has, apart from `NX` and `XX`.
 const UNSUPPORTED_SET_OPTIONS: [&str; 6] = ["EX", "PX", "EXAT", "PXAT", "KEEPTTL", "GET"];
 const SUPPORTED: &str = "GET SET DEL EXISTS INCR INCRBY DECR DECRBY MGET MSET WATCH UNWATCH MULTI EXEC DISCARD \
-                         PING ECHO QUIT SHARDS";
+                         PING ECHO HELLO INFO QUIT SHARDS";
 
 /// A client's request.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -30,6 +31,8 @@ pub enum Command {
     InvalidWatch(String),
     /// Closes the connection, after replying with this error or with `OK`.
     Quit(Option<String>),
+    /// Describes the server, after switching the connection to this protocol, if one is given.
+    Hello(Option<Protocol>),
 }
 
 /// A command that can be part of a transaction.
@@ -54,6 +57,8 @@ pub enum Operation {
     /// A command with a bad argument, which gets this error. Redis checks only the number of arguments when it
     /// queues a command, so this does not abort a `MULTI` block.
     Fail(String),
+    /// `INFO` with these section names.
+    Info(Vec<Bytes>),
 }
 
 /// A subcommand of `SHARDS`.
@@ -91,6 +96,7 @@ impl Command {
             (b"EXEC", []) => Command::Exec,
             (b"DISCARD", []) => Command::Discard,
             (b"QUIT", []) => Command::Quit(None),
+            (b"HELLO", _) => Command::Hello(handshake::parse_hello(arguments)?),
             (b"SHARDS", _) => Command::Admin(parse_admin(arguments)?),
             _ => Command::Operation(parse_operation(&name, arguments)?),
         };
@@ -130,6 +136,7 @@ fn parse_operation(name: &[u8], arguments: &[Bytes]) -> Result<Operation, String
             Ok(amount) => Operation::Add(key(name)?, -amount),
             Err(error) => Operation::Fail(error),
         },
+        (b"INFO", _) => Operation::Info(arguments.to_vec()),
         (b"PING", []) => Operation::Ping,
         (b"PING" | b"ECHO", [text]) => Operation::Echo(text.clone()),
         _ if SUPPORTED.split(' ').any(|known| known.as_bytes() == name) => {
@@ -173,7 +180,7 @@ fn parse_set_with_options(name: &Bytes, new: &Bytes, options: &[Bytes]) -> Resul
     Ok(Operation::Fail(error))
 }
 
-fn is(word: &Bytes, expected: &str) -> bool {
+pub(super) fn is(word: &Bytes, expected: &str) -> bool {
     word.eq_ignore_ascii_case(expected.as_bytes())
 }
 
@@ -213,7 +220,7 @@ fn limited(what: &str, bytes: &Bytes, max: usize) -> Result<Bytes, String> {
 }
 
 /// Parses a number. Like Redis, it rejects a plus sign and leading zeros.
-fn integer(bytes: &[u8]) -> Result<i64, String> {
+pub(super) fn integer(bytes: &[u8]) -> Result<i64, String> {
     if let Ok(text) = str::from_utf8(bytes)
         && let Ok(number) = text.parse::<i64>()
         && number.to_string() == text
@@ -249,7 +256,11 @@ impl Operation {
     /// Adds the keys that the operation reads to `reads`, and those that it may write to `writes`.
     pub fn list_keys(&self, reads: &mut impl Extend<Key>, writes: &mut impl Extend<Key>) {
         match self {
-            Operation::Ping | Operation::Echo(_) | Operation::Nothing | Operation::Fail(_) => {}
+            Operation::Ping
+            | Operation::Echo(_)
+            | Operation::Info(_)
+            | Operation::Nothing
+            | Operation::Fail(_) => {}
             Operation::Get(key) => reads.extend([key.clone()]),
             Operation::MultiGet(keys) | Operation::Exists(keys) => reads.extend(keys.iter().cloned()),
             Operation::Set(pairs) => writes.extend(pairs.iter().map(|(key, _)| key.clone())),
@@ -269,6 +280,7 @@ impl Operation {
         match self {
             Operation::Ping => Reply::Status("PONG"),
             Operation::Echo(text) => Reply::Bulk(Some(text.clone())),
+            Operation::Info(sections) => handshake::info(sections),
             Operation::Nothing => Reply::OK,
             Operation::Fail(error) => Reply::Error(error.clone()),
             Operation::Get(key) => Reply::Bulk(get(key, snapshot, writes)),

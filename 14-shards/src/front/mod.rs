@@ -6,7 +6,7 @@
 //! | module | contents |
 //! |---|---|
 //! | [`resp`], `connections` | the wire protocol, and its translation to messages |
-//! | `command`, `session` | the Redis commands, `MULTI` and `WATCH` |
+//! | `command`, `session`, `handshake` | the Redis commands, `MULTI` and `WATCH`, `HELLO` and `INFO` |
 //! | `gateway`, `job`, `latches` | running commands as transactions |
 //! | `dispatch`, `timestamps` | sending the client's commands, and issuing timestamps from a block |
 //! | `admin`, `move_guard` | adding and removing groups, and moves to full disks |
@@ -19,6 +19,7 @@ mod admin;
 pub mod commands;
 mod dispatch;
 mod handover;
+mod handshake;
 mod job;
 mod latches;
 mod lost_group;

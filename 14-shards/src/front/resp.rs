@@ -1,10 +1,11 @@
-//! RESP2, the wire protocol of Redis (<https://redis.io/docs/latest/develop/reference/protocol-spec/>).
+//! RESP, the wire protocol of Redis (<https://redis.io/docs/latest/develop/reference/protocol-spec/>).
 //! Provided code.
 //!
 //! A request is an array of bulk strings, such as `*2\r\n$3\r\nGET\r\n$1\r\nx\r\n`, or an **inline command**,
 //! which is a line of words. The parser allocates nothing for a length that it has only read.
 
 use crate::bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 /// The maximum size of a request, in bytes.
 pub const MAX_REQUEST_BYTES: usize = 2 << 20;
@@ -136,6 +137,17 @@ fn line(input: &[u8], max_bytes: usize) -> Result<Option<&[u8]>, String> {
     }
 }
 
+/// The version of RESP in which a connection gets its replies. Requests are the same in both.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Protocol {
+    /// The protocol of a new connection.
+    #[default]
+    Resp2,
+    /// The protocol after `HELLO 3`, which has types for null, maps and text.
+    Resp3,
+}
+
 /// A reply to a request.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Reply {
@@ -145,22 +157,33 @@ pub(crate) enum Reply {
     Integer(i64),
     Bulk(Option<Bytes>),
     Array(Option<Vec<Reply>>),
+    /// Named values. RESP2 sends them as an array in which names and values alternate.
+    Map(Vec<(&'static str, Reply)>),
+    /// Text for people to read. RESP3 sends it as a verbatim string, and RESP2 as a bulk string.
+    Text(String),
 }
 
 impl Reply {
     pub const OK: Reply = Reply::Status("OK");
 
+    pub fn bulk(text: &str) -> Reply {
+        Reply::Bulk(Some(text.into()))
+    }
+
     /// Returns the total size of the bulk strings in the reply.
     pub fn payload_bytes(&self) -> usize {
         match self {
             Reply::Bulk(Some(bytes)) => bytes.len(),
+            Reply::Text(text) => text.len(),
             Reply::Array(Some(items)) => items.iter().map(Reply::payload_bytes).sum(),
             _ => 0,
         }
     }
 
-    pub fn encode(&self, output: &mut Vec<u8>) {
+    pub fn encode(&self, protocol: Protocol, output: &mut Vec<u8>) {
+        let is_resp3 = protocol == Protocol::Resp3;
         match self {
+            Reply::Bulk(None) | Reply::Array(None) if is_resp3 => output.extend(b"_\r\n"),
             Reply::Status(text) => output.extend([b"+", text.as_bytes(), b"\r\n"].concat()),
             Reply::Error(text) => output.extend(format!("-{}\r\n", text.replace(['\r', '\n'], " ")).bytes()),
             Reply::Integer(number) => output.extend(format!(":{number}\r\n").bytes()),
@@ -174,9 +197,23 @@ impl Reply {
             Reply::Array(Some(items)) => {
                 output.extend(format!("*{}\r\n", items.len()).bytes());
                 for item in items {
-                    item.encode(output);
+                    item.encode(protocol, output);
                 }
             }
+            Reply::Map(entries) => {
+                let count = entries.len();
+                let header = if is_resp3 { format!("%{count}\r\n") } else { format!("*{}\r\n", 2 * count) };
+                output.extend(header.bytes());
+                for (name, value) in entries {
+                    Reply::bulk(name).encode(protocol, output);
+                    value.encode(protocol, output);
+                }
+            }
+            Reply::Text(text) if is_resp3 => {
+                let verbatim = format!("txt:{text}");
+                output.extend(format!("={}\r\n{verbatim}\r\n", verbatim.len()).bytes());
+            }
+            Reply::Text(text) => Reply::bulk(text).encode(protocol, output),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The `MULTI` and `WATCH` state of one connection, with the semantics of Redis. Provided code.
 
 use super::command::{Admin, Command, Operation};
-use super::resp::Reply;
+use super::resp::{Protocol, Reply};
 use crate::bytes::Key;
 use crate::message::Timestamp;
 use std::collections::BTreeMap;
@@ -25,6 +25,8 @@ pub(super) enum Action {
     /// Run the commands of a `MULTI` block, unless a key has changed after its timestamp.
     Exec(Vec<Operation>, Vec<(Key, Timestamp)>),
     Admin(Admin),
+    /// Switch to this protocol, if one is given, and describe the server.
+    Hello(Option<Protocol>),
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -60,6 +62,7 @@ impl Session {
             (Command::Operation(operation), None) => Action::Run(operation),
             (Command::Watch(keys), None) => Action::Watch(keys),
             (Command::Admin(admin), None) => Action::Admin(admin),
+            (Command::Hello(protocol), None) => Action::Hello(protocol),
             (Command::Invalid(text), None) => error(&text),
             (Command::Exec, None) => error("ERR EXEC without MULTI"),
             (Command::Discard, None) => error("ERR DISCARD without MULTI"),
@@ -82,6 +85,7 @@ impl Session {
             (Command::Multi, Some(_)) => error("ERR MULTI calls can not be nested"),
             (Command::Watch(_), Some(_)) => error("ERR WATCH inside MULTI is not allowed"),
             (Command::Admin(_), Some(_)) => self.spoil("ERR SHARDS inside MULTI is not allowed"),
+            (Command::Hello(_), Some(_)) => self.spoil("ERR HELLO inside MULTI is not allowed"),
             (Command::Invalid(text), Some(_)) | (Command::InvalidWatch(text), _) => self.spoil(&text),
             (Command::Exec, Some(_)) => self.exec(),
         }

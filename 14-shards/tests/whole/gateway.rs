@@ -177,6 +177,39 @@ fn assert_starts(got: String, prefix: &str) {
 }
 
 #[test]
+fn hello_switches_the_protocol_of_one_connection_between_two_replies() {
+    let mut service = Service::new();
+    let replies =
+        service.call("GET x; HELLO 3; GET x; HELLO 4; HELLO 2 SETNAME; MGET x a; HELLO; HELLO 2; GET x");
+    let starts = ["$-1", "%7 ", "_", "-NOPROTO", "-ERR Syntax", "*2 _ $1 1", "%7 ", "*14 ", "$-1"];
+    assert_eq!(replies.split("; ").count(), starts.len(), "{replies}");
+    for (reply, start) in replies.split("; ").zip(starts) {
+        assert_starts(reply.to_string(), start);
+    }
+
+    // The protocol outlasts a block, and other connections keep theirs.
+    service.call("HELLO 3; WATCH a");
+    service.send(1, "SET a 2; GET x");
+    service.run_for(SECOND);
+    assert_eq!(service.read(1), "+OK; $-1");
+    assert_eq!(service.call("MULTI; EXEC; MULTI; DISCARD; SET a 3 NX"), "+OK; _; +OK; +OK; _");
+    assert_starts(
+        service.call("MULTI; HELLO 2; EXEC"),
+        "+OK; -ERR HELLO inside MULTI is not allowed; -EXECABORT",
+    );
+    assert_eq!(service.call("GET x"), "_");
+}
+
+#[test]
+fn clients_can_connect_while_all_groups_are_down() {
+    let mut service = Service::new();
+    service.down.extend([0, 1, 2]);
+    assert_eq!(service.call("INFO persistence; INFO nothing"), "$26 # Persistence loading:0; $0");
+    assert_starts(service.call("HELLO 3"), "%7 ");
+    assert_eq!(service.call("INFO persistence"), "=30 txt:# Persistence loading:0");
+}
+
+#[test]
 fn emptied_group_is_refused_until_it_is_restored() {
     for restarts_gateway in [false, true] {
         let mut service = Service::new();

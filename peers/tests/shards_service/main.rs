@@ -1,4 +1,5 @@
-//! Runs lab 14's store with real Redis clients: redis-py, redis-cli and redis-benchmark.
+//! Runs lab 14's store with real Redis clients: redis-py, redis-cli and redis-benchmark. Compares its replies with
+//! those of a real Redis.
 
 #![cfg(target_os = "linux")]
 #![allow(clippy::disallowed_methods, reason = "the test waits for external processes in real time")]
@@ -12,7 +13,7 @@ mod store;
 
 use python_nodes::Python;
 use serde_json::json;
-use simnet::test_kit::cargo_build;
+use simnet::test_kit::{Program, cargo_build, reserve_ports};
 use std::io::Write;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -98,6 +99,24 @@ fn transfers_keep_the_total_and_are_durable_while_shards_move_and_leaders_are_ki
     assert_eq!(report["stored"]["failed"], 0, "a failed transfer took effect");
     assert_eq!(report["balances"], report["balances_by_receipts"]);
     assert_ne!(report["attempted"]["failed"], 0, "no transfers conflicted, so WATCH was not tested");
+}
+
+#[test]
+#[ignore = "needs Debian's redis-server, and installs redis-py from PyPI"]
+fn replies_equal_those_of_redis_in_both_protocols() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = start(directory.path());
+    let port = reserve_ports(1).to_string();
+    let flags = ["--bind", &store.ip, "--port", &port, "--save", ""];
+    let redis = Program::start(Command::new("redis-server").args(flags).current_dir(directory.path()));
+    redis.stdout.wait_for("Ready to accept connections");
+
+    let arguments = [store.ip.clone(), PORT.to_string(), port];
+    let (mut script, _) = Python::start("redis==8.2.1", "shards_service/compare.py", &arguments);
+    let report = script.ask(json!("compare"));
+    println!("{report}");
+    assert_eq!(report["differences"], json!([]));
+    assert!(report["compared"].as_u64() > Some(150), "too few replies were compared: {report}");
 }
 
 /// Runs a program of Debian's `redis-tools`, and returns its standard output.

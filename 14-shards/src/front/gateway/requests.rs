@@ -4,9 +4,10 @@ use super::{ConnectionId, Gateway};
 use crate::bytes::Key;
 use crate::client::TaskId;
 use crate::front::command::{Command, Operation};
+use crate::front::handshake;
 use crate::front::job::{Job, can_share, follows_failed_write, timed_out};
 use crate::front::node::{Ctx, Message};
-use crate::front::resp::Reply;
+use crate::front::resp::{Protocol, Reply};
 use crate::front::session::{Action, Session};
 use crate::message::Timestamp;
 use simnet::Time;
@@ -41,6 +42,7 @@ pub(super) struct PendingWatch {
 pub(super) struct Connection {
     queue: VecDeque<QueuedRequest>,
     session: Session,
+    protocol: Protocol,
     /// The commands that are running, or are waiting for latches or for admission.
     pub job: Option<Job>,
     /// The mean length of the values in its latest read, which predicts the size of the next one.
@@ -142,6 +144,11 @@ impl Gateway {
         match action {
             Action::Reply(reply) => self.reply(id, &reply, ctx),
             Action::Quit(reply) => self.reply_and_close(id, &reply, ctx),
+            Action::Hello(requested) => {
+                connection.protocol = requested.unwrap_or(connection.protocol);
+                let reply = handshake::hello(id, connection.protocol);
+                self.reply(id, &reply, ctx);
+            }
             Action::Watch(keys) => self.begin_watch(id, keys, arrived),
             Action::Admin(admin) => self.begin_admin(id, admin, ctx),
             Action::Exec(block, watches) => self.enqueue_job(id, Job::new(block, Some(watches), arrived)),
@@ -183,8 +190,9 @@ impl Gateway {
 
     /// Replies to the oldest unanswered request of a connection.
     pub(super) fn reply(&self, id: ConnectionId, reply: &Reply, ctx: &mut Ctx<'_>) {
+        let protocol = self.connections.get(&id).map(|connection| connection.protocol).unwrap_or_default();
         let mut encoded = Vec::new();
-        reply.encode(&mut encoded);
+        reply.encode(protocol, &mut encoded);
         ctx.send(self.clients, Message::Reply { connection: id, reply: encoded });
     }
 

@@ -57,7 +57,7 @@ pub use deprecated::message::*;
 #[doc(hidden)]
 pub use front::{long, program};
 pub use message::{Guarantee, Outcome, Sending, Spread};
-pub use program::{Channels, Options, Receiver, Sender};
+pub use program::{Channels, Options, Receiver, SPARE, Sender};
 
 /// Runs a storm (a simulation with random faults) for the trial's seed, followed by a fault-free phase. This
 /// non-generic function lets the program and the tests share one compiled copy of the simulation.
@@ -65,8 +65,8 @@ pub fn storm(trial: &simnet::Trial) -> simnet::Sim<node::Node> {
     simnet::lab::TestCase::<setup::Roles>::from_seed(trial.seed).check_safety_and_liveness(trial)
 }
 
-/// Returns the lab's command line. It is `#[inline]` so that it is compiled only with the binary, which
-/// grading does not build.
+/// Returns the lab's command line, without `serve`. It is `#[inline]` so that it is compiled only with the binary,
+/// which grading does not build.
 #[inline]
 pub fn shell() -> simnet::lab::Shell {
     simnet::lab::Shell::new("11-channels", "channels", "Channels between processes, on Raft and gRPC")

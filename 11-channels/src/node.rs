@@ -42,6 +42,11 @@ impl Node {
         &self.peer
     }
 
+    /// Sets how many IDs each gossip round chooses.
+    pub(crate) fn set_fanout(&mut self, fanout: u32) {
+        self.peer.pace.fanout = fanout;
+    }
+
     /// Delivers the queued events to the local application, and then sends the queued receipts to other
     /// nodes. A simulated application handles each event immediately.
     fn flush(&mut self, ctx: &mut Ctx<'_>) {

@@ -436,6 +436,27 @@ fn late_node_joins_through_one_known_address() {
 }
 
 #[test]
+fn unlisted_node_takes_a_spare_id_and_offers_a_large_message() {
+    let (mut listeners, mut addresses) = listeners(1);
+    addresses.resize(3, channels::SPARE.to_string());
+    let listed = start(0, listeners.remove(0), &addresses, patient());
+    let join = || listed.run(Channels::join_through(2, "127.0.0.1:0", &addresses[0], patient()));
+    let joiner = join().expect("the ID is free");
+    let refusal = join().err().map(|error| error.kind());
+    expect("a running node keeps its ID", Some(std::io::ErrorKind::AlreadyExists), refusal);
+
+    let mut files = listed.node().receiver("files", 1);
+    let sender = joiner.sender("files", Sending::default());
+    let chunk = listed.run(async {
+        sender.send(&joiner.offer(&b"bytes"[..])).await.expect("the buffer has space");
+        let offer = files.recv().await.expect("the node is running");
+        let mut file = listed.node().fetch(offer).await.expect("the joiner's address is known");
+        file.chunk().await.expect("the joiner is running")
+    });
+    expect("the bytes arrive", Some(&b"bytes"[..]), chunk.as_deref());
+}
+
+#[test]
 fn broadcast_reaches_the_listeners_on_all_nodes() {
     let programs = programs(4);
     let mut listeners: Vec<_> =

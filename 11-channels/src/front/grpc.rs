@@ -4,20 +4,22 @@
 //! service Channels {
 //!   rpc Bring(stream Envelopes) returns (Nothing); // one node's messages to another, in order
 //!   rpc Fetch(Ask) returns (stream Chunk);         // a large message, as fast as its receiver reads
-//!   rpc Nodes(Nothing) returns (Addresses);        // the address list, for a node that knows only this one
+//!   rpc Nodes(Addresses) returns (Addresses);      // exchanges the addresses that two nodes know
 //! }
 //! message Envelopes { repeated Envelope envelopes = 1; }
 //! message Envelope { uint32 from = 1; uint64 id = 2; repeated uint64 clock = 3; bytes message = 4; }
 //! message Ask { uint64 key = 1; }
 //! message Chunk { bytes bytes = 1; }
-//! message Addresses { repeated string addresses = 1; }
+//! message Addresses { repeated string list = 1; repeated Joiner joiners = 2; uint32 from = 3; uint32 voters = 4; }
+//! message Joiner { uint32 id = 1; string address = 2; uint64 version = 3; }
 //! ```
 //!
 //! Envelopes are streamed without waiting for replies. Those in flight when a connection breaks may be lost.
 //! This module does not retransmit them, because the [links](crate::link) do.
 
-use crate::front::incoming;
+use crate::front::addresses::{AddressBook, Addresses, Route, SPARE};
 use crate::front::long::{Offers, Source};
+use crate::front::{incoming, joining};
 use crate::pacing::BUSY_BYTES;
 use simnet::NodeId;
 use simnet::local::frame;
@@ -88,12 +90,6 @@ pub(crate) struct Chunk {
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-struct Addresses {
-    #[prost(string, repeated, tag = "1")]
-    addresses: Vec<String>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
 struct Nothing {}
 
 /// An envelope in a queue. Dropping it releases its share of the queue's byte limit.
@@ -127,7 +123,7 @@ fn queue_cost(message: &[u8]) -> u32 {
 /// The gRPC service that this node offers to the others.
 #[derive(Clone)]
 struct NodeService {
-    nodes: Arc<[String]>,
+    book: AddressBook,
     arrived: mpsc::Sender<Queued>,
     capacity: Arc<Semaphore>,
     long: Offers,
@@ -172,8 +168,8 @@ impl ClientStreamingService<Envelopes> for NodeService {
     type Future = BoxFuture<Response<Nothing>, Status>;
 
     fn call(&mut self, request: Request<Streaming<Envelopes>>) -> Self::Future {
-        let NodeService { nodes, arrived, capacity, .. } = self.clone();
-        let nodes = nodes.len();
+        let NodeService { book, arrived, capacity, .. } = self.clone();
+        let nodes = book.list.len();
         Box::pin(async move {
             let mut stream = request.into_inner();
             while let Some(Envelopes { envelopes }) = stream.message().await? {
@@ -215,18 +211,20 @@ impl ServerStreamingService<Ask> for NodeService {
     }
 }
 
-/// The gRPC method `Nodes`, which returns the addresses of all nodes in the cluster.
-impl UnaryService<Nothing> for NodeService {
+/// The gRPC method `Nodes`, which learns the caller's addresses, and returns this node's.
+impl UnaryService<Addresses> for NodeService {
     type Response = Addresses;
     type Future = std::future::Ready<Result<Response<Addresses>, Status>>;
 
-    fn call(&mut self, _: Request<Nothing>) -> Self::Future {
-        ready(Ok(Response::new(Addresses { addresses: self.nodes.to_vec() })))
+    fn call(&mut self, request: Request<Addresses>) -> Self::Future {
+        self.book.merge(request.get_ref());
+        ready(Ok(Response::new(self.book.to_message())))
     }
 }
 
 /// This node's gRPC server and its outgoing connections.
 pub(crate) struct Transport {
+    book: AddressBook,
     queues: Vec<OutgoingQueue>,
     _tasks: tokio::task::JoinSet<()>,
 }
@@ -236,15 +234,13 @@ impl Transport {
     /// connections are opened on first use.
     pub(crate) fn open(
         listener: TcpListener,
-        nodes: &[String],
-        connections: &[Channel],
+        book: AddressBook,
         long: Offers,
     ) -> (Self, mpsc::Receiver<Queued>) {
         let mut tasks = tokio::task::JoinSet::new();
         let (arriving, arrived) = mpsc::channel(QUEUE_CAPACITY);
-        let nodes: Arc<[String]> = nodes.into();
         let service =
-            NodeService { nodes: nodes.clone(), arrived: arriving, capacity: new_queue_capacity(), long };
+            NodeService { book: book.clone(), arrived: arriving, capacity: new_queue_capacity(), long };
 
         let (accepted, inbound) = mpsc::channel(1);
         tasks.spawn(incoming::accept_loop(listener, accepted));
@@ -262,16 +258,24 @@ impl Transport {
         });
 
         let mut queues = Vec::new();
-        for (to, connection) in connections.iter().enumerate() {
+        for to in (0..book.list.len() as u32).map(NodeId) {
             let (envelopes, queued) = mpsc::channel(QUEUE_CAPACITY);
-            tasks.spawn(send_loop(connection.clone(), nodes.clone(), to, queued));
+            tasks.spawn(follow_route(book.clone(), to, queued));
             queues.push(OutgoingQueue { envelopes, capacity: new_queue_capacity() });
         }
-        (Transport { queues, _tasks: tasks }, arrived)
+        if book.has_spares() {
+            for voter in (0..book.voters).map(NodeId).filter_map(|voter| book.route(voter)) {
+                tasks.spawn(joining::exchange_periodically(voter.connection, book.clone()));
+            }
+        }
+        (Transport { book, queues, _tasks: tasks }, arrived)
     }
 
-    /// Queues an envelope for `to`, or drops it if the queue is full.
+    /// Queues an envelope for `to`, or drops it if the queue is full or the address is unknown.
     pub(crate) fn send(&self, to: NodeId, envelope: frame::Envelope) {
+        if !self.book.knows(to) {
+            return;
+        }
         let queue = &self.queues[to.index()];
         if let Ok(_permit) = queue.capacity.clone().try_acquire_many_owned(queue_cost(&envelope.message)) {
             let _ = queue.envelopes.try_send(Queued { envelope, _permit });
@@ -293,8 +297,11 @@ pub(crate) fn connect_lazy(address: &str) -> Result<Channel, tonic::transport::E
 }
 
 /// Returns whether two address lists disagree about the number or the order of the nodes. A different
-/// spelling of an address is allowed.
+/// spelling of an address is allowed, unless the list has spare entries: it then identifies the cluster to its joiners.
 fn lists_disagree(mine: &[String], theirs: &[String]) -> bool {
+    if mine.iter().chain(theirs).any(|entry| entry == SPARE) {
+        return mine != theirs;
+    }
     if mine.len() != theirs.len() {
         return true;
     }
@@ -305,14 +312,13 @@ fn lists_disagree(mine: &[String], theirs: &[String]) -> bool {
 }
 
 /// Returns the warning to print if the node `to`, whose address list is `theirs`, disagrees with this node's.
-fn describe_mismatch(to: usize, mine: &[String], theirs: &[String]) -> Option<String> {
+fn describe_mismatch(to: NodeId, address: &str, mine: &[String], theirs: &[String]) -> Option<String> {
     if !lists_disagree(mine, theirs) {
         return None;
     }
     Some(format!(
-        "n{} at {} has a different node list, so this node sends it nothing. This node has {}, and that node has {}; next: give all nodes the same list",
-        to + 1,
-        mine[to],
+        "n{} at {address} has a different node list, so this node sends it nothing. This node has {}, and that node has {}; next: give all nodes the same list",
+        to.0 + 1,
         mine.join(","),
         theirs.join(",")
     ))
@@ -340,21 +346,28 @@ fn take_message(batch: &mut Vec<Queued>) -> Envelopes {
     Envelopes { envelopes: batch.drain(..count).map(to_proto).collect() }
 }
 
+/// Sends envelopes to the latest address of the node `to`.
+async fn follow_route(book: AddressBook, to: NodeId, mut envelopes: mpsc::Receiver<Queued>) {
+    let mut route = book.next_route(to, None).await;
+    loop {
+        route = tokio::select! {
+            next = book.next_route(to, Some(&route)) => next,
+            () = send_loop(&route, &book, to, &mut envelopes) => return,
+        };
+    }
+}
+
 /// Streams envelopes to the node `to`, using one call for as long as the connection lasts.
 ///
 /// Before each call, it compares the two nodes' address lists. If they disagree, it prints a warning and drops
 /// the envelopes.
-async fn send_loop(
-    connection: Channel,
-    nodes: Arc<[String]>,
-    to: usize,
-    mut envelopes: mpsc::Receiver<Queued>,
-) {
+async fn send_loop(route: &Route, book: &AddressBook, to: NodeId, envelopes: &mut mpsc::Receiver<Queued>) {
     let mut batch = Vec::new();
     let mut reported_mismatch = None;
     while envelopes.recv_many(&mut batch, MAX_BATCH).await > 0 {
-        if let Ok(theirs) = self::nodes(connection.clone()).await {
-            let mismatch = describe_mismatch(to, &nodes, &theirs);
+        let theirs = exchange(route.connection.clone(), book).await;
+        if let Ok(theirs) = &theirs {
+            let mismatch = describe_mismatch(to, &route.address, &book.list, &theirs.list);
             if mismatch != reported_mismatch
                 && let Some(warning) = &mismatch
             {
@@ -367,9 +380,15 @@ async fn send_loop(
             tokio::time::sleep(MISMATCH_RETRY_DELAY).await;
             continue;
         }
+        // After a joiner has stopped, another one may use its address under a different ID.
+        if book.is_spare(to) && !theirs.is_ok_and(|theirs| theirs.from == to.0) {
+            batch.clear();
+            tokio::time::sleep(RECONNECT_DELAY).await;
+            continue;
+        }
 
         let (stream, body) = mpsc::channel(1);
-        let mut grpc = tonic::client::Grpc::new(connection.clone());
+        let mut grpc = tonic::client::Grpc::new(route.connection.clone());
         let mut call = tokio::spawn(async move {
             grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
             let codec = ProstCodec::<Envelopes, Nothing>::default();
@@ -402,16 +421,23 @@ pub(crate) async fn fetch(connection: Channel, key: u64) -> Result<Streaming<Chu
     Ok(grpc.server_streaming(Request::new(Ask { key }), path("Fetch"), codec).await?.into_inner())
 }
 
-/// Requests the address list from a node.
-pub(crate) async fn nodes(connection: Channel) -> Result<Vec<String>, Status> {
+/// Sends this node's addresses to another node, and learns and returns that node's.
+pub(crate) async fn exchange(connection: Channel, book: &AddressBook) -> Result<Addresses, Status> {
+    let theirs = nodes(connection, book.to_message()).await?;
+    book.merge(&theirs);
+    Ok(theirs)
+}
+
+/// Calls the method `Nodes`.
+pub(crate) async fn nodes(connection: Channel, mine: Addresses) -> Result<Addresses, Status> {
     let mut grpc = tonic::client::Grpc::new(connection);
     let answer = tokio::time::timeout(CONNECTION_TIMEOUT, async {
         grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
-        let codec = ProstCodec::<Nothing, Addresses>::default();
-        grpc.unary(Request::new(Nothing {}), path("Nodes"), codec).await
+        let codec = ProstCodec::<Addresses, Addresses>::default();
+        grpc.unary(Request::new(mine), path("Nodes"), codec).await
     });
     match answer.await {
-        Ok(response) => Ok(response?.into_inner().addresses),
+        Ok(response) => Ok(response?.into_inner()),
         Err(_) => Err(Status::deadline_exceeded(format!("no reply within {CONNECTION_TIMEOUT:?}"))),
     }
 }

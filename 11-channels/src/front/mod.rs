@@ -5,8 +5,14 @@
 //! | [`program`] | an API modeled on `tokio::sync::mpsc` |
 //! | [`long`] | messages that are too large for a channel |
 //! | `grpc`, `incoming` | the transport between nodes |
+//! | `addresses`, `joining`, `hosted` | nodes that join with an address that nobody has listed |
+//! | [`commands`] | `channels serve` |
 
+mod addresses;
+pub mod commands;
 mod grpc;
+mod hosted;
 mod incoming;
+mod joining;
 pub mod long;
 pub mod program;

@@ -2,7 +2,11 @@
 
 use crate::body::Body;
 pub use crate::deprecated::program::*;
-use crate::front::grpc::{self, Transport, connect_lazy};
+pub use crate::front::addresses::SPARE;
+use crate::front::addresses::{AddressBook, address_of};
+use crate::front::grpc::{self, Transport};
+use crate::front::hosted::Hosted;
+use crate::front::joining;
 use crate::front::long::{Fetched, Lost, Offer, Offers};
 use crate::gossip::OVERHEAD;
 use crate::message::{Call, Event, Message, Outcome, Sending};
@@ -26,7 +30,6 @@ use tokio::net::TcpListener;
 use tokio::sync::{
     AcquireError, Notify, OwnedSemaphorePermit, Semaphore, TryAcquireError, mpsc, oneshot, watch,
 };
-use tonic::transport::Channel;
 
 /// The maximum encoded size of a message. Use [`Channels::offer`] for larger ones.
 pub const MAX_MESSAGE_BYTES: usize = 1 << 20;
@@ -44,7 +47,8 @@ pub struct Options {
     /// minority at a time.
     pub data: Option<PathBuf>,
     /// How many nodes at the start of the address list are Raft voters for the registry (the replicated list
-    /// of each channel's receivers). The default is 3.
+    /// of each channel's receivers). The default is 3. Spare IDs never vote, and a node that
+    /// [joins later](Channels::join_through) ignores this setting.
     pub founders: Option<u32>,
     /// The protocol's timeouts and limits.
     pub pace: Pace,
@@ -185,7 +189,9 @@ struct Shared {
     buffer: usize,
     /// Limits the number and total size of this node's own broadcasts that are still being gossiped.
     broadcast_limit: Capacity,
-    connections: Vec<Channel>,
+    book: AddressBook,
+    /// Whether the node is the registry's leader.
+    leads: watch::Receiver<bool>,
     long: Offers,
     /// Whether the node has sent all its messages and deregistered.
     has_left: Arc<AtomicBool>,
@@ -222,28 +228,45 @@ pub struct Channels(Arc<Shared>);
 
 impl Channels {
     /// Starts the node with index `me` in `nodes`, a list of `HOST:PORT` addresses. All nodes must use the
-    /// same list, but they may start at different times.
+    /// same list, but they may start at different times. The list may end in [`SPARE`] entries, which leave room
+    /// for nodes that [join later](Channels::join_through).
     ///
     /// # Errors
     /// Fails if the node cannot listen on its address or use its data directory.
     pub async fn join(me: usize, nodes: &[String], options: Options) -> io::Result<Self> {
-        let address = address_of(me, nodes)?;
-        let listener = TcpListener::bind(address).await.map_err(|error| {
-            io::Error::new(error.kind(), format!("could not listen on {address}: {error}"))
-        })?;
+        let listener = bind(address_of(me, nodes)?).await?;
         Self::listen(listener, me, nodes, options)
     }
 
-    /// Fetches the address list from the node at `address`, so that a late joiner needs to know only one
-    /// other node.
+    /// Starts a node whose `address` is not in the node list, knowing only the running node at `contact`. `me` is
+    /// the index of a [`SPARE`] entry in the cluster's list. The other nodes must be able to reach `address`. If its port
+    /// is 0, the operating system chooses one.
+    ///
+    /// The node does not vote in the registry. It shuts down if another node takes its ID while it is unreachable, or
+    /// at the same moment.
+    ///
+    /// # Errors
+    /// Fails like [`join`](Channels::join), and also if `contact` does not reply or `me` is not spare. If a running node
+    /// holds `me`, the error's kind is [`AlreadyExists`](io::ErrorKind::AlreadyExists).
+    pub async fn join_through(me: usize, address: &str, contact: &str, options: Options) -> io::Result<Self> {
+        joining::check_reachable(address)?;
+        let listener = bind(address).await?;
+        let socket = listener.local_addr()?;
+        let address = match address.strip_suffix(":0") {
+            Some(host) => format!("{host}:{}", socket.port()),
+            None => address.to_string(),
+        };
+        let book = joining::take_id(me, &address, socket, contact).await?;
+        Self::start(listener, address, book, options)
+    }
+
+    /// Fetches the node list from the node at `address`, so that a node that is in the list needs to know only one
+    /// other node. Any other node must use [`join_through`](Channels::join_through).
     ///
     /// # Errors
     /// Fails if that node does not reply.
     pub async fn nodes_of(address: &str) -> io::Result<Vec<String>> {
-        let failed =
-            |why: String| io::Error::other(format!("cannot get the node list from {address}: {why}"));
-        let connection = connect_lazy(address).map_err(|error| failed(error.to_string()))?;
-        grpc::nodes(connection).await.map_err(|status| failed(status.message().to_string()))
+        Ok(joining::ask(address).await?.list)
     }
 
     /// Like [`join`](Channels::join), but with a listener that is already bound.
@@ -252,38 +275,42 @@ impl Channels {
     /// Fails if `me` or `options.founders` is out of range, an address is malformed, or the data directory
     /// cannot be used.
     pub fn listen(listener: TcpListener, me: usize, nodes: &[String], options: Options) -> io::Result<Self> {
-        address_of(me, nodes)?;
-        if options.founders == Some(0) {
-            return Err(io::Error::other("the number of initial members must be at least 1, got 0"));
-        }
-        let mut connections = Vec::new();
-        for address in nodes {
-            let connection = connect_lazy(address)
-                .map_err(|error| io::Error::other(format!("an address must be HOST:PORT: {error}")))?;
-            connections.push(connection);
-        }
+        let address = address_of(me, nodes)?.clone();
+        let book = AddressBook::new(me, nodes, options.founders)?;
+        Self::start(listener, address, book, options)
+    }
 
-        let me = NodeId(me as u32);
-        let count = nodes.len() as u32;
+    /// Starts the node that owns `book`, and that the others reach at `address`.
+    fn start(
+        listener: TcpListener,
+        address: String,
+        book: AddressBook,
+        options: Options,
+    ) -> io::Result<Self> {
+        let me = book.me;
+        let count = book.list.len() as u32;
         let buffer = options.pace.buffer;
-        let initial_members = options.founders.unwrap_or(3);
+        let initial_members = book.voters;
         let membership = Membership::new("11-channels", (0..count).map(NodeId))
             .with_initial_members(initial_members as usize);
         let peer = Peer::new(me, count, initial_members, options.pace);
         let node = Node::new(peer, User::Program(NodeId(count)));
+        let (leadership, leads) = watch::channel(false);
+        let node = Hosted { node, book: book.clone(), fanout: options.pace.fanout, leads: leadership };
         let names = (1..=count).map(|number| format!("n{number}").into()).chain(["program".into()]);
         let node = Embedded::member(node, me, names.collect(), membership, options.data.as_deref())
             // Convert the error to text, because `main` often prints errors with `Debug`.
             .map_err(|error| io::Error::other(error.to_string()))?;
 
         let long = Offers::new();
-        let (transport, envelopes) = Transport::open(listener, nodes, &connections, long.clone());
+        let (transport, envelopes) = Transport::open(listener, book.clone(), long.clone());
         let (calls, called) = mpsc::unbounded_channel();
         let (alive, running) = watch::channel(());
         let (_used, mut used) = watch::channel(());
         let waiting = Arc::<Mutex<Waiting>>::default();
         let has_left = Arc::<AtomicBool>::default();
 
+        let node_book = book.clone();
         let node_waiting = waiting.clone();
         let node_has_left = has_left.clone();
         tokio::spawn(async move {
@@ -313,6 +340,9 @@ impl Channels {
                         eprintln!("the channels node has failed: {error}");
                     }
                 }
+                error = joining::wait_until_replaced(&node_book, &address) => {
+                    eprintln!("the channels node has failed: {error}");
+                }
                 () = left => {}
                 () = unused => {}
             }
@@ -333,12 +363,23 @@ impl Channels {
             last_message: AtomicU64::new(0),
             buffer,
             broadcast_limit: Capacity::new(u32::MAX, buffer),
-            connections,
+            book,
+            leads,
             long,
             has_left,
             running,
             _used,
         })))
+    }
+
+    /// Returns a channel that holds whether this node is the registry's leader.
+    pub(crate) fn leads(&self) -> watch::Receiver<bool> {
+        self.0.leads.clone()
+    }
+
+    /// Waits until the node has shut down, and has printed the reason if it has failed.
+    pub(crate) async fn stopped(&self) {
+        let _ = self.0.running.clone().changed().await;
     }
 
     /// Opens a sender on `channel`. Its messages wait until the channel has a receiver.
@@ -429,10 +470,10 @@ impl Channels {
     /// # Errors
     /// Fails if the offer was already fetched, or its node does not reply.
     pub async fn fetch(&self, offer: Offer) -> Result<Fetched, Lost> {
-        let connection = self.0.connections.get(offer.node.index());
-        let connection = connection
-            .ok_or_else(|| tonic::Status::not_found("the offering node is not in the node list"))?;
-        Ok(Fetched(grpc::fetch(connection.clone(), offer.key).await?))
+        let route = self.0.book.route(offer.node);
+        let route =
+            route.ok_or_else(|| tonic::Status::not_found("the offering node's address is unknown"))?;
+        Ok(Fetched(grpc::fetch(route.connection, offer.key).await?))
     }
 
     /// Closes all endpoints, sends the buffered messages, and deregisters from the other nodes. Returns
@@ -446,11 +487,9 @@ impl Channels {
     }
 }
 
-/// Returns the address of the node with index `me`, or an error if there is no such node.
-fn address_of(me: usize, nodes: &[String]) -> io::Result<&String> {
-    nodes.get(me).ok_or_else(|| {
-        io::Error::other(format!("the node must be one of 0–{}, got {me}", nodes.len().saturating_sub(1)))
-    })
+async fn bind(address: &str) -> io::Result<TcpListener> {
+    let bound = TcpListener::bind(address).await;
+    bound.map_err(|error| io::Error::new(error.kind(), format!("could not listen on {address}: {error}")))
 }
 
 /// Returns the error message if `channel` or `capacity` is invalid for an endpoint.

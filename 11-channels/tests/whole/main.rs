@@ -3,6 +3,7 @@
 #[path = "../harness/mod.rs"]
 mod harness;
 
+mod joining;
 mod limits;
 mod older_versions;
 mod overload;

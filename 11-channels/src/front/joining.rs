@@ -1,0 +1,159 @@
+//! How a joiner takes a spare ID, and how the other nodes learn its [address](super::addresses). Provided code.
+//!
+//! 1. The joiner gets the node list from its **contact**, the one running node that it knows.
+//! 2. It asks the listed nodes who had the ID last, and gives up if that node is still running.
+//! 3. It sends them its own address, with a higher version.
+//! 4. From then on it exchanges addresses with the registry's voters periodically, as every node does. That is how a
+//!    node that has restarted learns them again.
+//!
+//! The IDs are not assigned by consensus, so two joiners can both pass step 2. All nodes then choose the same one, and
+//! the other one stops.
+
+use crate::front::addresses::{AddressBook, Addresses, Route, SPARE};
+use crate::front::grpc::{self, CONNECTION_TIMEOUT, connect_lazy};
+use simnet::NodeId;
+use simnet::local::node::unix_us;
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+use tokio::net::TcpStream;
+use tokio::task::JoinSet;
+use tonic::transport::Channel;
+
+/// The pause between two exchanges of addresses with a voter.
+const EXCHANGE_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Returns the addresses that the node at `contact` knows.
+pub(crate) async fn ask(contact: &str) -> io::Result<Addresses> {
+    let failed = |why: &str| io::Error::other(format!("cannot get the node list from {contact}: {why}"));
+    let connection = connect_lazy(contact).map_err(|error| failed(&error.to_string()))?;
+    grpc::nodes(connection, Addresses::default()).await.map_err(|status| failed(status.message()))
+}
+
+/// Refuses a joiner's address that names all interfaces, because the other nodes would connect to themselves.
+pub(crate) fn check_reachable(address: &str) -> io::Result<()> {
+    if address.parse::<SocketAddr>().is_ok_and(|socket| socket.ip().is_unspecified()) {
+        return Err(io::Error::other(format!(
+            "a joiner needs an address that the other nodes can reach, got {address}; next: use this machine's IP address or host name"
+        )));
+    }
+    Ok(())
+}
+
+/// Takes the spare ID `me` for the node that is bound to `socket`, and that others reach at `address`.
+pub(crate) async fn take_id(
+    me: usize,
+    address: &str,
+    socket: SocketAddr,
+    contact: &str,
+) -> io::Result<AddressBook> {
+    let theirs = ask(contact).await?;
+    check_spare(me, address, &theirs.list)?;
+    let book = AddressBook::new(me, &theirs.list, Some(theirs.voters))?;
+    book.merge(&theirs);
+
+    // Other joiners are left out, because one that is starting does not reply yet.
+    let mut connections = vec![connect_lazy(contact).map_err(io::Error::other)?];
+    for node in (0..).map(NodeId).take_while(|node| !book.is_spare(*node)) {
+        connections.extend(book.route(node).map(|route| route.connection));
+    }
+    let reachable = exchange_with_all(connections, &book).await;
+
+    // The clock keeps the version above those that the reachable nodes have forgotten in a restart.
+    let mut version = unix_us();
+    if let Some(holder) = book.route(book.me) {
+        if holder.address != address && is_running(&holder, socket, &book).await {
+            return Err(taken(&book, &holder));
+        }
+        version = version.max(holder.version.saturating_add(1));
+    }
+    book.learn(book.me, address, version)?;
+
+    if exchange_with_all(reachable, &book).await.is_empty() {
+        return Err(io::Error::other(format!("cannot join, because {contact} no longer replies")));
+    }
+    match book.route(book.me) {
+        Some(winner) if winner.address != address => Err(taken(&book, &winner)),
+        _ => Ok(book),
+    }
+}
+
+/// Checks that `list` has the spare ID `me`, and does not have `address`.
+fn check_spare(me: usize, address: &str, list: &[String]) -> io::Result<()> {
+    if let Some(index) = list.iter().position(|entry| entry == address) {
+        return Err(io::Error::other(format!(
+            "{address} is the address of n{} in the node list; next: use another address, or start that node with the list",
+            index + 1
+        )));
+    }
+    let Some(first) = list.iter().position(|entry| entry == SPARE) else {
+        return Err(io::Error::other(
+            "the cluster has no spare IDs; next: restart all of its nodes with room for more nodes",
+        ));
+    };
+    if !(first..list.len()).contains(&me) {
+        return Err(io::Error::other(format!(
+            "a joiner needs one of the spare IDs n{} to n{} (indexes {first} to {}), got n{}",
+            first + 1,
+            list.len(),
+            list.len() - 1,
+            me.saturating_add(1)
+        )));
+    }
+    Ok(())
+}
+
+/// Exchanges addresses on all connections at once, and returns those on which a node has replied.
+async fn exchange_with_all(connections: Vec<Channel>, book: &AddressBook) -> Vec<Channel> {
+    let mut exchanges = JoinSet::new();
+    for connection in connections {
+        let book = book.clone();
+        exchanges.spawn(async move { grpc::exchange(connection.clone(), &book).await.map(|_| connection) });
+    }
+    exchanges.join_all().await.into_iter().flatten().collect()
+}
+
+/// Returns whether the previous holder of this node's ID still runs. This node is bound to `socket`.
+async fn is_running(holder: &Route, socket: SocketAddr, book: &AddressBook) -> bool {
+    let connecting = tokio::time::timeout(CONNECTION_TIMEOUT, TcpStream::connect(&holder.address));
+    let Ok(Ok(stream)) = connecting.await else { return false };
+    if stream.peer_addr().is_ok_and(|peer| peer == socket) {
+        // The holder's address is another spelling of this node's.
+        return false;
+    }
+    drop(stream);
+
+    match grpc::nodes(holder.connection.clone(), Addresses::default()).await {
+        // Another node may have got the address since.
+        Ok(theirs) => theirs.from == book.me.0 && theirs.list[..] == book.list[..],
+        // A process that is paused or overloaded accepts connections, but does not reply.
+        Err(_) => true,
+    }
+}
+
+fn taken(book: &AddressBook, holder: &Route) -> io::Error {
+    let why = format!(
+        "n{} is held by the running node at {}; next: choose another spare ID, or stop that node",
+        book.me.0 + 1,
+        holder.address
+    );
+    io::Error::new(io::ErrorKind::AlreadyExists, why)
+}
+
+/// Exchanges addresses with a voter for as long as the node runs.
+pub(crate) async fn exchange_periodically(voter: Channel, book: AddressBook) {
+    loop {
+        // If the voter is down, the other voters pass on the same addresses.
+        let _ = grpc::exchange(voter.clone(), &book).await;
+        tokio::time::sleep(EXCHANGE_INTERVAL).await;
+    }
+}
+
+/// Waits until a joiner at another address has taken the ID of this node, which is at `address`, and returns the error.
+pub(crate) async fn wait_until_replaced(book: &AddressBook, address: &str) -> io::Error {
+    let mut route = book.next_route(book.me, None).await;
+    while route.address == address {
+        route = book.next_route(book.me, Some(&route)).await;
+    }
+    taken(book, &route)
+}

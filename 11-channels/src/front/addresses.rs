@@ -1,7 +1,7 @@
 //! A node's copy of the cluster's addresses. Provided code.
 //!
 //! The **node list** is fixed, and is the same on all nodes. It may end in [`SPARE`] entries, whose IDs are free for
-//! **joiners**: nodes whose addresses nobody has listed. Nodes exchange the joiners' addresses, and keep the one with the
+//! **joiners**: nodes whose addresses are not in the list. Nodes exchange the joiners' addresses, and keep the one with the
 //! highest version for each ID.
 
 use crate::front::grpc::connect_lazy;

@@ -5,7 +5,7 @@
 //! | [`program`] | an API modeled on `tokio::sync::mpsc` |
 //! | [`long`] | messages that are too large for a channel |
 //! | `grpc`, `incoming` | the transport between nodes |
-//! | `addresses`, `joining`, `hosted` | nodes that join with an address that nobody has listed |
+//! | `addresses`, `joining`, `hosted` | nodes that join with an unlisted address |
 //! | [`commands`] | `channels serve` |
 
 mod addresses;

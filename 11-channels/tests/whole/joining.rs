@@ -1,4 +1,4 @@
-//! Runs `channels serve` as real processes, to test nodes that join with an address that nobody has listed.
+//! Runs `channels serve` as real processes, to test nodes that join with an unlisted address.
 
 use simnet::test_kit::{Program, reserve_ports, wait_for};
 use std::collections::BTreeSet;

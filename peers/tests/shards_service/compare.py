@@ -1,7 +1,7 @@
 """Compares the replies of lab 14's store with those of a real Redis, in RESP2 and RESP3.
 
-Usage: compare.py HOST STORE_PORT REDIS_PORT. Both servers must be empty. The script answers the line "compare" with the
-number of replies that it has compared, and those that differ.
+Usage: compare.py HOST STORE_PORT REDIS_PORT. Both servers must be empty. The script answers the line
+"compare" with the number of replies that it has compared, and those that differ.
 """
 
 import json
@@ -14,9 +14,11 @@ import redis
 
 # A command that starts with "other" is sent on a second connection. Every sequence leaves the server empty.
 COMMANDS = """
-PING; PING text; PING a b; ECHO text; ECHO; GET a; GET; SET a 1; GET a; SET a 2 NX; SET b 2 NX; SET c 3 XX; SET b 3 XX
+PING; PING text; PING a b; ECHO text; ECHO; GET a; GET; SET a 1; GET a; SET a 2 NX
+SET b 2 NX; SET c 3 XX; SET b 3 XX
 SET a; MSET c 1 d x; MSET c; MSET c 1 d; MGET a none d; MGET; EXISTS a a none; EXISTS; DEL c none; DEL
-INCR a; INCR d; DECR a; INCRBY a 5; INCRBY a x; DECRBY a 9; DECRBY a -9223372036854775808; INCRBY b 9223372036854775807
+INCR a; INCR d; DECR a; INCRBY a 5; INCRBY a x; DECRBY a 9
+DECRBY a -9223372036854775808; INCRBY b 9223372036854775807
 EXEC; DISCARD; WATCH; UNWATCH; MULTI; EXEC; MULTI; SET a 5; DISCARD; GET none; MULTI; GET; EXEC
 MULTI; GET none; MGET a none; SET a 1 NX; INCR d; PING; UNWATCH; INFO cluster; EXEC
 WATCH a; MULTI; INCR a; EXEC; WATCH a; other SET a 7; MULTI; INCR a; EXEC; other GET none; GET none
@@ -35,7 +37,8 @@ class Connection:
 
     def ask(self, command: str) -> bytes:
         words = command.encode().split()
-        self.socket.sendall(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(it), it) for it in words))
+        arguments = b"".join(b"$%d\r\n%b\r\n" % (len(word), word) for word in words)
+        self.socket.sendall(b"*%d\r\n" % len(words) + arguments)
         return self.reply()
 
     def reply(self) -> bytes:
@@ -69,7 +72,8 @@ def raw_replies(port: int, protocol: int) -> Iterator[tuple[str, object]]:
 def redis_py_results(port: int, protocol: int) -> Iterator[tuple[str, object]]:
     client = redis.Redis(sys.argv[1], port, protocol=protocol, socket_timeout=120)
     yield "ping", (client.ping(), client.echo("text"))
-    yield "set", (client.set("a", 1), client.set("a", 2, nx=True), client.set("b", 2, xx=True), client.mset({"c": 3}))
+    yield "set", (client.set("a", 1), client.set("a", 2, nx=True), client.set("b", 2, xx=True))
+    yield "mset", client.mset({"c": 3})
     yield "get", (client.get("a"), client.get("b"), client.mget("a", "b"), client.exists("a", "b"))
     yield "incr", (client.incr("a"), client.incrby("a", 5), client.decr("a"), client.decrby("a", 2))
     info = client.info()
@@ -95,7 +99,7 @@ def compare() -> dict[str, object]:
             for (command, got), (_, expected) in pairs:
                 compared += 1
                 if got != expected:
-                    differences.append(f"RESP{protocol}, {command}: got {got!r}, but Redis replies {expected!r}")
+                    differences.append(f"RESP{protocol}, {command}: got {got!r}, expected {expected!r}")
     return {"compared": compared, "differences": differences}
 
 

@@ -142,6 +142,18 @@ fn effects_after_a_sync_are_held_until_it_completes() {
 }
 
 #[test]
+fn node_that_does_not_record_only_passes_on_the_clock_entries_of_others() {
+    let mut store = engine(0, 1_000, Contents::default()).without_events();
+    store.start(0, 0).unwrap();
+    store.receive(&envelope(7, &StoreMessage::Keep(5)), 10).unwrap().unwrap();
+    let actions = store.take_actions();
+    let Some(Action::Send { letter, .. }) = actions.first() else {
+        panic!("expected a send, got {actions:?}")
+    };
+    assert_eq!(letter.clock, [0, 7]);
+}
+
+#[test]
 fn timers_can_be_reset_or_canceled_and_fire_in_order() {
     let mut store = engine(0, 1, Contents::default());
     store.start(0, 1_000).unwrap();

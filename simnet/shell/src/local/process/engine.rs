@@ -122,8 +122,10 @@ impl<P: Process> Engine<P> {
     /// with [`Engine::take_foreign`].
     pub fn with_gateway(mut self, node: NodeId) -> Self {
         self.gateway = Some(node);
-        // Start the gateway node's vector clock entry above any value that it had before a restart.
-        self.clock[node.index()] = self.identity.life;
+        if self.is_recording {
+            // Start the gateway node's vector clock entry above any value that it had before a restart.
+            self.clock[node.index()] = self.identity.life;
+        }
         self
     }
 
@@ -142,11 +144,12 @@ impl<P: Process> Engine<P> {
         self
     }
 
-    /// Turns recording off, to save time. The vector clock still advances, because other nodes may be
-    /// recording.
+    /// Turns recording off, to save time. The node's own entries of the vector clock then stay 0, which is the shortest
+    /// value in a message. It still passes on the other entries, because other nodes may be recording.
     pub fn without_events(mut self) -> Self {
         self.is_recording = false;
         self.view = None;
+        self.clock.fill(0);
         self
     }
 
@@ -413,13 +416,13 @@ impl<P: Process> Engine<P> {
     }
 
     /// Records a trace event of `node`, which is either this node or the node that represents its external
-    /// clients. The vector clock advances even if recording is off.
+    /// clients.
     fn record_of(&mut self, node: NodeId, now_us: u64, kind: Kind, detail: Detail<'_>) {
-        if !matches!(kind, Kind::Drop | Kind::State | Kind::Violation) {
-            self.clock[node.index()] += 1;
-        }
         if !self.is_recording {
             return;
+        }
+        if !matches!(kind, Kind::Drop | Kind::State | Kind::Violation) {
+            self.clock[node.index()] += 1;
         }
         self.events.push(Event {
             at: now_us,

@@ -25,7 +25,7 @@ impl<S: StateMachine> Member<S> {
     /// one that cannot have been evicted.
     pub(crate) fn next_own_serial(&mut self, ctx: &mut Ctx<'_, S>) -> Serial {
         let last = self.log.last().index;
-        let session = match self.own_session {
+        let session = match self.deployment.own_session {
             // A serial's number is its entry's index. Evicting the session takes `MOST_SESSIONS` later entries.
             Some(own) if own.term == self.term && last - own.latest.number < MOST_SESSIONS as u64 => {
                 own.latest.session
@@ -37,7 +37,7 @@ impl<S: StateMachine> Member<S> {
             }
         };
         let latest = Serial { session, number: self.log.last().index + 1 };
-        self.own_session = Some(LeaderSession { term: self.term, latest });
+        self.deployment.own_session = Some(LeaderSession { term: self.term, latest });
         latest
     }
 }

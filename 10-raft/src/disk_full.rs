@@ -35,7 +35,7 @@ impl<S: StateMachine> Member<S> {
     /// Makes the member accept the commands for which `is_deletion` is true, even while disks are full.
     #[must_use]
     pub fn with_deletions(mut self, is_deletion: fn(&S::Command) -> bool) -> Self {
-        self.disk_space.is_deletion = Some(is_deletion);
+        self.deployment.disk_space.is_deletion = Some(is_deletion);
         self
     }
 
@@ -43,7 +43,7 @@ impl<S: StateMachine> Member<S> {
     pub(crate) fn receive_disk_space(&mut self, from: NodeId, is_full: bool, ctx: &mut Ctx<'_, S>) {
         let is_own_disk = from.0 >= self.nodes;
         if is_own_disk {
-            self.disk_space.is_full = is_full;
+            self.deployment.disk_space.is_full = is_full;
             if is_full && self.commit > 0 {
                 self.compact_eagerly(ctx);
             }
@@ -56,7 +56,7 @@ impl<S: StateMachine> Member<S> {
 
     /// Tells the leader if this follower's disk is full. The report is valid for one election timeout.
     pub(crate) fn report_full_disk(&self, leader: NodeId, ctx: &mut Ctx<'_, S>) {
-        if self.disk_space.is_full {
+        if self.deployment.disk_space.is_full {
             ctx.send(leader, Message::DiskSpace { is_full: true });
         }
     }
@@ -70,7 +70,7 @@ impl<S: StateMachine> Member<S> {
                 full.insert(*node);
             }
         }
-        if self.disk_space.is_full {
+        if self.deployment.disk_space.is_full {
             full.insert(me);
             return Some(full);
         }
@@ -90,7 +90,8 @@ impl<S: StateMachine> Member<S> {
 
     /// Returns whether `command` is accepted while disks are full.
     pub(crate) fn needs_no_space(&self, command: &S::Command) -> bool {
-        S::is_read(command) || self.disk_space.is_deletion.is_some_and(|is_deletion| is_deletion(command))
+        S::is_read(command)
+            || self.deployment.disk_space.is_deletion.is_some_and(|is_deletion| is_deletion(command))
     }
 
     /// Replaces as much of the log as possible with a snapshot. Storage skips the write if it would not fit

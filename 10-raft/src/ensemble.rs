@@ -41,9 +41,6 @@ type Ctx<'a> = Context<'a, Node>;
 
 /// For how many election timeouts a follower keeps its connections after it has begun to look for another leader.
 const GRACE_TIMEOUTS: u32 = 3;
-/// What a member prints when it sheds a write under overload.
-const OVERLOADED: &str = "the ensemble is overloaded, and a write has waited for a third of the session timeout; \
-                          next: write less at a time, or raise the session timeout";
 
 /// The messages between the nodes of an ensemble.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -431,8 +428,8 @@ impl Replica {
         while let Some(turn) = self.connections.pop(ctx.steady()) {
             match turn {
                 Turn::Send(request) => self.route(self.clients, request, ctx),
-                Turn::Shed { connection } => {
-                    let why = OVERLOADED.to_string();
+                Turn::Shed { connection, why } => {
+                    let why = why.to_string();
                     ctx.send(self.clients, ServiceMessage::Refused { connection, why }.into());
                     ctx.send(self.clients, ServiceMessage::Close { connection }.into());
                     self.route(self.clients, ServiceMessage::Gone { connection }, ctx);

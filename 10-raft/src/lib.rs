@@ -33,6 +33,7 @@
 //! | [`commit`] | the commit rule |
 //! | [`disk`] | persistent state and crash recovery |
 //! | [`rejoin`] | starting with an empty disk |
+//! | `deployment` | the state that only a deployed service needs |
 //! | `stale_disk`, `disk_full` | a disk that was restored from a backup, or is full |
 //! | [`sessions`] | client sessions, which filter duplicate commands |
 //! | `at_least_once` | idempotent commands, which need no client session |
@@ -56,6 +57,7 @@ pub mod client;
 pub mod commit;
 mod compaction;
 pub mod config;
+mod deployment;
 mod deprecated;
 pub mod disk;
 mod disk_full;

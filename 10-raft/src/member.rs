@@ -3,18 +3,17 @@
 //! The state follows the paper's Figure 2. `commit` is both commitIndex and lastApplied, because a member
 //! applies each entry as soon as it learns that the entry is committed.
 
-use crate::at_least_once::LeaderSession;
 use crate::config::Config;
+use crate::deployment::Deployment;
 pub use crate::deprecated::member::*;
 use crate::disk::{Image, Recovered};
-use crate::disk_full::DiskSpace;
 use crate::log::{Entry, Log, Payload, Position};
 use crate::message::{Appended, Ask, Message, Poll, Refusal, Reply, Status};
 use crate::node::{Ctx, Notice, Output, Timer};
-use crate::overload::Backlog;
+use crate::overload::SMALL_WRITE_BYTES;
 use crate::progress::Leadership;
 use crate::reads::Reading;
-use crate::rejoin::{Joining, UNKNOWN_END};
+use crate::rejoin::UNKNOWN_END;
 use crate::sessions::{Serial, Sessions};
 use serde::Serialize;
 use simnet::{NodeId, StateMachine, Time};
@@ -87,8 +86,6 @@ pub struct Member<S: StateMachine> {
     pub(crate) pace: Pace,
     /// The length of the cluster's address list. Only nodes with a lower id can become members.
     pub(crate) nodes: u32,
-    /// The nodes of this Raft cluster, if the address list also has other nodes.
-    pub(crate) group: Option<Vec<NodeId>>,
     /// The latest term that the member has seen (currentTerm). Persistent.
     pub(crate) term: u64,
     /// The candidate that the member voted for in this term (votedFor). Persistent.
@@ -120,9 +117,6 @@ pub struct Member<S: StateMachine> {
     /// Whether the member has already reported [`Notice::Serves`], which tells the operator that the cluster
     /// is ready for clients.
     pub(crate) has_served: bool,
-    /// The state of the rejoin protocol. It is set while a member that started with an empty disk may neither
-    /// vote nor acknowledge entries.
-    pub(crate) joining: Option<Joining>,
     /// Where the log ended before the disk lost part of it. Persistent.
     ///
     /// The member may have acknowledged the lost entries. So it votes for no log that ends earlier, and does
@@ -130,12 +124,8 @@ pub struct Member<S: StateMachine> {
     pub(crate) lost: Position,
     /// The snapshot that is being received: its last included entry, and the bytes so far.
     pub(crate) incoming: Option<(Position, Vec<u8>)>,
-    /// Whether the disk is nearly full.
-    pub(crate) disk_space: DiskSpace<S>,
-    /// The session that this member last opened as leader, for commands that have none.
-    pub(crate) own_session: Option<LeaderSession>,
-    /// The uncommitted writes, if the member has [admission control](Self::with_admission_control).
-    pub(crate) backlog: Option<Box<Backlog<S>>>,
+    /// The state that only a deployed service needs. No task uses it.
+    pub(crate) deployment: Deployment<S>,
 }
 
 impl<S: StateMachine> Member<S> {
@@ -145,7 +135,6 @@ impl<S: StateMachine> Member<S> {
         Member {
             pace,
             nodes,
-            group: None,
             term: 0,
             vote: None,
             log: Log::new(Position::default(), initial_config),
@@ -160,12 +149,9 @@ impl<S: StateMachine> Member<S> {
             is_alone: false,
             asks_first: false,
             has_served: false,
-            joining: None,
             lost: Position::default(),
             incoming: None,
-            disk_space: DiskSpace::default(),
-            own_session: None,
-            backlog: None,
+            deployment: Deployment::default(),
         }
     }
 
@@ -173,7 +159,7 @@ impl<S: StateMachine> Member<S> {
     /// member that [asks first](Self::asking_first) then asks only these nodes whether they have data.
     #[must_use]
     pub fn among(mut self, group: impl IntoIterator<Item = NodeId>) -> Self {
-        self.group = Some(group.into_iter().collect());
+        self.deployment.group = Some(group.into_iter().collect());
         self
     }
 
@@ -294,7 +280,7 @@ impl<S: StateMachine> Member<S> {
     pub fn alarm(&mut self, timer: Timer, ctx: &mut Ctx<'_, S>) {
         match timer {
             Timer::Election => self.election_is_due(ctx),
-            Timer::Heartbeat if self.joining.is_some() => self.send_inquiries(ctx),
+            Timer::Heartbeat if self.deployment.joining.is_some() => self.send_inquiries(ctx),
             Timer::Heartbeat => self.heartbeat_is_due(ctx),
             Timer::Retry => {}
         }
@@ -335,9 +321,10 @@ impl<S: StateMachine> Member<S> {
             caller.reply(Reply::Refused(refusal), ctx);
             return;
         }
-        if let Some(backlog) = &mut self.backlog
+        if let Some(backlog) = &mut self.deployment.backlog
             && let Some(serial) = serial
             && !S::is_read(&command)
+            && bytes > SMALL_WRITE_BYTES
         {
             backlog.push(caller, serial, command, ctx.steady());
             return;

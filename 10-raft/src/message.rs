@@ -266,7 +266,8 @@ pub enum Refusal {
     Silent(BTreeSet<NodeId>),
     /// The disks of these members are nearly full, so only reads and deletions are accepted.
     DiskFull(BTreeSet<NodeId>),
-    /// The write has waited too long behind others, and was not added to the log.
+    /// The write has waited too long behind others. This copy was not added to the log, but an earlier copy may
+    /// have been.
     Overloaded,
 }
 

@@ -244,7 +244,9 @@ impl<S: StateMachine> Observe for Node<S> {
 fn describe_wait<S: StateMachine>(member: &Member<S>, names: &Names) -> String {
     let last = member.log.last();
     let awaited = match &member.role {
-        _ if member.joining.is_some() => "the other members, because its disk is empty".to_string(),
+        _ if member.deployment.joining.is_some() => {
+            "the other members, because its disk is empty".to_string()
+        }
         Role::Follower => match member.leader {
             Some(leader) => format!("entries from its leader {}", names.list(&[leader])),
             None => "a leader".to_string(),

@@ -7,17 +7,21 @@ use crate::log::Payload;
 use crate::member::{Caller, Member, encoded_size};
 use crate::message::{Refusal, Reply};
 use crate::node::Ctx;
-use crate::progress::WINDOW;
 use crate::sessions::Serial;
 use simnet::admission::{Decision, Queue, Window};
 use simnet::{StateMachine, Time};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-/// How long an entry should take to commit on a busy link.
-const TARGET_DELAY: Duration = Duration::from_secs(1);
+/// How long an entry should take to commit on a busy link. Heartbeats wait behind the entries, so this is well below
+/// the election timeout of `raft serve`.
+const TARGET_DELAY: Duration = Duration::from_millis(500);
+/// The size that the uncommitted writes may have on any link.
+const MIN_WINDOW_BYTES: usize = 16 << 10;
 /// How long a write may wait before it is refused. This is half of the default timeout of `raft shell`.
 pub(crate) const MAX_WAIT: Duration = Duration::from_secs(5);
+/// The size up to which a write does not wait, so that large values cannot make a lease's renewal fail.
+pub(crate) const SMALL_WRITE_BYTES: u64 = 512;
 
 /// A write that is not in the log yet.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -71,19 +75,20 @@ impl<S: StateMachine> Backlog<S> {
 }
 
 impl<S: StateMachine> Member<S> {
-    /// Makes the member, as leader, keep only as many uncommitted writes as it commits in about 1 s. Further writes
-    /// wait, and get [`Refusal::Overloaded`] after 5 s. Only [`Ask::Do`](crate::Ask::Do) is affected.
+    /// Makes the member, as leader, keep only as many uncommitted writes as it commits in 500 ms. Further writes
+    /// wait, and get [`Refusal::Overloaded`] after 5 s. Only an [`Ask::Do`](crate::Ask::Do) whose command exceeds
+    /// 512 bytes is affected.
     #[must_use]
     pub fn with_admission_control(mut self) -> Self {
-        let queue = Queue::new(Window::new(WINDOW * self.pace.bytes, TARGET_DELAY));
-        self.backlog =
+        let queue = Queue::new(Window::new(MIN_WINDOW_BYTES, TARGET_DELAY));
+        self.deployment.backlog =
             Some(Box::new(Backlog { queue, callers: BTreeMap::new(), proposals: VecDeque::new() }));
         self
     }
 
     /// Proposes the waiting writes that fit, and answers those that this member will not propose.
     pub(crate) fn admit_writes(&mut self, ctx: &mut Ctx<'_, S>) {
-        let Some(mut backlog) = self.backlog.take() else { return };
+        let Some(mut backlog) = self.deployment.backlog.take() else { return };
         backlog.complete_up_to(self.commit, ctx.steady());
         if !self.takes_requests() {
             backlog.release_all();
@@ -101,7 +106,7 @@ impl<S: StateMachine> Member<S> {
                 },
             }
         }
-        self.backlog = Some(backlog);
+        self.deployment.backlog = Some(backlog);
     }
 
     /// Appends a write to the log, and returns its index. If the member has stopped leading or a disk has filled up

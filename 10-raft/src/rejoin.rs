@@ -57,7 +57,7 @@ impl<S: StateMachine> Member<S> {
         let must_rejoin = self.lost == UNKNOWN_END;
         let may_start_cluster = self.is_voter(ctx.me()) && !must_rejoin;
         let empty = if may_start_cluster { Some(BTreeSet::from([ctx.me()])) } else { None };
-        self.joining = Some(Joining { tag, since: ctx.now(), empty });
+        self.deployment.joining = Some(Joining { tag, since: ctx.now(), empty });
         self.lost = UNKNOWN_END;
         if must_rejoin {
             ctx.output(Output::Noticed(Notice::Returns));
@@ -68,8 +68,8 @@ impl<S: StateMachine> Member<S> {
     /// Asks all nodes whether they have data, and repeats until it is clear whether the cluster is new.
     pub(crate) fn send_inquiries(&mut self, ctx: &mut Ctx<'_, S>) {
         self.try_bootstrap(ctx);
-        let Some(Joining { tag, empty: Some(_), .. }) = &self.joining else { return };
-        let nodes = match &self.group {
+        let Some(Joining { tag, empty: Some(_), .. }) = &self.deployment.joining else { return };
+        let nodes = match &self.deployment.group {
             Some(group) => group.clone(),
             None => (0..self.nodes).map(NodeId).collect(),
         };
@@ -79,7 +79,7 @@ impl<S: StateMachine> Member<S> {
 
     /// Returns whether this member has, or once had, state that others may rely on.
     fn has_data(&self, me: NodeId) -> bool {
-        let must_rejoin = self.joining.as_ref().is_some_and(|joining| joining.empty.is_none());
+        let must_rejoin = self.deployment.joining.as_ref().is_some_and(|joining| joining.empty.is_none());
         self.term > 0 || self.log.last().index > 0 || (must_rejoin && self.is_voter(me))
     }
 
@@ -91,7 +91,7 @@ impl<S: StateMachine> Member<S> {
         message: Message<S>,
         ctx: &mut Ctx<'_, S>,
     ) -> Option<Message<S>> {
-        match (message, &mut self.joining) {
+        match (message, &mut self.deployment.joining) {
             (Message::Inquiry { tag }, _) => {
                 ctx.send(from, Message::Standing { tag, has_data: self.has_data(ctx.me()) });
             }
@@ -104,13 +104,13 @@ impl<S: StateMachine> Member<S> {
             }
             (Message::AppendEntries { .. } | Message::InstallSnapshot { .. }, Some(_)) => {
                 self.start_rejoining(ctx);
-                if let Some(Joining { tag, .. }) = self.joining {
+                if let Some(Joining { tag, .. }) = self.deployment.joining {
                     ctx.send(from, Message::Renew { tag });
                 }
             }
             (Message::Renew { tag }, _) => self.renew(Caller { node: from, tag }, ctx),
             (Message::Renewed { tag, at }, Some(joining)) if tag == joining.tag => {
-                self.joining = None;
+                self.deployment.joining = None;
                 self.lost = at;
                 self.term = self.term.max(at.term);
                 self.save_lost(ctx);
@@ -128,7 +128,7 @@ impl<S: StateMachine> Member<S> {
 
     /// Records that `node` has no data either, unless this member must rejoin anyway.
     fn record_empty_disk(&mut self, node: NodeId, ctx: &mut Ctx<'_, S>) {
-        let Some(Joining { since, empty: Some(empty), .. }) = &mut self.joining else { return };
+        let Some(Joining { since, empty: Some(empty), .. }) = &mut self.deployment.joining else { return };
         let initial = self.log.config();
         let was_majority = initial.has_majority(empty);
         empty.insert(node);
@@ -141,16 +141,16 @@ impl<S: StateMachine> Member<S> {
 
     /// Starts participating in a new cluster, if enough nodes have reported empty disks.
     fn try_bootstrap(&mut self, ctx: &mut Ctx<'_, S>) {
-        let Some(Joining { since, empty: Some(empty), .. }) = &self.joining else { return };
+        let Some(Joining { since, empty: Some(empty), .. }) = &self.deployment.joining else { return };
         let config = self.log.config();
         let waited = ctx.now() - *since;
         // Wait only briefly for nodes that are not initial members, because they may never be started.
-        let nodes = self.group.as_ref().map_or(self.nodes as usize, Vec::len);
+        let nodes = self.deployment.group.as_ref().map_or(self.nodes as usize, Vec::len);
         let has_waited_for_others = empty.len() == nodes || waited >= self.pace.election;
         let all_are_empty = has_waited_for_others && config.voters.is_subset(empty);
         let has_timed_out = config.has_majority(empty) && waited >= BOOTSTRAP_TIMEOUTS * self.pace.election;
         if all_are_empty || has_timed_out {
-            self.joining = None;
+            self.deployment.joining = None;
             self.lost = Position::default();
             // Write a record, so that the disk no longer counts as empty after a restart.
             self.save_lost(ctx);
@@ -163,7 +163,7 @@ impl<S: StateMachine> Member<S> {
     /// Switches to rejoining, because another node has data. This member has lost its disk or is starting
     /// late.
     fn start_rejoining(&mut self, ctx: &mut Ctx<'_, S>) {
-        let Some(joining) = &mut self.joining else { return };
+        let Some(joining) = &mut self.deployment.joining else { return };
         if joining.empty.is_some() {
             joining.empty = None;
             // Persist that this member must rejoin, because the nodes that have data may be unreachable after

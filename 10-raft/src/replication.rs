@@ -8,6 +8,9 @@ use crate::progress::{Flow, Leadership, Progress, WINDOW};
 use simnet::{NodeId, StateMachine};
 use std::collections::VecDeque;
 
+/// The size up to which heartbeats repeat the entries of an unanswered probe. The copies for a paused follower pile up.
+const MAX_REPEATED_BYTES: usize = 1 << 10;
+
 impl<S: StateMachine> Member<S> {
     /// Becomes the leader after winning an election.
     pub(crate) fn lead(&mut self, ctx: &mut Ctx<'_, S>) {
@@ -118,9 +121,9 @@ impl<S: StateMachine> Member<S> {
         let length = entries.iter().map(Entry::size).sum();
 
         match &mut peer.flow {
-            // A message without entries finds where the logs agree just as well, so do not resend a large
-            // entry with every heartbeat.
-            Flow::Probe { asked: true } if length > max_bytes => entries.clear(),
+            // A message without entries finds where the logs agree just as well, so do not resend large
+            // entries with every heartbeat.
+            Flow::Probe { asked: true } if length > max_bytes.min(MAX_REPEATED_BYTES) => entries.clear(),
             Flow::Probe { asked } => *asked = true,
             Flow::Stream { flying } if !entries.is_empty() => {
                 peer.next += entries.len() as u64;

@@ -512,7 +512,7 @@ impl Monitor<Node<Store>> for Rules {
                 if member.log.last().index > 0 {
                     coverage.reach(situation::RESTARTED);
                 }
-                if member.joining.is_some() {
+                if member.deployment.joining.is_some() {
                     // The member has lost its disk and rejoins as if it were new, so forget its earlier
                     // votes. Election Safety and Leader Completeness are still checked.
                     self.votes.retain(|((_, voter), _)| voter != node);

@@ -10,6 +10,9 @@
 //!
 //! Shedding closes the connection. An error for that write alone would let the writes behind it take effect, whereas
 //! ZooKeeper guarantees that the writes of a connection take effect in order and without a gap.
+//!
+//! The leader restarts a session's timeout with every request that it receives. The queue of a client that has stopped
+//! would keep its session alive, so a connection is also closed if nothing has arrived on it for a whole session timeout.
 
 use super::forwarding::FlowControl;
 use crate::member::encoded_size;
@@ -21,6 +24,11 @@ use std::time::Duration;
 
 /// A request up to this size, such as a ping, needs no room in the window if its connection has nothing in flight.
 const SMALL_REQUEST_BYTES: usize = 256;
+/// What a member prints when it sheds a write under overload.
+const OVERLOADED: &str = "the ensemble is overloaded, and a write has waited for a third of the session timeout; \
+                          next: write less at a time, or raise the session timeout";
+/// What a member prints when it discards the queue of a silent client.
+const SILENT: &str = "it has sent nothing for its session timeout, so its waiting requests were discarded";
 
 /// One client connection of a member.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -33,8 +41,10 @@ struct Connection {
     queued: VecDeque<Message>,
     /// When a request was last sent or answered, or arrived while the connection was idle.
     last_progress: Time,
-    /// A third of the session timeout, once the session is open.
-    max_wait: Option<Duration>,
+    /// When the latest request arrived.
+    last_arrival: Time,
+    /// The session timeout, once the session is open.
+    timeout: Option<Duration>,
 }
 
 impl Connection {
@@ -45,7 +55,11 @@ impl Connection {
     }
 
     fn is_overdue(&self, now: Time) -> bool {
-        self.max_wait.is_some_and(|max_wait| now >= self.last_progress + max_wait)
+        self.timeout.is_some_and(|timeout| now >= self.last_progress + timeout / 3)
+    }
+
+    fn is_silent(&self, now: Time) -> bool {
+        self.timeout.is_some_and(|timeout| now >= self.last_arrival + timeout)
     }
 
     /// Returns whether the next request is a large write, and the only one that would be in flight.
@@ -60,8 +74,8 @@ impl Connection {
 pub(super) enum Turn {
     /// The request goes to the leader's server.
     Send(Message),
-    /// The request has waited for too long. Its connection has been closed, and its later requests discarded.
-    Shed { connection: u64 },
+    /// The request and all later ones have been discarded, and their connection closed, for the reason `why`.
+    Shed { connection: u64, why: &'static str },
 }
 
 /// The open client connections of a member, with their requests to the leader.
@@ -108,7 +122,7 @@ impl Connections {
         let Some(connection) = self.open.get_mut(&id) else { return };
         match message {
             Message::Opened { granted: Some(granted), .. } => {
-                connection.max_wait = Some(Duration::from_millis(granted.timeout_ms.into()) / 3);
+                connection.timeout = Some(Duration::from_millis(granted.timeout_ms.into()));
             }
             Message::Answer { .. } => {
                 connection.forwarded += 1;
@@ -132,6 +146,7 @@ impl Connections {
                 connection.last_progress = now;
             }
         }
+        connection.last_arrival = now;
         connection.queued.push_back(request);
     }
 
@@ -145,9 +160,13 @@ impl Connections {
         let id = self.turns[position];
         let connection = self.open.get_mut(&id)?;
 
+        if connection.is_silent(now) {
+            self.close(id);
+            return Some(Turn::Shed { connection: id, why: SILENT });
+        }
         if !has_room && connection.has_only_large_write() {
             self.close(id);
-            return Some(Turn::Shed { connection: id });
+            return Some(Turn::Shed { connection: id, why: OVERLOADED });
         }
 
         let request = connection.queued.pop_front()?;

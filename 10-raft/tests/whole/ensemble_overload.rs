@@ -246,6 +246,20 @@ fn no_write_takes_effect_after_an_earlier_one_of_its_connection_was_shed() {
 }
 
 #[test]
+fn waiting_requests_do_not_keep_the_session_of_a_silent_client_alive() {
+    Campaign::new(this_test!()).seeds(2).firing(&["bandwidth"]).run(|trial| {
+        let mut run = Run::start(trial);
+        let member = run.follower();
+        // These writes would occupy the link for 5 session timeouts.
+        run.connect(member, write(), 5 * SESSION_TIMEOUT.as_secs() as usize * CAPACITY);
+        run.sim.run_for(SESSION_TIMEOUT + SECOND);
+        let close = Message::Close { connection: 0 }.into();
+        assert!(run.sim.mailbox(gateway(member)).iter().any(|(_, message)| *message == close));
+        run.sim
+    });
+}
+
+#[test]
 fn large_responses_take_turns_and_do_not_delay_heartbeats() {
     Campaign::new(this_test!()).seeds(2).firing(&["bandwidth"]).run(|trial| {
         let mut run = Run::start(trial);

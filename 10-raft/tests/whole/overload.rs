@@ -109,12 +109,58 @@ fn copies_of_a_waiting_write_get_one_reply() {
         let (mut sim, leader) = start(trial);
         offer_writes(&mut sim, leader);
         for tag in 0..3 {
-            let command = Command::new(Op::Put { key: "k".into(), value: "v".into(), lease: None });
+            let command =
+                Command::new(Op::Put { key: "k".into(), value: "v".repeat(VALUE_BYTES), lease: None });
             let ask = Ask::Do { serial: Serial { session: 2, number: 2 }, command };
             sim.inject(CLIENTS, leader, Message::Request { tag, ask });
         }
         sim.run_for(10 * SECOND);
         assert_eq!(count_replies(&sim, |reply| !matches!(reply, Reply::Opened { .. })), WRITES + 1);
+        sim
+    });
+}
+
+#[test]
+fn small_write_does_not_wait_for_admission_behind_large_ones() {
+    Campaign::new(this_test!()).seeds(1).run(|trial| {
+        let (mut sim, leader) = start(trial);
+        offer_writes(&mut sim, leader);
+        let tag = WRITES as u64;
+        let command = Command::new(Op::Put { key: "lock".into(), value: "mine".into(), lease: None });
+        let ask = Ask::Do { serial: Serial { session: 2, number: 2 }, command };
+        sim.inject(CLIENTS, leader, Message::Request { tag, ask });
+        sim.run_for(2 * SECOND);
+        let is_done = sim.mailbox(CLIENTS).iter().any(|(_, message)| {
+            matches!(message, Message::Reply { tag: answered, reply: Reply::Done(_) } if *answered == tag)
+        });
+        assert!(is_done, "the small write has not committed within 2 s");
+        sim
+    });
+}
+
+#[test]
+fn new_leader_does_not_repeat_entries_to_the_paused_one() {
+    Campaign::new(this_test!()).seeds(2).run(|trial| {
+        let (sim, paused) = start(trial);
+        let mut sim = sim.counting_bytes();
+        sim.inject(CLIENTS, paused, Message::Request { tag: 0, ask: Ask::Open });
+        sim.run_for(SECOND);
+        sim.begin(Fault::Pause { node: MEMBERS[paused.index()].into() });
+        sim.run_for(5 * SECOND);
+
+        // Only the new leader accepts the write.
+        for member in (0..3).map(NodeId).filter(|member| *member != paused) {
+            let command =
+                Command::new(Op::Put { key: "k".into(), value: "v".repeat(VALUE_BYTES), lease: None });
+            let ask = Ask::Do { serial: Serial { session: 2, number: 1 }, command };
+            sim.inject(CLIENTS, member, Message::Request { tag: 1, ask });
+        }
+        sim.run_for(4 * SECOND);
+        assert_eq!(count_replies(&sim, |reply| matches!(reply, Reply::Done(_))), 1);
+
+        let pairs = sim.tally().by_pair().into_iter();
+        let sent: u64 = pairs.filter(|((_, to, _), _)| *to == paused).map(|(_, count)| count.bytes).sum();
+        assert!(sent < 2 * VALUE_BYTES as u64, "the paused member was sent {sent} bytes");
         sim
     });
 }

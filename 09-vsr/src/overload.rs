@@ -12,9 +12,9 @@ use simnet::admission::Window;
 use std::time::Duration;
 
 /// How long a request should wait in the queue of a busy primary.
-const TARGET_DELAY: Duration = Duration::from_secs(2);
+const TARGET_DELAY: Duration = Duration::from_secs(1);
 /// The size up to which the queue may always grow.
-const MIN_QUEUE_BYTES: usize = 512 << 10;
+const MIN_QUEUE_BYTES: usize = 128 << 10;
 /// The size up to which a request is exempt, because ignoring it would cause a probe that costs about as much.
 const SMALL_REQUEST_BYTES: usize = 256;
 
@@ -31,10 +31,14 @@ impl<S: StateMachine> Replica<S> {
             && matches!(self.clients.look_up(request.client, request.number), Known::New)
     }
 
-    /// Records how far the queue has shrunk since it had `bytes_before` bytes.
+    /// Records how far the queue has shrunk since it had `bytes_before` bytes, and resizes the batches.
     pub(crate) fn record_throughput(&mut self, bytes_before: usize, ctx: &Ctx<'_, S>) {
+        let bytes = bytes_before.saturating_sub(self.waiting.bytes());
         if let Some(window) = &mut self.window {
-            window.record(bytes_before.saturating_sub(self.waiting.bytes()), ctx.steady());
+            window.record(bytes, ctx.steady());
+        }
+        if let Some(pacing) = &mut self.pacing {
+            self.settings.batch = pacing.next_batch_bytes(bytes, ctx.steady());
         }
     }
 }

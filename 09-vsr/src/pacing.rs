@@ -1,12 +1,14 @@
-//! How a server of the store sends large messages over a slow link. Provided code.
+//! How a server of the store sends messages over a slow link. Provided code.
 //!
 //! The protocol's timeouts assume that a message arrives within milliseconds, but a large one may take seconds.
-//! Servers are connected by TCP, which delivers in order, so two rules are enough to tolerate that:
+//! Servers are connected by TCP, which delivers in order, so three rules are enough to tolerate that:
 //!
-//! 1. **A large message is not retransmitted while it is in transit.** A `Ping` follows it. Once the `Pong` has
-//!    arrived, the receiver either has the message or will never get it.
+//! 1. **A `Prepare` or a large message is not retransmitted while it is in transit.** A `Ping` follows it. Once the
+//!    `Pong` has arrived, the receiver either has the message or will never get it. A small `Prepare` is usually
+//!    acknowledged at once, so its `Ping` is sent only when the first retransmission is due.
 //! 2. **A large message is announced** to the whole group, because it delays the sender's other messages, such as
 //!    heartbeats. The others extend their view change timeout until the sender's next message arrives.
+//! 3. **The size of a batch follows the throughput**, so that many small requests do not form a large message.
 //!
 //! An announcement is a [`Part`] that has a length but no bytes. Older releases ignore it.
 
@@ -16,17 +18,24 @@ use crate::node::{Ctx, Timer};
 use crate::replica::{Replica, Status};
 use crate::view::View;
 use serde::Serialize;
+use simnet::admission::Window;
 use simnet::parts::Part;
-use simnet::{NodeId, StateMachine};
+use simnet::{NodeId, StateMachine, Time};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The size in bytes from which a message counts as large.
 const LARGE_BYTES: usize = 8 << 10;
+/// The size in bytes up to which a `Prepare` is retransmitted freely, because a `Ping` and its `Pong` cost as much.
+const TINY_BYTES: usize = 256;
 /// The lowest bandwidth that an announcement allows for, which is 1 Mbit/s.
 const MIN_BYTES_PER_MS: u64 = 125;
+/// The size that a batch may have on any link.
+pub(crate) const MIN_BATCH_BYTES: usize = 4 << 10;
+/// A full batch should take a second divided by this number, which is well below the view change timeout.
+const BATCHES_PER_SECOND: usize = 8;
 
-/// One of the two sequences of large messages to another replica.
+/// One of the two sequences of paced messages to another replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Stream {
     to: NodeId,
@@ -34,31 +43,57 @@ struct Stream {
     is_state: bool,
 }
 
-/// The latest large message of a stream.
+/// The latest paced message of a stream.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 struct Transfer {
     view: View,
     /// The op-number of the last request in the message. It is 0 in a stream of states, where every message of the
     /// same view counts as a retransmission.
     op: u64,
-    /// The number of the `Ping` that followed the message, until its `Pong` arrives.
-    awaited_ping: Option<u64>,
+    transit: Transit,
 }
 
-/// The large messages that a replica has sent.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+/// Whether a message may still be on its way.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+enum Transit {
+    /// No `Ping` has followed the message yet.
+    #[default]
+    Unknown,
+    /// The `Ping` with this number has followed the message, and has not been answered.
+    Pinged(u64),
+    /// The message has arrived or is lost.
+    Ended,
+}
+
+/// The paced messages that a replica has sent, and its throughput.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Pacing {
     /// The number of the latest `Ping`. It is sent in place of a client-id, which the `Pong` echoes.
     last_ping: u64,
     transfers: BTreeMap<Stream, Transfer>,
+    /// The bytes of requests that were prepared in the last second.
+    throughput: Window,
+    /// The configured size of a batch, which a fast link reaches.
+    max_batch_bytes: usize,
 }
 
 impl Pacing {
+    pub(crate) fn new(max_batch_bytes: usize) -> Self {
+        let throughput = Window::new(MIN_BATCH_BYTES * BATCHES_PER_SECOND, Duration::from_secs(1));
+        Pacing { last_ping: 0, transfers: BTreeMap::new(), throughput, max_batch_bytes }
+    }
+
+    /// Records that `bytes` bytes of requests have been prepared, and returns the size for the next batch.
+    pub(crate) fn next_batch_bytes(&mut self, bytes: usize, now: Time) -> usize {
+        self.throughput.record(bytes, now);
+        self.max_batch_bytes.min(self.throughput.limit(now) / BATCHES_PER_SECOND)
+    }
+
     /// Handles a `Pong`, which shows that nothing that was sent to `from` before that `Ping` is still in transit.
     pub(crate) fn receive_pong(&mut self, from: NodeId, ping: u64) {
         for (stream, transfer) in &mut self.transfers {
-            if stream.to == from && transfer.awaited_ping.is_some_and(|awaited| awaited <= ping) {
-                transfer.awaited_ping = None;
+            if stream.to == from && matches!(transfer.transit, Transit::Pinged(awaited) if awaited <= ping) {
+                transfer.transit = Transit::Ended;
             }
         }
     }
@@ -74,11 +109,13 @@ pub(crate) fn is_announcement(part: &Part) -> bool {
 }
 
 impl<S: StateMachine> Replica<S> {
-    /// Sends a message, unless it is large and an earlier copy is still in transit.
+    /// Sends a message, unless it is a `Prepare` or large, and an earlier copy is still in transit.
     pub(crate) fn send_paced(&mut self, to: NodeId, message: Message<S>, ctx: &mut Ctx<'_, S>) {
         let Some(pacing) = &mut self.pacing else { return };
         let bytes = encoded_size(&message);
-        if bytes < LARGE_BYTES {
+        let is_large = bytes >= LARGE_BYTES;
+        let is_paced = is_large || (bytes > TINY_BYTES && matches!(message, Message::Prepare { .. }));
+        if !is_paced {
             self.transmit(to, message, ctx);
             return;
         }
@@ -97,22 +134,24 @@ impl<S: StateMachine> Replica<S> {
         let stream = Stream { to, is_state: message.is_state() };
         let previous = pacing.transfers.get(&stream);
         let is_retransmission = previous.is_some_and(|previous| previous.view == view && previous.op >= op);
-        if is_retransmission
-            && let Some(previous) = previous
-            && let Some(ping) = previous.awaited_ping
-        {
-            // Repeat only the `Ping`, in case it was lost.
-            ctx.send(to, Message::Ping { client: ClientId(ping) });
-            return;
+        if is_retransmission && let Some(previous) = previous {
+            match previous.transit {
+                Transit::Unknown => return self.send_ping(stream, ctx),
+                // Repeat only the `Ping`, in case it was lost.
+                Transit::Pinged(ping) => return ctx.send(to, Message::Ping { client: ClientId(ping) }),
+                Transit::Ended => {}
+            }
         }
-        pacing.transfers.insert(stream, Transfer { view, op, awaited_ping: None });
+        pacing.transfers.insert(stream, Transfer { view, op, transit: Transit::Unknown });
 
         // A view change that cannot complete must time out, so its retransmissions do not extend any timeout.
         if !is_retransmission || self.is_normal() {
             self.announce(bytes.min(self.settings.longest_message), ctx);
         }
         self.transmit(to, message, ctx);
-        self.send_ping(stream, ctx);
+        if is_large || is_retransmission {
+            self.send_ping(stream, ctx);
+        }
     }
 
     /// Sends a chunk that the replica `to` has requested.
@@ -122,11 +161,11 @@ impl<S: StateMachine> Replica<S> {
         self.send_ping(Stream { to, is_state }, ctx);
     }
 
-    /// Sends the `Ping` that follows a large message, and marks that message as in transit.
+    /// Sends the `Ping` that follows the latest message of `stream`.
     fn send_ping(&mut self, stream: Stream, ctx: &mut Ctx<'_, S>) {
         let Some(pacing) = &mut self.pacing else { return };
         pacing.last_ping += 1;
-        pacing.transfers.entry(stream).or_default().awaited_ping = Some(pacing.last_ping);
+        pacing.transfers.entry(stream).or_default().transit = Transit::Pinged(pacing.last_ping);
         ctx.send(stream.to, Message::Ping { client: ClientId(pacing.last_ping) });
     }
 

@@ -6,7 +6,7 @@ use crate::first_start::Rejoin;
 use crate::log::Log;
 use crate::message::{ClientId, Message};
 use crate::node::{Ctx, Output, Timer};
-use crate::pacing::{Pacing, is_announcement};
+use crate::pacing::{MIN_BATCH_BYTES, Pacing, is_announcement};
 use crate::view::{Configuration, View};
 use crate::waiting::Waiting;
 use simnet::admission::Window;
@@ -138,7 +138,7 @@ pub struct Replica<S: StateMachine> {
     states: Parts,
     /// The long view change messages that are being transferred in chunks.
     logs: Parts,
-    /// The large messages in transit. Only a server of the store tracks them; see [`Replica::paced`].
+    /// The messages in transit, and the throughput. Only a server of the store tracks them; see [`Replica::paced`].
     pub(crate) pacing: Option<Pacing>,
     /// The limit on `waiting` under [overload](crate::overload). Only a server of the store has one.
     pub(crate) window: Option<Window>,
@@ -197,9 +197,10 @@ impl<S: StateMachine> Replica<S> {
         self
     }
 
-    /// Enables the [pacing](crate::pacing) of large messages, and the protection against [overload](crate::overload).
+    /// Enables the [pacing](crate::pacing) of messages, and the protection against [overload](crate::overload).
     pub(crate) fn paced(mut self) -> Self {
-        self.pacing = Some(Pacing::default());
+        self.pacing = Some(Pacing::new(self.settings.batch));
+        self.settings.batch = self.settings.batch.min(MIN_BATCH_BYTES);
         self.window = Some(crate::overload::new_window());
         self
     }

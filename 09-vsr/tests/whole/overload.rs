@@ -13,15 +13,12 @@ use vsr::{ClientId, Message, Operation};
 const OUTSIDE: NodeId = NodeId(3);
 /// The default timeout of `vsr client`.
 const TIMEOUT: Duration = Duration::from_secs(30);
-const VALUE_BYTES: usize = 50_000;
-/// The writes per second that a link carries.
-const CAPACITY: u64 = 3;
-const WRITERS: u64 = 150;
 const FIRST_ID: u64 = 1 << 62;
 
 /// A client that begins the next write as soon as one has succeeded or timed out.
 struct Writer {
     session: Session,
+    value_bytes: usize,
     began: Time,
     next_probe: Time,
     successes: u64,
@@ -30,7 +27,7 @@ struct Writer {
 impl Writer {
     fn begin(&mut self, sim: &mut Sim<Node>) {
         self.began = sim.now();
-        let command = Command::Set { key: "k".to_string(), value: "v".repeat(VALUE_BYTES) };
+        let command = Command::Set { key: "k".to_string(), value: "v".repeat(self.value_bytes) };
         let step = self.session.begin(Operation::Command(command));
         self.take(step, sim);
     }
@@ -78,9 +75,9 @@ fn count_successes(sim: &mut Sim<Node>, writers: &mut [Writer]) -> u64 {
     writers.iter_mut().map(|writer| std::mem::take(&mut writer.successes)).sum()
 }
 
-#[test]
-fn many_writers_keep_the_links_busy_with_writes_that_succeed() {
-    Campaign::new(this_test!()).seeds(1).firing(&["bandwidth"]).run(|trial| {
+/// Checks the throughput of `count` writers, on links that carry `capacity` of their writes per second.
+fn check_throughput(campaign: Campaign, count: u64, value_bytes: usize, capacity: u64) {
+    campaign.seeds(1).firing(&["bandwidth"]).run(|trial| {
         let roles = Roles::for_server(3, 3, SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
         let hub = Fifo::new(Delay::Uniform { min_us: 500, max_us: 500 });
         let mut sim = TestCase::fault_free(roles).begin(trial).with_hub(hub);
@@ -88,26 +85,39 @@ fn many_writers_keep_the_links_busy_with_writes_that_succeed() {
         sim.begin(Fault::Bandwidth {
             from: servers.clone(),
             to: servers,
-            bytes_per_second: CAPACITY * VALUE_BYTES as u64,
+            bytes_per_second: capacity * value_bytes as u64,
         });
         sim.run_for(Duration::from_secs(1));
 
         let mut writers = Vec::new();
-        for index in 0..WRITERS {
+        for index in 0..count {
             // A session uses 2 ids.
             let session = Session::new(ClientId(FIRST_ID + 2 * index));
-            let mut writer = Writer { session, began: Time::ZERO, next_probe: Time::ZERO, successes: 0 };
+            let mut writer =
+                Writer { session, value_bytes, began: Time::ZERO, next_probe: Time::ZERO, successes: 0 };
             writer.begin(&mut sim);
             writers.push(writer);
         }
 
         let before_timeouts = count_successes(&mut sim, &mut writers);
         let afterwards = count_successes(&mut sim, &mut writers);
-        let required = CAPACITY * TIMEOUT.as_secs() * 7 / 10;
+        let required = capacity * TIMEOUT.as_secs() * 7 / 10;
         assert!(
             before_timeouts.min(afterwards) >= required,
             "{before_timeouts} and then {afterwards} writes succeeded, expected {required}"
         );
         sim
     });
+}
+
+#[test]
+fn many_writers_keep_the_links_busy_with_writes_that_succeed() {
+    check_throughput(Campaign::new(this_test!()), 150, 50_000, 3);
+}
+
+#[test]
+fn small_writes_keep_a_slow_link_busy_with_writes_that_succeed() {
+    for writers in [8, 120] {
+        check_throughput(Campaign::new(this_test!()), writers, 1_000, 40);
+    }
 }

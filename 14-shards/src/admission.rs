@@ -13,8 +13,8 @@ use simnet::admission::{Decision, Queue, Window};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The bytes that each lane may always have in progress.
-const MIN_WINDOW_BYTES: usize = 64 << 10;
+/// The bytes that each lane may always have in progress. All lanes may share one slow link, so this is small.
+const MIN_WINDOW_BYTES: usize = 4 << 10;
 /// The size above which a transaction uses the lane for large ones.
 const LARGE_BYTES: usize = 4 << 10;
 /// The approximate size of a transaction's commands and responses, apart from its keys and values.

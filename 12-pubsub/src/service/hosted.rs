@@ -61,6 +61,13 @@ impl Hosted {
                 Effect::Send { to, message } => effects.messages.push((to, message)),
                 // The gateway calls this timer's handler itself, once for each message of a client.
                 Effect::SetTimer { timer: Timer::Publish, .. } => {}
+                // A broker would renew only three times per `BROKER_LEASE`, which is too rare to detect a loss.
+                Effect::SetTimer { timer: Timer::Renew, after_us } => {
+                    ctx.set_timer(
+                        (self.id, Timer::Renew),
+                        Duration::from_micros(after_us).min(PACE.lease / 3),
+                    );
+                }
                 Effect::SetTimer { timer, after_us } => {
                     ctx.set_timer((self.id, timer), Duration::from_micros(after_us));
                 }
@@ -84,6 +91,11 @@ impl Hosted {
     ) {
         for (to, mut message) in messages {
             let server = if to.0 >= FIRST_GATEWAY_NODE { GATEWAY } else { to };
+            if let Message::Sample { publisher, session, ref sample, .. } = message
+                && !retransmissions.readers.admit_sample(to, publisher, session, sample.number, ctx.steady())
+            {
+                continue;
+            }
             if let Message::History { history, .. } = &mut message
                 && !retransmissions.admit(server, to, history, payloads.bytes_of(history), ctx.steady())
             {

@@ -21,6 +21,7 @@
 //! | [`client`] | The requests and events between a client and the gateway, and their limits |
 //! | `hosted` | Running a node inside a server |
 //! | `payloads` | Storing payloads, and attaching them to messages |
+//! | `readers` | Tracking the samples that are on their way to each reader |
 //! | `retransmission` | Limiting the large histories that a server sends |
 //! | `stream` | Flow control and acknowledgments for one publisher node |
 //! | `gateway` | Mapping clients to publisher and subscriber nodes |
@@ -29,6 +30,7 @@ pub mod client;
 mod gateway;
 mod hosted;
 mod payloads;
+mod readers;
 mod retransmission;
 mod stream;
 
@@ -64,6 +66,10 @@ pub const PACE: Pace = Pace {
     election: Duration::from_secs(1),
 };
 
+/// How long a broker keeps a subscription that is not renewed. A broker discards the log of a topic without
+/// subscribers, so after a longer pause of the gateway, it fetches every history again.
+const BROKER_LEASE: Duration = Duration::from_secs(10);
+
 type Ctx<'a> = Context<'a, Server>;
 
 /// Builds a cluster of the servers `gateway`, `d1`, `b1`, `b2`, … Its last node, `clients`, has no process,
@@ -76,7 +82,8 @@ pub fn cluster(brokers: u8) -> Cluster<Server> {
     for index in 0..u32::from(brokers) {
         cluster.node(format!("b{}", index + 1), move || {
             // All brokers form one group, so the load thresholds are never used.
-            let broker = Broker::new(1, index == 0, Limits { high: 0, low: 0, looks: 1 }, PACE);
+            let limits = Limits { high: 0, low: 0, looks: 1 };
+            let broker = Broker::new(1, index == 0, limits, Pace { lease: BROKER_LEASE, ..PACE });
             Server::of(NodeId(FIRST_BROKER.0 + index), Role::Broker(Box::new(broker)))
         });
     }
@@ -218,6 +225,7 @@ impl Process for Server {
                 gateway.receive(from, to, message, payloads, ctx);
             }
             (Kind::Single(node, stored, retransmissions), Packet::Routed { from, message, payloads, .. }) => {
+                retransmissions.readers.record_renewal(from, &message, ctx.steady());
                 if let Some((publisher, session)) = payloads::origin(&message) {
                     for (number, payload) in payloads {
                         stored.insert(publisher, session, number, payload);
@@ -233,6 +241,7 @@ impl Process for Server {
         match &mut self.0 {
             Kind::Gateway(gateway) => gateway.alarm(id, timer, ctx),
             Kind::Single(node, payloads, retransmissions) => {
+                retransmissions.readers.forget_silent(ctx.steady());
                 run_single(node, payloads, retransmissions, ctx, |node, ctx| node.alarm(timer, ctx))
             }
         }

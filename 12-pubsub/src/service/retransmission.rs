@@ -9,6 +9,7 @@
 
 use super::PACE;
 use super::client::MAX_HISTORY_BYTES;
+use super::readers::Readers;
 use crate::message::History;
 use simnet::{NodeId, Time};
 use std::collections::BTreeMap;
@@ -71,6 +72,7 @@ impl Transfer {
 pub(super) struct Retransmissions {
     transfers: BTreeMap<Key, Transfer>,
     tickets: u64,
+    pub readers: Readers,
 }
 
 impl Retransmissions {
@@ -83,6 +85,9 @@ impl Retransmissions {
         bytes: usize,
         now: Time,
     ) -> bool {
+        if self.readers.is_on_its_way(reader, history, now) {
+            return false;
+        }
         let key = Key { server, reader, publisher: history.publisher };
         let earlier = self.transfers.remove(&key);
         if bytes < LARGE_BYTES {

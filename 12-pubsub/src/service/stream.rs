@@ -3,11 +3,15 @@
 //! The lab's protocol retransmits a sample only while it is in the publisher's history. The gateway
 //! therefore publishes a sample only if that evicts none that a subscriber still needs. It knows the position
 //! of every subscriber, because their nodes run in the same process.
+//!
+//! Renewals share the servers' connections with the samples. A stream therefore also has only as many bytes unsettled
+//! as settle in a fraction of a lease.
 
 use super::PACE;
 use super::client::{Bytes, ClientId, Event, Loss, MAX_HISTORY_BYTES, MAX_PAYLOAD_BYTES, Wait};
 use super::hosted::Hosted;
 use crate::contract::{Offer, Ownership, Policy, Reliability, Request, fits};
+use simnet::admission::Window;
 use simnet::{NodeId, Time};
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::RangeInclusive;
@@ -19,6 +23,10 @@ const WINDOW_SAMPLES: usize = 512;
 /// The size of the unsettled samples at which publishing pauses, counted in the same way.
 const WINDOW_BYTES: usize = 2 << 20;
 const _: () = assert!(WINDOW_BYTES + 2 * MAX_PAYLOAD_BYTES <= MAX_HISTORY_BYTES);
+/// How long a sample should take to settle on a busy link.
+const TARGET_DELAY: Duration = Duration::from_millis(500);
+/// The size that the unsettled samples may have on any link. The busy streams share it.
+const MIN_WINDOW_BYTES: usize = 32 << 10;
 /// How long a stream waits for a broker to welcome a new best-effort subscriber. Without this wait, the
 /// subscriber would miss the first samples of every new stream.
 const WELCOME_TIMEOUT: Duration = Duration::from_millis(500);
@@ -49,6 +57,8 @@ pub(super) struct Stream {
     /// The latest samples, from the first one that a subscriber still needs.
     unsettled: VecDeque<Unsettled>,
     unsettled_bytes: usize,
+    /// The bytes that have settled recently.
+    window: Window,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -107,6 +117,7 @@ impl Stream {
             next: 1,
             unsettled: VecDeque::new(),
             unsettled_bytes: 0,
+            window: Window::new(1, TARGET_DELAY),
         }
     }
 
@@ -162,6 +173,11 @@ impl Stream {
         self.links.values().filter(|link| link.is_awaited())
     }
 
+    /// Returns whether the stream has an unsettled sample.
+    pub fn is_busy(&self) -> bool {
+        !self.unsettled.is_empty()
+    }
+
     /// Returns whether the stream has no exclusive client and no unsettled sample.
     pub fn is_idle(&self) -> bool {
         self.owner.is_none() && self.unsettled.is_empty()
@@ -174,13 +190,16 @@ impl Stream {
     }
 
     /// Returns whether another sample may be published. That is not the case until every awaited subscriber
-    /// has been welcomed, because a welcome skips the samples that were published before it.
-    pub fn has_capacity(&self) -> bool {
+    /// has been welcomed, because a welcome skips the samples that were published before it. `busy_streams`
+    /// is the number of the gateway's streams that are [busy](Self::is_busy).
+    pub fn has_capacity(&self, busy_streams: usize, now: Time) -> bool {
         let samples = self.unsettled.len();
         let copies = self.links.len();
+        let min_bytes = MIN_WINDOW_BYTES / (busy_streams * copies).max(1);
         self.awaited_links().all(|link| link.next.is_some())
             && samples * copies < WINDOW_SAMPLES
             && self.unsettled_bytes * copies < WINDOW_BYTES
+            && self.unsettled_bytes < self.window.limit(now).max(min_bytes)
             && (self.offer.reliability == Reliability::BestEffort || samples < self.offer.history as usize)
     }
 
@@ -221,12 +240,13 @@ impl Stream {
     }
 
     /// Removes the samples that no subscriber needs any longer, and returns the events for their clients.
-    pub fn settle(&mut self) -> Vec<(ClientId, Event)> {
+    pub fn settle(&mut self, now: Time) -> Vec<(ClientId, Event)> {
         let needed = self.awaited_links().map(Link::needs).fold(self.next, u64::min);
         let count = needed.saturating_sub(self.first_unsettled()) as usize;
         let mut events = Vec::with_capacity(count);
         for Unsettled { client, cost, receivers, loss } in self.unsettled.drain(..count) {
             self.unsettled_bytes -= cost;
+            self.window.record(cost, now);
             events.push((client, Event::Settled { cost, receivers, loss }));
         }
         events

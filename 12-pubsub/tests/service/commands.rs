@@ -100,6 +100,25 @@ fn zeromq_message_above_a_limit_is_skipped_and_later_ones_arrive() {
 }
 
 #[test]
+fn blocked_sub_socket_is_reported_and_a_publisher_that_stops_behind_it_is_disconnected() {
+    let (_data, cluster) = cluster();
+    let mut socket = TcpStream::connect((Ipv4Addr::LOCALHOST, cluster.port)).unwrap();
+    socket.write_all(&[zmtp::handshake("SUB"), zmtp::frame(0, b"\x01t")].concat()).unwrap();
+
+    // The input is endless, so the publisher fills every buffer up to the socket, which is never read.
+    let mut publisher = cluster.publish(&["t", "--subscribers", "1"]);
+    let mut input = publisher.child.stdin.take().unwrap();
+    let line = [&[b'x'; 100_000][..], b"\n"].concat();
+    std::thread::spawn(move || while input.write_all(&line).is_ok() {});
+    cluster.up.stderr.wait_for("is not reading its messages");
+
+    publisher.signal("STOP");
+    cluster.up.stderr.wait_for("because it was silent");
+    publisher.signal("CONT");
+    publisher.expect_exit_with(1, "not confirmed");
+}
+
+#[test]
 fn publish_fails_if_its_lines_are_not_confirmed() {
     let (_data, cluster) = cluster();
     let mut lonely = cluster.publish(&["t", "--subscribers", "1", "--timeout", "1"]).with_input("a\n");

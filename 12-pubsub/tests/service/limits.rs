@@ -6,7 +6,8 @@ use pubsub::service::client::{
     Bytes, ClientId, Event, Filter, Loss, MAX_HISTORY_BYTES, MAX_PAYLOAD_BYTES, MAX_STREAMS, Request, Wait,
 };
 use pubsub::service::{self, GATEWAY, Notice, PACE, Packet, Server};
-use simnet::{DiskOutcome, Fault, NodeId, Plan, Sim, Time};
+use simnet::hub::Fifo;
+use simnet::{Delay, DiskOutcome, Fault, NodeId, Plan, Sim, Time};
 use std::time::Duration;
 
 const OFFER: Offer = Offer {
@@ -288,7 +289,7 @@ fn delivery_resumes_on_many_topics_after_the_broker_has_discarded_their_historie
 
     // The subscriptions expire, so the broker discards its logs, and then asks for all of them at once.
     let pause = service.0.begin(Fault::Pause { node: "gateway".into() });
-    service.0.run_for(2 * PACE.lease);
+    service.0.run_for(Duration::from_secs(12));
     service.0.end(pause);
     for topic in 0..TOPICS {
         service.publish(0, &topic.to_string(), vec![1]);
@@ -297,4 +298,77 @@ fn delivery_resumes_on_many_topics_after_the_broker_has_discarded_their_historie
     for topic in 0..TOPICS {
         assert_eq!(service.received((topic + 1).into()), [1], "the messages of topic {topic}");
     }
+}
+
+/// Returns the bytes that the servers have sent to each other.
+fn traffic(service: &Service) -> u64 {
+    let pairs = service.0.tally().by_pair().into_iter();
+    pairs.filter(|((from, to, _), _)| *from != CLIENTS && *to != CLIENTS).map(|(_, count)| count.bytes).sum()
+}
+
+#[test]
+fn short_pause_of_any_server_repeats_no_delivered_message() {
+    const BYTES: usize = 500_000;
+    for node in ["gateway", "d1", "b1"] {
+        let mut service = Service(Service::new().0.counting_bytes());
+        service.listen(1, "t", with_history(0));
+        service.offer(0, OFFER);
+        service.publish(0, "t", vec![1; BYTES]);
+        assert_eq!(service.received(1), [1]);
+        service.request(1, Request::Ack(1));
+
+        let before = traffic(&service);
+        let pause = service.0.begin(Fault::Pause { node: node.into() });
+        service.0.run_for(Duration::from_secs(8));
+        service.0.end(pause);
+        service.publish(0, "t", vec![2]);
+        assert_eq!(service.received(1), [1, 2]);
+        let sent = traffic(&service) - before;
+        assert!(sent < BYTES as u64, "a pause of {node} has caused {sent} bytes of traffic");
+    }
+}
+
+#[test]
+fn messages_cross_a_full_link_once() {
+    const BYTES: usize = 20_000;
+    const MESSAGES: u8 = 50;
+    const TOPICS: u64 = 4;
+    let hub = Fifo::new(Delay::Uniform { min_us: 500, max_us: 500 });
+    let mut service = Service(Service::new().0.with_hub(hub).counting_bytes());
+    let servers = Vec::from(["gateway", "b1"].map(Into::into));
+    service.0.begin(Fault::Bandwidth {
+        from: servers.clone(),
+        to: servers,
+        bytes_per_second: 10 * BYTES as u64,
+    });
+    for topic in 0..TOPICS {
+        service.listen(TOPICS + topic, &topic.to_string(), with_history(0));
+        service.offer(topic, OFFER);
+        for number in 0..MESSAGES {
+            let publish = Request::Publish {
+                topic: topic.to_string().into_bytes().into(),
+                payload: vec![number; BYTES].into(),
+            };
+            service.0.inject(CLIENTS, GATEWAY, Packet::Request(topic, publish));
+        }
+    }
+
+    // The link needs 20 s for all messages.
+    let mut handled = 0;
+    for _ in 0..500 {
+        service.0.run_for(Duration::from_millis(50));
+        let events = service.0.mailbox(CLIENTS)[handled..].to_vec();
+        handled += events.len();
+        for (_, packet) in events {
+            if let Packet::Event(client, Event::Message { .. }) = packet {
+                service.0.inject(CLIENTS, GATEWAY, Packet::Request(client, Request::Ack(1)));
+            }
+        }
+    }
+    for topic in 0..TOPICS {
+        assert_eq!(service.received(TOPICS + topic), Vec::from_iter(0..MESSAGES));
+    }
+    let needed = 2 * TOPICS * u64::from(MESSAGES) * BYTES as u64;
+    let sent = traffic(&service);
+    assert!(sent < needed * 11 / 10, "the servers have sent {sent} bytes, where {needed} are needed");
 }

@@ -26,6 +26,8 @@ use tokio::time::{sleep, timeout};
 const MAX_CONNECTIONS: usize = 2 * MAX_CLIENTS;
 /// The interval at which a ZeroMQ publisher that is not being read is sent a heartbeat reply.
 const PONG_INTERVAL: Duration = Duration::from_millis(50);
+/// The number of heartbeat intervals after which a ZeroMQ subscriber that does not accept its messages is reported.
+const MAX_BLOCKED_HEARTBEATS: u32 = 5;
 
 /// The event queue of each connection. The gateway's flow control bounds these queues.
 type Queues = Arc<Mutex<BTreeMap<ClientId, mpsc::UnboundedSender<Event>>>>;
@@ -90,6 +92,8 @@ struct Client {
     unsettled_bytes: usize,
     /// The number of events for a ZeroMQ subscriber that have not been acknowledged on its behalf.
     unacknowledged: usize,
+    /// The number of heartbeat intervals since the last such acknowledgment during which events were waiting.
+    blocked_heartbeats: u32,
 }
 
 impl Client {
@@ -105,6 +109,7 @@ impl Client {
             requests,
             unsettled_bytes: 0,
             unacknowledged: 0,
+            blocked_heartbeats: 0,
         }
     }
 
@@ -191,6 +196,7 @@ impl Client {
     /// messages are at the limit.
     async fn serve(&mut self, kind: Kind, events: &mut mpsc::UnboundedReceiver<Event>) -> anyhow::Result<()> {
         let mut heartbeats = ticker(HEARTBEAT);
+        let mut acknowledgments = ticker(HEARTBEAT);
         let mut pongs = ticker(PONG_INTERVAL);
         loop {
             let may_read = self.unsettled_bytes < MAX_UNSETTLED_BYTES;
@@ -213,18 +219,37 @@ impl Client {
                 _ = heartbeats.tick(), if kind == Kind::Command => {
                     if may_read && self.connection.has_timed_out() {
                         let silence = MAX_SILENT_HEARTBEATS * HEARTBEAT;
+                        let peer = self.peer;
+                        warn(format_args!("gateway: disconnected {peer}, because it was silent for {silence:?}"));
                         bail!("the gateway closed the connection, because this client was silent for {silence:?}");
                     }
                     if !self.connection.is_full() {
                         self.request(Request::Status).await;
                     }
                 }
+                _ = acknowledgments.tick(), if kind == Kind::ZmqSubscriber => self.report_if_blocked(),
                 _ = pongs.tick(), if kind == Kind::ZmqPublisher && !may_read => self.connection.repeat_pong(),
             }
             if self.unacknowledged > 0 && self.connection.is_flushed() {
                 let count = std::mem::take(&mut self.unacknowledged);
+                self.blocked_heartbeats = 0;
                 self.request(Request::Ack(count)).await;
             }
+        }
+    }
+
+    /// Counts a heartbeat interval, and warns once if a ZeroMQ subscriber has been holding up its topics for too many.
+    fn report_if_blocked(&mut self) {
+        if self.unacknowledged == 0 {
+            return;
+        }
+        self.blocked_heartbeats += 1;
+        if self.blocked_heartbeats == MAX_BLOCKED_HEARTBEATS {
+            let peer = self.peer;
+            warn(format_args!(
+                "gateway: the SUB socket at {peer} is not reading its messages, so the publishers and the other \
+                 subscribers of its topics wait; next: read from that socket, or close it"
+            ));
         }
     }
 

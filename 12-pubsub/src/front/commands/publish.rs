@@ -5,7 +5,9 @@ use super::input::read_lines;
 use super::remote::Remote;
 use anyhow::bail;
 use pubsub::contract::{Offer, Ownership};
-use pubsub::service::client::{Bytes, Event, Loss, Request, Wait, show};
+use pubsub::service::client::{
+    Bytes, Event, Loss, MAX_PAYLOAD_BYTES, MAX_TOPIC_BYTES, MAX_UNSETTLED_BYTES, Request, Wait, cost, show,
+};
 use simnet::lab::block_on;
 use simnet::local::child::Signals;
 use simnet::report::{INTERRUPTED, print_error};
@@ -16,6 +18,9 @@ use tokio::sync::mpsc;
 
 /// The number of seconds without progress after which the command prints what it is waiting for.
 const NOTICE_AFTER_SECONDS: u64 = 2;
+/// The cost of the unsettled lines at which the command stops sending. Even with one more line, the gateway then keeps
+/// reading the connection, so that the command's heartbeats do not wait behind its lines.
+const WINDOW_BYTES: usize = MAX_UNSETTLED_BYTES - MAX_PAYLOAD_BYTES - 2 * MAX_TOPIC_BYTES;
 
 /// Publish each line of standard input as a message
 ///
@@ -113,17 +118,21 @@ impl Publish {
     ) -> anyhow::Result<()> {
         let mut has_input = true;
         let mut stalled_seconds = 0;
+        let mut unsettled_bytes = 0;
         while has_input || counts.settled < counts.sent {
+            let has_room = unsettled_bytes < WINDOW_BYTES && !remote.connection.is_full();
             tokio::select! {
-                line = lines.recv(), if has_input && !remote.connection.is_full() => match line {
+                line = lines.recv(), if has_input && has_room => match line {
                     Some(payload) => {
+                        unsettled_bytes += cost(topic) + cost(&payload);
                         remote.connection.send(&Request::Publish { topic: topic.clone(), payload });
                         counts.sent += 1;
                     }
                     None => has_input = false,
                 },
                 event = remote.next() => match event? {
-                    Some(Event::Settled { receivers, loss, .. }) => {
+                    Some(Event::Settled { cost, receivers, loss }) => {
+                        unsettled_bytes -= cost;
                         counts.settle(receivers, loss, self.subscribers);
                         stalled_seconds = 0;
                     }

@@ -96,6 +96,7 @@ impl Gateway {
         payloads: BTreeMap<u64, Bytes>,
         ctx: &mut Ctx<'_>,
     ) {
+        self.retransmissions.readers.record_renewal(from, &message, ctx.steady());
         match message {
             // The gateway reports incompatible QoS itself, as soon as it knows both clients.
             Message::Refused { .. } => {}
@@ -145,7 +146,7 @@ impl Gateway {
     /// Reports the samples of the stream `id` that have settled to their clients.
     fn settle(&mut self, id: NodeId, ctx: &mut Ctx<'_>) {
         let Some(stream) = self.streams.get_mut(&id) else { return };
-        for (client, event) in stream.settle() {
+        for (client, event) in stream.settle(ctx.steady()) {
             self.emit(client, event, ctx);
         }
     }

@@ -80,6 +80,7 @@ impl Gateway {
             id = self.open_stream(client, ctx);
         }
         let Some(id) = id else { return false };
+        let busy_streams = self.streams.values().filter(|stream| stream.is_busy()).count();
         let Some(publisher) = self.publishers.get_mut(&client) else { return false };
         let Some(stream) = self.streams.get_mut(&id) else { return false };
         if publisher.offer.ownership == Ownership::Exclusive {
@@ -93,7 +94,9 @@ impl Gateway {
                 ctx.send(self.clients, Packet::Event(client, event));
             }
         }
-        if stream.links.len() < publisher.min_subscribers as usize || !stream.has_capacity() {
+        if stream.links.len() < publisher.min_subscribers as usize
+            || !stream.has_capacity(busy_streams, ctx.steady())
+        {
             return false;
         }
 

@@ -211,7 +211,7 @@ impl Gateway {
         self.subscriptions.retain(|_, subscription| !select(subscription));
         for stream in self.streams.values_mut() {
             stream.retain_links(|id| self.subscriptions.contains_key(id));
-            for (client, event) in stream.settle() {
+            for (client, event) in stream.settle(ctx.steady()) {
                 ctx.send(self.clients, Packet::Event(client, event));
             }
         }

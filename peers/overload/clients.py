@@ -1,4 +1,4 @@
-"""One client for each protocol. A client sends the same write again and again."""
+"""One client for each protocol."""
 
 from __future__ import annotations
 
@@ -9,69 +9,120 @@ import struct
 from asyncio import StreamReader, StreamWriter
 from asyncio.subprocess import Process
 from collections.abc import Awaitable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Callable
 
+# Every client gives up on a write after this time. etcd's servers do the same, with their default timeouts.
+DEADLINE_SECONDS = 7
 ZOOKEEPER_SET_DATA = 5
 ZOOKEEPER_SESSION_MS = 40_000
 
 
 @dataclass
-class Client:
+class Stream:
+    """A connection, or the pipes of a client program."""
+
+    reader: StreamReader
     writer: StreamWriter
-    request: bytes
-    # Waits for the next reply, and returns whether its write has succeeded.
-    receive: Callable[[], Awaitable[bool]]
+    # Replies arrive in the order of their requests, and a lock is granted in the same order.
+    turn: asyncio.Lock = field(default_factory=asyncio.Lock)
+
+
+@dataclass
+class Client:
+    connect: Callable[[], Awaitable[Stream]]
+    # Returns the request that writes a value to a key.
+    encode: Callable[[bytes, bytes], bytes]
+    # Waits for the next reply, and returns whether it reports a success.
+    receive: Callable[[StreamReader], Awaitable[bool]]
+    # When to close the connection and give up. A client program has a timeout of its own, and a pipelined
+    # write cannot be taken back.
+    timeout: float | None = None
     unanswered: int = 0
+    stream: Stream | None = None
+    connecting: asyncio.Lock = field(default_factory=asyncio.Lock)
+
+    async def connected(self) -> Stream:
+        async with self.connecting:
+            if self.stream is None or self.stream.writer.is_closing():
+                self.stream = await self.connect()
+            return self.stream
+
+    async def write(self, key: bytes, value: bytes) -> bool:
+        """Returns whether the service has acknowledged the write."""
+        stream = await self.connected()
+        stream.writer.write(self.encode(key, value))
+        async with stream.turn:
+            try:
+                return await asyncio.wait_for(self.receive(stream.reader), self.timeout)
+            except (EOFError, ConnectionError, asyncio.TimeoutError):
+                stream.writer.close()
+                return False
+
+    async def ask(self, request: bytes) -> bytes:
+        """Sends a request whose reply is one line. The client must be idle."""
+        stream = await self.connected()
+        stream.writer.write(request)
+        return await stream.reader.readuntil()
 
 
-def of_lines(sender: Process, receiver: Process, request: bytes, success: bytes) -> Client:
-    """Writes lines to `sender`. For each, `receiver` prints a line, which begins with `success` or not."""
-    assert sender.stdin and receiver.stdout
-    output = receiver.stdout
+def of_lines(sender: Process, receiver: Process, form: bytes, success: bytes) -> Client:
+    """Writes `form` to `sender`, with the `key` and the `value` filled in.
 
-    async def receive() -> bool:
-        return (await output.readuntil()).startswith(success)
+    For each write, `receiver` prints a line, which begins with `success` or not.
+    """
 
-    return Client(sender.stdin, request + b"\n", receive)
+    async def pipes() -> Stream:
+        assert sender.stdin and receiver.stdout
+        return Stream(receiver.stdout, sender.stdin)
+
+    async def receive(reader: StreamReader) -> bool:
+        return (await reader.readuntil()).startswith(success)
+
+    return Client(pipes, lambda key, value: form % {b"key": key, b"value": value} + b"\n", receive)
 
 
-async def connect(port: int) -> tuple[StreamReader, StreamWriter]:
+async def connect(port: int) -> Stream:
     """Connects to a port as soon as it is open."""
     while True:
         try:
-            return await asyncio.open_connection("127.0.0.1", port)
+            return Stream(*await asyncio.open_connection("127.0.0.1", port))
         except ConnectionRefusedError:
             await asyncio.sleep(0.1)
 
 
-async def of_redis(port: int, key: bytes, value: bytes) -> Client:
-    reader, writer = await connect(port)
+async def fetch(port: int, request: bytes) -> bytes:
+    """Sends a request on a new connection, and returns all that arrives until the server closes it."""
+    stream = await connect(port)
+    stream.writer.write(request)
+    reply = await stream.reader.read()
+    stream.writer.close()
+    return reply
 
-    async def receive() -> bool:
+
+def redis_request(*words: bytes) -> bytes:
+    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
+
+
+def of_redis(port: int) -> Client:
+    def encode(key: bytes, value: bytes) -> bytes:
+        return redis_request(b"SET", key, value)
+
+    async def receive(reader: StreamReader) -> bool:
         return await reader.readuntil() == b"+OK\r\n"
 
-    words = b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in (b"SET", key, value))
-    return Client(writer, b"*3\r\n" + words, receive)
+    return Client(lambda: connect(port), encode, receive, DEADLINE_SECONDS)
 
 
-async def find_etcd_leader(ports: list[int]) -> int:
-    while True:
-        for port in ports:
-            reader, writer = await connect(port)
-            writer.write(b"GET /metrics HTTP/1.0\r\n\r\n")
-            metrics = await reader.read()
-            writer.close()
-            if b"\netcd_server_is_leader 1" in metrics:
-                return port
-        await asyncio.sleep(0.5)
-
-
-async def of_etcd(port: int, key: bytes, value: bytes) -> Client:
+def of_etcd(port: int) -> Client:
     """Uses etcd's JSON gateway."""
-    reader, writer = await connect(port)
 
-    async def receive() -> bool:
+    def encode(key: bytes, value: bytes) -> bytes:
+        body = json.dumps({"key": base64.b64encode(key).decode(), "value": base64.b64encode(value).decode()})
+        request = f"POST /v3/kv/put HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: {len(body)}\r\n\r\n{body}"
+        return request.encode()
+
+    async def receive(reader: StreamReader) -> bool:
         header = (await reader.readuntil(b"\r\n\r\n")).lower().split()
         if b"chunked" in header:
             # An error has one chunk without an empty line, and then trailers.
@@ -80,9 +131,7 @@ async def of_etcd(port: int, key: bytes, value: bytes) -> Client:
             await reader.readexactly(int(header[header.index(b"content-length:") + 1]))
         return header[1] == b"200"
 
-    body = json.dumps({"key": base64.b64encode(key).decode(), "value": base64.b64encode(value).decode()})
-    request = f"POST /v3/kv/put HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: {len(body)}\r\n\r\n{body}"
-    return Client(writer, request.encode(), receive)
+    return Client(lambda: connect(port), encode, receive, DEADLINE_SECONDS)
 
 
 def with_length(data: bytes) -> bytes:
@@ -94,28 +143,29 @@ async def read_with_length(reader: StreamReader) -> bytes:
     return await reader.readexactly(length)
 
 
-async def open_zookeeper_session(port: int) -> tuple[StreamReader, StreamWriter]:
+async def open_zookeeper_session(port: int) -> Stream:
     handshake = struct.pack(">iqiq", 0, 0, ZOOKEEPER_SESSION_MS, 0) + with_length(bytes(16))
     while True:
-        reader, writer = await connect(port)
-        writer.write(with_length(handshake))
+        stream = await connect(port)
+        stream.writer.write(with_length(handshake))
         try:
-            await read_with_length(reader)
-            return reader, writer
+            await read_with_length(stream.reader)
+            return stream
         except (EOFError, ConnectionError):
             # An ensemble closes connections until it has a leader.
-            writer.close()
+            stream.writer.close()
             await asyncio.sleep(0.1)
 
 
-async def of_zookeeper(port: int, value: bytes) -> Client:
+def of_zookeeper(port: int) -> Client:
     """Sets the data of the root znode, whatever its version."""
-    reader, writer = await open_zookeeper_session(port)
 
-    async def receive() -> bool:
+    def encode(_key: bytes, value: bytes) -> bytes:
+        header = struct.pack(">ii", 1, ZOOKEEPER_SET_DATA)
+        return with_length(header + with_length(b"/") + with_length(value) + struct.pack(">i", -1))
+
+    async def receive(reader: StreamReader) -> bool:
         _xid, _zxid, error = struct.unpack_from(">iqi", await read_with_length(reader))
         return bool(error == 0)
 
-    header = struct.pack(">ii", 1, ZOOKEEPER_SET_DATA)
-    request = header + with_length(b"/") + with_length(value) + struct.pack(">i", -1)
-    return Client(writer, with_length(request), receive)
+    return Client(lambda: open_zookeeper_session(port), encode, receive)

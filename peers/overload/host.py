@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import subprocess
 from asyncio.subprocess import DEVNULL, PIPE, Process
 from pathlib import Path
@@ -11,6 +12,8 @@ from pathlib import Path
 MAX_LINE_BYTES = 4 << 20
 # How long the link's queue is, in seconds of transmission.
 QUEUE_SECONDS = 0.1
+# With room for fewer packets, some TCP connections starve until they are closed.
+MIN_QUEUE_BYTES = 8_000
 
 
 class Host:
@@ -48,15 +51,23 @@ class Host:
         """Sends all packets from and to `ports` through one link."""
         run("tc qdisc add dev lo root handle 1: htb")
         run(f"tc class add dev lo parent 1: classid 1:1 htb rate {bytes_per_second}bps quantum 1500")
-        run(f"tc qdisc add dev lo parent 1:1 bfifo limit {int(bytes_per_second * QUEUE_SECONDS)}")
+        queue_bytes = max(MIN_QUEUE_BYTES, int(bytes_per_second * QUEUE_SECONDS))
+        run(f"tc qdisc add dev lo parent 1:1 bfifo limit {queue_bytes}")
         for port in ports:
             for end in ("sport", "dport"):
                 run(f"tc filter add dev lo parent 1: protocol ip u32 match ip {end} {port} 0xffff flowid 1:1")
 
-    def bytes_on_link(self) -> int:
-        """Returns the bytes that the link has carried, with their headers."""
-        words = run("tc -s class show dev lo classid 1:1").split()
-        return int(words[words.index("Sent") + 1])
+    def unthrottle(self) -> None:
+        run("tc qdisc del dev lo root")
+
+    def bytes_on_loopback(self) -> int:
+        """Returns the bytes that all processes have sent, with their headers."""
+        (interface,) = json.loads(run("ip -json -statistics link show lo"))
+        return int(interface["stats64"]["tx"]["bytes"])
+
+    def stderr(self) -> str:
+        """Returns what all processes have printed on standard error."""
+        return (self.data / "stderr").read_text()
 
     def is_running(self) -> bool:
         return all(process.returncode is None for process in self.processes)

@@ -1,4 +1,4 @@
-"""Pipelines writes with kazoo while an ensemble is overloaded, and checks that they take effect without a gap.
+"""Checks that kazoo's pipelined writes take effect without a gap while an ensemble is overloaded.
 
 The argument is lab 10's program. Run this in new network and PID namespaces, and in an empty directory.
 """
@@ -62,7 +62,11 @@ for write in load:
 has_reply.wait()
 
 # This is how the ZooKeeper paper (§2.3) changes a configuration.
-pipeline = [writer.delete_async("/ready"), writer.set_async("/config", b"new" * 150), writer.create_async("/ready")]
+pipeline = [
+    writer.delete_async("/ready"),
+    writer.set_async("/config", b"new" * 150),
+    writer.create_async("/ready"),
+]
 for write in pipeline + load:
     write.wait()
 

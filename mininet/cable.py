@@ -45,7 +45,10 @@ def connect(link: Link, quality: Quality, directory: str) -> EmulatedLink:
             limit_queue(intf, quality["bits_per_second"], quality["queue_packets"], name)
         quality = {**quality, "bits_per_second": None}
     if link.intf2.node.inNamespace and (quality["delay_us"] or quality["loss_ppm"]):
-        raise SetupError(f"the link {name} needs a switch at one end to have a delay or a loss")
+        raise SetupError(
+            f"the link {name} joins two hosts, so it cannot have a delay or a loss; "
+            "next: put a switch between them"
+        )
     if (
         has_netem()
         and not link.intf2.node.inNamespace

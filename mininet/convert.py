@@ -61,6 +61,11 @@ def experiment_names(topo: Topo) -> dict[str, str]:
     return names
 
 
+def is_replaceable(cls: object) -> bool:
+    """Returns whether `cls` is one of Mininet's own classes of hosts and switches."""
+    return custom.is_from_mininet(cls) and not re.search("Controller|NOX|Ryu", custom.class_name(cls))
+
+
 def check_nodes(topo: Topo, notes: list[str]) -> None:
     """Refuses the nodes that an experiment cannot represent, and adds the ignored options to `notes`."""
     if not topo.hosts():
@@ -68,7 +73,7 @@ def check_nodes(topo: Topo, notes: list[str]) -> None:
     ends = [end for link in topo.links() for end in link]
     for name in topo.nodes():
         options = topo.nodeInfo(name)
-        if options.get("cls") and not custom.is_from_mininet(options["cls"]):
+        if options.get("cls") and not is_replaceable(options["cls"]):
             raise SetupError(
                 f"{name} has the class {custom.class_name(options['cls'])}, whose code would not run"
             )
@@ -86,6 +91,9 @@ def check_nodes(topo: Topo, notes: list[str]) -> None:
         nodes = [name for name in topo.nodes() if topo.nodeInfo(name).keys() & keys]
         if nodes:
             notes.append(f"ignoring the {what} of {', '.join(nodes)}")
+    with_class = [name for name in topo.nodes() if topo.nodeInfo(name).get("cls")]
+    if with_class:
+        notes.append(f"ignoring the classes of {', '.join(with_class)}")
 
 
 def link_entry(name: str, quality: dict[str, Any]) -> dict[str, str]:

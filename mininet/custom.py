@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
 import re
 import runpy
@@ -147,6 +148,10 @@ def link_quality(first: str, second: str, options: dict[str, Any]) -> dict[str, 
                 f"the link {name} has the class {class_name(given[key])}, whose code would not run"
             )
 
+    for key, unit in (("bw", "Mbit/s"), ("max_queue_size", "packets")):
+        if not re.fullmatch(r"[0-9.]+(e-?\d+)?", str(given.get(key, 0))):
+            raise SetupError(f"{key} of the link {name} must be a number of {unit}, got `{given[key]}`")
+
     try:
         return {
             "ends": [first, second],
@@ -168,4 +173,6 @@ def is_from_mininet(cls: object) -> bool:
 
 def class_name(cls: object) -> str:
     """Returns the name of a class, or of a function that is used as one."""
+    if isinstance(cls, functools.partial):
+        return f"partial({class_name(cls.func)}, …)"
     return str(getattr(cls, "__name__", type(cls).__name__))

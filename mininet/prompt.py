@@ -124,6 +124,9 @@ def emulate_links(net: Mininet, delay_us: int, loss_ppm: int) -> None:
             continue
         quality["delay_us"] = quality["delay_us"] or delay_us
         quality["loss_ppm"] = quality["loss_ppm"] or loss_ppm
+        if quality["jitter_us"] > quality["delay_us"]:
+            name = "-".join(quality["ends"])
+            raise SetupError(f"the jitter of the link {name} exceeds its delay; next: raise the delay")
         # A cable is spliced in at the second end.
         if link.intf2.node not in net.switches:
             link.intf1, link.intf2 = link.intf2, link.intf1

@@ -193,6 +193,15 @@ fn report_from_the_database_equals_that_from_the_file() {
 }
 
 #[test]
+fn query_leaves_out_the_conditions_that_flux_would_misread() {
+    let server = Server::start([Reply::Respond(404, "", ""), csv("\n")]);
+    let conditions = ["--where", "result=ok", "--where", "zone=", "--where", "topic=a"];
+    Run::new("", &[&["report", "--url", &server.url(), "-m", "m", "-f", "f"][..], &conditions].concat());
+    let query = &server.all_requests()[1].body;
+    assert!(query.contains("topic") && !query.contains("result") && !query.contains("zone"), "{query}");
+}
+
+#[test]
 fn report_says_why_a_reserved_tag_cannot_be_used() {
     for (flags, why) in [
         (["--by", "_start"], "`_start`, because Flux has a column"),

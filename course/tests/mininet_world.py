@@ -96,6 +96,7 @@ class Import(Case):
             (switches, "", "have parallel links"),
             ("self.addLink(h2, s1, enable_red=True)", "", "not supported: enable_red"),
             ("self.addLink(h2, s1, params1={'bw': 1})", "", "not supported: params1['bw']"),
+            ("self.addLink(h2, s1, bw='2mbit')", "", "bw of the link h2-s1 must be a number of Mbit/s"),
             ("self.addLink(h2, s1, delay='soon')", "", "got `soon`"),
             (
                 'self.addLink(h2, s1); self.addHost("r", cls=Router)',
@@ -103,6 +104,11 @@ class Import(Case):
                 "class Router",
             ),
             ('self.addLink(h2, s1); self.addHost("h3", privateDirs=[])', "", "not supported: privateDirs"),
+            (
+                'self.addLink(h2, s1); self.addHost("c0", cls=Controller)',
+                "from mininet.node import Controller",
+                "class Controller",
+            ),
             ("pass", "class Other(Topo): pass", "--topo must name one of the topologies Other, Mine"),
             ("pass", "print 'hello'", "convert it to Python 3"),
             ("pass", "Mininet().start()", "the file starts a network"),

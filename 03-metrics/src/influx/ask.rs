@@ -47,13 +47,16 @@ pub fn for_each_point(
     each: &mut dyn FnMut(Point),
 ) -> Result<()> {
     check_tags(query)?;
-    // An empty value selects the points that lack the tag, but in Flux a missing tag is not an empty string. So
-    // those conditions are checked here.
-    let (absent, filter): (Vec<_>, Vec<_>) =
-        query.filter.iter().cloned().partition(|(_, value)| value.is_empty());
+    // An empty value selects the points that lack the tag, but in Flux a missing tag is not an empty string. And
+    // `result` and `table` are also columns of every response. So those conditions are checked here.
+    let (local, filter): (Vec<_>, Vec<_>) = query
+        .filter
+        .iter()
+        .cloned()
+        .partition(|(key, value)| value.is_empty() || ["result", "table"].contains(&key.as_str()));
     let source = flux(&Query { filter, ..query.clone() }, &target.bucket);
     let mut select = |point: Point| {
-        if absent.iter().all(|(key, _)| point.tag_value(key).is_none()) {
+        if local.iter().all(|(key, value)| point.tag_value(key).unwrap_or_default() == value) {
             each(point);
         }
     };

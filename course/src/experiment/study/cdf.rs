@@ -113,7 +113,8 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
         !all_us.is_empty(),
         "--cdf needs a latency that has a distribution, such as `Asked to Answered`, got `{metric}`; next: select one with --measure"
     );
-    let prediction = points.predicted(&measure)?;
+    // The study's report has warned of a prediction that is left out.
+    let prediction = points.predicted(&measure).unwrap_or_default();
     let predicted_us = |point: &Point<'_>| {
         let median = point.quartiles(prediction.as_ref()?)?.median;
         // A logarithmic axis has no place for 0.

@@ -250,7 +250,8 @@ impl Study<'_> {
         let mut named =
             self.args.study.measure.iter().chain(&self.measure.only).chain(self.claims.hold.keys());
         let has_counters = row.measures.iter().any(|measured| measures::is_counter(&measured.name));
-        if !has_counters && named.any(|name| measures::is_counter(name)) {
+        let has_links = !["local", "docker"].contains(&row.parameter("world"));
+        if has_links && !has_counters && named.any(|name| measures::is_counter(name)) {
             return false;
         }
         !self.measure.quantiles || !cdf::lacks_distribution(row, self.selected())

@@ -140,9 +140,10 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
     let (across, positions, is_connected) = x_axis(x, &study.measure)?;
 
     let measured = series(points, x, &positions, &measure.name);
-    let predicted = match points.predicted(&measure)? {
-        Some(name) => series(points, x, &positions, &name),
-        None => Vec::new(),
+    let predicted = match points.predicted(&measure) {
+        Ok(Some(name)) => series(points, x, &positions, &name),
+        // The study's report has warned of a prediction that is left out.
+        Ok(None) | Err(_) => Vec::new(),
     };
 
     let mut reached: Vec<u64> = Vec::new();

@@ -4,11 +4,12 @@ use super::table::{HELD, Row, units};
 use super::{Study, overload, sweep};
 use crate::measures::{self, Measured, UNREACHED, rank};
 use crate::{show, table};
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use serde_json::{Map, Value, json};
 use simnet::lab::measure::Unit;
 use simnet::lab::result::timeline::rounded;
 use simnet::report::{INVARIANT_VIOLATED, UNDECIDED};
+use simnet::text::warn;
 
 /// The results of all runs of a parameter sweep, grouped by parameter combination.
 pub struct Points<'a> {
@@ -207,12 +208,13 @@ impl<'a> Points<'a> {
         named("end").cloned().context("no run has a measure")
     }
 
-    /// Returns the name of the metric `measure.predicted`, if the experiment has one and it has the unit of
-    /// `measure`.
+    /// Returns the name of the metric `measure.predicted`, if the experiment has one. It is an error if no run has
+    /// that metric, or if its unit is not that of `measure`.
     pub fn predicted(&self, measure: &Measured) -> Result<Option<String>> {
         let Some(name) = &self.study.measure.predicted else { return Ok(None) };
         let predicted = measures::find(&self.measures(), "measure.predicted", name)?;
-        Ok(if predicted.unit == measure.unit { Some(predicted.name) } else { None })
+        ensure!(predicted.unit == measure.unit, "`{name}` has another unit than `{}`", measure.name);
+        Ok(Some(predicted.name))
     }
 
     /// Prints one row per parameter combination, and returns whether the metrics meet all bounds in the
@@ -242,10 +244,18 @@ impl<'a> Points<'a> {
     /// Returns the columns of the table: the selected measure, the others in `measure.only`, and the prediction.
     fn shown_measures(&self) -> Result<Vec<String>> {
         let measure = self.measure()?;
-        let predicted = self.predicted(&measure)?;
+        let predicted = self.predicted(&measure).unwrap_or_else(|error| {
+            warn(format_args!("warning: the prediction is left out: {error}"));
+            None
+        });
         let mut shown = vec![measure.name];
         if self.study.args.study.measure.is_none() {
-            shown.extend(self.study.measure.only.iter().skip(1).cloned());
+            for name in self.study.measure.only.iter().skip(1) {
+                match measures::find(&self.measures(), "measure.only", name) {
+                    Ok(measured) => shown.push(measured.name),
+                    Err(error) => warn(format_args!("warning: {error}")),
+                }
+            }
         }
         shown.extend(predicted.filter(|name| !self.study.measure.only.contains(name)));
         Ok(shown)

@@ -39,7 +39,11 @@ pub fn of_lab(program: &str, graph: &Graph, list: &NodeList, places: &[Place], f
     for (index, (info, place)) in start_order.iter().enumerate() {
         let node = &place.node;
         let host = graph.mininet_name(&place.host);
-        commands.push_str(&format!("{host} {program} node {node} {flags}"));
+        // The prompt replaces a bare word that names a host or a switch, such as `s1`, by its address.
+        let is_taken =
+            graph.switches.iter().chain(&graph.hosts).chain(&graph.routers).any(|name| name == node);
+        let argument = if is_taken { format!("'{node}'") } else { node.to_string() };
+        commands.push_str(&format!("{host} {program} node {argument} {flags}"));
         if info.is_client && index + 1 == start_order.len() {
             commands.push_str(" --timeout 60\n");
         } else {
@@ -48,4 +52,26 @@ pub fn of_lab(program: &str, graph: &Graph, list: &NodeList, places: &[Place], f
         }
     }
     commands
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use simnet::topology::{Placement, Topology};
+    use simnet::trace::Name;
+
+    #[test]
+    fn a_node_with_the_name_of_a_switch_is_quoted() {
+        let node = |name| serde_json::json!({"name": name, "remembers": false, "is_client": false});
+        let list =
+            serde_json::json!({"protocol": null, "transport": "tcp", "nodes": [node("s1"), node("r1")]});
+        let list: NodeList = serde_json::from_value(list).unwrap();
+        let placed =
+            Topology::single(2).place(&Placement::default(), &["s1", "r1"].map(Name::from), 1).unwrap();
+        let places = course_run::network::places(&placed);
+        let commands = of_lab("mcast", placed.graph(), &list, &places, Path::new("out"));
+        assert!(
+            commands.contains("h1 mcast node 's1' --peers") && commands.contains("h2 mcast node r1 --peers")
+        );
+    }
 }

@@ -162,8 +162,21 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         None => "01".to_owned(),
     };
     show::out(&summary(graph, &places, &format!("{lab} --on {world}"), shown, args.controller.as_deref()));
+    if let Some(given) = &given {
+        print_note_on_copied_faults(&experiment, &workspace.shown(given));
+    }
     print_note_on_long_limit(&experiment);
     Ok(0)
+}
+
+/// Prints a note if the experiment has inherited message loss or faults from the file `source`.
+fn print_note_on_copied_faults(experiment: &Table, source: &str) {
+    let mut copied = vec!["network", "weather", "faults"];
+    copied.retain(|key| experiment.contains_key(*key));
+    if !copied.is_empty() {
+        let keys = copied.join("` and `");
+        show::out(&format!("copied from {source}, and in force in addition to the links: `{keys}`\n"));
+    }
 }
 
 /// Prints a note if the experiment's time limit exceeds [`LONG_LIMIT_US`].

@@ -14,11 +14,14 @@
 //! | `node.rs` | all roles as one [`Process`](simnet::Process) |
 //! | `rules.rs` | the invariants |
 //! | `roles.rs`, `setup.rs` | the configuration of runs |
-//! | `count/` | the command that counts the words of real files |
+//! | [`functions`] | jobs with keys and values of their own, such as grep |
+//! | `code.rs`, `runner/` | running a job on real files |
 
 pub mod applications;
+mod code;
 mod design;
 mod encoding;
+pub mod functions;
 mod job;
 mod machine;
 pub mod model;
@@ -26,6 +29,8 @@ mod node;
 mod region;
 mod roles;
 mod rules;
+#[doc(hidden)]
+pub mod runner;
 mod setup;
 mod store;
 

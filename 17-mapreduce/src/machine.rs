@@ -4,11 +4,11 @@
 //! once. When the execution ends, the worker's `on_computed` receives the result. A crash ends the execution
 //! without a result.
 
+use crate::code::Code;
 use crate::job::{Job, STORE, Task, worker_name};
 use crate::model::{self, Pair};
 use crate::node::{Ctx, Message, Output, Timer};
 use crate::region::Region;
-use crate::roles::Program;
 use crate::store::Block;
 use simnet::NodeId;
 use std::collections::BTreeMap;
@@ -39,7 +39,7 @@ pub enum Computed {
 /// What a machine executes, and how fast.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Settings {
-    pub(crate) program: Program,
+    pub(crate) code: Code,
     pub(crate) map_time: Duration,
     pub(crate) reduce_time: Duration,
     pub(crate) block_bytes: usize,
@@ -94,10 +94,7 @@ impl Machine {
 
         let execution = execution_id(partition, ctx);
         let tag = if self.settings.is_tagged { format!("\t{execution}") } else { String::new() };
-        let application = self.settings.program.application();
-        let pairs: Vec<Pair<'_>> = regions.iter().flat_map(Region::pairs).collect();
-        let groups = model::group(&pairs);
-        let lines = groups.iter().map(|(key, values)| format!("{key} {}{tag}\n", application.reduce(values)));
+        let lines = self.reduce_regions(regions).into_iter().map(|line| format!("{line}{tag}\n"));
 
         let blocks = cut_into_blocks(lines, self.settings.block_bytes);
         self.compute(task, Computed::Reduce { partition, blocks, execution }, ctx);
@@ -159,17 +156,30 @@ impl Machine {
         ctx.set_timer(Timer::Machine, timeout);
     }
 
-    /// Maps, combines and partitions one split.
-    fn map_text(&mut self, split: usize, text: &str, ctx: &mut Ctx<'_>) {
-        let application = self.settings.program.application();
-        let pairs = application.map(split as u64, text);
+    /// Returns the output line of each key in `regions`.
+    fn reduce_regions(&self, regions: &[Region]) -> Vec<String> {
+        // `group` takes numbers as values, so give it the position of each value.
+        let mut pairs = Vec::new();
+        let mut values = Vec::new();
+        for (key, value) in regions.iter().flat_map(Region::pairs) {
+            pairs.push(Pair { key, value: values.len() as u64 });
+            values.push(value);
+        }
 
+        let mut lines = Vec::new();
+        for (key, positions) in model::group(&pairs) {
+            let values_of_key: Vec<&str> =
+                positions.iter().map(|position| &*values[*position as usize]).collect();
+            lines.push(self.settings.code.reduce(key, &values_of_key));
+        }
+        lines
+    }
+
+    /// Maps and partitions one split.
+    fn map_text(&mut self, split: usize, text: &str, ctx: &mut Ctx<'_>) {
         let mut partitions = vec![Vec::new(); self.job.reduces];
-        for (key, values) in model::group(&pairs) {
-            let partition = &mut partitions[model::partition(key, self.job.reduces)];
-            for value in application.combine(&values) {
-                partition.push(Pair { key, value });
-            }
+        for pair in self.settings.code.map(split, text) {
+            partitions[model::partition(&pair.key, self.job.reduces)].push(pair);
         }
 
         let regions = partitions.iter().map(|pairs| Region::new(pairs)).collect();

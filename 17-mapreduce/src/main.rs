@@ -1,21 +1,19 @@
 //! The `mapreduce` command line. Provided code.
 
-mod count;
-
+use mapreduce::runner;
 use std::process::ExitCode;
 
 #[derive(clap::Subcommand)]
 enum Command {
     /// Count the words of text files on a cluster of local processes
-    Count(count::Arguments),
-    /// Run one node for `count`
-    #[command(hide = true)]
-    CountNode(Box<count::node::Arguments>),
+    Count(runner::Arguments),
+    /// Run word count, the inverted index or grep on text files, on a cluster of local processes
+    Job(runner::JobArguments),
 }
 
 pub(crate) fn main() -> ExitCode {
     mapreduce::shell().main(|command| match command {
-        Command::Count(arguments) => count::run(&arguments),
-        Command::CountNode(arguments) => count::node::run(*arguments),
+        Command::Count(arguments) => runner::count(&arguments),
+        Command::Job(arguments) => runner::job(&arguments),
     })
 }

@@ -1,32 +1,44 @@
 //! The encoding of map output. Provided code.
 
-use crate::model::Pair;
+use crate::functions::KeyValue;
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
 use std::fmt::Write;
 use std::sync::Arc;
 
 /// The pairs that one map task has produced for one partition. A region may be empty, and is cheap to clone.
 ///
-/// Each pair is one line of text, which takes far less memory than a `String` for each key.
+/// Each pair is one line of text, which takes far less memory than a `String` for each key. The line has the key, a
+/// space and the value. If the value has white space, it has the key, a tab and the value as a JSON string.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Region(Arc<str>);
 
 impl Region {
     /// Encodes `pairs`.
-    pub(crate) fn new(pairs: &[Pair<'_>]) -> Self {
+    pub(crate) fn new(pairs: &[KeyValue]) -> Self {
         let mut text = String::new();
-        for Pair { key, value } in pairs {
+        for KeyValue { key, value } in pairs {
             assert!(!key.contains('\n'), "a key has no line break, got {key:?}");
-            writeln!(text, "{key} {value}").expect("writing to a string cannot fail");
+            let written = if value.contains(char::is_whitespace) {
+                writeln!(text, "{key}\t{}", serde_json::Value::from(value.as_str()))
+            } else {
+                writeln!(text, "{key} {value}")
+            };
+            written.expect("writing to a string cannot fail");
         }
         Region(text.into())
     }
 
-    /// Decodes the pairs.
-    pub(crate) fn pairs(&self) -> impl Iterator<Item = Pair<'_>> {
+    /// Decodes the keys and their values.
+    pub(crate) fn pairs(&self) -> impl Iterator<Item = (&str, Cow<'_, str>)> {
         self.0.lines().map(|line| {
+            if let Some((key, json)) = line.split_once('\t')
+                && let Ok(value) = serde_json::from_str(json)
+            {
+                return (key, Cow::Owned(value));
+            }
             let (key, value) = line.rsplit_once(' ').expect("a line has a key and a value");
-            Pair { key, value: value.parse().expect("a value is a number") }
+            (key, Cow::Borrowed(value))
         })
     }
 }

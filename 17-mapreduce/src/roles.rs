@@ -1,6 +1,7 @@
 //! The parameters of a run, and the cluster that they describe. Provided code.
 
 use crate::applications::{InvertedIndex, WordCount};
+use crate::code::{Code, FileJob};
 use crate::design::{Coordinator, Worker};
 use crate::job::{COORDINATOR, Job, worker_name};
 use crate::machine::{Machine, Settings};
@@ -64,6 +65,9 @@ pub struct Roles {
     /// The text of each split. Without it, the splits are generated.
     #[serde(skip)]
     pub(crate) input: Option<Vec<Arc<str>>>,
+    /// The functions that replace `application` in a job on real files.
+    #[serde(skip)]
+    pub(crate) file_job: Option<Arc<FileJob>>,
     /// The number of words in a generated split.
     pub(crate) words: u64,
     /// The number of different words from which those are drawn.
@@ -93,6 +97,7 @@ impl Default for Roles {
             maps: 6,
             reduces: 4,
             input: None,
+            file_job: None,
             words: 30,
             vocabulary: 20,
             replicas: 1,
@@ -122,8 +127,7 @@ impl fmt::Display for Roles {
 }
 
 impl Roles {
-    /// Replaces the generated input by `splits`, which must have a text for each map task. Only the `count`
-    /// command calls this.
+    /// Replaces the generated input by `splits`, which must have a text for each map task.
     #[doc(hidden)]
     #[must_use]
     pub fn with_input(self, splits: Vec<Arc<str>>) -> Self {
@@ -229,8 +233,12 @@ impl Roles {
     }
 
     fn machine(&self, me: NodeId, job: &Arc<Job>) -> Machine {
+        let code = match &self.file_job {
+            Some(job) => Code::Functions(job.clone()),
+            None => Code::Application(self.application),
+        };
         let mut settings = Settings {
-            program: self.application,
+            code,
             map_time: self.map_time.into(),
             reduce_time: self.reduce_time.into(),
             block_bytes: self.block_bytes,

@@ -68,16 +68,45 @@ fn run_in_parallel(keys: serde_json::Value, is_start: fn(&Output) -> bool, trial
     sim
 }
 
+/// Runs a job in which one of 3 workers takes 20 s for a task of the kind `slow_tasks`. Meanwhile, the other two
+/// must start the other 8 tasks of that kind, in 4 rounds.
+fn run_with_a_slow_worker(slow_tasks: &str, is_start: fn(&Output) -> bool, trial: &Trial) -> Sim<Node> {
+    let keys = json!({
+        "maps": 9, "reduces": 9, "map_time": "1s", "reduce_time": "1s", "replicas": 0, "block_bytes": 10_000,
+        "stragglers": 1, "slowdown": 20, "slow_tasks": slow_tasks,
+    });
+    let mut sim = begin(keys, trial);
+    harness::wait_for(&mut sim, "a task starts", DEADLINE, |timed| is_start(&timed.output));
+
+    sim.run_for(Duration::from_secs(10));
+    let started = sim.outputs().iter().filter(|timed| is_start(&timed.output)).count();
+    if started < 9 {
+        let rule = "no worker stays idle while a task is ready";
+        let expected =
+            format!("after 10 s, w2 and w3 have started the 8 {slow_tasks} tasks that the slow w1 has not");
+        sim.violate(Violation::new(rule, expected, format!("{started} of all 9 have started")));
+    }
+    finish(&mut sim);
+    limit_executions(&mut sim, "without faults, each task is executed once", |_, _| 1);
+    sim
+}
+
 #[test]
 fn part_b_maps_run_in_parallel() {
     let keys = json!({"maps": 9, "map_time": "1s", "replicas": 0});
-    Campaign::new(this_test!()).seeds(10).run(|trial| run_in_parallel(keys.clone(), is_map_start, trial));
+    Campaign::new(this_test!()).seeds(14).run(|trial| match trial.seed % 7 {
+        0 | 1 => run_with_a_slow_worker("map", is_map_start, trial),
+        _ => run_in_parallel(keys.clone(), is_map_start, trial),
+    });
 }
 
 #[test]
 fn part_b_reduces_run_in_parallel() {
     let keys = json!({"maps": 3, "reduces": 9, "reduce_time": "1s", "block_bytes": 10_000});
-    Campaign::new(this_test!()).seeds(10).run(|trial| run_in_parallel(keys.clone(), is_reduce_start, trial));
+    Campaign::new(this_test!()).seeds(14).run(|trial| match trial.seed % 7 {
+        0 | 1 => run_with_a_slow_worker("reduce", is_reduce_start, trial),
+        _ => run_in_parallel(keys.clone(), is_reduce_start, trial),
+    });
 }
 
 #[test]

@@ -3,13 +3,20 @@
 mod harness;
 
 use harness::{
-    DEADLINE, LateDuplicates, TIMEOUT, begin, executions, finish, is_reduce_start, job, limit_executions,
-    restart, wait_for, wait_for_map,
+    DEADLINE, LateDuplicates, TIMEOUT, begin, executions, finish, finish_within, is_map_start,
+    is_reduce_start, job, limit_executions, restart, wait_for, wait_for_map,
 };
-use mapreduce::{Node, Output, Task};
+use mapreduce::{Node, Output, Roles, Task};
 use serde_json::{Value, json};
-use simnet::lab::TestCase;
-use simnet::{Campaign, Chance, DiskOutcome, Fault, NetworkConditions, NodeId, Sim, Trial, this_test};
+use simnet::lab::{Setup, TestCase};
+use simnet::trace::Name;
+use simnet::{
+    Campaign, Chance, Coverage, DiskOutcome, Fault, Message, Monitor, MonitorEvent, NetworkConditions,
+    NodeId, Nodes, Sim, Time, Trial, Violation, this_test,
+};
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use std::time::Duration;
 
 const REASSIGNED: &str = "the task of a crashed worker starts again within 3 timeouts";
@@ -76,7 +83,9 @@ fn part_c_task_of_a_restarted_worker_is_executed_again() {
 #[test]
 fn part_c_slow_task_or_short_silence_is_no_failure() {
     Campaign::new(this_test!()).seeds(6).run(|trial| {
-        let mut sim = begin(json!({"maps": 2, "reduces": 1, "map_time": "12s", "reduce_time": "12s"}), trial);
+        // Tasks take 80 timeouts, and in one run 4,000.
+        let time = if trial.seed % 6 == 5 { "600s" } else { "12s" };
+        let mut sim = begin(json!({"maps": 2, "reduces": 1, "map_time": time, "reduce_time": time}), trial);
         let Some(mapper) = wait_for_map(&mut sim) else { return sim };
         for _ in 0..5 {
             sim.run_for(Duration::from_millis(410));
@@ -84,15 +93,112 @@ fn part_c_slow_task_or_short_silence_is_no_failure() {
             sim.run_for(TIMEOUT / 3);
             sim.end(pause);
         }
-        finish(&mut sim);
+        finish_within(&mut sim, Roles::GOAL, Duration::from_secs(1_400));
         limit_executions(&mut sim, ALIVE, |_, _| 1);
         sim
     });
 }
 
+/// A reducer's first request for a region.
+#[derive(Clone, Copy)]
+struct Fetch {
+    reducer: NodeId,
+    message: &'static str,
+    at: Time,
+}
+
+/// The workers' messages in a job in which each region has over 1,000 bytes, and no worker has a split.
+#[derive(Default)]
+struct Heartbeats {
+    /// For each worker, when it last sent a message to the coordinator, or else started its map task.
+    latest: BTreeMap<NodeId, Time>,
+    mappers: BTreeSet<NodeId>,
+    /// The longest time for which a worker has sent no such message during a map task.
+    longest_interval: Duration,
+    first_fetch: Option<Fetch>,
+}
+
+#[derive(Clone, Default)]
+struct HeartbeatMonitor(Rc<RefCell<Heartbeats>>);
+
+impl Monitor<Node> for HeartbeatMonitor {
+    fn check(
+        &mut self,
+        at: Time,
+        event: &MonitorEvent<'_, Node>,
+        nodes: &dyn Nodes<Node>,
+        _coverage: &mut Coverage,
+    ) -> Result<(), Violation> {
+        let mut seen = self.0.borrow_mut();
+        let is_worker = |node: NodeId| nodes.name(node).starts_with('w');
+        match *event {
+            MonitorEvent::Output { node, output } if is_map_start(output) => {
+                seen.mappers.insert(node);
+                seen.latest.insert(node, at);
+            }
+            MonitorEvent::Output { node, output: Output::Ended { .. } } => {
+                seen.mappers.remove(&node);
+            }
+            MonitorEvent::Sent { from, to, .. } if nodes.name(to) == "coord" => {
+                let previous = seen.latest.insert(from, at).unwrap_or(at);
+                if seen.mappers.contains(&from) {
+                    seen.longest_interval = seen.longest_interval.max(at - previous);
+                }
+            }
+            MonitorEvent::Sent { from, to, message } if from != to && is_worker(from) && is_worker(to) => {
+                // A long message is a region, whose sender is not the reducer.
+                if postcard::to_allocvec(message).is_ok_and(|bytes| bytes.len() < 500) {
+                    seen.first_fetch.get_or_insert(Fetch { reducer: from, message: message.name(), at });
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
+/// Delays the first shuffle by dropping the messages between workers. The reducer must send heartbeats about as
+/// often as it did during its map task.
+///
+/// The test cannot wait for a second execution instead, because a reducer may give up after one timeout.
+fn delay_the_shuffle(trial: &Trial) -> Sim<Node> {
+    let monitor = HeartbeatMonitor::default();
+    let keys = json!({
+        "maps": 3, "reduces": 1, "map_time": "1s", "replicas": 0, "words": 500, "vocabulary": 500,
+        "block_bytes": 10_000,
+    });
+    let mut sim = begin(keys, trial).with_monitor(monitor.clone());
+    let workers = ["w1", "w2", "w3"].map(Name::from).to_vec();
+    let loss = sim.begin(Fault::Loss { from: workers.clone(), to: workers, chance: Chance::ALWAYS });
+
+    sim.run_until(Duration::from_secs(3), |_| monitor.0.borrow().first_fetch.is_some());
+    let interval = monitor.0.borrow().longest_interval;
+    let limit = interval + TIMEOUT / 3;
+    sim.run_for(limit);
+    let silent = monitor.0.borrow().first_fetch.filter(|fetch| {
+        monitor.0.borrow().latest.get(&fetch.reducer).is_none_or(|latest| *latest <= fetch.at)
+    });
+    if let Some(Fetch { reducer, message, .. }) = silent {
+        let rule = "a reducer sends heartbeats while it waits for regions";
+        let reducer = sim.name(reducer);
+        let expected = format!(
+            "a message from {reducer} to coord within {limit:.0?} of its first {message}, because a mapper sends \
+             one every {interval:.0?}"
+        );
+        sim.violate(Violation::new(rule, expected, "none"));
+    }
+
+    sim.end(loss);
+    finish(&mut sim);
+    sim
+}
+
 #[test]
 fn part_c_long_commit_is_no_failure() {
-    Campaign::new(this_test!()).seeds(5).run(|trial| {
+    Campaign::new(this_test!()).seeds(10).run(|trial| {
+        if trial.seed % 2 == 1 {
+            return delay_the_shuffle(trial);
+        }
         let keys = json!({"maps": 120, "reduces": 1, "map_time": "5ms", "vocabulary": 200, "block_bytes": 1});
         let mut sim = begin(keys, trial);
         finish(&mut sim);

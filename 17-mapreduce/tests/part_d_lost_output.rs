@@ -3,8 +3,8 @@
 mod harness;
 
 use harness::{
-    DEADLINE, LateDuplicates, TIMEOUT, begin, executions, finish, is_reduce_start, limit_executions, restart,
-    wait_for, wait_for_map, wait_for_reduce,
+    DEADLINE, LateDuplicates, TIMEOUT, begin, executions, finish, is_reduce_start, limit_executions,
+    lose_map_output, restart, wait_for, wait_for_holder, wait_for_map,
 };
 use mapreduce::{Node, Output, Roles, Task};
 use serde_json::json;
@@ -16,49 +16,26 @@ use std::time::Duration;
 const RECOMPUTED: &str = "a map task is computed twice";
 
 fn begin_with_many_reduces(trial: &Trial) -> Sim<Node> {
-    // With short map tasks, a recomputation can end before every reducer has noticed the loss.
-    let map_time = ["2ms", "20ms", "100ms"][trial.seed as usize % 3];
+    // With short map tasks, a recomputation can end before every reducer has noticed the loss. With long ones, it
+    // outlasts many timeouts.
+    let map_time = ["2ms", "20ms", "100ms", "3s"][trial.seed as usize % 4];
     begin(json!({"workers": 4, "maps": 8, "reduces": 12, "map_time": map_time}), trial)
 }
 
-/// Runs until the first reduce task starts, when the later ones still need all map output. Returns a worker
-/// that holds some.
-fn wait_for_holder(sim: &mut Sim<Node>) -> Option<NodeId> {
-    wait_for_reduce(sim)?;
-    let holders: Vec<NodeId> =
-        executions(sim).range(..Task::Reduce(0)).map(|(_, workers)| workers[0]).collect();
-    assert!(!holders.is_empty(), "a reduce task has started before any map task");
-    Some(holders[sim.seed() as usize % holders.len()])
-}
-
-fn lose_one_holder(returns: bool, trial: &Trial) -> Sim<Node> {
+fn lose_holders(returns: bool, trial: &Trial) -> Sim<Node> {
     let mut sim = begin_with_many_reduces(trial);
-    let Some(holder) = wait_for_holder(&mut sim) else { return sim };
-    sim.crash(holder, DiskOutcome::Wipe);
-    if returns {
-        sim.restart(holder);
-    }
-    finish(&mut sim);
-    limit_executions(
-        &mut sim,
-        "only lost map output is recomputed, and only once",
-        |task, first| match task {
-            Task::Map(_) if first == holder => 2,
-            Task::Map(_) => 1,
-            Task::Reduce(_) => usize::MAX,
-        },
-    );
+    lose_map_output(&mut sim, returns);
     sim
 }
 
 #[test]
 fn part_d_output_of_a_dead_worker_is_recomputed() {
-    Campaign::new(this_test!()).seeds(30).reaching(&[RECOMPUTED]).run(|trial| lose_one_holder(false, trial));
+    Campaign::new(this_test!()).seeds(40).reaching(&[RECOMPUTED]).run(|trial| lose_holders(false, trial));
 }
 
 #[test]
 fn part_d_output_on_a_wiped_disk_is_recomputed() {
-    Campaign::new(this_test!()).seeds(60).reaching(&[RECOMPUTED]).run(|trial| lose_one_holder(true, trial));
+    Campaign::new(this_test!()).seeds(80).reaching(&[RECOMPUTED]).run(|trial| lose_holders(true, trial));
 }
 
 #[test]
@@ -66,7 +43,7 @@ fn part_d_output_survives_a_short_restart() {
     Campaign::new(this_test!()).seeds(30).run(|trial| {
         let mut sim = begin_with_many_reduces(trial);
         let Some(holder) = wait_for_holder(&mut sim) else { return sim };
-        let downtime = if trial.seed % 2 == 0 { Duration::ZERO } else { TIMEOUT / 3 };
+        let downtime = if trial.seed / 4 % 2 == 0 { Duration::ZERO } else { TIMEOUT / 3 };
         restart(&mut sim, holder, DiskOutcome::LoseUnsynced, downtime);
         sim.run_for(TIMEOUT);
         restart(&mut sim, holder, DiskOutcome::LoseUnsynced, downtime);

@@ -3,12 +3,13 @@
 mod harness;
 
 use harness::{
-    DEADLINE, TIMEOUT, begin, finish, finish_within, is_map_start, is_reduce_start, limit_executions,
-    wait_for, wait_for_map, wait_for_reduce,
+    DEADLINE, TIMEOUT, begin, executions, finish, finish_within, is_map_start, is_reduce_start,
+    limit_executions, lose_map_output, wait_for, wait_for_map, wait_for_reduce,
 };
-use mapreduce::{Node, Output, Task};
+use mapreduce::{Node, Output, Roles, Task};
 use serde_json::{Value, json};
-use simnet::{Campaign, Sim, Time, Trial, Violation, this_test};
+use simnet::lab::Setup;
+use simnet::{Campaign, DiskOutcome, NodeId, Sim, Time, Trial, Violation, this_test};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -82,10 +83,89 @@ fn map_with_stragglers(workers: u32, stragglers: u32, maps: usize, trial: &Trial
     sim
 }
 
+/// A job in which w1 takes 100 times as long for `slow_tasks`, and several workers are idle in each phase.
+fn job_with_spare_workers(slow_tasks: &str) -> Value {
+    let mut keys = job_with_straggler(slow_tasks);
+    keys["workers"] = 10.into();
+    keys["maps"] = 10.into();
+    keys["reduces"] = 10.into();
+    keys["slowdown"] = 100.into();
+    keys
+}
+
+fn is_straggler(sim: &Sim<Node>, node: NodeId) -> bool {
+    sim.name(node) == "w1"
+}
+
+/// Runs until `task` starts again, and returns its worker.
+fn wait_for_start(sim: &mut Sim<Node>, rule: &str, deadline: Duration, task: Task) -> Option<NodeId> {
+    wait_for(
+        sim,
+        rule,
+        deadline,
+        |timed| matches!(timed.output, Output::Started { task: started, .. } if started == task),
+    )
+}
+
+/// Kills the worker that runs the backup of the straggler's task. That task then needs another backup.
+fn kill_a_backup(slow_tasks: &str, is_start: fn(&Output) -> bool, trial: &Trial) -> Sim<Node> {
+    let mut sim = begin(job_with_spare_workers(slow_tasks), trial);
+    wait_for(&mut sim, "a task starts", DEADLINE, |timed| is_start(&timed.output));
+    sim.run_for(3 * TIMEOUT);
+    let slow_start =
+        sim.outputs().iter().find(|timed| is_straggler(&sim, timed.node) && is_start(&timed.output));
+    let Some(&Output::Started { task, .. }) = slow_start.map(|timed| &timed.output) else { return sim };
+    let Some(backup) = wait_for_start(&mut sim, BACKED_UP, PHASE, task) else { return sim };
+
+    sim.run_for(Duration::from_millis(trial.seed % 5 * 100));
+    sim.crash(backup, DiskOutcome::Wipe);
+    // A reduce task may first need the dead worker's map output again.
+    let deadline = if matches!(task, Task::Map(_)) { 5 * TIMEOUT } else { PHASE };
+    wait_for_start(
+        &mut sim,
+        "a late task gets another backup if the worker of its backup dies",
+        deadline,
+        task,
+    );
+    sim
+}
+
+/// Kills a holder just before the reduce phase, so that the straggler may get one of its map tasks. That task then
+/// needs a backup, even if it has had one before.
+fn recompute_beside_a_straggler(trial: &Trial) -> Sim<Node> {
+    let mut keys = job_with_spare_workers("map");
+    keys["workers"] = 6.into();
+    keys["maps"] = 26.into();
+    keys["reduces"] = 1.into();
+    let mut sim = begin(keys, trial);
+
+    let mut ended = BTreeSet::new();
+    let mut holder = None;
+    while ended.len() < 26 {
+        let has_mapped = |output: &Output| matches!(output, Output::Ended { task: Task::Map(_) });
+        let Some(node) = wait_for(&mut sim, BACKED_UP, PHASE, |timed| has_mapped(&timed.output)) else {
+            return sim;
+        };
+        for timed in sim.outputs() {
+            if let Output::Ended { task } = timed.output {
+                ended.insert(task);
+            }
+        }
+        // Alternate between the worker that ends the phase, and the one before it.
+        if ended.len() < 26 || trial.seed % 2 == 0 {
+            holder = Some(node);
+        }
+    }
+    sim.run_for(Duration::from_millis(trial.seed % 4 * 5));
+    sim.crash(holder.expect("a map task has ended"), DiskOutcome::Wipe);
+    finish_within(&mut sim, "a late recomputation gets a backup, so that the job ends in time", 3 * PHASE);
+    sim
+}
+
 #[test]
 fn part_e_slow_map_gets_a_backup() {
-    Campaign::new(this_test!()).seeds(15).run(|trial| {
-        let mut sim = match trial.seed % 3 {
+    Campaign::new(this_test!()).seeds(35).run(|trial| {
+        let mut sim = match trial.seed % 7 {
             0 => {
                 let mut sim = begin(job_with_straggler("map"), trial);
                 let rule = format!("{BACKED_UP}, so that the reduce phase begins in time");
@@ -95,7 +175,9 @@ fn part_e_slow_map_gets_a_backup() {
             // 8 tasks become late at the same time.
             1 => map_with_stragglers(16, 8, 16, trial),
             // Some slow tasks complete, which raises the mean but not the median.
-            _ => map_with_stragglers(4, 3, 36, trial),
+            2 => map_with_stragglers(4, 3, 36, trial),
+            3 => kill_a_backup("map", is_map_start, trial),
+            _ => recompute_beside_a_straggler(trial),
         };
         finish(&mut sim);
         sim
@@ -104,7 +186,10 @@ fn part_e_slow_map_gets_a_backup() {
 
 #[test]
 fn part_e_slow_reduce_gets_a_backup() {
-    Campaign::new(this_test!()).seeds(10).run(|trial| {
+    Campaign::new(this_test!()).seeds(15).run(|trial| {
+        if trial.seed % 3 == 2 {
+            return kill_a_backup("reduce", is_reduce_start, trial);
+        }
         // The durations of the map tasks say nothing about those of the reduce tasks.
         let mut keys = job_with_straggler("reduce");
         keys["maps"] = 12.into();
@@ -116,20 +201,55 @@ fn part_e_slow_reduce_gets_a_backup() {
     });
 }
 
+const ON_TIME: &str = "a task that is on time gets no backup";
+
+/// Runs a job without stragglers, in which 4 workers are idle in the last round of each phase.
+fn run_with_idle_workers(map_time: &str, reduce_time: &str, trial: &Trial) -> Sim<Node> {
+    let keys = json!({
+        "workers": 5, "maps": 11, "reduces": 6, "map_time": map_time, "reduce_time": reduce_time, "replicas": 0,
+        "block_bytes": 10_000, "backups": true,
+    });
+    let mut sim = begin(keys, trial);
+    finish_within(&mut sim, Roles::GOAL, 5 * DEADLINE);
+    limit_executions(&mut sim, ON_TIME, |_, _| 1);
+    sim
+}
+
+/// Kills 4 workers in a row shortly before they complete one map task. Each of its executions is on time, although
+/// the task has been in progress for much longer than the others took.
+fn kill_the_workers_of_one_task(trial: &Trial) -> Sim<Node> {
+    let keys = json!({"workers": 12, "maps": 4, "map_time": "2s", "replicas": 0, "backups": true});
+    let mut sim = begin(keys, trial);
+    let Some(mut worker) = wait_for_map(&mut sim) else { return sim };
+    let Some((task, _)) = executions(&sim).into_iter().find(|(_, workers)| workers.contains(&worker)) else {
+        return sim;
+    };
+
+    for _ in 0..4 {
+        sim.run_for(Duration::from_millis(1_700));
+        sim.crash(worker, DiskOutcome::Wipe);
+        let rule = "the task of a crashed worker starts again within 3 timeouts";
+        let Some(next) = wait_for_start(&mut sim, rule, 3 * TIMEOUT, task) else { return sim };
+        worker = next;
+    }
+    finish(&mut sim);
+    limit_executions(&mut sim, ON_TIME, |other, _| if other == task { 5 } else { usize::MAX });
+    sim
+}
+
 #[test]
 fn part_e_task_that_is_on_time_gets_no_backup() {
-    Campaign::new(this_test!()).seeds(10).run(|trial| {
-        // In the last round of each phase, 4 workers are idle.
-        let mut sim = begin(
-            json!({
-                "workers": 5, "maps": 11, "reduces": 6, "map_time": "500ms", "reduce_time": "3s", "replicas": 0,
-                "block_bytes": 10_000, "backups": true,
-            }),
-            trial,
-        );
-        finish(&mut sim);
-        limit_executions(&mut sim, "a task that is on time gets no backup", |_, _| 1);
-        sim
+    Campaign::new(this_test!()).seeds(32).run(|trial| match trial.seed % 16 {
+        0 => run_with_idle_workers("40s", "1s", trial),
+        1..5 => run_with_idle_workers("500ms", "3s", trial),
+        5..8 => kill_the_workers_of_one_task(trial),
+        // A recomputation is on time too, however long ago its task first started.
+        _ => {
+            let keys = json!({"workers": 6, "maps": 8, "reduces": 18, "map_time": "2s", "replicas": 0, "backups": true});
+            let mut sim = begin(keys, trial);
+            lose_map_output(&mut sim, trial.seed % 2 == 0);
+            sim
+        }
     });
 }
 
@@ -161,15 +281,17 @@ fn part_e_backups_can_be_switched_off() {
     });
 }
 
-/// Checks that no worker has started a local split after a remote one. Without faults, the local one was
-/// ready all the time.
+/// Checks that no worker has been the first to start a local split after it started a remote one. A task that has
+/// never started was ready all the time, unlike one that a crash has made ready again.
 fn check_local_splits_come_first(sim: &mut Sim<Node>) {
+    let mut started = BTreeSet::new();
     let mut remote_tasks = BTreeMap::new();
     for timed in sim.outputs().to_vec() {
         let Output::Started { task: task @ Task::Map(_), is_local } = timed.output else { continue };
+        let is_first_start = started.insert(task);
         if !is_local {
             remote_tasks.insert(timed.node, task);
-        } else if let Some(remote) = remote_tasks.get(&timed.node) {
+        } else if is_first_start && let Some(remote) = remote_tasks.get(&timed.node) {
             let worker = sim.name(timed.node);
             let expected = format!("{worker} starts {task} first, because it has that split");
             let got = format!("{worker} starts {remote} first, whose split it does not have");
@@ -180,10 +302,16 @@ fn check_local_splits_come_first(sim: &mut Sim<Node>) {
 
 #[test]
 fn part_e_maps_run_where_their_splits_are() {
-    Campaign::new(this_test!()).seeds(10).run(|trial| {
+    Campaign::new(this_test!()).seeds(15).run(|trial| {
         let locality = trial.seed % 5 != 4;
         let keys = json!({"workers": 8, "maps": 80, "reduces": 1, "replicas": 3, "locality": locality});
         let mut sim = begin(keys, trial);
+        if trial.seed % 5 < 2 {
+            // The dead worker's tasks become ready again while many others still are.
+            sim.run_for(3 * TIMEOUT);
+            let Some(worker) = wait_for_map(&mut sim) else { return sim };
+            sim.crash(worker, DiskOutcome::Wipe);
+        }
         finish(&mut sim);
 
         let is_local = |output: &Output| matches!(output, Output::Started { is_local: true, .. });
@@ -217,6 +345,19 @@ fn part_e_worker_without_a_local_split_still_maps() {
                 "8 workers have started 8 map tasks",
                 format!("{started} have started"),
             ));
+        }
+        // The only replica of the dead worker's split may be on that worker.
+        if trial.seed % 2 == 1
+            && let Some((&task, workers)) = executions(&sim).iter().nth(trial.seed as usize / 2 % 8)
+        {
+            sim.crash(workers[0], DiskOutcome::Wipe);
+            let deadline = Duration::from_millis(2_200) + 5 * TIMEOUT;
+            wait_for_start(
+                &mut sim,
+                "an idle worker starts the task of a dead one, whoever has its split",
+                deadline,
+                task,
+            );
         }
         finish(&mut sim);
         sim

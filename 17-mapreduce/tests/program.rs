@@ -1,9 +1,9 @@
 //! Tests of the `mapreduce` program. They are not graded.
 
-#[path = "../src/count/counts.rs"]
+#[path = "../src/runner/counts.rs"]
 mod counts;
 #[allow(dead_code, reason = "the tests of the command cover the other methods")]
-#[path = "../src/count/progress.rs"]
+#[path = "../src/runner/progress.rs"]
 mod progress;
 
 use mapreduce::{Output, Roles, Task};
@@ -22,7 +22,7 @@ fn program_conforms() {
     simnet::lab::conformance::check::<Roles>("17-mapreduce", PROGRAM, env!("CARGO_TARGET_TMPDIR"));
 }
 
-/// A directory with input files, in which `count` runs.
+/// A directory with input files, in which the program runs.
 struct Workspace(TempDir);
 
 impl Workspace {
@@ -36,8 +36,12 @@ impl Workspace {
     }
 
     fn count(&self, arguments: &str) -> Program {
+        self.start("count", arguments)
+    }
+
+    fn start(&self, subcommand: &str, arguments: &str) -> Program {
         let mut command = Command::new(PROGRAM);
-        command.arg("count").args(arguments.split_whitespace());
+        command.arg(subcommand).args(arguments.split_whitespace());
         Program::start(command.current_dir(self.0.path()).env("TMPDIR", self.0.path().join("tmp")))
     }
 
@@ -75,6 +79,52 @@ fn count_survives_a_killed_worker() {
 
     workspace.count("book --output sequential --sequential").expect_exit(0);
     assert_eq!(workspace.read("sequential"), Some(expected));
+}
+
+/// Each expected output comes from a sequential program that shares no code with the lab.
+#[test]
+fn each_job_equals_a_sequential_program_although_a_worker_is_killed() {
+    let (book, _) = book();
+    let files = [
+        ("note", "a3 only\there\n\nb4  \\n \"b49\""),
+        ("empty", ""),
+        ("book", &book),
+        ("last", "b49 only\n"),
+    ];
+    let workspace = Workspace::with(&files.map(|(name, text)| (name, text.as_bytes())));
+
+    let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
+    let mut index: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    let mut matches = BTreeMap::new();
+    for (name, text) in files {
+        for word in text.split_whitespace() {
+            *counts.entry(word).or_default() += 1;
+            let names = index.entry(word).or_default();
+            names.push(name);
+            names.dedup();
+        }
+        for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| line.contains("b49")) {
+            matches.insert(format!("{name}:{number:06}"), line);
+        }
+    }
+    let jobs: [(&str, String); 3] = [
+        ("word-count", counts.iter().map(|(word, count)| format!("{word}\t{count}\n")).collect()),
+        ("index", index.iter().map(|(word, names)| format!("{word}\t{}\n", names.join(","))).collect()),
+        ("grep --pattern b49", matches.iter().map(|(place, line)| format!("{place}\t{line}\n")).collect()),
+    ];
+
+    for (job, expected) in jobs {
+        let arguments = format!("{job} note empty book last --output result");
+        workspace.start("job", &format!("{arguments} --kill")).expect_exit_with(0, "killed w");
+        assert_eq!(workspace.read("result").as_ref(), Some(&expected), "{job}");
+        workspace.start("job", &format!("{arguments} --sequential")).expect_exit(0);
+        assert_eq!(workspace.read("result"), Some(expected), "{job}");
+    }
+    assert_eq!(workspace.temporary_files(), 0);
+    workspace.start("job", "grep note --output result").expect_exit_with(2, "--pattern");
+    workspace
+        .start("job", "index note --output result --pattern a")
+        .expect_exit_with(2, "only to the job grep");
 }
 
 #[test]

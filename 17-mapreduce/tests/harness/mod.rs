@@ -117,6 +117,78 @@ pub fn limit_executions(sim: &mut Sim<Node>, rule: &str, limit: impl Fn(Task, No
     }
 }
 
+/// The executions of map tasks that crashes have cost so far. Each allows one more execution of its task.
+#[derive(Default)]
+struct Losses(BTreeMap<Task, usize>);
+
+impl Losses {
+    /// Crashes `worker` and wipes its disk. That must be its first crash.
+    fn wipe(&mut self, sim: &mut Sim<Node>, worker: NodeId) {
+        for (task, workers) in executions(sim).range(..Task::Reduce(0)) {
+            *self.0.entry(*task).or_default() += usize::from(workers.contains(&worker));
+        }
+        sim.crash(worker, DiskOutcome::Wipe);
+    }
+
+    /// Runs until every lost map task has been computed again and a reduce task starts, and then wipes the disk of
+    /// the worker that has ended the latest map task, unless that is `first`.
+    fn wipe_a_second_holder(&mut self, sim: &mut Sim<Node>, first: NodeId) {
+        let mut lost: Vec<Task> =
+            self.0.iter().filter(|(_, losses)| **losses > 0).map(|(task, _)| *task).collect();
+        let mut seen = sim.outputs().len();
+        let mut holder = first;
+        let is_reducing_again = sim.run_until(DEADLINE, |sim| {
+            let mut is_reducing = false;
+            for timed in &sim.outputs()[seen..] {
+                if let Output::Ended { task: task @ Task::Map(_) } = timed.output {
+                    lost.retain(|other| *other != task);
+                    holder = timed.node;
+                }
+                is_reducing |= lost.is_empty() && is_reduce_start(&timed.output);
+            }
+            seen = sim.outputs().len();
+            is_reducing
+        });
+        if is_reducing_again && holder != first {
+            self.wipe(sim, holder);
+        }
+    }
+
+    /// Checks that no map task has been executed more often than its losses allow.
+    fn check(&self, sim: &mut Sim<Node>) {
+        limit_executions(sim, "only lost map output is recomputed, and only once", |task, _| match task {
+            Task::Map(_) => 1 + self.0.get(&task).copied().unwrap_or(0),
+            Task::Reduce(_) => usize::MAX,
+        });
+    }
+}
+
+/// Runs until the first reduce task starts, when the later ones still need all map output. Returns a worker
+/// that holds some.
+pub fn wait_for_holder(sim: &mut Sim<Node>) -> Option<NodeId> {
+    wait_for_reduce(sim)?;
+    let holders: Vec<NodeId> =
+        executions(sim).range(..Task::Reduce(0)).map(|(_, workers)| workers[0]).collect();
+    assert!(!holders.is_empty(), "a reduce task has started before any map task");
+    Some(holders[sim.seed() as usize % holders.len()])
+}
+
+/// Wipes the disk of a holder in the reduce phase, and restarts it if `returns`. In half of the runs, the worker
+/// that recomputes its output then dies too. Checks that only lost output is recomputed.
+pub fn lose_map_output(sim: &mut Sim<Node>, returns: bool) {
+    let Some(holder) = wait_for_holder(sim) else { return };
+    let mut losses = Losses::default();
+    losses.wipe(sim, holder);
+    if returns {
+        sim.restart(holder);
+    }
+    if sim.seed() / 4 % 2 == 1 {
+        losses.wipe_a_second_holder(sim, holder);
+    }
+    finish(sim);
+    losses.check(sim);
+}
+
 /// A network that delivers every message twice: after 1 to 10 ms, and again up to 300 ms later.
 pub struct LateDuplicates;
 

@@ -11,9 +11,10 @@
 //!
 //! The handout's five invariants hold in every run. The requirements below add up from part to part. Where
 //! one limits a time or a number of executions, messages take 1 to 10 ms, a sync takes no time, a tick is 25
-//! ms, the timeout is 150 ms, and there is no other fault than the one that it names. A worker is **idle** if
-//! it has no task, so not while it fetches regions or writes blocks. A task is **ready** if it is neither
-//! complete nor in progress and, for a reduce task, all map tasks are complete.
+//! ms, the timeout is 150 ms, and there are no other faults than those that it names. A slow worker or a long
+//! task is not a fault. A worker is **idle** if it has no task, so not while it fetches regions or writes
+//! blocks. A task is **ready** if it is neither complete nor in progress and, for a reduce task, all map
+//! tasks are complete. A task that a crash has cost is ready again once the coordinator has learned of that.
 //!
 //! ## Part B: a job
 //!
@@ -26,7 +27,7 @@
 //! - When all R files exist, the coordinator calls `ctx.output(Output::Finished { words })`, exactly once.
 //!   `words` is the sum of the `words` of the M map tasks. A worker never has to exit.
 //! - Without faults, each task is executed once, and no worker stays idle for longer than the timeout while a
-//!   task is ready.
+//!   task is ready. That also holds if the workers differ in speed. (Part E adds backups.)
 //! - A message has at most one region. One to or from the coordinator has none, but may have a few numbers
 //!   for each task.
 //!
@@ -36,10 +37,11 @@
 //! may return or not. The coordinator and the store never crash. In this part, a mapper or reducer crashes
 //! only if it holds no map output.
 //!
-//! - If a worker crashes during a task, an idle worker starts that task within 3 timeouts. If the crashed
-//!   worker restarts, it may be that worker.
+//! - If a worker crashes during a task, an idle worker starts that task within 3 timeouts, unless the
+//!   workers are busy with other tasks. If the crashed worker restarts, it may be that worker.
 //! - A task may take arbitrarily long. It is not executed again while its worker is up and reachable, or
-//!   because that worker was paused for a third of the timeout. (Part E adds backups.)
+//!   because that worker was paused for a third of the timeout. (Part E adds backups.) A worker therefore
+//!   sends heartbeats in every stage of a task, also while it waits for regions.
 //! - A worker that returns after any time gets tasks again.
 //!
 //! ## Part D: lost map output
@@ -49,7 +51,8 @@
 //!
 //! - The job ends as long as one worker remains.
 //! - If a worker's map output is lost, its map tasks are executed at most once more, and no other map task
-//!   is. Output that a reducer cannot reach for a timeout may be treated as lost.
+//!   is. Each further loss allows one more execution of the tasks that it concerns. Output that a reducer
+//!   cannot reach for a timeout may be treated as lost.
 //! - While map output is lost, a reducer may give up its task at any stage, and the task is assigned again
 //!   later.
 //! - If a worker crashes in the reduce phase, and restarts with its disk within a third of the timeout, no
@@ -60,17 +63,26 @@
 //!
 //! An execution is **late** if it has run for 4 times as long as the median of the completed tasks of its
 //! kind, map or reduce. It is **on time** up to 1.5 times that median. You may measure from the assignment to
-//! the report of completion, because the tests' tasks take much longer than their messages.
+//! the report of completion, because the tests' tasks take much longer than their messages. The median of
+//! an even number of durations may be either of the middle two, or their mean. The duration of any execution
+//! that has completed a task may stand for that task, and a task whose output is lost may count or not.
 //!
 //! - With `job.backups`, an idle worker starts a backup of every task whose only execution is late, within 2
-//!   timeouts. Backups may wait until half of the tasks of that kind are complete, and no other task is
-//!   ready.
+//!   timeouts. Backups may wait until half of the tasks of that kind are complete. They may also wait while
+//!   another task is ready, and those of reduce tasks while a map task is incomplete.
 //! - A task gets no backup while one of its executions is on time, or before any task of its kind is
 //!   complete. Without `job.backups`, no task gets one.
 //! - When a task is complete, its other executions may be canceled or left to end.
 //! - With `job.locality`, an idle worker gets a map task whose split it has (`job.replicas`), if one is
 //!   ready. Otherwise it gets any task that is ready. Without `job.locality`, the coordinator ignores the
 //!   replicas.
+//!
+//! These rules also hold after the crashes of Parts C and D:
+//!
+//! - Each execution is late or on time by its own start or assignment, also if its task has run before.
+//! - An execution ends when its worker crashes. If that was a backup, the late task gets another one.
+//! - A recomputation gets a backup like any other execution, even if its task has had one before.
+//! - Locality still applies to the tasks that are ready, and never keeps a task from starting.
 
 use crate::job::{COORDINATOR, Job, STORE, Task};
 use crate::machine::{Computed, Machine};
@@ -125,7 +137,7 @@ impl Coordinator {
     /// Optional: completes the sentence "coord waits for …" in the report of a stalled run. `names.of(id)`
     /// returns the name of a node.
     pub fn waits_for(&self, names: &Names) -> Option<String> {
-        None
+        Some("something that `Coordinator::waits_for` does not describe yet".to_owned())
     }
 }
 
@@ -167,6 +179,6 @@ impl Worker {
 
     /// Optional: completes the sentence "w1 waits for …" in the report of a stalled run.
     pub fn waits_for(&self, names: &Names) -> Option<String> {
-        None
+        Some("something that `Worker::waits_for` does not describe yet".to_owned())
     }
 }

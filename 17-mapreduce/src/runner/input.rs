@@ -1,5 +1,6 @@
 //! Reads the user's files, and cuts their text into splits. Provided code.
 
+use crate::code::Piece;
 use anyhow::{Context, Result, bail};
 use simnet::text;
 use std::borrow::Cow;
@@ -14,8 +15,28 @@ const MAX_LINE_BYTES: usize = 1_000_000;
 /// A small input is cut into about this many splits, so that every worker has several map tasks.
 const MIN_SPLITS: usize = 16;
 
-/// Returns the text of all `files` as UTF-8, in which every line ends with `\n`.
-pub fn read(files: &[PathBuf]) -> Result<String> {
+/// The input of one map task.
+#[derive(Default)]
+pub struct Split {
+    /// Whole lines, each of which ends with `\n`.
+    pub text: String,
+    pub pieces: Vec<Piece>,
+}
+
+impl Split {
+    /// Appends the line with the number `number` of a file.
+    fn push(&mut self, file_number: usize, number: usize, line: &str) {
+        let start = self.text.len();
+        self.text.push_str(line);
+        match self.pieces.last_mut() {
+            Some(piece) if piece.file_number == file_number => piece.bytes.end = self.text.len(),
+            _ => self.pieces.push(Piece { file_number, first_line: number, bytes: start..self.text.len() }),
+        }
+    }
+}
+
+/// Reads all `files` as UTF-8, and cuts them into at least one split.
+pub fn read(files: &[PathBuf]) -> Result<Vec<Split>> {
     let mut total_bytes = 0;
     for path in files {
         let metadata = fs::metadata(path).with_context(|| format!("could not read {}", path.display()))?;
@@ -26,11 +47,11 @@ pub fn read(files: &[PathBuf]) -> Result<String> {
     }
     if total_bytes > MAX_INPUT_BYTES {
         bail!(
-            "the input has {total_bytes} bytes, but the limit is {MAX_INPUT_BYTES}; next: count fewer files at once"
+            "the input has {total_bytes} bytes, but the limit is {MAX_INPUT_BYTES}; next: use fewer files at once"
         );
     }
 
-    let mut input = String::new();
+    let mut texts = Vec::new();
     // A pipe has no size in advance, and decoding can make a text longer.
     let mut bytes_left = MAX_INPUT_BYTES;
     for path in files {
@@ -38,14 +59,14 @@ pub fn read(files: &[PathBuf]) -> Result<String> {
         if text.len() as u64 > bytes_left {
             bail!(
                 "with {}, the input as UTF-8 exceeds the limit of {MAX_INPUT_BYTES} bytes; \
-                next: count less text at once",
+                next: use less text at once",
                 path.display()
             );
         }
         bytes_left -= text.len() as u64;
-        append_lines(&text, path, &mut input)?;
+        texts.push(normalize_lines(&text, path)?);
     }
-    Ok(input)
+    Ok(cut(texts))
 }
 
 /// Decodes at most `max_bytes` of a file. Invalid bytes become U+FFFD, with a warning.
@@ -66,8 +87,9 @@ fn read_file(path: &Path, max_bytes: u64) -> Result<String> {
     }
 }
 
-/// Appends the lines of the file `path` to `input`. In `text`, they may end with LF, CRLF or CR.
-fn append_lines(text: &str, path: &Path, input: &mut String) -> Result<()> {
+/// Ends each line of the file `path` with LF. In `text`, they may end with LF, CRLF or CR.
+fn normalize_lines(text: &str, path: &Path) -> Result<String> {
+    let mut input = String::with_capacity(text.len() + 1);
     let text = if text.contains('\r') {
         text.replace("\r\n", "\n").replace('\r', "\n").into()
     } else {
@@ -85,22 +107,23 @@ fn append_lines(text: &str, path: &Path, input: &mut String) -> Result<()> {
         input.push_str(line);
         input.push('\n');
     }
-    Ok(())
+    Ok(input)
 }
 
-/// Cuts the result of [`read`] into at least one split. Each has whole lines, and at most about 1 MB.
-pub fn splits(input: &str) -> Vec<&str> {
-    let max_bytes = input.len().div_ceil(MIN_SPLITS).min(MAX_LINE_BYTES);
+/// Cuts the texts of the files into at least one split. Each has whole lines, and at most about 1 MB.
+fn cut(texts: Vec<String>) -> Vec<Split> {
+    let total_bytes: usize = texts.iter().map(String::len).sum();
+    let max_bytes = total_bytes.div_ceil(MIN_SPLITS).min(MAX_LINE_BYTES);
     let mut splits = Vec::new();
-    let mut start = 0;
-    let mut end = 0;
-    for line in input.split_inclusive('\n') {
-        if end > start && end - start + line.len() > max_bytes {
-            splits.push(&input[start..end]);
-            start = end;
+    let mut current = Split::default();
+    for (file_number, text) in texts.into_iter().enumerate() {
+        for (number, line) in (1..).zip(text.split_inclusive('\n')) {
+            if !current.text.is_empty() && current.text.len() + line.len() > max_bytes {
+                splits.push(std::mem::take(&mut current));
+            }
+            current.push(file_number, number, line);
         }
-        end += line.len();
     }
-    splits.push(&input[start..]);
+    splits.push(current);
     splits
 }

@@ -2,10 +2,12 @@
 //!
 //! `run --on local` also does that, but it records every message for a replay, which suits only small inputs.
 
+use super::input::Split;
+use super::node::{self, Assignment};
 use super::progress::{MAX_EXECUTIONS_PER_TASK, Progress};
-use super::{Arguments, Ending, input, node};
+use super::{Arguments, Ending};
+use crate::{Output, Roles, Task};
 use anyhow::{Context, Result};
-use mapreduce::{Output, Roles, Task};
 use serde_json::json;
 use simnet::lab::{Setup, TestCase, block_on, fresh_seed};
 use simnet::local::child::Signals;
@@ -20,7 +22,6 @@ use simnet::{Delay, NodeId, Trial};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
-use tokio::process::Command;
 use tokio::time::timeout;
 
 const LAB: &str = "17-mapreduce";
@@ -30,21 +31,23 @@ const BYTES_PER_REDUCE: usize = 4_000_000;
 /// The time without any output of any node after which the job is abandoned.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Counts the words of `text`. No process or temporary file outlives the call.
-pub fn run(text: String, arguments: &Arguments) -> Result<Ending> {
+/// Runs this program's job on `splits`. No process or temporary file outlives the call.
+pub(super) fn run(splits: Vec<Split>, arguments: &Arguments) -> Result<Ending> {
     exit_if_unimplemented();
     block_on(async {
         let mut signals = Signals::listen().context("could not install signal handlers")?;
         let folder = RunFolder::make(LAB).context("could not create a temporary directory")?;
-        let maps = node::write_splits(&input::splits(&text), folder.path())?;
-        let reduces = text.len().div_ceil(BYTES_PER_REDUCE).max(arguments.workers as usize);
+        node::write_splits(&splits, folder.path())?;
+        let maps = splits.len();
+        let bytes: usize = splits.iter().map(|split| split.text.len()).sum();
+        let reduces = bytes.div_ceil(BYTES_PER_REDUCE).max(arguments.workers as usize);
         warn(format_args!(
             "{} in {}, {}",
-            plural(text.len(), "byte"),
+            plural(bytes, "byte"),
             plural(maps, "split"),
             plural(reduces, "partition")
         ));
-        drop(text);
+        drop(splits);
 
         let roles = json!({
             "workers": arguments.workers, "maps": maps, "reduces": reduces,
@@ -82,7 +85,6 @@ struct Cluster {
 impl Cluster {
     /// Starts the nodes on the loopback interface, with their data under `directory`.
     async fn start(roles: &Roles, directory: &Path) -> Result<Self> {
-        let program = std::env::current_exe().context("could not determine the path of this program")?;
         let names: Vec<Name> = roles.cluster().names().cloned().collect();
         let run = unix_us();
         let mut commands = Vec::new();
@@ -103,13 +105,9 @@ impl Cluster {
                 halt_after: None,
                 tell_of: None,
             };
-            let mut command = Command::new(&program);
-            command
-                .arg("count-node")
-                .arg(directory)
-                .arg(serde_json::to_string(roles)?)
-                .arg(options.to_string());
-            commands.push(command);
+            commands.push(
+                Assignment { directory: directory.to_owned(), roles: roles.clone(), options }.command()?,
+            );
         }
         let launch = Launch::start(commands).await.context("could not start the cluster")?;
 

@@ -26,7 +26,6 @@ pub fn parse(files: &[String]) -> Result<Vec<Count<'_>>> {
 
 /// Checks that the sorted `counts` have each word once, and add up to the job's counter, `words`.
 pub fn check(counts: &[Count<'_>], words: u64) -> Result<()> {
-    // The graded tests run in one process, so they cannot detect a hash function with a seed for each process.
     if let Some(pair) = counts.windows(2).find(|pair| pair[0].word == pair[1].word) {
         bail!(
             "the word `{}` has several counts, so nothing was saved; \

@@ -1,6 +1,6 @@
 //! Collects the outputs of a running job, and shows its progress. Provided code.
 
-use mapreduce::{Output, Task};
+use crate::{Output, Task};
 use simnet::report::wall_clock;
 use simnet::text;
 use std::collections::{BTreeMap, BTreeSet};

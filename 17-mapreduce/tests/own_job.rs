@@ -1,0 +1,73 @@
+//! Runs jobs that are written outside the library, as a student's are. This test is not graded.
+//!
+//! With the variable `JOB`, this program is one of those jobs. Without it, it runs them and checks their results.
+
+use mapreduce::functions::{self, Functions, Input, KeyValue};
+use simnet::test_kit::Program;
+use std::path::Path;
+use std::process::{Command, ExitCode};
+use std::{env, fs};
+
+/// Has keys with spaces, and values with every kind of white space.
+struct Awkward;
+
+impl Functions for Awkward {
+    fn map(&self, input: &Input<'_>) -> Vec<KeyValue> {
+        let pair =
+            |line: &str| KeyValue { key: line.to_lowercase(), value: format!("{}\n\t \r", input.file) };
+        input.text.lines().map(pair).collect()
+    }
+
+    fn reduce(&self, _key: &str, values: &[&str]) -> String {
+        let mut values = values.to_vec();
+        values.sort_unstable();
+        values.concat().replace("\n\t \r", ";")
+    }
+}
+
+/// Reads the output of [`Awkward`], and counts the keys that have each result. Its values are empty.
+struct Invert;
+
+impl Functions for Invert {
+    fn map(&self, input: &Input<'_>) -> Vec<KeyValue> {
+        // A line without a tab becomes a key with one, which the library must refuse.
+        let result_of = |line: &str| line.split_once('\t').map_or("no\ttab", |(_, result)| result).to_owned();
+        input.text.lines().map(|line| KeyValue { key: result_of(line), value: String::new() }).collect()
+    }
+
+    fn reduce(&self, _key: &str, values: &[&str]) -> String {
+        values.len().to_string()
+    }
+}
+
+fn start(job: &str, arguments: &str, directory: &Path) -> Program {
+    let mut command = Command::new(env::current_exe().unwrap());
+    Program::start(command.env("JOB", job).args(arguments.split(' ')).current_dir(directory))
+}
+
+fn two_jobs_can_be_chained() {
+    let directory = tempfile::tempdir().unwrap();
+    let directory = directory.path();
+    fs::write(directory.join("a"), "To Be\n\nor not \nto be\n").unwrap();
+    fs::write(directory.join("b"), "to BE\nelse").unwrap();
+
+    start("awkward", "a b --output first --kill", directory).expect_exit_with(0, "killed w");
+    let first = fs::read_to_string(directory.join("first")).unwrap();
+    assert_eq!(first, "\ta;\nelse\tb;\nor not \ta;\nto be\ta;a;b;\n");
+    start("invert", "first --output second", directory).expect_exit(0);
+    assert_eq!(fs::read_to_string(directory.join("second")).unwrap(), "a;\t2\na;a;b;\t1\nb;\t1\n");
+
+    start("invert", "a --output refused", directory).expect_exit_with(3, "keys without tabs and line breaks");
+    assert!(!directory.join("refused").exists());
+}
+
+fn main() -> ExitCode {
+    match env::var("JOB").as_deref() {
+        Ok("awkward") => return functions::run(Awkward),
+        Ok("invert") => return functions::run(Invert),
+        // Another test runner asks for the names of the tests.
+        _ if env::args().any(|argument| argument == "--list") => {}
+        _ => two_jobs_can_be_chained(),
+    }
+    ExitCode::SUCCESS
+}

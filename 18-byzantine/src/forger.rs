@@ -8,6 +8,7 @@ use crate::signature::{Key, ReplicaId, Signed};
 use crate::statement::{Statement, Value, View};
 use simnet::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
 /// The interval at which the forger invents statements.
@@ -15,6 +16,9 @@ const INTERVAL: Duration = Duration::from_millis(10);
 
 /// The values of invented statements. With only two, they often match what correct replicas have signed.
 const VALUES: [Value; 2] = ['A', 'B'];
+
+/// The code points of the 336 further values that a forger with `junk` uses, so that it always has a new statement.
+const RARE_VALUES: Range<u32> = 0x100..0x250;
 
 /// The state of one forger.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -30,6 +34,8 @@ pub(crate) struct Forger {
     received: BTreeMap<Statement, BTreeSet<Signed>>,
     /// The highest view that a correct replica may be in.
     view: View,
+    /// Whether it adds junk to genuine quorums, and also invents statements that no correct replica needs.
+    sends_junk: bool,
 }
 
 /// What the forger adds to a certificate that has too few signatures.
@@ -49,7 +55,21 @@ impl Forger {
         peers: Vec<NodeId>,
         statements: u32,
     ) -> Self {
-        Forger { protocol, committee, keys, peers, remaining: statements, received: BTreeMap::new(), view: 1 }
+        let received = BTreeMap::new();
+        Forger {
+            protocol,
+            committee,
+            keys,
+            peers,
+            remaining: statements,
+            received,
+            view: 1,
+            sends_junk: false,
+        }
+    }
+
+    pub(crate) fn with_junk(self, sends_junk: bool) -> Self {
+        Forger { sends_junk, ..self }
     }
 
     /// Sends two invented statements.
@@ -69,6 +89,10 @@ impl Forger {
             return;
         }
         for &signed in message.signatures() {
+            // A correct replica may forward the forger's junk, which says nothing about that replica's view.
+            if self.sends_junk && (!signed.verify() || self.keys.contains(&Key::issue(signed.signer()))) {
+                continue;
+            }
             let statement = signed.statement();
             let is_new = self.received.entry(statement).or_default().insert(signed);
             if !is_new {
@@ -76,6 +100,9 @@ impl Forger {
             }
             let ends_view = matches!(statement, Statement::Final { .. } | Statement::Skip { .. });
             self.view = self.view.max(statement.view().saturating_add(ends_view.into()));
+            if self.sends_junk && self.protocol == Protocol::Simplex {
+                self.send_quorum_with_junk(statement, ctx);
+            }
 
             let answer = match ctx.random(3) {
                 0 => statement,
@@ -88,7 +115,11 @@ impl Forger {
 
     /// Returns a random statement of the protocol, for a view in which it can do harm.
     fn invent(&self, ctx: &mut Ctx<'_>) -> Statement {
-        let value = pick(&VALUES, ctx);
+        let mut value = pick(&VALUES, ctx);
+        if self.sends_junk && ctx.random(3) == 0 {
+            let code = RARE_VALUES.start + ctx.random(RARE_VALUES.len() as u64) as u32;
+            value = Value::from_u32(code).expect("the range has only letters");
+        }
         if self.protocol == Protocol::Bracha {
             return pick(
                 &[Statement::Initial { value }, Statement::Echo { value }, Statement::Ready { value }],
@@ -96,7 +127,11 @@ impl Forger {
             );
         }
 
-        let view = pick(&[self.view, self.view - 1], ctx).max(1);
+        let mut view = pick(&[self.view, self.view - 1], ctx).max(1);
+        if self.sends_junk && ctx.random(4) == 0 {
+            let distance = ctx.random(1_000) as View;
+            view = pick(&[view.saturating_add(distance), View::MAX - distance % 8], ctx);
+        }
         match ctx.random(6) {
             0 => Statement::Vote { view, value },
             1 => Statement::Final { view, value },
@@ -134,22 +169,49 @@ impl Forger {
             }
             _ => self.keys.iter().map(|key| Message::Single(key.sign(statement))).collect(),
         };
+        self.send_to_half(&messages, ctx);
+    }
+
+    fn send_to_half(&self, messages: &[Message], ctx: &mut Ctx<'_>) {
         for &peer in &self.peers {
             if ctx.random(2) == 0 {
                 continue;
             }
-            for message in &messages {
+            for message in messages {
                 ctx.send(peer, message.clone());
             }
         }
     }
 
-    /// Returns all available signatures on `statement`, padded to n − f if they are fewer.
-    fn certificate(&self, statement: Statement, padding: Padding) -> Message {
+    /// Sends a genuine quorum for `statement` with further entries, if the latest signature has completed one. With
+    /// its own keys, the forger has that quorum before any correct replica does.
+    fn send_quorum_with_junk(&self, statement: Statement, ctx: &mut Ctx<'_>) {
+        let quorum = self.signatures_on(statement);
+        if quorum.len() != self.committee.n - self.committee.f {
+            return;
+        }
+
+        let other = self.invent(ctx);
+        let junk: Vec<Signed> = match ctx.random(4) {
+            0 => vec![quorum[0]],
+            1 => self.keys.iter().map(|key| key.sign(other)).collect(),
+            2 => self.committee.replicas().map(|victim| Signed::counterfeit(victim, statement)).collect(),
+            _ => self.committee.replicas().map(|victim| Signed::counterfeit(victim, other)).collect(),
+        };
+        let parts = if ctx.random(2) == 0 { [junk, quorum] } else { [quorum, junk] };
+        self.send_to_half(&[Message::Certificate(parts.concat())], ctx);
+    }
+
+    /// Returns the signatures on `statement` that the forger has received or can make.
+    fn signatures_on(&self, statement: Statement) -> Vec<Signed> {
         let mut available = self.received.get(&statement).cloned().unwrap_or_default();
         available.extend(self.keys.iter().map(|key| key.sign(statement)));
-        let mut signatures = Vec::from_iter(available);
+        Vec::from_iter(available)
+    }
 
+    /// Returns all available signatures on `statement`, padded to n − f if they are fewer.
+    fn certificate(&self, statement: Statement, padding: Padding) -> Message {
+        let mut signatures = self.signatures_on(statement);
         for replica in self.committee.replicas() {
             let is_full = signatures.len() >= self.committee.n - self.committee.f;
             if is_full || signatures.iter().any(|signed| signed.signer() == replica) {

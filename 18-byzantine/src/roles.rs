@@ -16,6 +16,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// With twins, a cluster of this size has fewer than 26 nodes, so each can have a letter as its input.
 const MAX_REPLICAS: u64 = 13;
 const DEFAULT_FORGERIES: u32 = 100;
+/// A forger needs minutes to send this many statements, so in a test it never stops.
+pub(crate) const MAX_FORGERIES: u32 = 100_000;
 const DEFAULT_TIMEOUT: Micros = Micros(100_000);
 
 /// What the faulty replicas do.
@@ -45,6 +47,8 @@ pub(crate) struct Roles {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) forgeries: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) junk: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) timeout: Option<Micros>,
     pub(crate) allow_fork: bool,
 }
@@ -58,6 +62,7 @@ impl Default for Roles {
             behavior: Behavior::Twins,
             omit: BTreeMap::new(),
             forgeries: None,
+            junk: None,
             timeout: None,
             allow_fork: false,
         }
@@ -120,7 +125,7 @@ impl Roles {
         in_range(&[
             ("tolerate", self.committee().f as u64, 0..=replicas - 2),
             ("the number of faulty replicas", self.faulty.len() as u64, 0..=replicas - 1),
-            ("forgeries", self.forgeries.unwrap_or(DEFAULT_FORGERIES).into(), 1..=100_000),
+            ("forgeries", self.forgeries.unwrap_or(DEFAULT_FORGERIES).into(), 1..=MAX_FORGERIES.into()),
             ("timeout (in µs)", self.timeout().0, 1_000..=3_600_000_000),
         ])?;
         for &replica in &self.faulty {
@@ -132,10 +137,12 @@ impl Roles {
                 "`timeout` applies only to the protocol `simplex`; next: remove it from [roles]".into()
             );
         }
-        if self.forgeries.is_some() && self.behavior != Behavior::Forger {
-            return Err(
-                "`forgeries` applies only to the behavior `forger`; next: remove it from [roles]".into()
-            );
+        for (key, is_set) in [("forgeries", self.forgeries.is_some()), ("junk", self.junk.is_some())] {
+            if is_set && self.behavior != Behavior::Forger {
+                return Err(format!(
+                    "`{key}` applies only to the behavior `forger`; next: remove it from [roles]"
+                ));
+            }
         }
         self.check_omit()
     }
@@ -197,7 +204,8 @@ impl Roles {
             Behavior::Forger if is_faulty => {
                 let keys = self.faulty.iter().copied().map(Key::issue).collect();
                 let forgeries = self.forgeries.unwrap_or(DEFAULT_FORGERIES);
-                Role::Forger(Box::new(Forger::new(protocol, config.committee, keys, config.peers, forgeries)))
+                let forger = Forger::new(protocol, config.committee, keys, config.peers, forgeries);
+                Role::Forger(Box::new(forger.with_junk(self.junk == Some(true))))
             }
             _ => Role::Replica(Box::new(Replica::new(protocol, config))),
         })

@@ -3,7 +3,7 @@
 
 use crate::config::SENDER;
 use crate::node::Node;
-use crate::roles::{Behavior, Roles};
+use crate::roles::{Behavior, MAX_FORGERIES, Roles};
 use crate::rules::{Invariants, PROGRESS};
 use crate::signature::ReplicaId;
 use crate::statement::View;
@@ -243,7 +243,8 @@ fn random_roles(protocol: Protocol, behavior: Behavior, random: &mut Random) -> 
         omit_random_receivers(&mut roles, random);
     }
     if behavior == Behavior::Forger {
-        roles.forgeries = Some(*random.pick(&[5, 20, 100, 300]));
+        roles.forgeries = Some(*random.pick(&[5, 20, 100, 300, MAX_FORGERIES]));
+        roles.junk = Some(random.happens(Chance::percent(60)));
     }
     if protocol == Protocol::Simplex {
         roles.timeout = Some(Micros(*random.pick(&[5_000, 10_000, 30_000])));

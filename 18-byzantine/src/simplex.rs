@@ -48,13 +48,14 @@
 //! - **Timeouts.** View v times out between v and 2v times `config.timeout` after the replica has entered it.
 //! - **Retransmission.** Until it decides, every tick broadcasts its `Final`s again, and what it has signed in its
 //!   current view.
-//! - **Catching up.** A replica that has missed everything reaches the view or the decision of another correct
-//!   replica within 10 ticks, even if it can reach only that one. It can then vote for that replica's proposal.
+//! - **Catching up.** A replica that has missed everything reaches the decision of another correct replica, or its
+//!   view if it has none, within 10 ticks, even if it can reach only that one. It can then vote for that replica's
+//!   proposal, unless a crash has cost that replica a certificate that the proposal needs.
 //! - **Finals.** Wherever it crashes, it never restarts in a view for which it has signed `Final`, because it could
 //!   not skip that view. So the certificate must be durable no later than the `Final`.
-//! - **Restarts.** A restarted replica is in the view that it had reached, whose timeout starts again. It still has
-//!   its own signatures, including proposals, and the certificates that had made it leave a view. It may have
-//!   lost all other messages, and its decision.
+//! - **Restarts.** A restarted replica is in the view that it had reached, whose timeout starts again with the same
+//!   bounds. It still has its own signatures, including proposals, and the certificates that had made it leave a
+//!   view. It may have lost all other messages, and its decision.
 
 use crate::config::Config;
 use crate::message::{Message, Timer};

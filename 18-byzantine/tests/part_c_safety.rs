@@ -9,7 +9,7 @@ use byzantine::rules::goal;
 use byzantine::setup::{Protocol, SimplexSetup};
 use byzantine::signature::{ReplicaId, Signed};
 use byzantine::statement::{Statement, View};
-use script::{SIZES, Script, TICK, TIMEOUT, finalize, histories, is_safe, propose, sign, skip, vote};
+use script::{FORMS, SIZES, Script, TICK, TIMEOUT, finalize, histories, is_safe, propose, sign, skip, vote};
 use simnet::lab::TestCase;
 use simnet::{Campaign, this_test};
 
@@ -101,11 +101,13 @@ fn part_c_final_needs_a_quorum_of_votes() {
             script.certificate(vote(1, 'B'));
         }
 
-        // The replica's own Vote completes the quorum.
-        let mut script = Script::simplex(n);
-        script.proposal(1, 'A', 0);
-        script.singles(script.enough() - 1, vote(1, 'A'));
-        script.expect_signed(rule, finalize(1, 'A'));
+        // The replica's own Vote completes the quorum. A faulty leader can propose any value.
+        for value in ['A', 'é'] {
+            let mut script = Script::simplex(n);
+            script.proposal(1, value, 0);
+            script.singles(script.enough() - 1, vote(1, value));
+            script.expect_signed(rule, finalize(1, value));
+        }
     }
 }
 
@@ -194,6 +196,10 @@ fn part_c_invalid_messages_have_no_effect() {
                 script.deliver(Message::Certificate([&genuine[..], &[padding, padding]].concat()));
                 script.deliver(Message::Certificate([&[padding], &genuine[..]].concat()));
             }
+            // These name the same signers as the valid certificates below.
+            let counterfeit = |signed: &Signed| Signed::counterfeit(signed.signer(), statement);
+            let quorum = script.signatures(script.enough(), statement);
+            script.deliver(Message::Certificate(quorum.iter().map(counterfeit).collect()));
             script.expect_output(rule, None);
             script.expect_view(rule, 1);
         }
@@ -210,8 +216,36 @@ fn part_c_invalid_messages_have_no_effect() {
 
         script.proposal(1, 'A', 0);
         script.expect_signed(MUST_VOTE, vote(1, 'A'));
-        script.certificates(&[vote(1, 'A'), finalize(1, 'A')]);
-        script.expect_output("an invalid certificate does not hide a later, valid one", Some('A'));
+        let rule = "an invalid certificate does not hide a later, valid one";
+        script.certificate(vote(1, 'A'));
+        script.expect_view(rule, 2);
+        script.certificate(finalize(1, 'A'));
+        script.expect_output(rule, Some('A'));
+    }
+
+    // A list with a genuine quorum may be accepted, but its other entries prove nothing, also after a restart.
+    let rule = "only the genuine signatures of a certificate count";
+    for form in FORMS {
+        for (statement, parent) in [(vote(1, 'A'), 1), (skip(1), 0)] {
+            for restarts in [false, true] {
+                let mut script = Script::simplex(5);
+                script.form = form;
+                script.certificate(statement);
+                if restarts {
+                    script.restart();
+                    script.certificate(statement);
+                }
+                script.single(2, finalize(1, 'Z'));
+                script.single(1, skip(2));
+                script.expect_output(rule, None);
+                script.expect_view(rule, 2);
+
+                script.proposal(2, 'A', parent);
+                script.expect_signed(MUST_VOTE, vote(2, 'A'));
+                script.certificate(finalize(2, 'A'));
+                script.expect_output(rule, Some('A'));
+            }
+        }
     }
 }
 

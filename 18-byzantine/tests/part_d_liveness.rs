@@ -6,7 +6,9 @@ use byzantine::message::Message;
 use byzantine::rules::goal;
 use byzantine::setup::Protocol;
 use byzantine::statement::{Statement, View};
-use script::{SIZES, Script, TICK, TIMEOUT, finalize, histories, is_safe, propose, sign, skip, vote};
+use script::{
+    FORMS, Form, SIZES, Script, TICK, TIMEOUT, finalize, histories, is_safe, propose, sign, skip, vote,
+};
 use simnet::{Campaign, this_test};
 
 /// Checks that the replica has broadcast a proposal for `view`, and that each of its proposals is safe.
@@ -129,6 +131,19 @@ fn part_d_messages_may_arrive_in_any_order() {
     if !script.signed().contains(&vote(2, 'B')) {
         script.expect_signed("a replica votes for one of the leader's safe proposals", vote(2, 'A'));
     }
+
+    // Messages arrive 37 views early, and r1 then signs statements for views that are even further ahead.
+    let mut script = Script::simplex(4);
+    script.proposal(38, 'B', 0);
+    script.single(2, vote(38, 'B'));
+    script.single(3, vote(38, 'B'));
+    for view in (41..2_000).step_by(20).chain([View::MAX - 2]) {
+        script.single(1, propose(view, 'Z', 0));
+        script.single(1, vote(view, 'Z'));
+    }
+    script.expect_view("one replica's statements for later views do not end a view", 1);
+    script.certificates(&Vec::from_iter((1..38).map(skip)));
+    script.expect_signed("a replica keeps the messages of later views, however far ahead", finalize(38, 'B'));
 }
 
 #[test]
@@ -157,47 +172,68 @@ fn part_d_certificate_counts_despite_an_equivocator() {
 fn part_d_certificates_are_forwarded_at_once() {
     let rule = "a replica broadcasts a certificate when it leaves a view or decides because of it";
     for n in SIZES {
-        let mut from_singles = Script::simplex(n);
-        let mut from_certificates = Script::simplex(n);
-        for statement in [skip(1), vote(2, 'A'), finalize(2, 'A')] {
-            from_singles.singles(from_singles.enough(), statement);
-            from_singles.expect_certificate(rule, statement);
-            from_certificates.certificate(statement);
-            from_certificates.expect_certificate(rule, statement);
+        for form in FORMS {
+            let mut script = Script::simplex(n);
+            script.form = form;
+            for statement in [skip(1), vote(2, 'A'), finalize(2, 'A')] {
+                script.certificate(statement);
+                script.expect_certificate(rule, statement);
+            }
         }
     }
 }
 
+/// Checks that `view`, whose timer has just started, times out neither early nor late. `ending` returns the statement
+/// whose certificate has ended an earlier view.
+fn expect_timeout(script: &mut Script, view: View, ending: fn(View) -> Statement) {
+    script.wait(view * TIMEOUT - TICK);
+    script.expect_not_signed("view v lasts at least v times the first timeout", skip(view));
+
+    // No message may restart the timer, or a faulty replica could prolong the view forever.
+    for (round, new_value) in (1..=4).zip('W'..) {
+        for value in ['A', new_value] {
+            script.single(1, vote(view, value));
+            if script.committee.leader(view) != script.me {
+                script.proposal(view, value, if ending(1) == skip(1) { 0 } else { view - 1 });
+            }
+        }
+        script.single(1, skip(view));
+        script.single(1, skip(view + 100 * round));
+        if view > 1 {
+            script.certificate(ending(view - 1));
+        }
+        if view > round {
+            script.certificates(&[vote(view - round, 'A'), skip(view - round)]);
+        }
+        script.wait(view * TIMEOUT / 4);
+    }
+    script.wait(TICK);
+    script.expect_signed("view v lasts at most 2v times the first timeout", skip(view));
+}
+
 #[test]
 fn part_d_timeouts_grow_with_the_view() {
+    let endings: [fn(View) -> Statement; 2] = [skip, |view| vote(view, 'A')];
     for view in [1, 2, 3, 7, 12] {
-        for has_votes in [false, true] {
-            // The timer of view 1 is about to fire when the replica leaves that view.
-            let mut script = Script::simplex(4);
-            if view > 1 {
-                script.wait(TIMEOUT - TICK);
-            }
-            for earlier in 1..view {
-                script.certificate(if has_votes { vote(earlier, 'A') } else { skip(earlier) });
-            }
-
-            script.wait(view * TIMEOUT - TICK);
-            script.expect_not_signed("view v lasts at least v times the first timeout", skip(view));
-
-            // No message may restart the timer, or a faulty replica could prolong the view forever.
-            for _ in 0..4 {
-                script.single(1, vote(view, 'A'));
-                script.single(1, skip(view));
-                if script.committee.leader(view) != script.me {
-                    script.proposal(view, 'A', if has_votes { view - 1 } else { 0 });
+        for ending in endings {
+            // The replica does not restart, or it restarts in the previous view, or in this one.
+            for restart_view in [None, Some(view - 1), Some(view)] {
+                let mut script = Script::simplex(4);
+                for current in 1..=view {
+                    // The timer of view 1 is about to fire when the replica leaves that view or restarts.
+                    let restarts = restart_view == Some(current);
+                    if restarts || (current == 1 && view > 1) {
+                        script.wait(TIMEOUT - TICK);
+                    }
+                    if restarts {
+                        script.restart();
+                    }
+                    if current < view {
+                        script.certificate(ending(current));
+                    }
                 }
-                if view > 1 {
-                    script.certificate(if has_votes { vote(view - 1, 'A') } else { skip(view - 1) });
-                }
-                script.wait(view * TIMEOUT / 4);
+                expect_timeout(&mut script, view, ending);
             }
-            script.wait(TICK);
-            script.expect_signed("view v lasts at most 2v times the first timeout", skip(view));
         }
     }
 }
@@ -233,11 +269,28 @@ fn part_d_statements_are_retransmitted() {
         }
         expect_retransmitted(&mut script, &statements);
     }
+
+    // The leader may base its proposal on a late certificate, which it need not store. Wherever it crashes, it keeps a
+    // proposal that it has sent.
+    for effects in 0.. {
+        let mut script = Script::simplex(4);
+        script.certificates(&[skip(1), vote(1, 'A'), skip(2)]);
+        let has_crashed_early = script.crash_during(effects, |script| script.certificate(skip(3)));
+        script.certificates(&[skip(3), vote(2, 'A')]);
+        let statements = Vec::from_iter(script.signed().into_iter().filter(|signed| signed.view() == 4));
+        expect_retransmitted(&mut script, &statements);
+        script.restart();
+        expect_retransmitted(&mut script, &statements);
+        if !has_crashed_early {
+            break;
+        }
+    }
 }
 
-#[test]
-fn part_d_restarted_replica_resumes() {
+/// Restarts a replica in every stage of two views.
+fn resume_in_every_stage(form: Form) {
     let mut script = Script::simplex(4);
+    script.form = form;
     script.certificates(&[vote(1, 'A'), skip(2)]);
     script.restart();
     script.expect_view("a replica restarts in the view that it had reached", 3);
@@ -256,10 +309,13 @@ fn part_d_restarted_replica_resumes() {
     script.expect_view("a replica's own Skip still counts after a restart", 5);
     script.singles(2, finalize(1, 'A'));
     script.expect_output("a replica's own Final still counts after a restart", Some('A'));
+}
 
-    // A replica that has signed Final can never sign Skip, so the others may need its certificate.
+/// A replica that has signed Final can never sign Skip, so the others may need its certificate.
+fn crash_while_signing_final(form: Form) {
     for effects in 0.. {
         let mut script = Script::simplex(4);
+        script.form = form;
         let has_crashed_early = script.crash_during(effects, |script| script.certificate(vote(1, 'A')));
         script.time_out(1);
         if !script.signed().contains(&skip(1)) {
@@ -272,17 +328,34 @@ fn part_d_restarted_replica_resumes() {
 }
 
 #[test]
+fn part_d_restarted_replica_resumes() {
+    for form in FORMS {
+        resume_in_every_stage(form);
+        crash_while_signing_final(form);
+    }
+
+    // A certificate that has arrived early is durable once the replica has used it.
+    for history in histories(2) {
+        let mut script = Script::simplex(4);
+        script.certificates(&[history[1], history[0]]);
+        script.restart();
+        script.expect_view("a replica restarts in the view that it had reached", 3);
+    }
+}
+
+#[test]
 fn part_d_lagging_replica_catches_up() {
     let rule = "a replica that has missed everything catches up with another within 10 ticks";
     let short = vec![vote(1, 'A'), skip(2), vote(3, 'A'), skip(4), skip(5)];
     let long = Vec::from_iter([vote(1, 'A')].into_iter().chain((2..=26).map(skip)));
-    for history in [short, long] {
+    for (history, form) in FORMS.map(|form| (&short, form)).into_iter().chain([(&long, Form::Certificate)]) {
         // r6 leads the view after the history, and r7 can learn of that only from r6.
         let view = history.len() as View + 1;
         for restarts in [false, true] {
             let mut script = Script::new(Protocol::Simplex, 7, &[6, 7]);
+            script.form = form;
             script.separate(6, 7);
-            script.certificates(&history);
+            script.certificates(history);
             if restarts {
                 script.restart();
             }
@@ -295,20 +368,43 @@ fn part_d_lagging_replica_catches_up() {
             script.expect_signed(rule, vote(view, 'A'));
         }
     }
-}
 
-#[test]
-fn part_d_decided_replica_keeps_helping() {
-    for view in [1, 5] {
+    // View 5 has both kinds of certificate, and the proposal of r6 needs one of them.
+    for last in [[vote(5, 'A'), skip(5)], [skip(5), vote(5, 'A')]] {
         let mut script = Script::new(Protocol::Simplex, 7, &[6, 7]);
         script.separate(6, 7);
-        script.singles(script.enough(), finalize(view, 'A'));
-        script.wait(3 * TIMEOUT);
+        script.certificates(&[vote(1, 'A'), skip(2), skip(3), skip(4)]);
+        script.certificates(&last);
 
         script.heal();
         script.wait(10 * TICK);
         script.me = 7;
-        script.expect_output("a replica learns the decision of another within 10 ticks", Some('A'));
+        script.expect_signed(rule, vote(6, 'A'));
+    }
+}
+
+#[test]
+fn part_d_decided_replica_keeps_helping() {
+    for (view, restarts) in [(1, false), (5, false), (1, true)] {
+        for form in FORMS {
+            let mut script = Script::new(Protocol::Simplex, 7, &[6, 7]);
+            script.form = form;
+            script.separate(6, 7);
+            script.certificate(finalize(view, 'A'));
+            if restarts {
+                script.restart();
+            }
+            // A crash may have cost the replica its decision. If it still has that, it must also have the proof.
+            if script.output().is_none() {
+                script.certificate(finalize(view, 'A'));
+            }
+            script.wait(3 * TIMEOUT);
+
+            script.heal();
+            script.wait(10 * TICK);
+            script.me = 7;
+            script.expect_output("a replica learns the decision of another within 10 ticks", Some('A'));
+        }
     }
 }
 

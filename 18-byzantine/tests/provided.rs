@@ -119,23 +119,37 @@ impl Monitor<Node> for Flaws {
         if BTreeSet::from_iter(signatures).len() < signatures.len() {
             coverage.reach("repeated");
         }
+
+        let genuine = BTreeSet::from_iter(signatures.iter().filter(|signed| signed.verify()));
+        for signed in &genuine {
+            let signers = genuine.iter().filter(|other| other.statement() == signed.statement()).count();
+            if signers >= 3 && signers < signatures.len() {
+                coverage.reach("quorum with junk");
+            }
+            if signed.statement().view() > 1_000 {
+                coverage.reach("view far ahead");
+            }
+        }
         Ok(())
     }
 }
 
 #[test]
 fn forger_pads_certificates_in_every_way() {
-    let setup: SimplexSetup =
-        serde_json::from_value(json!({"behavior": "forger"})).expect("the roles are valid");
-    let mut coverage = Coverage::default();
-    for seed in 0..10 {
-        let mut sim = Sim::new(seed, &setup.cluster()).with_monitor(Flaws);
-        sim.run_for(Duration::from_millis(500));
-        assert_eq!(sim.violation(), None);
-        coverage.add(sim.coverage());
-    }
-    let flaws: Vec<&str> = coverage.iter().map(|(flaw, _)| flaw).collect();
-    assert_eq!(flaws, ["counterfeit", "mixed", "repeated"]);
+    let flaws_of = |junk: bool| {
+        let roles = json!({"behavior": "forger", "forgeries": 1_000, "junk": junk});
+        let setup: SimplexSetup = serde_json::from_value(roles).expect("the roles are valid");
+        let mut coverage = Coverage::default();
+        for seed in 0..10 {
+            let mut sim = Sim::new(seed, &setup.cluster()).with_monitor(Flaws);
+            sim.run_for(Duration::from_millis(500));
+            assert_eq!(sim.violation(), None);
+            coverage.add(sim.coverage());
+        }
+        Vec::from_iter(coverage.iter().map(|(flaw, _)| flaw.to_owned()))
+    };
+    assert_eq!(flaws_of(false), ["counterfeit", "mixed", "repeated"]);
+    assert_eq!(flaws_of(true), ["counterfeit", "mixed", "quorum with junk", "repeated", "view far ahead"]);
 }
 
 fn run(name: &str) -> (Option<i32>, Value) {

@@ -3,6 +3,7 @@
 use super::{JUSTIFIED, NO_CONFLICT, NO_FORGERY, OUTPUT, goal};
 use crate::config::{Committee, SENDER};
 use crate::message::Output;
+use crate::notation;
 use crate::signature::{ReplicaId, Signed};
 use crate::statement::{Statement, Value, View};
 use simnet::{Coverage, Violation};
@@ -17,6 +18,8 @@ pub(super) struct Record {
     input: Value,
     /// The signers of each statement, by view. `me` is among them once it has sent its signature.
     signers: BTreeMap<View, BTreeMap<Statement, BTreeSet<ReplicaId>>>,
+    /// The counterfeits that it has received. A violation lists those that the replica may have counted.
+    counterfeits: BTreeSet<Signed>,
 }
 
 /// The result of checking a voting rule. An error describes what the replica lacks.
@@ -24,13 +27,14 @@ type Justification = Result<(), String>;
 
 impl Record {
     pub(super) fn new(committee: Committee, me: ReplicaId, input: Value) -> Self {
-        Record { committee, me, input, signers: BTreeMap::new() }
+        Record { committee, me, input, signers: BTreeMap::new(), counterfeits: BTreeSet::new() }
     }
 
     /// Records a signature that the replica receives.
     pub(super) fn receive(&mut self, signed: Signed, coverage: &mut Coverage) {
         if !signed.verify() {
             coverage.reach(goal::COUNTERFEIT);
+            self.counterfeits.insert(signed);
         } else if !self.has(signed.signer(), signed.statement()) {
             if self.conflict_with(signed.signer(), signed.statement()).is_some() {
                 coverage.reach(goal::EQUIVOCATION);
@@ -102,7 +106,8 @@ impl Record {
         if is_own_input || self.has(SENDER, initial) {
             return Ok(());
         }
-        Err(format!("{initial} by the sender, r{SENDER}"))
+        let counterfeits = describe_counterfeits(&self.counterfeits_on(initial));
+        Err(format!("{initial} by the sender, r{SENDER}{counterfeits}"))
     }
 
     fn justify_ready(&self, value: Value) -> Justification {
@@ -116,8 +121,15 @@ impl Record {
     }
 
     fn justify_decision(&self, value: Value) -> Justification {
-        let finals = self.signers.keys().map(|&view| Statement::Final { view, value });
-        match finals.max_by_key(|statement| self.count(*statement)) {
+        let mut views = BTreeSet::from_iter(self.signers.keys().copied());
+        views.extend(self.counterfeits.iter().map(|signed| signed.statement().view()));
+        let finals = Vec::from_iter(views.into_iter().map(|view| Statement::Final { view, value }));
+        if finals.iter().any(|statement| self.require_quorum(*statement).is_ok()) {
+            return Ok(());
+        }
+
+        let entries = |statement: &Statement| self.count(*statement) + self.counterfeits_on(*statement).len();
+        match finals.into_iter().max_by_key(entries) {
             Some(best) => self.require_quorum(best),
             None => Err(format!("a quorum of Finals for {value}, but it has received nothing")),
         }
@@ -125,14 +137,18 @@ impl Record {
 
     fn require_proposal(&self, view: View, value: Value) -> Justification {
         let leader = self.committee.leader(view);
-        let is_proposed = self.statements_by(leader, view).any(
-            |statement| matches!(statement, Statement::Propose { value: proposed, .. } if proposed == value),
-        );
+        let is_proposal = |statement: Statement| {
+            matches!(statement, Statement::Propose { value: proposed, .. } if proposed == value)
+                && statement.view() == view
+        };
         // A leader may send its vote before its proposal.
-        if is_proposed || leader == self.me {
+        if leader == self.me || self.statements_by(leader, view).any(is_proposal) {
             return Ok(());
         }
-        Err(format!("a proposal of {value} for view {view} by its leader, r{leader}"))
+
+        let counterfeits = self.counterfeits.iter().copied().filter(|signed| is_proposal(signed.statement()));
+        let counterfeits = describe_counterfeits(&Vec::from_iter(counterfeits));
+        Err(format!("a proposal of {value} for view {view} by its leader, r{leader}{counterfeits}"))
     }
 
     /// Requires that every earlier view is skipped, back to one in which a quorum has voted for `value`.
@@ -169,7 +185,14 @@ impl Record {
     fn describe_shortfall(&self, needed: usize, statement: Statement) -> String {
         let signers: Vec<String> = self.signers_of(statement).map(|signer| format!("r{signer}")).collect();
         let signers = if signers.is_empty() { "none".to_owned() } else { signers.join(",") };
-        format!("{statement} by {needed} replicas (it has {signers})")
+        let counterfeits = describe_counterfeits(&self.counterfeits_on(statement));
+        format!("{statement} by {needed} replicas (it has {signers}){counterfeits}")
+    }
+
+    fn counterfeits_on(&self, statement: Statement) -> Vec<Signed> {
+        let range =
+            Signed::counterfeit(ReplicaId::MIN, statement)..=Signed::counterfeit(ReplicaId::MAX, statement);
+        self.counterfeits.range(range).copied().collect()
     }
 
     /// Returns a recorded statement of `signer` that conflicts with `new`.
@@ -200,4 +223,12 @@ impl Record {
         let of_view = self.signers.get(&view).into_iter().flatten();
         of_view.filter(move |(_, signers)| signers.contains(&signer)).map(|(statement, _)| *statement)
     }
+}
+
+/// Continues the description of what a replica lacks. The result is empty if there are no counterfeits.
+fn describe_counterfeits(counterfeits: &[Signed]) -> String {
+    if counterfeits.is_empty() {
+        return String::new();
+    }
+    format!(", but not the counterfeit {}, which does not verify", notation::format(counterfeits))
 }

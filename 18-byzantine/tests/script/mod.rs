@@ -72,11 +72,49 @@ pub fn is_safe(history: &[Statement], view: View, value: Value, parent: View) ->
         && (parent + 1..view).all(|between| history.contains(&skip(between)))
 }
 
+/// A way in which the signatures of a quorum reach a replica.
+#[derive(Clone, Copy)]
+pub enum Form {
+    Certificate,
+    Singles,
+    /// A list with junk before the quorum, which `certified` may accept or reject. A valid certificate follows it.
+    JunkFirst(Junk),
+    /// The same with the junk after the quorum.
+    JunkLast(Junk),
+}
+
+/// What a faulty replica can add to a genuine quorum for a statement of view v.
+#[derive(Clone, Copy)]
+pub enum Junk {
+    /// One of the signatures again.
+    Repeated,
+    /// A counterfeit of every replica on the same statement.
+    SameStatement,
+    /// Counterfeits of every replica on `Final(v,Z)` and `Skip(v+1)`, and of the next leader on a proposal of Z.
+    Counterfeits,
+    /// Its own signature on `Final(v+50,Z)`.
+    OtherStatement,
+}
+
+pub const FORMS: [Form; 9] = [
+    Form::Certificate,
+    Form::Singles,
+    Form::JunkFirst(Junk::Repeated),
+    Form::JunkFirst(Junk::SameStatement),
+    Form::JunkLast(Junk::SameStatement),
+    Form::JunkFirst(Junk::Counterfeits),
+    Form::JunkLast(Junk::Counterfeits),
+    Form::JunkFirst(Junk::OtherStatement),
+    Form::JunkLast(Junk::OtherStatement),
+];
+
 /// A run in which only some replicas run the protocol.
 pub struct Script {
     /// The replica that the following steps send to and inspect.
     pub me: ReplicaId,
     pub committee: Committee,
+    /// How [`Script::certificate`] delivers a quorum.
+    pub form: Form,
     /// The replicas whose keys the test holds.
     played: Vec<ReplicaId>,
     sim: Sim<Node>,
@@ -108,7 +146,8 @@ impl Script {
             simulate::<BrachaSetup>(roles, tested, &transcript)
         };
 
-        let mut script = Script { me: tested[0], committee, played, sim, transcript };
+        let mut script =
+            Script { me: tested[0], committee, form: Form::Certificate, played, sim, transcript };
         script.run_for(STEP);
         script
     }
@@ -158,9 +197,36 @@ impl Script {
         }
     }
 
-    /// Delivers a valid certificate for `statement`.
+    /// Delivers the signatures of a quorum on `statement`, in the script's [`Form`].
     pub fn certificate(&mut self, statement: Statement) {
-        self.deliver(Message::Certificate(self.signatures(self.enough(), statement)));
+        let quorum = self.signatures(self.enough(), statement);
+        match self.form {
+            Form::Certificate => {}
+            Form::Singles => return self.singles(self.enough(), statement),
+            Form::JunkFirst(junk) => {
+                self.deliver(Message::Certificate([self.junk(junk, statement), quorum.clone()].concat()));
+            }
+            Form::JunkLast(junk) => {
+                self.deliver(Message::Certificate([quorum.clone(), self.junk(junk, statement)].concat()));
+            }
+        }
+        self.deliver(Message::Certificate(quorum));
+    }
+
+    fn junk(&self, junk: Junk, statement: Statement) -> Vec<Signed> {
+        let view = statement.view();
+        let by_all =
+            |statement| self.committee.replicas().map(move |victim| Signed::counterfeit(victim, statement));
+        match junk {
+            Junk::SameStatement => by_all(statement).collect(),
+            Junk::Repeated => vec![sign(self.played[0], statement)],
+            Junk::Counterfeits => {
+                let proposal =
+                    Signed::counterfeit(self.committee.leader(view + 1), propose(view + 1, 'Z', 0));
+                by_all(finalize(view, 'Z')).chain(by_all(skip(view + 1))).chain([proposal]).collect()
+            }
+            Junk::OtherStatement => vec![sign(self.played[0], finalize(view + 50, 'Z'))],
+        }
     }
 
     /// Delivers a valid certificate for each of `statements`, in order.

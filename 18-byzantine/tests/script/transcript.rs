@@ -99,20 +99,42 @@ impl fmt::Display for Transcript {
         let steps = &self.0.borrow().steps;
         let omitted = steps.len().saturating_sub(MAX_PRINTED);
         if omitted > 0 {
-            writeln!(f, "  ({omitted} earlier steps)")?;
-        }
-        for step in &steps[omitted..] {
-            match step {
-                Step::Receives { node, from, message } => {
-                    writeln!(f, "  r{} receives from r{}: {}", node.0 + 1, from.0 + 1, describe(message))?;
-                }
-                Step::Sends { node, message } => {
-                    writeln!(f, "  r{} sends: {}", node.0 + 1, describe(message))?
-                }
-                Step::Note(text) => writeln!(f, "  {text}")?,
+            // A counterfeit can do its harm many steps later, as when it has been stored or counted.
+            let counterfeits =
+                Vec::from_iter(steps[..omitted].iter().filter(|step| step.delivers_counterfeit()));
+            let shown = &counterfeits[counterfeits.len().saturating_sub(MAX_PRINTED)..];
+            if shown.is_empty() {
+                writeln!(f, "  ({omitted} earlier steps)")?;
+            } else {
+                writeln!(f, "  ({omitted} earlier steps, including these with counterfeits:)")?;
+            }
+            for step in shown {
+                writeln!(f, "    {step}")?;
             }
         }
+        for step in &steps[omitted..] {
+            writeln!(f, "  {step}")?;
+        }
         Ok(())
+    }
+}
+
+impl Step {
+    fn delivers_counterfeit(&self) -> bool {
+        let Step::Receives { message, .. } = self else { return false };
+        message.signatures().iter().any(|signed| !signed.verify())
+    }
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Step::Receives { node, from, message } => {
+                write!(f, "r{} receives from r{}: {}", node.0 + 1, from.0 + 1, describe(message))
+            }
+            Step::Sends { node, message } => write!(f, "r{} sends: {}", node.0 + 1, describe(message)),
+            Step::Note(text) => f.write_str(text),
+        }
     }
 }
 

@@ -19,6 +19,8 @@ pub enum Workload {
     OneReader,
     /// Each client overwrites the keys in turn, so the log grows while the store does not.
     Overwrite,
+    /// The client `c1` only writes the key `k1`, and the others only read it.
+    OneWriter,
 }
 
 /// Returns the command with this `number` of this `client`. Both are counted from 1.
@@ -44,6 +46,8 @@ pub fn command(roles: &Roles, client: u32, number: u32) -> Command {
         }
         Workload::OneReader if client == 1 => Command::Get { key: "k1".to_string() },
         Workload::OneReader => Command::Put { key: "k1".to_string(), value },
+        Workload::OneWriter if client == 1 => Command::Put { key: "k1".to_string(), value },
+        Workload::OneWriter => Command::Get { key: "k1".to_string() },
         Workload::Overwrite => Command::Put { key: format!("k{}", 1 + number % roles.keys), value },
     }
 }

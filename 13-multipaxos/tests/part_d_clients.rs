@@ -98,6 +98,17 @@ fn part_d_partitioned_leader_serves_no_stale_read() {
             }
         })
     });
+    Campaign::new(this_test!()).seeds(15).reaching(&[LEADER_CHANGED]).run(|trial| {
+        run::<Node>(
+            trial,
+            Roles::new(3 + (trial.seed % 3) as u32, 3).workload(Workload::OneWriter),
+            |cluster| {
+                cluster.must_answer_all(3);
+                nemesis::delay_confirmations(cluster);
+                cluster.must_answer_all(2);
+            },
+        )
+    });
 }
 
 #[test]

@@ -64,3 +64,43 @@ pub fn read_from_new_leader<D: Design>(cluster: &mut Harness<'_, D>) {
     await_response_to(cluster, reader);
     cluster.sim.end(partition);
 }
+
+/// Delays the followers' answers to the leader while it handles one read, until a successor has completed a write and
+/// a second read has arrived. Those answers confirm the leader only for the first read. The workload must be
+/// [`OneWriter`](crate::workload::Workload::OneWriter), with three clients.
+pub fn delay_confirmations<D: Design>(cluster: &mut Harness<'_, D>) {
+    let [writer, first_reader, second_reader] = cluster.clients[..] else { return };
+
+    // Each client is paused between two commands, so its next command goes to the current leader.
+    let [writer_pause, first_pause, second_pause] = [writer, first_reader, second_reader].map(|client| {
+        await_response_to(cluster, client);
+        cluster.pause(client)
+    });
+    cluster.run_for(2 * MAX_DELAY);
+    let Some((old_leader, _)) = leader(cluster.sim) else {
+        return cluster.end_all([writer_pause, first_pause, second_pause]);
+    };
+    let followers = cluster.others(old_leader);
+
+    // A design may ask for confirmations at once, or with its next heartbeat.
+    let confirmations = cut(cluster, &followers, &[old_leader], Late::InOrder);
+    cluster.sim.end(first_pause);
+    let delay = *cluster.random.pick(&[2 * MAX_DELAY, 5 * MAX_DELAY, 8 * MAX_DELAY]);
+    cluster.run_for(delay);
+
+    // With a slow clock, the leader neither steps down nor asks again.
+    let faults = [
+        cluster.set_clock_speed(old_leader, 1),
+        cut(cluster, &[old_leader], &followers, Late::Never),
+        separate(cluster, &[writer], &[old_leader]),
+        separate(cluster, &[first_reader, second_reader], &followers),
+    ];
+    cluster.sim.end(writer_pause);
+    cluster.must_answer(&[writer], 1);
+    cluster.sim.end(second_pause);
+    cluster.run_for(MAX_DELAY);
+
+    cluster.sim.end(confirmations);
+    cluster.run_for(3 * MAX_DELAY);
+    cluster.end_all(faults);
+}

@@ -196,6 +196,40 @@ fn part_b_no_two_stamps_are_the_same() {
         got.is_none(),
         got.unwrap_or_default(),
     );
+    check_stamps_of_interrupted_calls();
+}
+
+/// Calls `next` in a loop, while a second thread wakes up 200 times to call it too. On a single core, each of those
+/// calls interrupts the loop at an arbitrary instruction. Threads that never sleep would just run one after another.
+fn check_stamps_of_interrupted_calls() {
+    let stamps = Stamps::default();
+    let (mut calls, mut sum) = (200_i128, 0_i128);
+    thread::scope(|scope| {
+        let interrupter = scope.spawn(|| {
+            let mut sum = 0;
+            for _ in 0..200 {
+                thread::sleep(Duration::from_micros(50));
+                sum += i128::from(stamps.next(1));
+            }
+            sum
+        });
+        while !interrupter.is_finished() {
+            for _ in 0..100 {
+                sum += i128::from(stamps.next(1));
+            }
+            calls += 100;
+        }
+        sum += interrupter.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+    });
+
+    let describe = |next, sum| {
+        format!("{calls} calls return timestamps with the sum {sum}, and the next returns {next}")
+    };
+    expect(
+        "concurrent timestamps are unique and consecutive",
+        describe(calls + 1, calls * (calls + 1) / 2),
+        describe(stamps.next(1).into(), sum),
+    );
 }
 
 /// Returns `count` deterministic, irregularly distributed latencies.

@@ -323,7 +323,7 @@ fn oversized_message_is_reported_with_the_flag_that_allows_it() {
         output.iter().filter(|output| *output == line).count(),
     );
     expect_line("the summary counts the rejected messages", "0 samples, 3 missed, 3 rejected", &output);
-    expect_status("the subscriber receives END and exits successfully", 0, status, &output);
+    expect_status("a subscriber that has rejected every sample fails", 1, status, &output);
     expect_success(publisher);
 }
 

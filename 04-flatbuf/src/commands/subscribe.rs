@@ -115,6 +115,9 @@ pub fn subscribe(arguments: &Arguments) -> Result<ExitCode> {
             }
         }
         result?;
+        if subscriber.stream.received == 0 && subscriber.stream.refused > 0 {
+            status = ExitCode::from(INVARIANT_VIOLATED);
+        }
         Ok(stop.status(status))
     })
 }

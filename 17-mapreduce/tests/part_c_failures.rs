@@ -207,9 +207,27 @@ fn part_c_long_commit_is_no_failure() {
     });
 }
 
+/// Pauses one of two workers 4 times, while map tasks are ready.
+fn pause_repeatedly(trial: &Trial) -> Sim<Node> {
+    let mut sim = begin(json!({"workers": 2, "maps": 80, "reduces": 1, "map_time": "200ms"}), trial);
+    let Some(worker) = wait_for_map(&mut sim) else { return sim };
+    for _ in 0..4 {
+        let pause = sim.begin(Fault::Pause { node: sim.name(worker).into() });
+        sim.run_for(4 * TIMEOUT);
+        sim.end(pause);
+        let rule = "a worker that returns gets tasks again, however often it has been silent";
+        wait_for(&mut sim, rule, 20 * TIMEOUT, |timed| timed.node == worker && is_map_start(&timed.output));
+    }
+    finish(&mut sim);
+    sim
+}
+
 #[test]
 fn part_c_worker_that_returns_gets_tasks_again() {
-    Campaign::new(this_test!()).seeds(12).run(|trial| {
+    Campaign::new(this_test!()).seeds(14).run(|trial| {
+        if trial.seed % 7 == 6 {
+            return pause_repeatedly(trial);
+        }
         let mut sim = begin(json!({"workers": 1, "maps": 2, "reduces": 2}), trial);
         let Some(worker) = wait_for_map(&mut sim) else { return sim };
         let node = sim.name(worker).into();

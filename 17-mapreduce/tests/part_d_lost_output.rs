@@ -40,8 +40,12 @@ fn part_d_output_on_a_wiped_disk_is_recomputed() {
 
 #[test]
 fn part_d_output_survives_a_short_restart() {
-    Campaign::new(this_test!()).seeds(30).run(|trial| {
-        let mut sim = begin_with_many_reduces(trial);
+    Campaign::new(this_test!()).seeds(35).run(|trial| {
+        let mut sim = match trial.seed % 7 {
+            // The output of an empty split must survive too.
+            0 => begin(json!({"workers": 4, "maps": 8, "reduces": 12, "words": 0}), trial),
+            _ => begin_with_many_reduces(trial),
+        };
         let Some(holder) = wait_for_holder(&mut sim) else { return sim };
         let downtime = if trial.seed / 4 % 2 == 0 { Duration::ZERO } else { TIMEOUT / 3 };
         restart(&mut sim, holder, DiskOutcome::LoseUnsynced, downtime);
@@ -73,6 +77,9 @@ fn part_d_committed_output_is_not_recomputed() {
 
         sim.run_for(TIMEOUT);
         sim.crash(reducer, DiskOutcome::Wipe);
+        if trial.seed % 2 == 1 {
+            sim.restart(reducer);
+        }
         finish(&mut sim);
         let rule = "a reduce task whose output file exists is not executed again";
         limit_executions(&mut sim, rule, |task, _| if task == committed { 1 } else { usize::MAX });

@@ -167,7 +167,10 @@ fn part_e_slow_map_gets_a_backup() {
     Campaign::new(this_test!()).seeds(35).run(|trial| {
         let mut sim = match trial.seed % 7 {
             0 => {
-                let mut sim = begin(job_with_straggler("map"), trial);
+                // With one replica, the straggler may be the only worker that has its split.
+                let mut keys = job_with_straggler("map");
+                keys["replicas"] = usize::from(trial.seed % 5 != 0).into();
+                let mut sim = begin(keys, trial);
                 let rule = format!("{BACKED_UP}, so that the reduce phase begins in time");
                 wait_for(&mut sim, &rule, PHASE, |timed| is_reduce_start(&timed.output));
                 sim

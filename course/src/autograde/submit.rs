@@ -165,14 +165,28 @@ fn score(scratch: &Workspace, selected: &str, given: &Workspace) -> Result<Strin
 fn left_out(workspace: &Workspace, lab: &Lab, own: &OwnFiles, packed: &Tree) -> Result<String> {
     let mut text = discarded::complete_list(workspace, lab);
     for doubt in &own.doubts {
-        let advice = "Unless you no longer need the file, correct the `mod` lines.";
+        let advice = "If you need that code, move it to a file that a `mod` line declares.";
         let warning = format!("warning: {doubt}, so the archive leaves it out. {advice}");
         text.push_str(&format!("\n{}", show::wrap(&warning, 0, table::width())));
+    }
+
+    for (file, bytes) in &own.taken {
+        if file.starts_with("src/") && std::str::from_utf8(bytes).is_err() {
+            text.push_str(&format!(
+                "\nwarning: {file} is not UTF-8, so it cannot be graded. Save it as UTF-8.\n"
+            ));
+        }
     }
 
     let originals = workspace.root.join(given::FOLDER).join(&lab.folder.name);
     let provided = given::given_files(&originals, lab)?;
     let mut others = Vec::new();
+    for name in ["node_modules", "target"] {
+        let dir = format!("{}/{name}/", external::DIR);
+        if lab.folder.path.join(&dir).is_dir() {
+            others.push(format!("  {}\n", lab.file(&dir)));
+        }
+    }
     for file in files::list_recursive(&lab.folder.path)? {
         let is_covered = packed.contains_key(&lab.file(&file))
             || provided.contains(&file)

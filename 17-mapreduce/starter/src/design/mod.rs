@@ -82,7 +82,7 @@
 //! - Each execution is late or on time by its own start or assignment, also if its task has run before.
 //! - An execution ends when its worker crashes. If that was a backup, the late task gets another one.
 //! - A recomputation gets a backup like any other execution, even if its task has had one before.
-//! - Locality still applies to the tasks that are ready, and never keeps a task from starting.
+//! - Locality still applies to the tasks that are ready, and never keeps a task or a backup from starting.
 
 use crate::job::{COORDINATOR, Job, STORE, Task};
 use crate::machine::{Computed, Machine};

@@ -4,7 +4,7 @@
 //! ever written to the path in its name.
 
 use super::design;
-use super::sources::{is_external, is_os_metadata};
+use super::sources::{is_external, is_misnamed_source, is_os_metadata};
 use crate::autograde::own_files;
 use crate::workspace::files;
 use anyhow::{Context, Result, bail, ensure};
@@ -39,7 +39,7 @@ pub struct Found {
     pub files: BTreeMap<String, Vec<u8>>,
     /// The contents of the design documents, keyed by path. They are not among `files`.
     pub documents: BTreeMap<String, Vec<u8>>,
-    /// The text files that were uploaded one by one and are not Rust files, keyed by name. They are never graded.
+    /// The text files that may be code under another name, keyed by path. They are never graded.
     pub other_texts: BTreeMap<String, Vec<u8>>,
     /// One message for each file that was skipped, with the reason.
     pub notes: Vec<String>,
@@ -76,7 +76,13 @@ impl Found {
         }
 
         let is_document = design::is_document(&path) && !is_external(&path);
-        let files = if is_document { &mut self.documents } else { &mut self.files };
+        let files = if is_document {
+            &mut self.documents
+        } else if is_misnamed_source(&path) {
+            &mut self.other_texts
+        } else {
+            &mut self.files
+        };
         match files.entry(path) {
             Entry::Vacant(slot) => {
                 slot.insert(bytes);

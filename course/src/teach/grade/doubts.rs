@@ -56,6 +56,7 @@ impl Review<'_> {
             reasons.extend(self.badly_encoded());
             reasons.extend(self.undeclared());
             reasons.extend(self.unordered());
+            reasons.extend(self.older_program());
         }
         reasons.truncate(MAX_REASONS);
         reasons
@@ -63,26 +64,50 @@ impl Review<'_> {
 
     /// Whether the precedence puts the source `one` before the source `other`.
     fn outranks(&self, one: usize, other: usize) -> bool {
-        one < other && self.sources[one].is_known_to_precede(&self.sources[other])
+        // A subdirectory that is not the lab's directory may be a backup, such as `old/`.
+        let source = &self.sources[one];
+        if source.kind == Kind::Directory
+            && self.merge.offers[one].root.is_none()
+            && source.is_same_attempt(&self.sources[other])
+        {
+            return false;
+        }
+        one < other && source.is_known_to_precede(&self.sources[other])
     }
 
     /// Whether sources that outrank this one have a complete solution, so that its contents cannot matter.
     fn is_superseded(&self, index: usize) -> bool {
-        let lab = self.layout.lab;
-        let mut needed: Vec<&str> = lab.sheet.student_files.iter().map(String::as_str).collect();
-        needed.retain(|file| self.selection.needs(file));
-        if self.accepted.contains_key(external::COMMANDS) {
-            needed = vec![external::COMMANDS];
-        }
-
         let mut has_work = false;
-        for file in needed {
+        for file in self.needed_files() {
             match self.merge.chosen.get(file) {
                 Some(version) if self.outranks(version.source, index) => has_work |= !version.is_unchanged,
                 _ => return false,
             }
         }
         has_work
+    }
+
+    /// Returns the files that a complete solution has.
+    fn needed_files(&self) -> Vec<&str> {
+        if self.accepted.contains_key(external::COMMANDS) {
+            return vec![external::COMMANDS];
+        }
+        let files = self.layout.lab.sheet.student_files.iter().map(String::as_str);
+        files.filter(|file| self.selection.needs(file)).collect()
+    }
+
+    /// Describes an external program that is graded in place of a solution in Rust that outranks it.
+    fn older_program(&self) -> Option<String> {
+        if !self.accepted.contains_key(external::COMMANDS) {
+            return None;
+        }
+        let program = self.merge.chosen.get(external::COMMANDS)?.source;
+        let rust_files = self.layout.lab.sheet.student_files.iter();
+        let newer = rust_files
+            .filter_map(|file| self.merge.chosen.get(file))
+            .find(|version| !version.is_unchanged && self.outranks(version.source, program))?;
+        let older = &self.sources[program].name;
+        Some(format!("{older} selects an external program, but {} is from a later upload", newer.path))
     }
 
     /// Describes what could not be read in a source, as far as it may be a part of the lab.
@@ -106,8 +131,9 @@ impl Review<'_> {
         }
 
         // A workspace may contain an archive of itself, which then has lower precedence.
+        let is_complete = self.needed_files().into_iter().all(|file| offer.versions.contains_key(file));
         if let Some(inner) = &found.inner_archive
-            && !submissions::has_work(&offer.versions, self.layout.lab)
+            && !(is_complete && submissions::has_work(&offer.versions, self.layout.lab))
         {
             reasons.push(format!(
                 "{name} contains the archive {inner}, and an archive in an archive is not read"
@@ -218,7 +244,9 @@ impl Review<'_> {
         let handed_out = starter.iter().filter(|(path, _)| path.starts_with(&lab_dir));
         let mut known: BTreeSet<Vec<u8>> = handed_out.map(|(_, file)| without_returns(&file.bytes)).collect();
         for (file, version) in &self.merge.chosen {
-            if self.accepted.contains_key(file) || (!version.is_loose && self.layout.is_provided(file)) {
+            // A commands file that is not accepted has only comments.
+            let is_considered = self.accepted.contains_key(file) || file == external::COMMANDS;
+            if is_considered || (!version.is_loose && self.layout.is_provided(file)) {
                 known.insert(without_returns(&version.bytes));
             }
         }
@@ -322,12 +350,13 @@ impl Recognizer<'_> {
     }
 }
 
-/// Returns `x` for `x.rs`, `X (1).rs` and `x/mod.rs`, and the name of any other file.
+/// Returns `x` for `x.rs`, `X (1).rs`, `x.rs.txt` and `x/mod.rs`, and the name of any other file.
 fn module_name(path: &str) -> String {
     let (name, _) = split_upload_number(path);
+    let name = name.to_lowercase().replace(".rs.txt", ".rs");
     match (name.trim_end_matches(".rs"), path.rsplit('/').nth(1)) {
         ("mod", Some(directory)) => directory.to_lowercase(),
-        (stem, _) => stem.to_lowercase(),
+        (stem, _) => stem.to_owned(),
     }
 }
 

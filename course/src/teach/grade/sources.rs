@@ -62,6 +62,11 @@ pub struct Source {
 }
 
 impl Source {
+    /// Whether the two sources were submitted together.
+    pub fn is_same_attempt(&self, other: &Source) -> bool {
+        self.attempt == other.attempt
+    }
+
     /// Whether the precedence itself puts this source before `other`, which follows it in [`Contents::sources`].
     /// Otherwise their order is arbitrary.
     pub fn is_known_to_precede(&self, other: &Source) -> bool {
@@ -253,14 +258,23 @@ fn is_wanted(path: &str) -> bool {
         Some(lab) => &parts[lab + 1..],
         None => &parts[..],
     };
-    (path.ends_with(".rs") || is_external(path) || design::is_document(path))
+    (path.ends_with(".rs") || is_misnamed_source(path) || is_external(path) || design::is_document(path))
         // macOS adds a `._NAME` for each file, and editors keep their locks in hidden files.
         && !parts.last().is_some_and(|name| name.starts_with('.'))
         && !parts.iter().any(|part| IGNORED_DIRS.contains(part))
         && !inside
             .iter()
-            .take_while(|part| **part != "src")
+            .take_while(|part| !["src", external::DIR].contains(part))
             .any(|part| ["simnet", "tests", primer::NAME].contains(part))
+}
+
+/// Whether `path` may be Rust code that an editor has saved under another extension, such as `src/log.rs.txt`.
+pub fn is_misnamed_source(path: &str) -> bool {
+    let lowercase = path.to_lowercase();
+    path.split('/').any(|part| part == "src")
+        && !path.ends_with(".rs")
+        && !is_external(path)
+        && [".rs", ".txt"].iter().any(|extension| lowercase.ends_with(extension))
 }
 
 /// Whether `path` is in a directory of external programs, of any lab, and is not hidden there.

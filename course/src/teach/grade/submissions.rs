@@ -570,6 +570,8 @@ mod tests {
     fn external_programs_count_only_if_they_are_selected() {
         let program = "external/a.py=1 external/commands.toml=a";
         expect("ada/", &[("code.zip", &format!("{program} external/__pycache__/a.pyc=1"))], program, "");
+        let with_tests = format!("{program} external/tests/b.py=1");
+        expect("ada/", &[("code.zip", &with_tests)], &with_tests, "");
         expect("ada/", &[("01-x/external/a.py", "1"), ("01-x/external/commands.toml", "a")], program, "");
         expect(
             "ada/",
@@ -773,6 +775,13 @@ mod tests {
             (&[CODE, ("6_code.tar-1.gz", "")], "is a .gz archive"),
             (&[("5_code.rar", ""), ("6_a.rs", "2")], "is a .rar archive"),
             (&[CODE, ("6_final.zip", "code.zip=1")], "an archive in an archive"),
+            (&[("5_final.zip", "code.zip=1 a.rs=2")], "an archive in an archive"),
+            (&[("5_code.zip", "src/a.rs=1 src/b.rs.txt=2")], "src/b.rs.txt in code.zip"),
+            (&[("5_code.zip", "src/a.rs=1 src/b.RS=2")], "src/b.RS in code.zip"),
+            (
+                &[("4_old.zip", "external/a.py=1 external/commands.toml=a"), CODE],
+                "selects an external program",
+            ),
             (&[CODE, ("6_final.zip", "/home/01-x/src/a.rs=2")], "points outside"),
             (&[CODE, ("6_b (1)-1.rs", "2")], "b (1)-1.rs is not compiled, because no module"),
             (&[("5_code.zip", "src/a.rs=1 src/B.rs=1")], "src/B.rs is not compiled, because no module"),
@@ -789,6 +798,12 @@ mod tests {
             let doubts = submission("ada_1001_", uploaded).doubts;
             assert!(doubts.iter().any(|doubt| doubt.contains(reason)), "{uploaded:?}: {doubts:?}");
         }
+    }
+
+    #[test]
+    fn a_subdirectory_that_may_be_a_backup_is_doubtful() {
+        let doubts = submission("ada/", &[("a.rs", "2"), ("old/a.rs", "1")]).doubts;
+        assert!(doubts.iter().any(|doubt| doubt.contains("version of src/a.rs")), "{doubts:?}");
     }
 
     #[test]
@@ -832,6 +847,7 @@ mod tests {
             &[("5_code.zip", workspace)],
             &[("5_code.zip", "01-x/src/a.rs=todo mine/01-x/src/a.rs=1")],
             &[("5_code.zip", "src/a.rs=todo")],
+            &[("5_code.zip", "src/a.rs=1 src/b.rs=1 src/notes.txt=late external/commands.toml=#a")],
             &[("5_code.zip", "src/a.rs=1 src/provided/b.rs=changed src/bin/tool.rs=1")],
             &[("5_code.zip", "src/a.rs=1 src/lib.rs=mod\ta;\nmod\tb;\n#[cfg(test)]mod\tmine; src/mine.rs=1")],
         ] {

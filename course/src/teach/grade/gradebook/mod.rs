@@ -331,7 +331,13 @@ impl<'a> Gradebook<'a> {
 
         for (index, member) in roster.members.iter().enumerate() {
             let mut scores = by_member.remove(&index).unwrap_or_default();
-            scores.sort_by_key(|score| (score.datetime.clone(), score.points));
+            // A doubtful upload may be the one that counts, so it holds the row back unless another has full points.
+            let has_full_points =
+                scores.iter().any(|score| score.points == score.possible && score.open_doubts().is_none());
+            scores.sort_by_key(|score| {
+                let is_held_back = score.open_doubts().is_some();
+                (is_held_back != has_full_points, score.datetime.clone(), score.points)
+            });
             let Some(mut row) = scores.pop() else {
                 rows.push(self.absent_row(member));
                 continue;

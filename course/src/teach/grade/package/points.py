@@ -127,6 +127,8 @@ def commit_time() -> str:
 
 def report_to_classroom50(tests: list[TestResult]) -> None:
     """Writes result.json in the `classroom50/result/v1` format."""
+    # The schema has no place for a remark.
+    doubts = [{"test-name": reason, "passed": False, "score": 0, "max-score": 0} for reason in read_doubts()]
     result = {
         "schema": "classroom50/result/v1",
         "classroom": os.environ["CLASSROOM"],
@@ -138,7 +140,8 @@ def report_to_classroom50(tests: list[TestResult]) -> None:
         "datetime": commit_time(),
         "score": sum(test.score for test in tests),
         "max-score": sum(test.max_score for test in tests),
-        "tests": [
+        "tests": doubts
+        + [
             {
                 "test-name": test.name,
                 "passed": test.passed,

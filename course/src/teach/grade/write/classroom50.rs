@@ -7,18 +7,19 @@ use serde_json::{Value, json};
 /// Returns the result object. In a Classroom 50 runner, environment variables identify the submission.
 pub fn value(score: &SubmissionScore) -> Value {
     let env_or = |name: &str, default: &str| std::env::var(name).unwrap_or_else(|_| default.to_owned());
-    let tests: Vec<Value> = score
-        .tests
-        .iter()
-        .map(|test| {
-            json!({
-                "test-name": test.test,
-                "passed": test.passed(),
-                "score": test.points,
-                "max-score": test.possible,
-            })
-        })
-        .collect();
+    let mut tests = Vec::new();
+    // The schema has no place for a remark.
+    if let Some(reasons) = score.open_doubts() {
+        tests.push(json!({"test-name": reasons, "passed": false, "score": 0, "max-score": 0}));
+    }
+    for test in &score.tests {
+        tests.push(json!({
+            "test-name": test.test,
+            "passed": test.passed(),
+            "score": test.points,
+            "max-score": test.possible,
+        }));
+    }
     json!({
         "schema": "classroom50/result/v1",
         "classroom": env_or("CLASSROOM", "course"),

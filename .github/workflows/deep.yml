@@ -2,12 +2,14 @@ name: Deep checks
 
 on:
   schedule:
-    - cron: "17 3 * * *"
+    - cron: "17 3 * * 0"
   workflow_dispatch:
     inputs:
       names:
-        description: The slices or suites to run, from `.ci/deep --list`
-        required: true
+        description: The slices or suites to run, from `.ci/deep --list`, or nothing for all
+      budget:
+        description: The factor by which campaigns, fuzzing and samples of mutants are enlarged
+        default: "1"
 
 permissions:
   contents: read
@@ -18,6 +20,12 @@ jobs:
     if: github.event_name != 'schedule' || github.event.repository.visibility == 'public' || vars.DEEP_SCHEDULE == 'true'
     runs-on: ubuntu-24.04
     timeout-minutes: 300
+    strategy:
+      fail-fast: false
+      matrix:
+        names: >-
+          ${{ fromJSON(inputs.names && format('[{0}]', toJSON(inputs.names)) ||
+          '["releases", "starters", "paths", "grading", "wrong-00-06", "wrong-07-12", "wrong-13-18", "mutation", "designs", "campaigns", "figures", "bad-input", "races", "tokio", "benchmarks", "practicals", "third-party"]') }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -31,10 +39,10 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: ${{ runner.temp }}/bin/micromamba
-      - name: Run the named suites, or today's slice
+      - name: Run the suites
         env:
-          NAMES: ${{ inputs.names }}
+          NAMES: ${{ matrix.names }}
+          BUDGET: ${{ inputs.budget }}
         run: |
-          day=$(($(date +%s) / 86400))
-          read -ra arguments <<<"${NAMES:---turn $day}"
+          read -ra arguments <<<"$NAMES"
           sudo --preserve-env env "PATH=$RUNNER_TEMP/bin:$PATH" "HOME=$HOME" .ci/deep "${arguments[@]}"

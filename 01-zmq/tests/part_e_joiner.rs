@@ -265,7 +265,7 @@ fn start_ups(count: u64, endpoint: impl Fn(u64) -> String) {
 }
 
 /// Returns how many times the test starts a publisher and its subscribers: 200, unless `ZMQ_START_UPS` is set
-/// (the CI script `.ci/deep` uses 10,000).
+/// (the CI script `.ci/deep` uses 1,000).
 fn tries() -> u64 {
     match std::env::var("ZMQ_START_UPS") {
         Ok(text) => text.parse().expect("ZMQ_START_UPS should be an integer, such as 10000"),

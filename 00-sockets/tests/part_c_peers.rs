@@ -440,6 +440,34 @@ fn part_c_a_lost_datagram_is_sent_again_and_a_late_answer_is_ignored() {
     let rule = "a duplicate of the first reply is not accepted for the second request";
     expect(rule, Counted { sequence: first.sequence.wrapping_add(1), length: 20, ..second }, second);
     server.join().unwrap();
+    check_that_stale_replies_do_not_extend_the_wait();
+}
+
+/// Answers a request with a stale reply every 10 ms. The client must retransmit all the same.
+fn check_that_stale_replies_do_not_extend_the_wait() {
+    let socket = UdpSocket::bind(any_port()).unwrap();
+    socket.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
+    let port = socket.local_addr().unwrap().port();
+    let client =
+        thread::spawn(move || CountClient::new(LOCALHOST, port, SHORT_TIMEOUT, 100).unwrap().count(20));
+
+    let mut buffer = vec![0; LONGEST];
+    let (length, peer) = receive_datagram(RETRANSMITS, &socket, &mut buffer);
+    let reply = Counter::default().count(&buffer[..length]).unwrap();
+    let stale = Counted { sequence: reply.sequence.wrapping_sub(1), ..reply };
+
+    socket.set_read_timeout(Some(SHORT_TIMEOUT / 10)).unwrap();
+    let begun = Instant::now();
+    while socket.recv_from(&mut buffer).is_err() {
+        if begun.elapsed() > TEST_TIMEOUT {
+            let rule = "a stream of stale replies does not delay the retransmission";
+            timed_out(rule, "the test's server", begun.elapsed(), "a retransmission");
+        }
+        socket.send_to(&stale.to_bytes(), peer).unwrap();
+    }
+    socket.send_to(&reply.to_bytes(), peer).unwrap();
+    let counted = client.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+    expect_ok(RETRANSMITS, "a reply", counted);
 }
 
 #[test]

@@ -292,12 +292,14 @@ fn part_c_a_rank_is_exact_for_any_number_of_values() {
         (10, 0, Some(0)),
         (10, 1000, Some(0)),
         (10, 1001, Some(1)),
+        (100, 700, Some(6)),
         (100, 9900, Some(98)),
         (1000, 9990, Some(998)),
         (1000, 9991, Some(999)),
         (10, 10_000, Some(9)),
         (10, u32::MAX, Some(9)),
         (usize::MAX, 5000, Some(usize::MAX / 2)),
+        (usize::MAX - 2, 5000, Some(usize::MAX / 2 - 1)),
     ] {
         expect(
             format!("{rule}; count {count}, hundredths {hundredths}"),

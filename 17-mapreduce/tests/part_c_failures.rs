@@ -196,7 +196,7 @@ fn delay_the_shuffle(trial: &Trial) -> Sim<Node> {
 #[test]
 fn part_c_long_commit_is_no_failure() {
     Campaign::new(this_test!()).seeds(10).run(|trial| {
-        if trial.seed % 2 == 1 {
+        if trial.seed % 2 == 0 {
             return delay_the_shuffle(trial);
         }
         let keys = json!({"maps": 120, "reduces": 1, "map_time": "5ms", "vocabulary": 200, "block_bytes": 1});

@@ -228,8 +228,9 @@ fn kill_the_workers_of_one_task(trial: &Trial) -> Sim<Node> {
         return sim;
     };
 
-    for _ in 0..4 {
+    for starts in 1..=4 {
         sim.run_for(Duration::from_millis(1_700));
+        limit_executions(&mut sim, ON_TIME, |other, _| if other == task { starts } else { usize::MAX });
         sim.crash(worker, DiskOutcome::Wipe);
         let rule = "the task of a crashed worker starts again within 3 timeouts";
         let Some(next) = wait_for_start(&mut sim, rule, 3 * TIMEOUT, task) else { return sim };

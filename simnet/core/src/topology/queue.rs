@@ -2,6 +2,7 @@
 //! order.
 
 use std::collections::BTreeMap;
+use std::ops::Bound::{Excluded, Included};
 
 /// How long a packet's slot is kept after it arrives, in microseconds. Faults can delay a message's entry
 /// into the network, so messages are not always routed in order of entry time.
@@ -28,7 +29,6 @@ struct Slot {
     starts_us: u64,
     ends_us: u64,
     arrives_us: u64,
-    packets: u64,
 }
 
 /// A payload that enters a link. A long datagram consists of several packets, which are sent in a row.
@@ -41,6 +41,7 @@ pub(super) struct Transmission {
     pub takes_us: u64,
     /// The propagation delay.
     pub delay_us: u64,
+    /// The number of its packets, or 0 if nobody asks the queue how many packets wait.
     pub packets: u64,
 }
 
@@ -54,13 +55,15 @@ pub(super) struct Queue {
     /// The order of the keys is the order of transmission.
     slots: BTreeMap<Position, Slot>,
     next_serial: u64,
+    backlog: Backlog,
 }
 
 impl Queue {
-    /// Returns the number of packets that wait for their transmission at `at_us`.
-    pub fn waiting(&self, at_us: u64) -> u64 {
-        let entered = self.slots.range(..Position::behind(at_us)).map(|(_, slot)| slot);
-        entered.rev().take_while(|slot| slot.starts_us > at_us).map(|slot| slot.packets).sum()
+    /// Returns the number of packets that wait for their transmission at `at_us`, if `packets` more enter then.
+    pub fn waiting_with(&mut self, packets: u64, at_us: u64) -> u64 {
+        let previous = self.slots.range(..Position::behind(at_us)).next_back();
+        let is_idle = previous.is_none_or(|(_, slot)| slot.ends_us <= at_us);
+        self.backlog.at(at_us) + packets - u64::from(is_idle)
     }
 
     /// Schedules a transmission and returns its arrival time. No packet overtakes one that is transmitted before
@@ -92,7 +95,10 @@ impl Queue {
 
         let ends_us = starts_us.saturating_add(takes_us);
         let arrives_us = ends_us.saturating_add(delay_us).max(earliest_arrival_us).min(latest_arrival_us);
-        self.insert(enters_us, Slot { starts_us, ends_us, arrives_us, packets });
+        self.insert(enters_us, Slot { starts_us, ends_us, arrives_us });
+        for packet in 0..packets {
+            self.backlog.add(enters_us, starts_us.saturating_add(takes_us / packets * packet));
+        }
         arrives_us
     }
 
@@ -105,6 +111,43 @@ impl Queue {
     fn forget_before(&mut self, sent_us: u64) {
         while let Some(first) = self.slots.first_entry()
             && first.get().arrives_us.saturating_add(RETENTION_US) < sent_us
+        {
+            first.remove();
+        }
+        self.backlog.forget_before(sent_us.saturating_sub(RETENTION_US));
+    }
+}
+
+/// The number of waiting packets over time. Successive questions are about similar times, so each starts from the
+/// previous answer, and its cost does not depend on the length of the queue.
+#[derive(Clone, Debug, Default)]
+struct Backlog {
+    /// By how much the number changes at each time.
+    changes: BTreeMap<u64, i64>,
+    /// The time of the previous question.
+    cursor_us: u64,
+    /// The sum of the changes up to and including `cursor_us`.
+    waiting: i64,
+}
+
+impl Backlog {
+    fn add(&mut self, enters_us: u64, starts_us: u64) {
+        *self.changes.entry(enters_us).or_default() += 1;
+        *self.changes.entry(starts_us).or_default() -= 1;
+        self.waiting += i64::from((enters_us..starts_us).contains(&self.cursor_us));
+    }
+
+    fn at(&mut self, at_us: u64) -> u64 {
+        let between = (Excluded(at_us.min(self.cursor_us)), Included(at_us.max(self.cursor_us)));
+        let change: i64 = self.changes.range(between).map(|(_, change)| change).sum();
+        self.waiting += if at_us >= self.cursor_us { change } else { -change };
+        self.cursor_us = at_us;
+        self.waiting.max(0) as u64
+    }
+
+    fn forget_before(&mut self, before_us: u64) {
+        while let Some(first) = self.changes.first_entry()
+            && *first.key() < before_us.min(self.cursor_us)
         {
             first.remove();
         }
@@ -154,7 +197,25 @@ mod tests {
         for _ in 0..3 {
             pass(&mut queue, 0, 0, 10, 100);
         }
-        assert_eq!([0, 9, 10, 20].map(|at_us| queue.waiting(at_us)), [2, 2, 1, 0]);
+        assert_eq!([0, 9, 20, 10, 30].map(|at_us| queue.waiting_with(1, at_us)), [3, 3, 1, 2, 0]);
+    }
+
+    #[test]
+    fn the_packets_of_a_datagram_wait_one_by_one() {
+        let mut queue = Queue::default();
+        assert_eq!(queue.waiting_with(3, 0), 2);
+        queue.pass(Transmission { sent_us: 0, enters_us: 0, takes_us: 30, delay_us: 0, packets: 3 });
+        assert_eq!([0, 10, 20].map(|at_us| queue.waiting_with(1, at_us)), [3, 2, 1]);
+    }
+
+    /// With a cost per packet that grew with the queue, this test would take many minutes.
+    #[test]
+    fn a_queue_of_300_000_packets_is_counted_exactly() {
+        let mut queue = Queue::default();
+        for sent_us in 1..=300_000 {
+            pass(&mut queue, sent_us, sent_us, 1_000_000, 0);
+            assert_eq!(queue.waiting_with(1, sent_us), sent_us);
+        }
     }
 
     /// Schedules a packet by scanning a list of (entry time, slot) pairs, which is in order of transmission.
@@ -169,7 +230,7 @@ mod tests {
         let earliest_us = slots[..index].last().map_or(0, |(_, slot)| slot.arrives_us);
         let latest_us = slots.get(index).map_or(u64::MAX, |(_, slot)| slot.arrives_us);
         let arrives_us = (ends_us + delay_us).max(earliest_us).min(latest_us);
-        slots.insert(index, (enters_us, Slot { starts_us, ends_us, arrives_us, packets: 1 }));
+        slots.insert(index, (enters_us, Slot { starts_us, ends_us, arrives_us }));
         arrives_us
     }
 

@@ -88,7 +88,7 @@ impl Links {
         let Hop { link, index, enters, sent_us, enters_us, .. } = *hop;
         let queue = &mut self.queues[index][enters];
         if let Some(limit) = link.queue_packets
-            && queue.waiting(enters_us) + hop.packets() > limit.into()
+            && queue.waiting_with(hop.packets(), enters_us) > limit.into()
         {
             if let Some(counters) = &self.counters {
                 counters.count_drops(index, enters, hop.packets());
@@ -106,7 +106,8 @@ impl Links {
         let arrives_us = if takes_us == 0 && link.jitter_us == 0 {
             enters_us.saturating_add(delay_us)
         } else {
-            queue.pass(Transmission { sent_us, enters_us, takes_us, delay_us, packets: hop.packets() })
+            let packets = if link.queue_packets.is_some() { hop.packets() } else { 0 };
+            queue.pass(Transmission { sent_us, enters_us, takes_us, delay_us, packets })
         };
         if is_down(&link.down_us, enters_us, arrives_us) {
             return Err(CUT);

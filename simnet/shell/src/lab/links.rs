@@ -33,7 +33,7 @@ pub(super) fn check(graph: &Graph, world: &str, transport: TransportKind) -> Res
 /// Warns that a protocol that is meant for multicast runs on a topology that does not mention it.
 pub(super) fn warn_of_missing_multicast() {
     warn(
-        "warning: this protocol multicasts, but this topology carries a separate copy for each receiver, so its links are busier than they would be; next: add `multicast = true` to [topology], or `multicast = false` to keep the copies",
+        "warning: this protocol multicasts, but this topology carries a separate copy for each receiver, so its links are busier than they would be; next: use a [topology] with `multicast = true`, or with `multicast = false` to keep the copies",
     );
 }
 

@@ -180,7 +180,9 @@ pub(super) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
     {
         links::check(placed.graph(), &arguments.on, transport).map_err(invalid)?;
     }
-    let lacks_multicast = placed.is_some() && has_links && roles.multicasts() && !mentions_multicast;
+    // Without a topology, Mininet connects all hosts to one switch.
+    let counts_bytes = (placed.is_some() && has_links) || arguments.on == "mininet";
+    let lacks_multicast = counts_bytes && roles.multicasts() && !mentions_multicast;
     let claims = path.map(read::<experiment::Claims>).transpose()?;
     let measure = claims.unwrap_or_default().measure;
     let conditions =

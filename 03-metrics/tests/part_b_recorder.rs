@@ -203,7 +203,8 @@ fn part_b_no_two_stamps_are_the_same() {
 /// calls interrupts the loop at an arbitrary instruction. Threads that never sleep would just run one after another.
 fn check_stamps_of_interrupted_calls() {
     let stamps = Stamps::default();
-    let (mut calls, mut sum) = (200_i128, 0_i128);
+    let mut calls = 200_i128;
+    let mut sum = 0_i128;
     thread::scope(|scope| {
         let interrupter = scope.spawn(|| {
             let mut sum = 0;

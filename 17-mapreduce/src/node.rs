@@ -194,7 +194,10 @@ impl Observe for Node {
                 let missing = store.missing_files();
                 if missing.is_empty() { None } else { Some(missing.join(", ")) }
             }
-            Role::Coordinator(coordinator) => coordinator.waits_for(names),
+            Role::Coordinator(coordinator) => match coordinator.waits_for(names) {
+                None => Some("something that `Coordinator::waits_for` does not describe".to_owned()),
+                described => described,
+            },
             Role::Worker(worker, machine) => match machine.task() {
                 Some(task) => Some(format!("its machine, which executes {task}")),
                 None => worker.waits_for(names),

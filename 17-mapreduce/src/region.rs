@@ -6,6 +6,9 @@ use std::borrow::Cow;
 use std::fmt::Write;
 use std::sync::Arc;
 
+/// The size up to which a region fits into a message of 8 MB.
+const MAX_BYTES: usize = 7_900_000;
+
 /// The pairs that one map task has produced for one partition. A region may be empty, and is cheap to clone.
 ///
 /// Each pair is one line of text, which takes far less memory than a `String` for each key. The line has the key, a
@@ -26,6 +29,11 @@ impl Region {
             };
             written.expect("writing to a string cannot fail");
         }
+        assert!(
+            text.len() <= MAX_BYTES,
+            "a region has {} bytes, but the limit is {MAX_BYTES}; next: emit less for one split, or use more keys",
+            text.len()
+        );
         Region(text.into())
     }
 

@@ -157,8 +157,8 @@ impl Monitor<Node> for HeartbeatMonitor {
     }
 }
 
-/// Delays the first shuffle by dropping the messages between workers. The reducer must send heartbeats about as
-/// often as it did during its map task.
+/// Delays the first shuffle by dropping the messages between workers. The reducer must send a heartbeat within
+/// the timeout, unless mappers send theirs more rarely too.
 ///
 /// The test cannot wait for a second execution instead, because a reducer may give up after one timeout.
 fn delay_the_shuffle(trial: &Trial) -> Sim<Node> {
@@ -173,7 +173,7 @@ fn delay_the_shuffle(trial: &Trial) -> Sim<Node> {
 
     sim.run_until(Duration::from_secs(3), |_| monitor.0.borrow().first_fetch.is_some());
     let interval = monitor.0.borrow().longest_interval;
-    let limit = interval + TIMEOUT / 3;
+    let limit = Duration::max(interval + TIMEOUT / 3, TIMEOUT - Duration::from_millis(5));
     sim.run_for(limit);
     let silent = monitor.0.borrow().first_fetch.filter(|fetch| {
         monitor.0.borrow().latest.get(&fetch.reducer).is_none_or(|latest| *latest <= fetch.at)
@@ -181,10 +181,7 @@ fn delay_the_shuffle(trial: &Trial) -> Sim<Node> {
     if let Some(Fetch { reducer, message, .. }) = silent {
         let rule = "a reducer sends heartbeats while it waits for regions";
         let reducer = sim.name(reducer);
-        let expected = format!(
-            "a message from {reducer} to coord within {limit:.0?} of its first {message}, because a mapper sends \
-             one every {interval:.0?}"
-        );
+        let expected = format!("a message from {reducer} to coord within {limit:.0?} of its first {message}");
         sim.violate(Violation::new(rule, expected, "none"));
     }
 

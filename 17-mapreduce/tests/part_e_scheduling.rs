@@ -358,7 +358,7 @@ fn part_e_worker_without_a_local_split_still_maps() {
             let deadline = Duration::from_millis(2_200) + 5 * TIMEOUT;
             wait_for_start(
                 &mut sim,
-                "an idle worker starts the task of a dead one, whoever has its split",
+                "an idle worker starts the task of a dead one, wherever its split is",
                 deadline,
                 task,
             );

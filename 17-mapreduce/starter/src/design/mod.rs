@@ -137,7 +137,7 @@ impl Coordinator {
     /// Optional: completes the sentence "coord waits for …" in the report of a stalled run. `names.of(id)`
     /// returns the name of a node.
     pub fn waits_for(&self, names: &Names) -> Option<String> {
-        Some("something that `Coordinator::waits_for` does not describe yet".to_owned())
+        None
     }
 }
 

@@ -41,7 +41,7 @@ pub(super) struct Transmission {
     pub takes_us: u64,
     /// The propagation delay.
     pub delay_us: u64,
-    /// The number of its packets, or 0 if nobody asks the queue how many packets wait.
+    /// The number of its packets, or 0 if the queue has no limit, and so need not count them.
     pub packets: u64,
 }
 

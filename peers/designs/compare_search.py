@@ -23,7 +23,7 @@ LABS = ["10-raft", "13-multipaxos"]
 TIMEOUT = 1800
 # These wrong solutions affect only liveness or efficiency.
 SAFE = {"r05", "r09", "r18", "r21", "r22", "r23", "r24", "r27", "m01", "m08", "m18", "m21", "m22"}
-# R26 needs leases together with drifting clocks, which the runs of neither method have. M23 is another design.
+# R26 needs leases with drifting clocks, which the runs of neither method have. M23 is another design.
 NOT_ENABLED = {"r26", "m23"}
 
 

@@ -12,7 +12,7 @@ from collections.abc import Awaitable
 from dataclasses import dataclass, field
 from typing import Callable
 
-# Every client gives up on a write after this time. etcd's servers do the same, with their default timeouts.
+# A later reply counts as late. etcd's servers give up after this time, with their default timeouts.
 DEADLINE_SECONDS = 7
 ZOOKEEPER_SET_DATA = 5
 ZOOKEEPER_SESSION_MS = 40_000

@@ -28,7 +28,8 @@ const SMALL_REQUEST_BYTES: usize = 256;
 const OVERLOADED: &str = "the ensemble is overloaded, and a write has waited for a third of the session timeout; \
                           next: write less at a time, or raise the session timeout";
 /// What a member prints when it discards the queue of a silent client.
-const SILENT: &str = "it has sent nothing for its session timeout, so its waiting requests were discarded";
+const SILENT: &str =
+    "no request was read from it for its session timeout, so its waiting requests were discarded";
 
 /// One client connection of a member.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

@@ -67,7 +67,8 @@ pub const PACE: Pace = Pace {
 };
 
 /// How long a broker keeps a subscription that is not renewed. A broker discards the log of a topic without
-/// subscribers, so after a longer pause of the gateway, it fetches every history again.
+/// subscribers, so after a longer pause of the gateway, it fetches every history again. A broker's record
+/// in the directory lasts as long, and `hosted.rs` keeps its renewals at the shorter interval of the other nodes.
 const BROKER_LEASE: Duration = Duration::from_secs(10);
 
 type Ctx<'a> = Context<'a, Server>;

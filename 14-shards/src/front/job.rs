@@ -44,7 +44,7 @@ pub(super) fn not_admitted() -> Reply {
 
 /// Returns the error for a command that was pipelined behind a write that has been [shed](Job::is_shed_write).
 pub(super) fn follows_failed_write() -> Reply {
-    let error = "TRYAGAIN the command had no effect, because an earlier write of its pipeline has failed; next: reconnect, and repeat both";
+    let error = "TRYAGAIN the command had no effect, because an earlier write of its pipeline was not confirmed; next: reconnect, handle that write's error, and then repeat this command";
     Reply::Error(error.to_string())
 }
 

@@ -118,6 +118,10 @@ struct Heartbeats {
     first_fetch: Option<Fetch>,
 }
 
+fn is_short(message: &impl serde::Serialize) -> bool {
+    postcard::to_allocvec(message).is_ok_and(|bytes| bytes.len() < 500)
+}
+
 #[derive(Clone, Default)]
 struct HeartbeatMonitor(Rc<RefCell<Heartbeats>>);
 
@@ -145,11 +149,11 @@ impl Monitor<Node> for HeartbeatMonitor {
                     seen.longest_interval = seen.longest_interval.max(at - previous);
                 }
             }
-            MonitorEvent::Sent { from, to, message } if from != to && is_worker(from) && is_worker(to) => {
-                // A long message is a region, whose sender is not the reducer.
-                if postcard::to_allocvec(message).is_ok_and(|bytes| bytes.len() < 500) {
-                    seen.first_fetch.get_or_insert(Fetch { reducer: from, message: message.name(), at });
-                }
+            // A long message between workers is a region, whose sender is not the reducer.
+            MonitorEvent::Sent { from, to, message }
+                if from != to && is_worker(from) && is_worker(to) && is_short(message) =>
+            {
+                seen.first_fetch.get_or_insert(Fetch { reducer: from, message: message.name(), at });
             }
             _ => {}
         }

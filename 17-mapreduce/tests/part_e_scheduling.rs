@@ -152,7 +152,7 @@ fn recompute_beside_a_straggler(trial: &Trial) -> Sim<Node> {
             }
         }
         // Alternate between the worker that ends the phase, and the one before it.
-        if ended.len() < 26 || trial.seed % 2 == 0 {
+        if ended.len() < 26 || trial.seed.is_multiple_of(2) {
             holder = Some(node);
         }
     }

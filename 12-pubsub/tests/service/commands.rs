@@ -109,6 +109,7 @@ fn blocked_sub_socket_is_reported_and_a_publisher_that_stops_behind_it_is_discon
     let mut publisher = cluster.publish(&["t", "--subscribers", "1"]);
     let mut input = publisher.child.stdin.take().unwrap();
     let line = [&[b'x'; 100_000][..], b"\n"].concat();
+    #[allow(clippy::disallowed_methods, reason = "the write blocks once the program stops reading")]
     std::thread::spawn(move || while input.write_all(&line).is_ok() {});
     cluster.up.stderr.wait_for("is not reading its messages");
 

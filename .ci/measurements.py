@@ -35,7 +35,7 @@ def cargo(*arguments: str) -> str:
 
 
 def run_lab(topic: str, *arguments: str) -> str:
-    return cargo("run", "--quiet", "--release", "-p", f"lab-{topic}", "--", *arguments)
+    return cargo("run", "--quiet", "-p", f"lab-{topic}", "--", *arguments)
 
 
 def read_csv(path: Path) -> list[dict[str, str]]:

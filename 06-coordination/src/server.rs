@@ -316,9 +316,8 @@ impl Server {
             ));
         };
         if session.password != *handshake.password {
-            // Like ZooKeeper, close the session's current connection even though the new connection's
-            // password is wrong. The session stays open, so its real client can reconnect.
-            self.disconnect(id, ctx);
+            // The owner keeps its connection. Session ids are zxids, so a client of an earlier server, whose
+            // data was lost, can hold the id of another client's session.
             return Err(format!("it does not know the password of session 0x{id:x}"));
         }
         if seen > last {

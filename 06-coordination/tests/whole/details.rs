@@ -77,6 +77,19 @@ mod refusals {
     use coordination::message::Handshake;
     use coordination::request::{Kind, Operation, Request, Response};
     use coordination::server::Settings;
+    use std::time::Duration;
+
+    #[test]
+    fn client_of_a_lost_server_does_not_disconnect_the_new_owner_of_its_session_id() {
+        let lost = Service::with(Settings { secret: 1, ..Settings::default() }).session(1);
+        let mut service = Service::with(Settings { secret: 2, ..Settings::default() });
+        assert_eq!(service.session(1).session, lost.session);
+
+        let handshake = Handshake::new(0, Duration::from_secs(4), Some(&lost));
+        assert_eq!(service.open(2, handshake), None);
+        assert_eq!(service.server().connections(), 1);
+        assert!(answer(&service.write(1, plain("/a"))).is_ok());
+    }
 
     #[test]
     fn client_that_has_seen_later_transactions_gets_a_new_session() {
@@ -126,13 +139,10 @@ mod refusals {
 
 /// Behavior that clients can observe, and that must match ZooKeeper's.
 mod as_zookeeper {
-    use crate::service::{
-        CLIENT, Service, answer, children, create, delete, event, events, exists, get, plain, set,
-    };
+    use crate::service::{Service, answer, children, create, delete, event, events, exists, get, plain, set};
     use coordination::acl::{ALL, Acl, Identity, READ};
     use coordination::error::Error;
     use coordination::front::wire;
-    use coordination::message::{Handshake, Message};
     use coordination::request::*;
     use coordination::tree::Tree;
     use simnet::StateMachine;
@@ -297,20 +307,6 @@ mod as_zookeeper {
         for (path, error) in [("a", Error::BadArguments), ("/a/", Error::NoNode), ("/b/c", Error::NoNode)] {
             assert_eq!(answer(&service.write(1, delete(path, -1))), Err(error), "{path}");
         }
-    }
-
-    #[test]
-    fn wrong_password_closes_the_connection_and_not_the_session() {
-        let mut service = Service::start();
-        let granted = service.session(1);
-        let session = granted.session;
-        let password = granted.password.to_vec();
-        let handshake = Handshake { session, password: vec![1; 16], timeout_ms: 4_000, seen: 0 };
-        let open = Message::Open { connection: 2, address: None, handshake: handshake.clone() };
-        let sent = service.solo.receive(CLIENT, open);
-        assert!(sent.iter().any(|sent| sent.message == Message::Close { connection: 1 }), "{sent:?}");
-        assert_eq!(service.server().connections(), 0);
-        assert_eq!(service.open(3, Handshake { password, ..handshake }), Some(granted));
     }
 
     #[test]

@@ -10,7 +10,9 @@
 mod programs;
 mod random;
 
-use programs::{Server, Service, curator, go, kazoo, kazoo_client, kazoo_overload, run_client, zk_cli};
+use programs::{
+    KazooResults, Server, Service, curator, go, kazoo, kazoo_client, kazoo_overload, run_client, zk_cli,
+};
 use std::collections::BTreeMap;
 use std::process::Command;
 
@@ -36,7 +38,7 @@ const NEEDS_ENSEMBLE: [(&str, &str); 3] = [
 
 /// Asserts that at least `at_least` kazoo tests pass and that only the known ones fail.
 fn assert_kazoo_passes(service: Service, files: &[&str], at_least: usize) {
-    let (passed, failed) = kazoo(service, files);
+    let KazooResults { passed, failed, tracebacks } = kazoo(service, files);
     let more = if service == Service::Server { &NEEDS_ENSEMBLE[..] } else { &[] };
     let known: BTreeMap<&str, &str> = UNSUPPORTED.iter().chain(more).copied().collect();
     let (expected, unknown): (Vec<&String>, Vec<&String>) =
@@ -45,7 +47,7 @@ fn assert_kazoo_passes(service: Service, files: &[&str], at_least: usize) {
         println!("failed as expected: {test} needs {}", known[test.as_str()]);
     }
     println!("{passed} passed, {} failed", failed.len());
-    assert!(unknown.is_empty(), "unexpected failures: {unknown:?}");
+    assert!(unknown.is_empty(), "{tracebacks}\nunexpected failures: {unknown:?}");
     assert!(passed >= at_least, "only {passed} tests passed, expected at least {at_least}");
 }
 

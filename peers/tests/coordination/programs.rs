@@ -219,9 +219,18 @@ pub enum Service {
     Ensemble,
 }
 
-/// Runs `files` of kazoo's test suite, or all of it if `files` is empty. Returns the number of passed tests
-/// and the names of the failed ones.
-pub fn kazoo(service: Service, files: &[&str]) -> (usize, BTreeSet<String>) {
+/// The results of a run of kazoo's tests.
+pub struct KazooResults {
+    /// The number of tests that passed.
+    pub passed: usize,
+    /// The names of the tests that failed.
+    pub failed: BTreeSet<String>,
+    /// pytest's output before its summary, which has the traceback of each failure.
+    pub tracebacks: String,
+}
+
+/// Runs `files` of kazoo's test suite, or all of it if `files` is empty.
+pub fn kazoo(service: Service, files: &[&str]) -> KazooResults {
     let python = python();
     let here = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/coordination");
     let tests = Command::new(&python)
@@ -252,8 +261,8 @@ pub fn kazoo(service: Service, files: &[&str]) -> (usize, BTreeSet<String>) {
             "-m",
             "pytest",
             "-q",
-            "-rA",
-            "--tb=no",
+            "-rpfE",
+            "--tb=short",
             "--timeout=60",
             "-p",
             "no:logging",
@@ -274,7 +283,9 @@ pub fn kazoo(service: Service, files: &[&str]) -> (usize, BTreeSet<String>) {
     };
     let passed = text.lines().filter(|line| line.starts_with("PASSED ")).count();
     assert!(passed > 0, "no kazoo test passed:\n{text}{}", String::from_utf8_lossy(&done.stderr));
-    (passed, tests_with_status("FAILED ").into_iter().chain(tests_with_status("ERROR ")).collect())
+    let failed = tests_with_status("FAILED ").into_iter().chain(tests_with_status("ERROR ")).collect();
+    let tracebacks = text.split("short test summary info").next().unwrap_or_default().to_string();
+    KazooResults { passed, failed, tracebacks }
 }
 
 /// Returns the interpreter of a virtual environment with kazoo. The first call creates it, and concurrent calls

@@ -33,7 +33,7 @@ WORKLOADS = {
     "pause": Workload(value_bytes=10_000, capacity=16, rate=8, has_pause=True),
 }
 # The share of the link's capacity that a lab must apply under overload.
-REQUIRED_SHARES = {"50 KB, 10x": 0.4, "1 KB, 10x": 0.3}
+REQUIRED_SHARES = {"50 KB, 10x": 0.5, "1 KB, 10x": 0.3}
 # The share of the offered rate that a lab must have regained after the pause.
 REQUIRED_SHARE_AFTER_PAUSE = 0.8
 # The heading and the format of each figure.

@@ -4,9 +4,12 @@
 use metrics::line::precision::Precision;
 use metrics::line::{parse, write};
 use metrics::reader::read_from;
+use std::io::ErrorKind;
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
-    read_from(bytes, Precision::default(), |_| {}).expect("reading from a slice should succeed");
+    if let Err(error) = read_from(bytes, Precision::default(), |_| {}) {
+        assert_eq!(error.kind(), ErrorKind::InvalidData, "only input that is not text may be refused");
+    }
     for line in String::from_utf8_lossy(bytes).lines() {
         if let Ok(Some(point)) = parse(line)
             && let Ok(again) = write(&point)

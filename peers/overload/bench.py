@@ -103,11 +103,8 @@ def find_shortfalls(name: str, results: dict[str, Figures]) -> list[str]:
         required = share * WORKLOADS[workload].capacity
         if applied < required:
             shortfalls.append(f"{name} applies {applied:.1f} writes/s at {workload}, expected {required:.1f}")
-
-    # Only large values make a service shed writes. With small ones, the latency follows from the throughput.
-    large = results["50 KB, 10x"]
-    if SERVICES[name].sheds_load and (large["acknowledged"] or 0) < (large["applied"] or 0) / 2:
-        shortfalls.append(f"{name} acknowledges less than half of its writes in time at 50 KB, 10x")
+        if SERVICES[name].sheds_load and (results[workload]["acknowledged"] or 0) < applied / 2:
+            shortfalls.append(f"{name} acknowledges less than half of its writes in time at {workload}")
 
     rate = results["pause"]["after"] or 0
     required = REQUIRED_SHARE_AFTER_PAUSE * WORKLOADS["pause"].rate

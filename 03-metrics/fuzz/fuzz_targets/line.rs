@@ -8,7 +8,7 @@ use std::io::ErrorKind;
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     if let Err(error) = read_from(bytes, Precision::default(), |_| {}) {
-        assert_eq!(error.kind(), ErrorKind::InvalidData, "only input that is not text may be refused");
+        assert_eq!(error.kind(), ErrorKind::InvalidData, "a slice may be refused only as invalid data");
     }
     for line in String::from_utf8_lossy(bytes).lines() {
         if let Ok(Some(point)) = parse(line)

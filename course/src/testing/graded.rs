@@ -183,7 +183,7 @@ impl<'a> TestRun<'a> {
             return Ok(Report::NotBuilt(error));
         }
 
-        let unmet = needs::unmet(self.root, self.lab, self.selected());
+        let unmet = needs::unmet(self.lab, self.selected());
         let mut tests = Vec::new();
         let mut packages: BTreeMap<Option<&str>, TestFiles> = BTreeMap::new();
         for test in self.selected() {

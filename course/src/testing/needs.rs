@@ -10,10 +10,13 @@ use std::time::Duration;
 /// The time limit of a check. `docker info` does not return while the daemon hangs.
 const CHECK_LIMIT: Duration = Duration::from_secs(60);
 
-/// Runs the check of each need of `tests` once, in the workspace `root`. Returns the names of those that fail.
-pub fn unmet<'a>(root: &Path, lab: &Lab, tests: impl Iterator<Item = &'a Test>) -> BTreeSet<&'a String> {
+/// Runs the check of each need of `tests` once. Returns the names of those that fail.
+///
+/// The checks run in the root of the lab's own workspace, because a scratch copy lacks scripts such as `docker/build`.
+pub fn unmet<'a>(lab: &Lab, tests: impl Iterator<Item = &'a Test>) -> BTreeSet<&'a String> {
+    let root = lab.folder.path.join("..");
     let mut names: BTreeSet<&String> = tests.flat_map(|test| &test.needs).collect();
-    names.retain(|name| !find(lab, name).is_some_and(|need| is_met(root, need)));
+    names.retain(|name| !find(lab, name).is_some_and(|need| is_met(&root, need)));
     names
 }
 

@@ -303,7 +303,8 @@ fn wrong_solutions_run_against_the_practical_unless_a_need_is_unmet() {
     bugs()
         .expect(3, &["* practical_count_is_doubled", "not run: 1 wrong solution that needs tool", "1 of 2"]);
 
-    course.replace("01-counter/lab.toml", "\"installed\"", "\"Cargo.toml\"");
+    // The scratch copy does not have this file.
+    course.write(INSTALLED, "");
     bugs().expect(0, &["2 of 2 wrong solutions caught"]);
 
     add_bug(&course, "P1", "practical_count_is_doubled", CODE_FILE, 6, "    count + 3");

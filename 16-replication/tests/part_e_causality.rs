@@ -543,7 +543,8 @@ fn part_e_causal_and_convergent_in_any_storm() {
 
 #[test]
 fn part_e_search_finds_no_violation() {
-    replication::search(Protocol::Causal, this_test!(), 300_000);
+    // A missed dependency between three replicas shows up only about once in 300,000 events.
+    replication::search(Protocol::Causal, this_test!(), 1_000_000);
 }
 
 #[test]

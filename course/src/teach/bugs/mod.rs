@@ -42,7 +42,7 @@ pub struct Args {
     #[arg(long, value_name = "BUG", value_delimiter = ',')]
     pub only: Vec<String>,
     /// The number of wrong solutions to test in parallel, each in its own copy of the lab
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=64))]
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     pub jobs: u32,
     /// The timeout for all tests of one wrong solution or variant
     #[arg(long, visible_alias = "timeout", value_name = "SECONDS", default_value_t = DEFAULT_LIMIT_SECONDS)]

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Compares storms with the adversarial search on the wrong solutions of labs 10 and 13 that violate safety.
 
-`compare_search.py r06 m102` selects some of them. The script works in a copy of the tree, and prints a
-Markdown table. README.md describes the method.
+`compare_search.py r06 m102` selects some of them. The script works in a copy of the tree, prints a
+Markdown table, and fails if its events differ from those in README.md, which describes the method.
 """
 
 import fcntl
@@ -12,12 +12,14 @@ import shutil
 import statistics
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 BASE = ROOT / "target" / "compare-search"
 COPY = BASE / "ws"
+README = ROOT / "peers" / "designs" / "README.md"
 LABS = ["10-raft", "13-multipaxos"]
 # The limit for one build or one measurement, in seconds.
 TIMEOUT = 1800
@@ -35,10 +37,15 @@ class Attempt:
     cpu_us: int
     rule: str | None
 
+    def events_cell(self) -> str:
+        """Formats the events as a cell of the table."""
+        more = "" if self.rule else "> "
+        return f"{more}{self.events:,}"
+
     def cells(self) -> str:
         """Formats the events and the seconds as two cells of the table."""
         more = "" if self.rule else "> "
-        return f"{more}{self.events:,} | {more}{self.cpu_us / 1e6:.2f}"
+        return f"{self.events_cell()} | {more}{self.cpu_us / 1e6:.2f}"
 
 
 @dataclass
@@ -111,11 +118,16 @@ def measure(patch: Path, program: Path) -> Row:
     return Row(bug_id(patch).upper(), Attempt(**result["storms"]), Attempt(**result["search"]))
 
 
-def summarize(rows: list[Row]) -> None:
-    """Prints how many bugs each method has found, and the ratio of their times on the hard bugs."""
+def totals(rows: list[Row]) -> str:
+    """Says how many bugs each method has found."""
     by_storms = sum(row.storms.rule is not None for row in rows)
     by_search = sum(row.search.rule is not None for row in rows)
-    print(f"\nOf {len(rows)} wrong solutions, storms find {by_storms} and the search finds {by_search}.")
+    return f"Of {len(rows)} wrong solutions, storms find {by_storms} and the search finds {by_search}."
+
+
+def summarize(rows: list[Row]) -> None:
+    """Prints how many bugs each method has found, and the ratio of their times on the hard bugs."""
+    print(f"\n{totals(rows)}")
 
     hard = [row for row in rows if row.storms.cpu_us > 1_000_000 and (row.storms.rule or row.search.rule)]
     if hard:
@@ -124,6 +136,17 @@ def summarize(rows: list[Row]) -> None:
             f"Storms need over a second for {len(hard)} of those that either method finds. "
             f"There, the median ratio of the storms' time to the search's is {ratio:.1f}."
         )
+
+
+def check_readme(rows: list[Row], is_complete: bool) -> None:
+    """Exits with an error unless the README has the events of `rows`, and their totals if no row is missing."""
+    expected = [f"| {row.bug} | {row.storms.events_cell()} | {row.search.events_cell()} |" for row in rows]
+    if is_complete:
+        expected.append(totals(rows))
+    text = README.read_text(encoding="utf-8")
+    missing = "\n".join(line for line in expected if line not in text)
+    if missing:
+        sys.exit(f"\n{README.relative_to(ROOT)} is out of date; next: update it with these lines:\n{missing}")
 
 
 def main() -> None:
@@ -136,16 +159,17 @@ def main() -> None:
         except BlockingIOError:
             sys.exit(f"another run is using {BASE}; wait for it, then try again")
         copy_tree()
-        programs = {patch: build(patch) for patch in patches}
+        programs = [build(patch) for patch in patches]
 
         print("| wrong solution | storms: events | CPU seconds | search: events | CPU seconds |")
         print("|---|--:|--:|--:|--:|")
         rows = []
-        for patch, program in programs.items():
-            row = measure(patch, program)
-            print(f"| {row.bug} | {row.storms.cells()} | {row.search.cells()} |", flush=True)
-            rows.append(row)
-        summarize(rows)
+        with ThreadPoolExecutor(os.cpu_count()) as pool:
+            for row in pool.map(measure, patches, programs):
+                print(f"| {row.bug} | {row.storms.cells()} | {row.search.cells()} |", flush=True)
+                rows.append(row)
+    summarize(rows)
+    check_readme(rows, is_complete=not sys.argv[1:])
 
 
 if __name__ == "__main__":

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::ops::Range;
+use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 
 /// The lines of a split that come from one file.
@@ -53,6 +54,10 @@ impl FileJob {
         format!("{key}\t{result}")
     }
 }
+
+// The functions have no side effects, so a panic in them leaves no broken state. Without this, the public types that
+// contain a job would not be unwind safe.
+impl RefUnwindSafe for FileJob {}
 
 // A node's state must be comparable and printable. A process runs only one job, so all values count as equal.
 

@@ -543,7 +543,7 @@ fn part_e_causal_and_convergent_in_any_storm() {
 
 #[test]
 fn part_e_search_finds_no_violation() {
-    // A missed dependency between three replicas shows up only about once in 300,000 events.
+    // A replica that ignores dependencies on a third replica fails only about once in 300,000 events.
     replication::search(Protocol::Causal, this_test!(), 1_000_000);
 }
 

@@ -55,8 +55,8 @@ impl FileJob {
     }
 }
 
-// The functions have no side effects, so a panic in them leaves no broken state. Without this, the public types that
-// contain a job would not be unwind safe.
+// The functions must have no side effects, so a panic in them leaves no broken state. Without this, the
+// public types that contain a job would not be unwind safe.
 impl RefUnwindSafe for FileJob {}
 
 // A node's state must be comparable and printable. A process runs only one job, so all values count as equal.

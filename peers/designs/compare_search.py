@@ -140,7 +140,8 @@ def summarize(rows: list[Row]) -> None:
 
 def check_readme(rows: list[Row], is_complete: bool) -> None:
     """Exits with an error unless the README has the events of `rows`, and their totals if no row is missing."""
-    expected = [f"| {row.bug} | {row.storms.events_cell()} | {row.search.events_cell()} |" for row in rows]
+    listed = [row for row in rows if row.bug.lower() not in SAFE | NOT_ENABLED]
+    expected = [f"| {row.bug} | {row.storms.events_cell()} | {row.search.events_cell()} |" for row in listed]
     if is_complete:
         expected.append(totals(rows))
     text = README.read_text(encoding="utf-8")
@@ -164,7 +165,7 @@ def main() -> None:
         print("| wrong solution | storms: events | CPU seconds | search: events | CPU seconds |")
         print("|---|--:|--:|--:|--:|")
         rows = []
-        with ThreadPoolExecutor(os.cpu_count()) as pool:
+        with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
             for row in pool.map(measure, patches, programs):
                 print(f"| {row.bug} | {row.storms.cells()} | {row.search.cells()} |", flush=True)
                 rows.append(row)

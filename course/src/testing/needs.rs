@@ -14,6 +14,7 @@ const CHECK_LIMIT: Duration = Duration::from_secs(60);
 ///
 /// The checks run in the root of the lab's own workspace, because a scratch copy lacks scripts such as `docker/build`.
 pub fn unmet<'a>(lab: &Lab, tests: impl Iterator<Item = &'a Test>) -> BTreeSet<&'a String> {
+    // `..` would leave the workspace if the lab's directory is a symbolic link.
     let root = lab.folder.path.parent().expect("a lab is a directory in a workspace");
     let mut names: BTreeSet<&String> = tests.flat_map(|test| &test.needs).collect();
     names.retain(|name| !find(lab, name).is_some_and(|need| is_met(root, need)));

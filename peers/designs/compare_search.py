@@ -139,7 +139,7 @@ def summarize(rows: list[Row]) -> None:
 
 
 def check_readme(rows: list[Row], is_complete: bool) -> None:
-    """Exits with an error unless the README has the events of `rows`, and their totals if no row is missing."""
+    """Exits with an error unless the README has the events of `rows`, and the totals of a complete run."""
     listed = [row for row in rows if row.bug.lower() not in SAFE | NOT_ENABLED]
     expected = [f"| {row.bug} | {row.storms.events_cell()} | {row.search.events_cell()} |" for row in listed]
     if is_complete:

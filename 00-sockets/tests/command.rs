@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use simnet::lab::conformance;
-use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, simulate};
+use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, assert_outage, simulate, under_faults};
 use simnet::test_kit::{Program, TIMEOUT, run_locally};
 use socket2::{Domain, Socket, Type};
 use sockets::rpc::setup::Roles;
@@ -372,4 +372,23 @@ fn measured_call_takes_one_round_trip() {
     let report =
         simulate(env!("CARGO_BIN_EXE_sockets"), &format!("roles = {{ clients = 3, calls = 4 }}{FIVE_MS}"));
     assert_latencies(&report, &["Called to Answered: 12 samples, median 10ms, longest 10ms"]);
+}
+
+#[test]
+fn operations_add_up_under_faults() {
+    let program = env!("CARGO_BIN_EXE_sockets");
+    // Some runs reach this limit, with pending calls.
+    let roles = "limit = '800ms'\nroles = { clients = 3, calls = 40 }";
+    under_faults(program, roles, &["s", "c1", "c2"], &["s"], 10..300, |run| {
+        assert_eq!(run.report.outcome["calls"], run.rows.len());
+        assert!(run.count("failed") <= run.crashes("c"), "only the crash of its client fails a request");
+        assert!(!run.has_finished || run.count("pending") == 0, "a finished run has no pending request");
+    });
+}
+
+#[test]
+fn measured_outage_has_its_known_length() {
+    // A call takes one round trip.
+    let roles = "roles = { clients = 3, calls = 40 }";
+    assert_outage(env!("CARGO_BIN_EXE_sockets"), roles, "s", 102..1_102, 10);
 }

@@ -1,7 +1,9 @@
 //! Tests of the `zmq` command: the conformance test that all labs share, and the middleware's own checks of a
 //! run.
 
-use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, simulate};
+use simnet::lab::hand_calculation::{
+    FIVE_MS, Logged, assert_latencies, assert_outage, simulate, under_faults,
+};
 use simnet::lab::{Setup, conformance};
 use simnet::monitor::Judgement;
 use simnet::sim::TimedOutput;
@@ -78,4 +80,50 @@ fn measured_sample_takes_one_message_directly_and_two_through_the_broker() {
         assert_eq!(report.outcome["latency"]["humidity"], sentence);
         assert_eq!(report.outcome["measures"]["humidity"]["p99_us"], 1_000 * ms);
     }
+}
+
+#[test]
+fn operations_add_up_under_faults() {
+    let program = env!("CARGO_BIN_EXE_zmq");
+    let roles = "roles = { subscribers = 3, dissemination = 'Broker', iterations = 40 }";
+    under_faults(program, roles, &["b", "pub1", "sub1", "sub2"], &["sub3", "pub2"], 300..900, |run| {
+        let outcome = &run.report.outcome;
+        let topics = outcome["measures"].as_object().unwrap().values();
+        assert_eq!(topics.map(|topic| topic["count"].as_u64().unwrap()).sum::<u64>(), run.count("ok"));
+
+        // A restart resets a subscriber's counters.
+        for (name, heard) in
+            outcome["heard"].as_object().unwrap().iter().filter(|(name, _)| run.crashes(name) == 0)
+        {
+            let count = |outcome| run.count_if(|row| row.receiver == *name && row.outcome == outcome);
+            assert_eq!(
+                *heard,
+                serde_json::json!({"received": count("ok"), "missed": count("failed")}),
+                "{name}"
+            );
+        }
+    });
+}
+
+#[test]
+fn measured_outage_has_its_known_length() {
+    // A publisher sends every 20 ms.
+    let roles = "roles = { dissemination = 'Broker', iterations = 100 }";
+    assert_outage(env!("CARGO_BIN_EXE_zmq"), roles, "b", 502..1_502, 20);
+}
+
+#[test]
+fn samples_behind_a_loss_keep_their_start_and_their_latency() {
+    let experiment = "faults = [{ fault = 'isolate', node = 'b', at = '2s', duration = '2s' }]\n\
+        topology = { delay = '2ms' }\n[roles]\npublishers = 1\nsubscribers = 1\ndissemination = 'Broker'\n\
+        publisher_topics = 1\nsubscriber_topics = 9\niterations = 250";
+    let run = Logged::of(env!("CARGO_BIN_EXE_zmq"), experiment, false);
+
+    assert_eq!((run.count("ok"), run.count("failed")), (150, 100));
+    assert!(run.rows.windows(2).all(|pair| pair[1].start_us - pair[0].start_us == 20_000), "{:?}", run.rows);
+    assert_eq!(run.count_if(|row| row.latency_us == Some(8_000)), 150);
+    // The subscriber delivers nothing from the first loss until it gives up, after the last sample.
+    let first_loss = run.rows.iter().find(|row| row.outcome == "failed").unwrap();
+    assert_eq!(run.report.times.silences_us[0], (first_loss.start_us, run.rows[249].end_us.unwrap()));
+    assert!(run.report.notes[0].starts_with("faults[0] (isolate) loses messages in the simulation"));
 }

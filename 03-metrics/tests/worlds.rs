@@ -174,3 +174,29 @@ fn known_timestamps_give_the_percentiles_and_the_excess_over_the_path_delay() {
     assert_eq!((summary.arrivals[6].sent_ns, summary.arrivals[6].latency_ns), (7_000_000, 2_007_000));
     assert_eq!(summary.violations, []);
 }
+
+#[test]
+fn lost_messages_are_failed_rows_between_their_neighbors() {
+    use simnet::lab::programs::{Client, operations_csv};
+
+    // Message n of 6 is sent at n ms. Only 2 and 5 arrive at sub1, after 100 µs, and sub2 does not finish.
+    let deliveries = [2, 5]
+        .map(|n| json!({"topic": "wind", "number": n, "sent_ns": n * 1_000_000, "latency_ns": 100_000}));
+    let observed = json!({"deliveries": deliveries, "is_same_clock": true, "error_ns": 0});
+    let client = Client::new("sub1", None, serde_json::from_value(observed).unwrap());
+    let roles: experiment::Roles = serde_json::from_value(json!({"messages": 6, "subscribers": 2})).unwrap();
+
+    let csv = operations_csv(&roles, &[client]);
+    let rows: Vec<&str> =
+        csv.lines().filter_map(|row| row.strip_prefix("Received latency,pub1,sub1,")).collect();
+    let expected = [
+        "1000,2100,,failed",
+        "2000,2100,100,ok",
+        "3000,5100,,failed",
+        "4000,5100,,failed",
+        "5000,5100,100,ok",
+        "6000,7100,,failed",
+    ];
+    assert_eq!(rows, expected);
+    assert_eq!(csv.lines().filter(|row| row.contains("sub2") && row.ends_with("pending")).count(), 6);
+}

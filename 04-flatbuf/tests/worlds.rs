@@ -76,3 +76,22 @@ fn known_timestamps_give_the_percentiles_of_all_subscribers_together() {
     assert_eq!(Value::Object(summary.outcome), expected);
     assert_eq!((summary.arrivals[50].client, summary.arrivals[50].latency_ns), (1, 51_000));
 }
+
+#[test]
+fn missed_samples_are_failed_rows_between_their_neighbors() {
+    use serde_json::json;
+    use simnet::lab::programs::{Client, operations_csv};
+
+    // Sample n of 4 is sent at n ms. Only 1 and 3 arrive, after 100 µs.
+    let timings = [(1, 0), (3, 1)]
+        .map(|(n, missed)| json!({"sent_ns": n * 1_000_000, "latency_ns": 100_000, "missed": missed}));
+    let observed =
+        json!({"received": 2, "missed": 2, "sample_bytes": 2 * 76, "end_bytes": 9, "timings": timings});
+    let client = Client::new("s1", None, serde_json::from_value(observed).unwrap());
+    let roles: experiment::Roles = serde_json::from_value(json!({"samples": 4, "subscribers": 1})).unwrap();
+
+    let csv = operations_csv(&roles, &[client]);
+    let rows: Vec<&str> =
+        csv.lines().filter_map(|row| row.strip_prefix("Received latency,publisher,s1,")).collect();
+    assert_eq!(rows, ["1000,1100,100,ok", "2000,3100,,failed", "3000,3100,100,ok", "4000,5100,,failed"]);
+}

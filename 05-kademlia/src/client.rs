@@ -92,6 +92,11 @@ impl Client {
         self.pending.len()
     }
 
+    /// Returns whether the client is waiting for the reply to `rpc`.
+    pub(crate) fn is_pending(&self, rpc: &Id) -> bool {
+        self.pending.contains_key(rpc)
+    }
+
     pub(crate) fn start(&mut self, ctx: &mut Ctx<'_>) {
         ctx.set_timer(Timer::Work, self.work.begins);
     }

@@ -26,6 +26,7 @@ pub mod id;
 pub mod lookup;
 pub mod message;
 pub mod node;
+mod operations;
 pub mod peer;
 pub mod picture;
 pub mod rules;

@@ -6,15 +6,17 @@ use crate::contact::Address;
 use crate::id::Id;
 use crate::message::{Message, Output, Step};
 use crate::node::Node;
+use crate::operations::Operations;
 use crate::peer::{Peer, Settings};
 use crate::picture;
 use crate::rules::{FOUND, Rules};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::delay::Micros;
-use simnet::lab::{Bounds, Latencies, Outputs, Progress, Setup, facts, in_range, quotient};
+use simnet::lab::operations::Logger;
+use simnet::lab::{Bounds, Outputs, Progress, Setup, facts, in_range, quotient};
 use simnet::trace::Name;
-use simnet::{Chance, Cluster, MonitorEvent, NodeId, Random, RandomSource, Sim, Swarm, Time};
+use simnet::{Chance, Cluster, NodeId, Random, RandomSource, Sim, Swarm, Time};
 use std::fmt;
 use std::time::Duration;
 
@@ -173,18 +175,11 @@ impl Setup for Roles {
     const PROTOCOL: &'static str = "kademlia";
     const STORM_TEST: &'static str = "part_e_finds_every_living_value_after_any_storm";
     const GOAL: &'static str = "after the storm, every value that a running node stores is found";
-    const LATENCIES: Option<Latencies<Node>> = Some(|event, watch| match event {
-        MonitorEvent::Sent { from, message: Message::Put { rpc, .. } | Message::Get { rpc, .. }, .. } => {
-            watch.start((from, rpc))
-        }
-        MonitorEvent::Delivered { to, message: Message::Done { rpc, .. }, .. } => {
-            watch.stop("Put or Get to Done", *to, (to, rpc))
-        }
-        // All attempts have the same timeout, so the oldest one has timed out.
-        MonitorEvent::Output { node, output: Output::Unanswered } => watch.abandon_oldest(*node),
-        _ => {}
-    });
     const SETTLED: Option<&'static str> = Some(FOUND);
+
+    fn operation_logger(&self) -> Option<Box<dyn Logger<Node>>> {
+        Some(Box::new(Operations::default()))
+    }
 
     fn check(&self) -> Result<(), String> {
         in_range(&[

@@ -31,6 +31,7 @@ pub mod error;
 pub mod front;
 pub mod message;
 pub mod node;
+mod operations;
 pub mod path;
 pub mod recipes;
 pub mod request;

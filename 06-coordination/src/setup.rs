@@ -2,8 +2,8 @@
 //! clients with various programs. Also defines the faults to inject and the results to report. Provided code.
 
 use crate::client::Client;
-use crate::message::Message;
 use crate::node::{Node, Output};
+use crate::operations::Operations;
 use crate::rules::{BARRIER, EXCLUSION, Rules};
 use crate::server::{Server, Settings};
 use crate::store::Store;
@@ -12,11 +12,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::checked::Order;
 use simnet::delay::Micros;
-use simnet::lab::{Bounds, Latencies, Outputs, Progress, Setup, in_range, reliable_fifo};
+use simnet::lab::operations::Logger;
+use simnet::lab::{Bounds, Outputs, Progress, Setup, in_range, reliable_fifo};
 use simnet::swarm::{NetworkConditions, Storm};
 use simnet::text::plural;
 use simnet::trace::Name;
-use simnet::{Chance, Cluster, Fault, MonitorEvent, NodeId, Random, RandomSource, Swarm};
+use simnet::{Chance, Cluster, Fault, NodeId, Random, RandomSource, Swarm};
 use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
@@ -172,17 +173,10 @@ impl Setup for Roles {
     const PROTOCOL: &'static str = "coordination";
     const STORM_TEST: &'static str = "part_e_every_recipe_ends_after_any_storm";
     const GOAL: &'static str = "every client's program finishes once the faults stop";
-    const LATENCIES: Option<Latencies<Node>> = Some(|event, watch| match event {
-        // Negative xids are reserved for pings and other special requests.
-        MonitorEvent::Sent { from, message: Message::Ask { connection, xid: xid @ 0.., .. }, .. } => {
-            // Each client numbers its own connections and requests.
-            watch.start((from, connection, xid))
-        }
-        MonitorEvent::Delivered { to, message: Message::Answer { connection, xid, .. }, .. } => {
-            watch.stop("Ask to Answer", *to, (to, connection, xid))
-        }
-        _ => {}
-    });
+
+    fn operation_logger(&self) -> Option<Box<dyn Logger<Node>>> {
+        Some(Box::new(Operations::default()))
+    }
 
     fn check(&self) -> Result<(), String> {
         if self.followers > 0 && self.setters == 0 {

@@ -3,7 +3,7 @@
 use paxos::Roles;
 use serde_json::Value;
 use simnet::lab::conformance;
-use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, simulate};
+use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, assert_outage, simulate, under_faults};
 use simnet::test_kit::run_locally;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -189,4 +189,28 @@ fn fault_on_the_leader_is_refused_because_this_lab_has_none() {
         String::from_utf8_lossy(&output.stderr).contains("this lab does not report a leader"),
         "{output:?}"
     );
+}
+
+#[test]
+fn operations_add_up_under_faults() {
+    let program = env!("CARGO_BIN_EXE_paxos");
+    let roles = "roles = { values = ['a', 'b', 'c'] }";
+    under_faults(program, roles, &["a1", "p1", "c1"], &["a2", "c2"], 1..60, |run| {
+        for (client, answer) in run.report.outcome["clients"].as_object().unwrap() {
+            let answers = run.count_if(|row| row.receiver == *client && row.outcome == "ok");
+            assert!(
+                answers >= u64::from(!answer.is_null()) && answers <= 1 + run.crashes(client),
+                "{client}: {answers}"
+            );
+        }
+        assert!(run.count("failed") <= run.crashes("c"), "only the crash of its client fails a request");
+        assert!(!run.has_finished || run.count("pending") == 0, "a finished run has no pending request");
+    });
+}
+
+#[test]
+fn measured_outage_has_its_known_length() {
+    // A decision takes 6 messages.
+    let roles = "roles = { proposers = 1 }";
+    assert_outage(env!("CARGO_BIN_EXE_paxos"), roles, "p1", 2..1_002, 30);
 }

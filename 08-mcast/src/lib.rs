@@ -42,6 +42,7 @@
 mod deprecated;
 pub mod endpoint;
 pub mod node;
+mod operations;
 pub mod packet;
 pub mod rate;
 pub mod receive_window;

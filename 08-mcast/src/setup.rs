@@ -1,6 +1,7 @@
 //! The lab's [`Setup`]: its cluster, its faults and its liveness goal. Provided code.
 
 use crate::node::{Node, Output, Work};
+use crate::operations::Operations;
 use crate::packet::{Packet, Tsi};
 use crate::receive_window::Patience;
 use crate::receiver::Receiver;
@@ -10,12 +11,13 @@ use crate::source::{Pace, Source};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::delay::Micros;
-use simnet::lab::{Bounds, Latencies, Outputs, Progress, Setup, facts, in_range};
+use simnet::lab::operations::Logger;
+use simnet::lab::{Bounds, Outputs, Progress, Setup, facts, in_range};
 use simnet::local::transport::TransportKind;
 use simnet::random::Purpose;
 use simnet::swarm::Storm;
 use simnet::text::plural;
-use simnet::{Chance, Cluster, Fault, MonitorEvent, NodeId, Random, RandomSource, Sim, Swarm, Tally};
+use simnet::{Chance, Cluster, Fault, NodeId, Random, RandomSource, Sim, Swarm, Tally};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::Ipv4Addr;
@@ -157,21 +159,14 @@ impl Setup for Roles {
     const PROTOCOL: &'static str = "mcast";
     const STORM_TEST: &'static str = "part_d_everybody_gets_everything_or_is_told_after_any_storm";
     const GOAL: &'static str = GOAL;
-    const LATENCIES: Option<Latencies<Node>> = Some(|event, watch| match event {
-        MonitorEvent::Sent { message: Packet::Odata { tsi, sqn, .. }, .. } => watch.start((tsi, sqn)),
-        // Only a source sends SPMs. It is in the group too, but ignores the packets of other sources.
-        MonitorEvent::Sent { from, message: Packet::Spm { .. }, .. } => watch.exclude(*from),
-        MonitorEvent::Delivered {
-            to,
-            message: Packet::Odata { tsi, sqn, .. } | Packet::Rdata { tsi, sqn, .. },
-            ..
-        } => watch.stop("ODATA to arrival", *to, (tsi, sqn)),
-        _ => {}
-    });
     const TRANSPORT: TransportKind = TransportKind::Datagram;
 
     fn multicasts(&self) -> bool {
         true
+    }
+
+    fn operation_logger(&self) -> Option<Box<dyn Logger<Node>>> {
+        Some(Box::new(Operations::new(self.receivers())))
     }
 
     fn check(&self) -> Result<(), String> {

@@ -42,6 +42,7 @@ pub mod gossip;
 pub mod link;
 pub mod message;
 pub mod node;
+mod operations;
 mod pacing;
 pub mod peer;
 pub mod receiver;

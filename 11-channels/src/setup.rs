@@ -2,6 +2,7 @@
 
 use crate::message::{Guarantee, Outcome, Sending, Spread};
 use crate::node::{Node, User};
+use crate::operations::Operations;
 use crate::peer::{Pace, Peer};
 use crate::rules::{ALIVE, GOAL, Rules, situation};
 use crate::user::{Output, Script, Work};
@@ -10,13 +11,12 @@ use serde_json::{Map, Value, json};
 use simnet::campaign::{Campaign, Report};
 use simnet::checked::Duplicates;
 use simnet::delay::Micros;
-use simnet::lab::{Bounds, Latencies, LeaderFn, Outputs, Progress, Setup, TestCase, facts, in_range};
+use simnet::lab::operations::Logger;
+use simnet::lab::{Bounds, LeaderFn, Outputs, Progress, Setup, TestCase, facts, in_range};
 use simnet::local::transport::TransportKind;
 use simnet::random::Purpose;
 use simnet::trace::Name;
-use simnet::{
-    Cluster, Delay, MonitorEvent, NodeId, Random, RandomSource, Sim, Storm, Swarm, Trial, Violation,
-};
+use simnet::{Cluster, Delay, NodeId, Random, RandomSource, Sim, Storm, Swarm, Trial, Violation};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
@@ -211,18 +211,6 @@ impl Setup for Roles {
     const PROTOCOL: &'static str = "channels";
     const STORM_TEST: &'static str = "part_d_every_message_has_a_fate_after_any_storm";
     const GOAL: &'static str = GOAL;
-    const LATENCIES: Option<Latencies<Node>> = Some(|event, watch| match event {
-        MonitorEvent::Output { output: Output::Sent(job), .. } => watch.start(job),
-        MonitorEvent::Output { node, output: Output::Received(job) } => {
-            watch.stop("Sent to Received", *node, job)
-        }
-        MonitorEvent::Output { node, output: Output::Settled(job, _) } => {
-            watch.stop("Sent to Settled", *node, job);
-            // A job that is lost is not pending after this.
-            watch.abandon(job);
-        }
-        _ => {}
-    });
     const LEADS: Option<LeaderFn<Self::Node>> = Some(|node| {
         let member = node.peer().member();
         if member.leads() { Some(format!("term {}", member.status().term)) } else { None }
@@ -234,6 +222,10 @@ impl Setup for Roles {
 
     fn initial_members(&self) -> Option<usize> {
         Some(self.founders as usize)
+    }
+
+    fn operation_logger(&self) -> Option<Box<dyn Logger<Node>>> {
+        Some(Box::new(Operations::default()))
     }
 
     fn check(&self) -> Result<(), String> {

@@ -56,6 +56,7 @@ pub mod measure;
 pub mod message;
 pub mod multicast;
 pub mod node;
+mod operations;
 pub mod publisher;
 pub mod reader;
 pub mod referee;

@@ -11,16 +11,18 @@ use crate::front::timeline;
 use crate::liveness::must_converge;
 use crate::measure::Measures;
 use crate::node::{Node, Output, Role};
+use crate::operations::Operations;
 use crate::rules::{GOAL, Rules, WHOLE};
 use serde_json::{Map, Value};
 use simnet::campaign::{Campaign, Report};
 use simnet::checked::Duplicates;
 use simnet::delay::Micros;
-use simnet::lab::{Bounds, Latencies, LeaderFn, Outputs, Progress, Setup, TestCase, in_range, reliable_fifo};
+use simnet::lab::operations::Logger;
+use simnet::lab::{Bounds, LeaderFn, Outputs, Progress, Setup, TestCase, in_range, reliable_fifo};
 use simnet::random::Purpose;
 use simnet::{
-    Cluster, DiskOutcome, Fault, MonitorEvent, NetworkConditions, NodeId, Plan, Random, RandomSource, Sim,
-    Storm, Swarm, Time, Trial,
+    Cluster, DiskOutcome, Fault, NetworkConditions, NodeId, Plan, Random, RandomSource, Sim, Storm, Swarm,
+    Time, Trial,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -187,25 +189,19 @@ impl Setup for Roles {
         _ => None,
     });
 
-    const LATENCIES: Option<Latencies<Node>> = Some(|event, watch| {
-        let MonitorEvent::Output { node, output } = *event else { return };
-        match *output {
-            Output::Published { session, number } => watch.start((node, session, number)),
-            Output::Heard { publisher, session, number, .. } => {
-                watch.stop("Published to Heard", node, (publisher, session, number));
-            }
-            Output::Shadowed { publisher, session, number, count }
-            | Output::Missed { publisher, session, number, count } => {
-                for skipped in (0..=number).rev().take(count as usize) {
-                    watch.abandon((publisher, session, skipped));
-                }
-            }
-            _ => {}
+    fn leader_group(node: &Node) -> u32 {
+        match node.role() {
+            Role::Broker(broker) => broker.group,
+            _ => 0,
         }
-    });
+    }
 
     fn multicasts(&self) -> bool {
         self.way == Way::Multicast
+    }
+
+    fn operation_logger(&self) -> Option<Box<dyn Logger<Node>>> {
+        Some(Box::new(Operations::new(self)))
     }
 
     fn check(&self) -> Result<(), String> {

@@ -4,7 +4,7 @@ mod harness;
 
 use gossip::setup::Roles;
 use serde_json::{Value, json};
-use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, simulate};
+use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, assert_outage, simulate, under_faults};
 use simnet::lab::{conformance, scenarios};
 use simnet::test_kit::Program;
 use simtest::{Mode, ProgramOptions};
@@ -105,4 +105,21 @@ fn measured_request_takes_one_round_trip_because_a_node_replies_before_it_gossip
     );
     let count = &report.outcome["ok"];
     assert_latencies(&report, &[&format!("request: {count} samples, median 10ms, longest 10ms")]);
+}
+
+#[test]
+fn operations_add_up_under_faults() {
+    let program = env!("CARGO_BIN_EXE_gossip");
+    let roles = "limit = '1m'\nroles = { workload = 'echo', nodes = 3 }";
+    under_faults(program, roles, &["n0", "n1"], &["n2"], 100..900, |run| {
+        assert_eq!(run.report.outcome["ok"], run.count("ok"));
+        assert_eq!(run.report.outcome["operations"], run.rows.len());
+    });
+}
+
+#[test]
+fn measured_outage_has_its_known_length() {
+    // The client sends a request every 10 ms on average, which takes 10 ms.
+    let roles = "roles = { workload = 'echo', nodes = 1, rate = 100, duration = '2s' }";
+    assert_outage(env!("CARGO_BIN_EXE_gossip"), roles, "n0", 502..1_302, 30);
 }

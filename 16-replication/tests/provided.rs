@@ -7,7 +7,7 @@ use replication::rules::Model;
 use replication::setup::{AbdSetup, CausalSetup, QuorumSetup};
 use serde_json::{Value, json};
 use simnet::handout::read_pages;
-use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, simulate};
+use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, assert_outage, simulate, under_faults};
 use simnet::lab::{Setup, conformance};
 use simnet::random::Purpose;
 use simnet::{Chance, Judgement, Random};
@@ -273,4 +273,22 @@ fn measured_latencies_exclude_abandoned_operations() {
     let report = simulate(env!("CARGO_BIN_EXE_replication"), &format!("{roles}{FIVE_MS}"));
     assert_latencies(&report, &["Asked to Answered: 2 samples, median 10ms, longest 10ms"]);
     assert_eq!(report.times.series.map(|series| series.incomplete), Some(1));
+}
+
+#[test]
+fn operations_add_up_under_faults() {
+    let program = env!("CARGO_BIN_EXE_replication");
+    let roles = "protocol = 'abd'\nroles = { clients = 3, operations = 20, abandon_after = '60ms' }";
+    under_faults(program, roles, &["r1", "r2", "c1"], &["r3"], 10..300, |run| {
+        assert_eq!(run.rows.len(), 60);
+        let completed = ["reads", "writes"].map(|key| run.report.outcome[key].as_u64().unwrap());
+        assert_eq!(completed.iter().sum::<u64>(), run.count("ok"));
+    });
+}
+
+#[test]
+fn measured_outage_has_its_known_length() {
+    // A client starts an operation every 25 ms at most.
+    let roles = "protocol = 'abd'\nroles = { clients = 1, operations = 20 }";
+    assert_outage(env!("CARGO_BIN_EXE_replication"), roles, "c1", 102..1_102, 25);
 }

@@ -31,6 +31,7 @@ pub mod frequency;
 pub mod incoming;
 pub mod message;
 pub mod node;
+mod operations;
 pub mod outgoing;
 pub mod participant;
 pub mod rules;

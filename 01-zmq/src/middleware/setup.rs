@@ -8,6 +8,7 @@ use super::discovery::{Discovery, Expected};
 use super::frequency::Frequency;
 use super::message::{Endpoint, Role};
 use super::node::{Node, ParticipantNode, View};
+use super::operations::Operations;
 use super::participant::{AnyApplication, Identity, PATIENCE, Participant};
 use super::rules::{self, ENDED, Invariants};
 use super::topic::Topic;
@@ -17,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::checked::{Duplicates, Question};
 use simnet::delay::Micros;
+use simnet::lab::operations::Logger;
 use simnet::lab::{Bounds, Outputs, Progress, Setup, TestCase, facts, in_range};
 use simnet::local::transport::TransportKind;
 use simnet::monitor::Judgement;
@@ -185,6 +187,10 @@ impl Setup for Roles {
     const STORM_TEST: &'static str = "part_f_the_middleware_survives_any_weather";
     const GOAL: &'static str = ENDED;
     const TRANSPORT: TransportKind = TransportKind::Zmq;
+
+    fn operation_logger(&self) -> Option<Box<dyn Logger<Node>>> {
+        Some(Box::new(Operations::default()))
+    }
 
     fn check(&self) -> Result<(), String> {
         in_range(&[

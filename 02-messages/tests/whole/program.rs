@@ -4,7 +4,7 @@
 use messages::{ben_or, clocks, commit, link, mutex, snapshot};
 use serde_json::Value;
 use simnet::lab::conformance;
-use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, simulate};
+use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, assert_outage, simulate, under_faults};
 use simnet::test_kit::run_locally;
 use std::path::PathBuf;
 use std::process::{Command, Output};
@@ -133,4 +133,22 @@ fn measured_commit_takes_three_messages() {
     let report = simulate(env!("CARGO_BIN_EXE_messages"), &format!("protocol = 'commit'{FIVE_MS}"));
     assert_latencies(&report, &[]);
     assert_eq!(report.times.last_us["commit"], 15_000);
+}
+
+#[test]
+fn operations_add_up_under_faults() {
+    let program = env!("CARGO_BIN_EXE_messages");
+    let roles = "protocol = 'mutex'\nroles = { processes = 3, wishes = 20 }";
+    under_faults(program, roles, &["p1", "p2", "p3"], &[], 10..300, |run| {
+        assert_eq!(run.report.outcome["granted"], run.count("ok"));
+        assert!(run.count("failed") <= run.crashes("c"), "only the crash of its client fails a request");
+        assert!(!run.has_finished || run.count("pending") == 0, "a finished run has no pending request");
+    });
+}
+
+#[test]
+fn measured_outage_has_its_known_length() {
+    // The lock passes on every 5 ms, and at most 3 requests are granted without p1.
+    let roles = "protocol = 'mutex'\nroles = { processes = 3, wishes = 20, think = '0ms', hold = '0ms' }";
+    assert_outage(env!("CARGO_BIN_EXE_messages"), roles, "p1", 102..1_102, 15);
 }

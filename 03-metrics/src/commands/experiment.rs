@@ -213,6 +213,17 @@ impl Programs for Roles {
         summary
     }
 
+    fn missed_messages(&self, observed: &Observed) -> Vec<u64> {
+        let end = self.messages + 1;
+        let mut missed = Vec::new();
+        let mut highest = 0;
+        for number in observed.deliveries.iter().map(|delivery| delivery.number.min(end)).chain([end]) {
+            missed.push(number.saturating_sub(highest + 1));
+            highest = highest.max(number);
+        }
+        missed
+    }
+
     fn store(&self, world: &str, seed: u64, clients: &[Client<Observed>]) -> Result<()> {
         let Some(path) = &self.file else { return Ok(()) };
         // The queue has room for the whole run, so that it drops nothing.

@@ -58,6 +58,9 @@ pub struct Observed {
 struct Timing {
     sent_ns: i64,
     latency_ns: i64,
+    /// The number of samples that were missed directly before this one.
+    #[serde(default)]
+    missed: u64,
 }
 
 impl Programs for Roles {
@@ -123,7 +126,7 @@ impl Programs for Roles {
             samples += Count { count: observed.received, bytes: observed.sample_bytes };
             ends += Count { count: 1, bytes: observed.end_bytes };
             missed += observed.missed;
-            for &Timing { sent_ns, latency_ns } in &observed.timings {
+            for &Timing { sent_ns, latency_ns, .. } in &observed.timings {
                 summary.arrivals.push(Arrival { client: index, sent_ns, latency_ns });
             }
             if let Some(failure) = &observed.failure {
@@ -151,16 +154,29 @@ impl Programs for Roles {
         ]);
         summary
     }
+
+    fn missed_messages(&self, observed: &Observed) -> Vec<u64> {
+        // A corrupt sequence number looks like a gap at first, so the final count limits each gap.
+        let mut remaining = observed.missed.min(self.samples.into());
+        let mut missed = Vec::new();
+        for timing in &observed.timings {
+            let count = timing.missed.min(remaining);
+            missed.push(count);
+            remaining -= count;
+        }
+        missed.push(remaining);
+        missed
+    }
 }
 
 impl Observed {
     /// Records the size and latency of a message, and keeps at most `max_timings` latencies.
     fn record(&mut self, event: &Told<'_>, max_timings: usize) {
         let Told::Sample { frame, heard, latency, .. } = event else { return };
-        if let Heard::End { .. } = heard {
+        let Heard::Sample { missed } = *heard else {
             self.end_bytes = frame.len() as u64;
             return;
-        }
+        };
 
         self.sample_bytes += frame.len() as u64;
         if let Some(latency_ns) = *latency {
@@ -168,7 +184,7 @@ impl Observed {
                 self.timings.pop_front();
             }
             let sent_ns = now().cast_signed().saturating_sub(latency_ns);
-            self.timings.push_back(Timing { sent_ns, latency_ns });
+            self.timings.push_back(Timing { sent_ns, latency_ns, missed });
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Checks that the `kademlia` program correctly implements the subcommands that every lab's program has.
 
 use kademlia::setup::Roles;
-use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, simulate};
+use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, assert_outage, simulate, under_faults};
 
 #[test]
 fn program_passes_the_shared_conformance_checks() {
@@ -18,9 +18,42 @@ fn measured_put_takes_three_round_trips_and_a_get_one() {
     // Every node then has the value, and answers a get itself: 6 of the workload, and 3 of the final audit.
     let roles = "limit = '1m'\nroles = { nodes = 4, values = 3, lookups = 6, within = '10s' }";
     let report = simulate(env!("CARGO_BIN_EXE_kademlia"), &format!("{roles}{FIVE_MS}"));
-    assert_latencies(&report, &["Put or Get to Done: 12 samples, median 10ms, longest 30ms"]);
+    assert_latencies(
+        &report,
+        &[
+            "Get to Done: 9 samples, median 10ms, longest 10ms",
+            "Put or Get to Done: 12 samples, median 10ms, longest 30ms",
+            "Put to Done: 3 samples, median 30ms, longest 30ms",
+        ],
+    );
     let measures = serde_json::json!({
         "stored": 3, "copies": 4.0, "lookups": 6, "found": 6, "found_percent": 100.0, "hops": 1.0, "max_hops": 1,
     });
     assert_eq!(report.outcome["measures"], measures);
+}
+
+#[test]
+fn operations_add_up_under_faults() {
+    let program = env!("CARGO_BIN_EXE_kademlia");
+    let roles = "limit = '1m'\nroles = { nodes = 6, values = 10, lookups = 40 }";
+    under_faults(program, roles, &["n2", "n3", "client"], &["n4", "client"], 300..1_500, |run| {
+        for request in ["Put", "Get"] {
+            let sent = run.report.messages.get(request).map_or(0, |sent| sent.count);
+            assert_eq!(run.count_if(|row| row.kind.starts_with(request)), sent, "{request}");
+        }
+        let stored = run.count_if(|row| row.kind == "Put to Done" && row.outcome == "ok");
+        assert_eq!(run.report.outcome["measures"]["stored"], stored);
+        if run.crashes("client") == 0 {
+            let last_failure_us =
+                run.rows.iter().filter(|row| row.outcome == "failed").filter_map(|row| row.end_us).max();
+            assert_eq!(last_failure_us, run.report.times.last_us.get("Unanswered").copied());
+        }
+    });
+}
+
+#[test]
+fn measured_outage_has_its_known_length() {
+    // The client sends a request every 20 ms.
+    let roles = "limit = '1m'\nroles = { nodes = 4, values = 3, lookups = 497, within = '10s' }";
+    assert_outage(env!("CARGO_BIN_EXE_kademlia"), roles, "client", 3_002..8_002, 20);
 }

@@ -6,7 +6,7 @@ use mcast::source::{Pace, Source};
 use mcast::{Data, Node, Packet, Timer, Tsi};
 use serde_json::Value;
 use simnet::lab::conformance;
-use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, simulate};
+use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, assert_outage, simulate, under_faults};
 use simnet::{Message, NodeId, Solo};
 use std::net::Ipv4Addr;
 use std::path::Path;
@@ -174,4 +174,29 @@ fn measured_repair_counts_once_for_all_receivers() {
     assert_eq!(report.messages["RDATA"].count, 3);
     assert_eq!(report.outcome["repairs"], 1);
     assert_eq!(report.outcome["measures"], serde_json::json!({"delivered": 30, "unrecoverable": 0}));
+}
+
+#[test]
+fn operations_add_up_under_faults() {
+    let program = env!("CARGO_BIN_EXE_mcast");
+    let roles = "limit = '1m'\nroles = { sources = 2, receivers = 3, messages = 100, window = 20 }";
+    under_faults(program, roles, &["s1", "r1", "r2"], &["r1", "r3"], 200..1_000, |run| {
+        let measures = &run.report.outcome["measures"];
+        assert_eq!(measures["unrecoverable"], run.count("failed"));
+        // Each packet goes to the 3 receivers and to the other source.
+        assert_eq!(run.report.messages["ODATA"].count / 4 * 3, run.rows.len() as u64);
+        // Each packet holds one message, and r2 never restarts.
+        let arrived = run.count_if(|row| row.receiver == "r2" && row.outcome == "ok");
+        assert_eq!(
+            run.report.outcome["r2"].as_str().unwrap().split(',').next(),
+            Some(&*format!("got {arrived}"))
+        );
+    });
+}
+
+#[test]
+fn measured_outage_has_its_known_length() {
+    // The source sends every 10 ms.
+    let roles = "roles = { receivers = 3, messages = 200 }";
+    assert_outage(env!("CARGO_BIN_EXE_mcast"), roles, "s1", 502..1_502, 10);
 }

@@ -2,7 +2,7 @@
 
 use simnet::ChildGuard;
 use simnet::lab::conformance;
-use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, simulate};
+use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, assert_outage, simulate, under_faults};
 use simnet::test_kit::{Program, TIMEOUT, reserve_ports, wait_for};
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::TcpStream;
@@ -233,4 +233,22 @@ fn measured_request_takes_four_messages_unless_it_waits_for_a_batch() {
         simulate(env!("CARGO_BIN_EXE_vsr"), &format!("roles = {{ clients = 3, requests = 10 }}{FIVE_MS}"));
     assert_latencies(&report, &["Asked to Answered: 30 samples, median 20ms, longest 30ms"]);
     assert_eq!(report.outcome["measures"], serde_json::json!({"epoch": 0, "view": 0, "executed": 30}));
+}
+
+#[test]
+fn operations_add_up_under_faults() {
+    let program = env!("CARGO_BIN_EXE_vsr");
+    let roles = "roles = { clients = 3, requests = 40 }";
+    under_faults(program, roles, &["r1", "r2", "c1"], &["r3", "c2"], 50..600, |run| {
+        assert_eq!(run.report.outcome["answers"], run.count("ok"));
+        assert!(run.count("failed") <= run.crashes("c"), "only the crash of its client fails a request");
+        assert!(!run.has_finished || run.count("pending") == 0, "a finished run has no pending request");
+    });
+}
+
+#[test]
+fn measured_outage_has_its_known_length() {
+    // A request takes 4 messages.
+    let roles = "roles = { clients = 1, requests = 40 }";
+    assert_outage(env!("CARGO_BIN_EXE_vsr"), roles, "c1", 202..1_202, 20);
 }

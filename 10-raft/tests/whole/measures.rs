@@ -1,6 +1,6 @@
 //! Compares what `raft run` measures with hand calculations, and tests the faults on the leader.
 
-use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, simulate};
+use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, assert_outage, simulate, under_faults};
 use simnet::lab::result::outcome::{self, Outcome};
 use simnet::test_kit::run_locally;
 use simnet::trace::{Kind, Trace};
@@ -60,7 +60,7 @@ fn overlapping_faults_on_one_leader_are_one_failover() {
 }
 
 #[test]
-fn failover_without_a_new_leader_lasts_until_the_end_of_the_run() {
+fn leader_without_a_successor_gives_a_note_and_no_sample() {
     // The third member cannot win an election alone, so the run reaches its limit.
     let crash = |at| format!("{{ fault = 'crash', node = 'leader', at = '{at}' }}");
     let faults = format!("faults = [{}, {}]", crash("1s"), crash("2s"));
@@ -75,7 +75,8 @@ fn failover_without_a_new_leader_lasts_until_the_end_of_the_run() {
 
     let report = outcome::parse(&String::from_utf8_lossy(&output.stdout)).unwrap();
     let failover = report.times.latencies["failover"];
-    assert_eq!((failover.count, failover.longest_us), (2, 2_000_000));
+    assert_eq!((failover.count, report.times.omitted["failover"]), (1, 1));
+    assert!(report.notes[0].contains("no successor"), "{:?}", report.notes);
 }
 
 #[test]
@@ -133,4 +134,22 @@ fn real_processes_report_their_leadership_to_the_driver() {
         "each fault is injected or has a note: {:?}",
         report.notes
     );
+}
+
+#[test]
+fn operations_add_up_under_faults() {
+    let program = RAFT;
+    let roles = "roles = { requests = 30 }";
+    under_faults(program, roles, &["leader", "m1", "c1"], &["leader", "c2"], 300..1_200, |run| {
+        assert_eq!(run.report.outcome["answered"], run.count("ok"));
+        assert!(run.count("failed") <= run.crashes("c"), "only the crash of its client fails a request");
+        assert!(!run.has_finished || run.count("pending") == 0, "a finished run has no pending request");
+    });
+}
+
+#[test]
+fn measured_outage_has_its_known_length() {
+    // A client starts a request every 40 ms.
+    let roles = "roles = { clients = 1, requests = 40 }";
+    assert_outage(RAFT, roles, "c1", 1_002..2_002, 40);
 }

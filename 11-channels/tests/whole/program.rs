@@ -2,7 +2,7 @@
 
 use channels::setup::Roles;
 use simnet::lab::conformance;
-use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, simulate};
+use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, assert_outage, simulate, under_faults};
 
 #[test]
 fn program_passes_the_conformance_test() {
@@ -20,4 +20,22 @@ fn measured_job_arrives_after_one_message_and_is_settled_after_two() {
     let received = format!("Sent to Received: {count} samples, median 5ms, longest 5ms");
     let settled = format!("Sent to Settled: {count} samples, median 10ms, longest 10ms");
     assert_latencies(&report, &[&received, &settled]);
+}
+
+#[test]
+fn operations_add_up_under_faults() {
+    let program = env!("CARGO_BIN_EXE_channels");
+    let roles = "roles = { nodes = 4, senders = 2, receivers = 2, jobs = 30 }";
+    under_faults(program, roles, &["n1", "n3", "n4"], &["n2", "n4"], 400..2_000, |run| {
+        let jobs: Vec<_> = run.rows.iter().filter(|row| row.kind == "Sent to Received").collect();
+        assert_eq!(run.report.outcome["sent"], jobs.len());
+        assert_eq!(run.report.outcome["received"], jobs.iter().filter(|job| job.outcome == "ok").count());
+    });
+}
+
+#[test]
+fn measured_outage_has_its_known_length() {
+    // The sender sends every 50 ms.
+    let roles = "roles = { receivers = 1, jobs = 40 }";
+    assert_outage(env!("CARGO_BIN_EXE_channels"), roles, "n1", 1_002..1_802, 50);
 }

@@ -3,7 +3,7 @@
 use pubsub::Roles;
 use serde_json::{Value, json};
 use simnet::lab::conformance;
-use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, simulate};
+use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, assert_outage, simulate, under_faults};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::Command;
@@ -87,4 +87,34 @@ fn measured_sample_takes_one_message_directly_and_two_through_a_broker() {
         // Without a failure, the longest gap is the interval between two samples.
         assert_eq!(report.outcome["takeover_us"], 20_000);
     }
+}
+
+#[test]
+fn operations_add_up_under_faults() {
+    let program = env!("CARGO_BIN_EXE_pubsub");
+    let roles = "roles = { publishers = 3, subscribers = 3, topics = 2, samples = 80 }";
+    under_faults(
+        program,
+        roles,
+        &["leader", "pub1", "sub1", "sub2"],
+        &["b1", "b2", "sub3", "pub1"],
+        300..1_200,
+        |run| {
+            let outcome = &run.report.outcome;
+            assert_eq!(outcome["heard"], run.count("ok"));
+            assert!(!run.has_finished || run.count("pending") == 0, "a finished run has no pending delivery");
+            // A restarted subscriber counts samples again, and nobody counts the last ones of a crashed publisher.
+            if run.crashes("sub") + run.crashes("pub") == 0 {
+                assert_eq!(outcome["missed"], run.count("failed"));
+                assert_eq!(outcome["shadowed"], run.count("skipped"));
+            }
+        },
+    );
+}
+
+#[test]
+fn measured_outage_has_its_known_length() {
+    // The publisher sends every 20 ms.
+    let roles = "roles = { publishers = 1, subscribers = 3, samples = 100, way = 'direct', contract = 'none', lease = '3s' }";
+    assert_outage(env!("CARGO_BIN_EXE_pubsub"), roles, "pub1", 502..1_502, 20);
 }

@@ -3,7 +3,7 @@
 use serde_json::Value;
 use shards::setup::Roles;
 use simnet::handout::read_pages;
-use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, simulate};
+use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, assert_outage, simulate, under_faults};
 use std::process::Command;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_shards");
@@ -58,4 +58,27 @@ fn measured_commit_rate_is_that_of_the_clients() {
     let report = simulate(env!("CARGO_BIN_EXE_shards"), &format!("{roles}{FIVE_MS}"));
     assert_eq!(report.outcome["commits per second"], 100);
     assert_eq!(report.times.throughput.and_then(|rate| rate.thousandths_per_second()), Some(100_000));
+}
+
+#[test]
+fn operations_add_up_under_faults() {
+    let program = env!("CARGO_BIN_EXE_shards");
+    let roles = "limit = '1m'\nroles = { clients = 3, transactions = 10 }";
+    under_faults(program, roles, &["g1", "dir", "c1"], &["g2", "c2"], 50..800, |run| {
+        assert_eq!(run.report.outcome["committed"], run.count("ok"));
+        let reported: u64 =
+            ["aborted", "unknown"].iter().map(|key| run.report.outcome[*key].as_u64().unwrap()).sum();
+        assert!(
+            (reported..=reported + run.crashes("c")).contains(&run.count("failed")),
+            "{reported} failures were reported"
+        );
+        assert!(!run.has_finished || run.count("pending") == 0, "a finished run has no pending transaction");
+    });
+}
+
+#[test]
+fn measured_outage_has_its_known_length() {
+    // A transaction takes 5 round trips.
+    let roles = "roles = { groups = 1, shards = 1, clients = 1, transactions = 10, fresh_keys = 1 }";
+    assert_outage(env!("CARGO_BIN_EXE_shards"), roles, "g1", 202..1_202, 50);
 }

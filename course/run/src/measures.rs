@@ -5,9 +5,11 @@ use crate::outcome::{MEASURES, Outcome};
 use anyhow::{Result, bail};
 use serde_json::{Map, Value};
 use simnet::delay::Micros;
-use simnet::lab::Throughput;
 use simnet::lab::links::LinkCounts;
 use simnet::lab::measure::{Bound, Hold, Unit};
+use simnet::lab::operations::FAILOVER;
+use simnet::lab::result::is_partial;
+use simnet::lab::{Throughput, Times};
 use simnet::nearest::hint;
 
 /// One metric of a run.
@@ -26,6 +28,11 @@ pub const UNREACHED: u64 = u64::MAX;
 
 /// The name of the metric that holds the completed requests per second.
 pub const THROUGHPUT: &str = "throughput";
+
+/// The suffixes that select a percentile of a latency, other than the median.
+const PERCENTILES: [&str; 3] = [" p90", " p99", " longest"];
+/// The suffix of the metric that counts the operations which a latency omits, because they never completed.
+pub const OMITTED: &str = " omitted";
 
 /// The field name suffixes that denote durations, each with the number of nanoseconds in its unit.
 const TIME_SUFFIXES: [(&str, u64); 3] = [("_ns", 1), ("_us", 1_000), ("_ms", 1_000_000)];
@@ -68,7 +75,10 @@ fn of(outcome: &Outcome) -> Vec<Measured> {
     for (kind, at) in &times.last_us {
         all.push(Measured::new(format!("last {kind}"), Unit::Time, *at));
     }
-    for (name, span) in &times.latencies {
+    // A study shows the first latency by default.
+    let mut latencies = Vec::from_iter(&times.latencies);
+    latencies.sort_by_key(|(name, _)| Some(*name) != times.main_latency.as_ref());
+    for (name, span) in latencies {
         all.push(Measured::new(name.clone(), Unit::Time, span.p50_us));
         all.push(Measured::new(format!("{name} p90"), Unit::Time, span.p90_us));
         all.push(Measured::new(format!("{name} p99"), Unit::Time, span.p99_us));
@@ -93,7 +103,56 @@ fn of(outcome: &Outcome) -> Vec<Measured> {
         all.push(Measured::new(format!("{name} messages"), Unit::Count, count.count));
     }
     collect_metrics("", &outcome.outcome, &mut all);
+
+    // A lab's own result keeps its name.
+    for measured in of_failures(times) {
+        if all.iter().all(|known| known.name != measured.name) {
+            all.push(measured);
+        }
+    }
+    mark_unreached(&mut all);
     all
+}
+
+/// Returns the metrics of the operations that were late or never completed.
+fn of_failures(times: &Times) -> Vec<Measured> {
+    let mut all = Vec::new();
+    if let Some(gap_us) = times.gap_us {
+        all.push(Measured::new("gap", Unit::Time, gap_us));
+    }
+    if let Some(counts) = times.operations {
+        all.push(Measured::new("failed", Unit::Count, counts.failed));
+        all.push(Measured::new("pending", Unit::Count, counts.pending));
+        for name in
+            times.latencies.keys().filter(|name| !is_partial(name) && !times.omitted.contains_key(*name))
+        {
+            all.push(Measured::new(format!("{name}{OMITTED}"), Unit::Count, 0));
+        }
+    }
+    for (name, count) in &times.omitted {
+        all.push(Measured::new(format!("{name}{OMITTED}"), Unit::Count, *count));
+    }
+    all
+}
+
+/// Sets each latency of which no operation has completed to [`UNREACHED`], and `failover` if any leader had no successor.
+pub fn mark_unreached(all: &mut Vec<Measured>) {
+    let counts = all.iter().filter(|measured| measured.number > 0);
+    let incomplete: Vec<String> =
+        counts.filter_map(|count| count.name.strip_suffix(OMITTED)).map(String::from).collect();
+    for latency in incomplete {
+        if latency == FAILOVER || all.iter().all(|measured| measured.name != latency) {
+            all.retain(|measured| latency_of(&measured.name) != latency);
+            for suffix in [""].iter().chain(&PERCENTILES) {
+                all.push(Measured::new(format!("{latency}{suffix}"), Unit::Time, UNREACHED));
+            }
+        }
+    }
+}
+
+/// Returns the latency to which a metric belongs: `Asked to Answered` for `Asked to Answered p99`.
+pub fn latency_of(metric: &str) -> &str {
+    PERCENTILES.iter().find_map(|suffix| metric.strip_suffix(suffix)).unwrap_or(metric)
 }
 
 /// Returns whether a run has finished its workload without a violation, but with an invariant that could not be verified.
@@ -216,7 +275,7 @@ pub fn hold(hold: &Hold, measures: &[Measured]) -> Result<(bool, String)> {
         all &= held;
         let verdict = if held { "met" } else { "not met" };
         let number = match measured.number {
-            UNREACHED => "not reached by most runs".to_owned(),
+            UNREACHED => "not reached".to_owned(),
             number => measured.unit.show(number),
         };
         report.push_str(&format!("bound {verdict}: {name} is {number}, expected {bound}\n"));
@@ -323,6 +382,20 @@ mod tests {
         ] {
             let found = find(&all, "[hold]", name).unwrap();
             assert_eq!(found.unit.show(found.number), shown, "{name}");
+        }
+    }
+
+    #[test]
+    fn one_leader_without_a_successor_fails_every_bound_on_failover() {
+        let line = LINE
+            .replace("Asked to Done", "failover")
+            .replace("\"silences_us", r#""omitted":{"failover":1,"read":4},"silences_us"#);
+        let all = of(&outcome::parse(&line).unwrap());
+
+        for name in ["failover", "failover longest", "read p99"] {
+            let bounds = Hold::from([(name.to_owned(), "..1s".parse().unwrap())]);
+            let report = format!("bound not met: {name} is not reached, expected ..1s\n");
+            assert_eq!(hold(&bounds, &all).unwrap(), (false, report));
         }
     }
 

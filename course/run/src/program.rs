@@ -45,6 +45,10 @@ pub struct Run<'a> {
     pub trace: Option<&'a Path>,
     /// Whether the report includes the requests and faults over time, for `--timeline`.
     pub time_series: bool,
+    /// Where to write the log of operations, relative to the current directory.
+    pub operations: Option<&'a Path>,
+    /// The worlds of the study that the run is a part of. A single run has none.
+    pub study_worlds: &'a [&'a str],
     /// Whether to capture the binary's stderr. It is returned if the run produces no report.
     pub quiet: bool,
 }
@@ -100,6 +104,10 @@ impl Run<'_> {
         if self.time_series {
             command.arg("--time-series");
         }
+        if let Some(path) = self.operations {
+            command.arg("--operations").arg(std::path::absolute(path)?);
+        }
+        command.env("COURSE_STUDY", self.study_worlds.join(","));
         for line in self.exec {
             command.args(["--exec", line]);
         }

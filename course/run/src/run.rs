@@ -6,7 +6,7 @@ use crate::picture::Size;
 use crate::program::{self, Ended, Profile, Run};
 use crate::workspace::{Workspace, files};
 use crate::{kubernetes, lab, links, measures, network, picture, seed, show, study};
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
 use simnet::lab::experiment::{self, Claims};
 use simnet::lab::links::LinkCounts;
 use simnet::lab::result::{self, timeline};
@@ -24,7 +24,7 @@ pub struct Args {
     pub on: Option<String>,
     /// Run the experiment in two worlds, such as `sim,local`, and compare the first world's predictions with
     /// the second's measurements
-    #[arg(long, value_name = "WORLD,WORLD", value_parser = study::worlds, conflicts_with_all = ["on", "page", "svg", "links", "no_diagram"])]
+    #[arg(long, value_name = "WORLD,WORLD", value_parser = study::worlds, conflicts_with_all = ["on", "page", "svg", "links", "operations", "no_diagram"])]
     pub compare: Option<[String; 2]>,
     /// The flags for repeated runs and parameter sweeps.
     #[command(flatten)]
@@ -58,6 +58,9 @@ pub struct Args {
     /// Write the space-time diagram as SVG. For a long run, it shows the beginning and the end
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
+    /// Write each request and delivery of the run to this CSV file, with its times and its outcome
+    #[arg(long, value_name = "FILE")]
+    pub operations: Option<PathBuf>,
     /// Do not print the diagram
     #[arg(long)]
     no_diagram: bool,
@@ -140,6 +143,9 @@ pub fn once(request: &Request, draw_more: impl FnOnce(&Outcome) -> Result<()>) -
     if args.study.measure.is_some() {
         bail!("--measure applies only to a study; next: add --runs, --sweep or --compare");
     }
+    if let Some(path) = &args.operations {
+        check_operations_path(path)?;
+    }
     let world = world(args, lab);
     let program = program::build(workspace, lab, args.profile)?;
     let transport = args.transport.as_deref();
@@ -157,6 +163,8 @@ pub fn once(request: &Request, draw_more: impl FnOnce(&Outcome) -> Result<()>) -
         kubernetes: &kubernetes,
         trace: Some(&trace),
         time_series,
+        operations: args.operations.as_deref(),
+        study_worlds: &[],
         quiet: false,
     };
     let (status, line) = match run.of(workspace, lab, &program)? {
@@ -201,8 +209,21 @@ pub fn once(request: &Request, draw_more: impl FnOnce(&Outcome) -> Result<()>) -
         let title = file.as_deref().map(picture::title).transpose()?.flatten();
         args.print(&picture::write_svg(&recorded()?, title.as_deref(), to, workspace)?);
     }
+    if let Some(path) = &args.operations {
+        args.print(&format!("operations: {}\n", workspace.shown(path)));
+    }
     draw_more(&outcome)?;
     Ok(if held { status } else { 1 })
+}
+
+/// Checks the value of `--operations`, so that a mistake is reported before the run.
+fn check_operations_path(path: &Path) -> Result<()> {
+    let name = path.display();
+    if path.is_dir() {
+        bail!("--operations must name a file, got the directory {name}");
+    }
+    std::fs::create_dir_all(path.parent().unwrap_or(path))
+        .with_context(|| format!("could not create the directory of {name}; next: choose another path"))
 }
 
 /// Returns the world selected with `--on`, or else the lab's first world.

@@ -1,7 +1,7 @@
 //! The flags that turn a run into a study: repeated runs and parameter sweeps. The `course` package executes
 //! studies.
 
-use crate::sweep::{self, Sweep};
+use crate::sweep::Sweep;
 use simnet::delay::parse_us;
 use simnet::lab::measure::Scale;
 use std::path::PathBuf;
@@ -56,7 +56,7 @@ pub struct Flags {
     pub no_caption: bool,
     /// The parameter on the x-axis [default: the first --sweep]. Each value of the other parameters gets its
     /// own line
-    #[arg(long, value_name = "KEY", requires = "plot", value_parser = |key: &str| Ok::<_, String>(sweep::canonical_key(key)))]
+    #[arg(long, value_name = "KEY", requires = "plot")]
     pub x: Option<String>,
     /// The metric to tabulate and plot [default: the first in `measure.only`, or else the first latency]
     #[arg(long, value_name = "NAME")]

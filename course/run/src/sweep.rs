@@ -27,6 +27,8 @@ const ALIASES: [(&str, &str, &str); 6] = [
 pub struct Sweep {
     /// The key in [canonical form](canonical_key), such as `roles.members` or `topology.links[2].delay`.
     pub key: String,
+    /// The key as the user wrote it, for text and figures.
+    pub written: String,
     /// The values as the user wrote them, without duplicates.
     pub values: Vec<String>,
 }
@@ -48,13 +50,24 @@ impl FromStr for Sweep {
             }
         }
 
-        let key = canonical_key(key.trim());
+        let written = key.trim().to_owned();
+        let key = canonical_key(&written);
         match parts(&key)[0] {
             "seed" => Err("`seed` cannot be swept; next: use --runs, which starts at --seed".to_owned()),
             of @ ("title" | "measure" | "hold") => Err(format!("`{of}` has no effect on a run")),
-            _ => Ok(Sweep { key, values }),
+            _ => Ok(Sweep { key, written, values }),
         }
     }
+}
+
+/// Returns the canonical `key` as the user wrote it in one of `sweeps`.
+pub fn written<'a>(sweeps: &'a [Sweep], key: &'a str) -> &'a str {
+    sweeps.iter().find(|sweep| sweep.key == key).map_or(key, |sweep| &sweep.written)
+}
+
+/// Returns the `swept` values with their keys as the user wrote them.
+pub fn as_written(sweeps: &[Sweep], swept: &[(String, String)]) -> Vec<(String, String)> {
+    swept.iter().map(|(key, value)| (written(sweeps, key).to_owned(), value.clone())).collect()
 }
 
 /// Splits `text` at the commas that are outside quotes and brackets.
@@ -272,7 +285,7 @@ pub fn explain_error(stderr: &str, file: Option<&Path>, swept: &[(String, String
         None => "the experiment".to_owned(),
     };
     for (key, value) in swept {
-        source.push_str(&format!(", {}={value}", standard_key(key)));
+        source.push_str(&format!(", {key}={value}"));
     }
     format!("{source}: {error}")
 }
@@ -284,7 +297,7 @@ fn explain_unknown_key(stderr: &str, swept: &[(String, String)]) -> Option<Strin
     let (unknown, expected) = message.split_once('`')?;
     let known: Vec<&str> = expected.split('`').skip(1).step_by(2).collect();
 
-    let key = swept.iter().map(|(key, _)| standard_key(key)).find(|key| parts(key).contains(&unknown))?;
+    let key = swept.iter().map(|(key, _)| key).find(|key| parts(key).contains(&unknown))?;
     let prefix = &key[..key.find(unknown).unwrap_or_default()];
     let hint = match nearest(unknown, known.iter().copied()) {
         Some(name) => format!("did you mean `{prefix}{name}`? "),

@@ -1,14 +1,18 @@
 //! `cargo course run --compare`: runs one experiment in two worlds, and compares the first world's
 //! predictions with the second world's measurements.
 
-use crate::experiment::study::{Point, Points, Quartiles, Study, notes, overload, style};
+use crate::experiment::study::{Point, Points, Quartiles, Study, notes, omitted, overload, style};
 use crate::measures::{self, Measured, UNREACHED};
 use crate::workspace::files;
 use crate::{run, show, table};
 use anyhow::Result;
 use serde_json::{Value, json};
 use simnet::lab::measure::Unit;
+use simnet::lab::result::is_partial;
 use simnet::page::escape_html;
+
+/// The number of rows that fit on a page.
+const MAX_DEFAULT_ROWS: usize = 20;
 
 /// One row of the comparison: a metric, with its results in the two worlds (such as `sim` and `local`).
 struct Row {
@@ -68,10 +72,14 @@ pub fn report(worlds: &[String; 2], points: &Points<'_>) -> Result<bool> {
     for Measured { name, .. } in &all {
         rows.push(Row { name: name.clone(), quartiles_by_world: both.map(|point| point.quartiles(name)) });
     }
-    let shown = match &args.study.measure {
+    let mut shown = match &args.study.measure {
         Some(name) => select_rows(&rows, &all, std::slice::from_ref(name))?,
         None => select_rows(&rows, &all, &claims.measure.only)?,
     };
+    let available = shown.len();
+    if args.study.measure.is_none() && claims.measure.only.is_empty() && !args.json {
+        keep_most_important(&mut shown);
+    }
 
     let medians = worlds.iter().zip(both).map(|(world, point)| (format!("{world}: "), point.medians()));
     let ratio = |name: &str| rows.iter().find(|row| row.name == name).and_then(Row::ratio);
@@ -79,6 +87,12 @@ pub fn report(worlds: &[String; 2], points: &Points<'_>) -> Result<bool> {
     for (world, point) in worlds.iter().zip(both).filter(|(_, point)| point.finished() < point.runs()) {
         bounds_report.push_str(&format!("{world}: {} of {} runs finished\n", point.finished(), point.runs()));
     }
+    if shown.len() < available {
+        let more = available - shown.len();
+        bounds_report
+            .insert_str(0, &format!("… {more} more with --json; --measure or measure.only selects others\n"));
+    }
+    bounds_report.push_str(&omitted::report(points, shown.iter().map(|row| &*row.name)));
     let notes = notes::of(points);
     bounds_report.push_str(&notes::report(&notes));
     bounds_report.push_str(&overload::report(points));
@@ -121,6 +135,48 @@ fn select_rows<'a>(rows: &'a [Row], known: &[Measured], wanted: &[String]) -> Re
     Ok(selected)
 }
 
+/// Removes the details from `rows` that do not fit on a page, and keeps the order of the others.
+fn keep_most_important(rows: &mut Vec<&Row>) {
+    let mut kept = rows.clone();
+    kept.sort_by_key(|row| detail_level(&row.name, rows));
+    if let Some(first_removed) = kept.get(MAX_DEFAULT_ROWS) {
+        // Half of a level would look like an arbitrary choice.
+        let level = detail_level(&first_removed.name, rows).max(Detail::Percentile);
+        kept.retain(|row| detail_level(&row.name, rows) < level);
+        kept.truncate(MAX_DEFAULT_ROWS);
+    }
+    rows.retain(|row| kept.iter().any(|kept| kept.name == row.name));
+}
+
+/// How specific a measure is. A comparison drops the later levels first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Detail {
+    Summary,
+    /// A result of the lab, or the time of its last output.
+    Result,
+    Percentile,
+    MessageType,
+    Other,
+}
+
+fn detail_level(name: &str, rows: &[&Row]) -> Detail {
+    let summaries = ["silence", "gap", measures::THROUGHPUT, "failed", "pending", "end", "messages", "bytes"];
+    let longest = format!("{} longest", name.trim_end_matches(" p99"));
+    if is_partial(name) || name.ends_with(measures::OMITTED) {
+        Detail::Other
+    } else if summaries.contains(&name) || rows.iter().any(|row| row.name == longest) {
+        Detail::Summary
+    } else if ["p50", "p90", "p99", "max", " longest"].iter().any(|suffix| name.ends_with(suffix)) {
+        Detail::Percentile
+    } else if name.ends_with(" messages") {
+        Detail::MessageType
+    } else if name.contains(" to ") {
+        Detail::Other
+    } else {
+        Detail::Result
+    }
+}
+
 /// Prints `rows` as a table, followed by `bounds_report`, and writes them as a bar chart.
 fn show_table_and_chart(
     worlds: &[String; 2],
@@ -143,7 +199,8 @@ fn show_table_and_chart(
     show::out(&format!("\n{title}\n\n{}{bounds_report}", table::text(&table)));
 
     let picture = workspace.root.join(run::path(lab, predicts, Some(measures), seed, "svg"));
-    let mut caption = Vec::from_iter(overload::caption(points));
+    let mut caption = omitted::sentences(points, rows.iter().map(|row| &*row.name));
+    caption.extend(overload::caption(points));
     caption.extend(notes::caption(&notes::of(points)));
     files::write(&picture, svg(&title, worlds, rows, &style::wrapped(&caption)))?;
     show::out(&format!("\nchart: {}\n", workspace.shown(&picture)));

@@ -52,7 +52,7 @@ pub fn run(args: &Args) -> Result<u8> {
     let program = program(&args.lab)?;
     if args.needs_sources() {
         bail!(
-            "outside a checkout of the course, only --on, --transport, --experiment, --exec, --image, --seed and --json are supported; next: cd to a checkout, \
+            "outside a checkout of the course, only --on, --transport, --experiment, --operations, --exec, --image, --seed and --json are supported; next: cd to a checkout, \
              or record a run with `{program} run --trace run.jsonl` and view it with `course replay run.jsonl`"
         );
     }
@@ -76,6 +76,9 @@ pub fn run(args: &Args) -> Result<u8> {
     }
     if let Some(file) = &args.experiment {
         command.arg("--experiment").arg(file);
+    }
+    if let Some(file) = &args.operations {
+        command.arg("--operations").arg(file);
     }
     for line in &args.exec {
         command.arg("--exec").arg(line);

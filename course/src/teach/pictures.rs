@@ -88,6 +88,8 @@ pub fn recorded(workspace: &Workspace, lab: &Lab) -> Result<(Trace, Option<Strin
         exec: &[],
         kubernetes: &[],
         time_series: false,
+        operations: None,
+        study_worlds: &[],
         trace: Some(&trace),
         quiet: false,
     };

@@ -51,6 +51,11 @@ if [ "$world" = local ] && grep -q replay "$experiment"; then
 fi
 fault='{"what":"crash a1","node":"a1","is_crash":true,"from_us":1000,"until_us":2000}'
 [ -n "$series" ] && more="$more\"series\":{\"latency\":\"Asked to Answered\",\"requests_us\":[[0,$at]],\"incomplete\":1,\"incomplete_us\":[900],\"bin_us\":10,\"completions\":[1],\"faults\":[$fault]},"
+if [ -e loses ]; then
+  echo "$COURSE_STUDY" >study
+  more="$more\"omitted\":{\"Asked to Answered\":3,\"failover\":1},\"operations\":{\"ok\":1,\"failed\":2,\"pending\":1,\"skipped\":0},"
+  more="$more\"medians_us\":{$(seq -f '"A to B%g":1' 30 | paste -sd, -)},"
+fi
 times="{$more\"last_us\":{\"Answered\":$at},\"latencies\":{\"Asked to Answered\":$span}}"
 echo "{$host\"lab\":\"01-counter\",\"world\":\"$world\",\"seed\":$seed,\"nodes\":[\"c1\"],\"outcome\":{\"steps\":2,\"hops\":${acceptors:-2}.25},\"violations\":[],\"messages\":{\"Step\":{\"count\":$sent,\"bytes\":8}},\"faults\":{},\"times\":$times,\"trace_hash\":\"0x1\",\"virtual_us\":$at,\"real_us\":12,\"trace\":null}"
 # With 4 acceptors and seed 6, the run does not finish.
@@ -711,4 +716,57 @@ fn merge_combines_shards_and_lists_missing_ones() {
         .course(&["merge", "0.log", "0.log"])
         .expect_usage_error(&["0.log: shard 0/3 was given more than once"]);
     course.course(&["merge", "program"]).expect_usage_error(&["program must end with the JSON line"]);
+}
+
+#[test]
+fn tables_and_figures_count_the_operations_that_they_omit() {
+    let course = Course::new();
+    course.course.write("loses", "");
+
+    let sentence = "omits 12 operations that never completed, over all runs (network.delay=1ms: 6; network.delay=2ms: 6)";
+    course
+        .run("run 01 --runs 2 --sweep network.delay=1ms,2ms --plot p.svg --cdf c.svg --csv r.csv")
+        .expect(0, &[sentence, " network.delay  "]);
+    for figure in ["p.svg", "c.svg"] {
+        assert!(course.course.read(figure).contains(sentence), "{figure}");
+    }
+    assert!(course.course.read("r.csv").contains("weather.delay"));
+    course.run("run 01").expect(0, &["never completed", "1 ok, 2 failed, 1 pending"]);
+    assert_eq!(course.course.read("study"), "\n");
+}
+
+#[test]
+fn missing_successor_fails_a_bound_also_in_a_resumed_study() {
+    let course = Course::new();
+    course.course.write("loses", "");
+    course.course.write("e.toml", "hold = { failover = '..1s', failed = '..2' }");
+
+    for _ in 0..2 {
+        course
+            .run("run 01 --experiment e.toml --csv r.csv")
+            .expect(1, &["not met: failover is not reached", "bound met: failed is 2"]);
+    }
+    assert_eq!(course.course.read("runs").lines().count(), 1);
+}
+
+#[test]
+fn default_comparison_leaves_out_the_details() {
+    let course = Course::new();
+    course.course.write("loses", "");
+
+    course
+        .run("run 01 --compare sim,local")
+        .expect(0, &["Asked to Answered p99", "pending", "… 32 more with --json"]);
+    course.run("run 01 --compare sim,local --json").expect(0, &["A to B30"]);
+    assert_eq!(course.course.read("study"), "local,sim\n");
+}
+
+#[test]
+fn expected_values_belong_to_one_swept_key() {
+    let course = Course::new();
+    let measure =
+        "[measure]\nonly = ['steps']\nsweep = ['roles.acceptors=2,3']\nexpected = { 2 = '222', 3 = '333' }";
+    course.course.write("e.toml", measure);
+
+    course.run("run 01 --experiment e.toml --sweep roles.learners=3").expect(0, &["222", "333"]);
 }

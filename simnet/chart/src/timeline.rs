@@ -179,7 +179,7 @@ impl Timeline {
             write(area, text, (symbol_x + 14, y), 13, FOREGROUND).map(|()| symbol_x)
         };
 
-        area.draw(&Circle::new((entry("request, at its start")?, y), 2, REQUEST.filled()))?;
+        area.draw(&Circle::new((entry("operation, at its start")?, y), 2, REQUEST.filled()))?;
         if self.runs.iter().any(|run| !run.incomplete.is_empty()) {
             area.draw(&Cross::new((entry("never completed")?, y), 4, INCOMPLETE.stroke_width(2)))?;
         }

@@ -7,9 +7,9 @@
 )]
 
 use super::points::{Point, Points};
-use super::style;
 use super::table::Row;
-use crate::measures::UNREACHED;
+use super::{omitted, style};
+use crate::measures::{UNREACHED, latency_of};
 use anyhow::{Result, ensure};
 use course_run::study::Flags;
 use simnet::lab::Times;
@@ -21,11 +21,6 @@ use std::path::Path;
 const COLUMN_SUFFIX: &str = " [distribution]";
 /// The smallest vertical distance between two corners of a line, which keeps the file small.
 const MIN_STEP: f64 = 0.001;
-
-/// Returns the latency to which a metric belongs: `Asked to Answered` for `Asked to Answered p99`.
-fn latency_of(metric: &str) -> &str {
-    [" p90", " p99", " longest"].iter().find_map(|suffix| metric.strip_suffix(suffix)).unwrap_or(metric)
-}
 
 /// Returns the CSV cells for a run's distributions. Each has the number of samples and their quantiles in
 /// microseconds, as in `n=3 10 12 40`. A per-node or per-site latency is stored only if it is the `selected` metric.
@@ -56,11 +51,14 @@ pub fn lacks_distribution(row: &Row, selected: Option<&str>) -> bool {
     match selected.map(latency_of) {
         Some(latency) => {
             let longest = format!("{latency} longest");
-            let has_latency = row.measures.iter().any(|measured| measured.name == longest);
+            let has_latency = row.measure(&longest).is_some_and(|us| us != UNREACHED);
             has_latency && samples(row, latency).is_empty()
         }
         None => {
-            let has_latency = row.measures.iter().any(|measured| measured.name.ends_with(" longest"));
+            let has_latency = row
+                .measures
+                .iter()
+                .any(|measured| measured.name.ends_with(" longest") && measured.number != UNREACHED);
             let has_distribution = row.others.iter().any(|(column, _)| column.ends_with(COLUMN_SUFFIX));
             has_latency && !has_distribution
         }
@@ -129,7 +127,7 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
     let mut predicted = Vec::new();
     for (point, samples) in points.all.iter().zip(pooled) {
         let swept = point.swept.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-        let name = style::legend(swept.filter(|(key, _)| varies(key)), &study.measure);
+        let name = style::legend(swept.filter(|(key, _)| varies(key)), study);
         if let Some(us) = predicted_us(point) {
             let vertical = vec![(us / scale, 0.0), (us / scale, 1.0)];
             predicted.push(Line { name: name.clone(), strokes: vec![vertical], bars: Vec::new() });
@@ -148,8 +146,9 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
         vec![format!("Each line pools the {pooled} of {}.", crate::show::count(study.runs as usize, "run"))];
     let unfinished: usize = points.all.iter().map(|point| point.runs() - point.finished()).sum();
     if unfinished > 0 {
-        notes.push(format!("Unfinished runs: {unfinished}. Their pending requests are not included."));
+        notes.push(format!("Unfinished runs: {unfinished}."));
     }
+    notes.extend(omitted::sentences(points, [latency]));
     style::write(points, axes, lines, notes, path)
 }
 

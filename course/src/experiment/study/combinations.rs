@@ -80,7 +80,9 @@ pub fn all(
         let experiment = folder.join(format!("{}.json", combinations.len()));
         let (contents, list) = match validated(&base, &keys, program, &experiment)? {
             Ok(validated) => validated,
-            Err(error) => bail!(sweep::explain_error(&error, file.as_deref(), &swept)),
+            Err(error) => {
+                bail!(sweep::explain_error(&error, file.as_deref(), &sweep::as_written(sweeps, &swept)))
+            }
         };
 
         let mut parameters = csv_parameters(lab, &world, transport.as_deref(), &contents);
@@ -143,7 +145,7 @@ fn name_links(
 /// `effective_roles` holds what it uses in each.
 fn overridden_roles(sweeps: &[Sweep], effective_roles: &[Value]) -> Vec<String> {
     let mut notes = Vec::new();
-    for Sweep { key, values } in sweeps {
+    for Sweep { key, values, .. } in sweeps {
         let Some(role) = key.strip_prefix("roles.") else { continue };
         let Some(used) = effective_roles.first().and_then(|roles| roles.get(role)) else { continue };
         if values.len() > 1 && effective_roles.iter().all(|roles| roles.get(role) == Some(used)) {

@@ -4,6 +4,7 @@
 mod cdf;
 mod combinations;
 pub(crate) mod notes;
+pub(crate) mod omitted;
 pub(crate) mod overload;
 mod placement;
 mod plot;
@@ -80,9 +81,9 @@ struct Performed {
 /// exit status of all runs, or 1 if a metric violates a bound in the experiment's `[hold]` table.
 pub fn run(request: &Request) -> Result<u8> {
     let &Request { args, workspace, ref lab, seed, ref claims, .. } = request;
-    if args.shows_one_run() {
+    if args.shows_one_run() || args.operations.is_some() {
         bail!(
-            "--page, --svg and --links apply to a single run and cannot be used in a study; next: remove them"
+            "--operations, --page, --svg and --links apply to a single run and cannot be used in a study; next: remove them"
         );
     }
     let flags = &args.study;
@@ -199,12 +200,12 @@ fn requested_sweeps(args: &Args, claims: &Claims) -> Result<Vec<Sweep>> {
         }
     }
     if let Some(worlds) = &args.compare {
-        sweeps.push(Sweep { key: WORLD.to_owned(), values: worlds.to_vec() });
+        sweeps.push(Sweep { key: WORLD.to_owned(), written: WORLD.to_owned(), values: worlds.to_vec() });
     }
 
     for (index, sweep) in sweeps.iter().enumerate() {
         if sweeps[..index].iter().any(|earlier| earlier.key == sweep.key) {
-            bail!("{} is swept more than once; next: list all of its values in one sweep", sweep.key);
+            bail!("{} is swept more than once; next: list all of its values in one sweep", sweep.written);
         }
     }
     Ok(sweeps)
@@ -229,6 +230,18 @@ impl Study<'_> {
     /// Returns the seeds that each combination runs with.
     fn seeds(&self) -> impl Iterator<Item = u64> {
         (0..self.runs).map(|run| self.seed.wrapping_add(run.into()))
+    }
+
+    /// Returns a canonical key as the user wrote it.
+    fn written<'a>(&'a self, key: &'a str) -> &'a str {
+        sweep::written(&self.sweeps, key)
+    }
+
+    /// Formats swept values as in `roles.members=3 network.loss=5%`.
+    fn assignments(&self, swept: &[(String, String)]) -> String {
+        let all: Vec<String> =
+            swept.iter().map(|(key, value)| format!("{}={value}", self.written(key))).collect();
+        all.join(" ")
     }
 
     /// Reads the runs that are already in the CSV file. Fails if they used different parameters.
@@ -320,10 +333,19 @@ impl Study<'_> {
         self.args.study.timeline.is_some() && seed == self.seed
     }
 
-    /// Returns whether `row` has the latency distribution that `--cdf` needs, and link counters if the study names one.
+    /// Returns whether `row` has the latency distribution that `--cdf` needs, and any link counter or measure of
+    /// failures that the study names. The file of an earlier release may lack those.
     fn is_complete(&self, row: &Row) -> bool {
         let mut named =
             self.args.study.measure.iter().chain(&self.measure.only).chain(self.claims.hold.keys());
+        let lacks_failures = row.measure("silence").is_some() && row.measure("failed").is_none();
+        if lacks_failures
+            && named.clone().any(|name| {
+                ["failed", "pending", "gap"].contains(&&**name) || name.ends_with(measures::OMITTED)
+            })
+        {
+            return false;
+        }
         let has_counters = row.measures.iter().any(|measured| measures::is_counter(&measured.name));
         let has_links = !["local", "docker", kubernetes::WORLD].contains(&row.parameter("world"));
         if has_links && !has_counters && named.any(|name| measures::is_counter(name)) {
@@ -354,7 +376,7 @@ impl Study<'_> {
                 {
                     warn(format_args!("\nwarning, after the first run of each combination: {error}"));
                 }
-                progress.print(done, combination, seed);
+                progress.print(done, &self.assignments(&combination.swept), seed);
                 let row = match self.once(combination, seed, performed)? {
                     Ok(row) => row,
                     Err(status) => return Ok(Some(status)),
@@ -393,6 +415,8 @@ impl Study<'_> {
             None
         };
 
+        let worlds: BTreeSet<&str> =
+            self.combinations.iter().map(|combination| &*combination.world).collect();
         let run = Run {
             world,
             transport,
@@ -402,6 +426,8 @@ impl Study<'_> {
             kubernetes: &self.kubernetes,
             trace: trace.as_deref(),
             time_series: self.is_drawn(seed),
+            operations: None,
+            study_worlds: &Vec::from_iter(worlds),
             quiet: true,
         };
         let (status, line) = match run.of(self.workspace, self.lab, &self.program)? {
@@ -411,7 +437,11 @@ impl Study<'_> {
                     let file = self.lab.experiment(self.args.experiment.as_deref());
                     warn(format_args!(
                         "\nerror: {}",
-                        sweep::explain_error(&said, file.as_deref(), &combination.swept)
+                        sweep::explain_error(
+                            &said,
+                            file.as_deref(),
+                            &sweep::as_written(&self.sweeps, &combination.swept)
+                        )
                     ));
                 }
                 return Ok(Err(status));
@@ -435,7 +465,7 @@ impl Study<'_> {
         }
         if self.is_drawn(seed) {
             let varied = combination.swept.iter().filter(|(key, _)| key != WORLD);
-            let values = style::legend(varied.map(|(key, value)| (&**key, &**value)), &self.measure);
+            let values = style::legend(varied.map(|(key, value)| (&**key, &**value)), self);
             performed.to_draw.push(timeline::Named { values, outcome: outcome.clone() });
         }
 
@@ -530,7 +560,7 @@ struct Progress {
 }
 
 impl Progress {
-    fn print(&self, done: usize, combination: &Combination, seed: u64) {
+    fn print(&self, done: usize, swept: &str, seed: u64) {
         let took_us = wall_clock().saturating_sub(self.started).as_micros();
         // There is no estimate until one run has finished.
         let left_us = (took_us * (self.all - done) as u128).checked_div(done as u128);
@@ -540,8 +570,8 @@ impl Progress {
             Some(seconds @ ..120) => format!(", about {seconds} s left"),
             Some(seconds) => format!(", about {} min left", seconds.div_ceil(60)),
         };
-        let what = combination.swept.iter().map(|(key, value)| format!(" {key}={value}")).collect::<String>();
-        let line = format!("{done} of {} runs{left};{what} seed {seed}", self.all);
+        let what = format!("{swept} seed {seed}");
+        let line = format!("{done} of {} runs{left}; {}", self.all, what.trim_start());
         if terminal::supports_ansi(&stderr()) {
             let line: String = line.chars().take(terminal::width() - 1).collect();
             eprint!("{CLEAR_LINE}{line}");

@@ -21,17 +21,19 @@ pub struct Note {
     /// The number of runs in the study.
     all_runs: usize,
     /// The swept values that all runs with the note have, and that some other run does not have.
-    only_with: Vec<String>,
+    only_with: Vec<(String, String)>,
+    /// Those values as text, with the keys as the user wrote them.
+    condition: String,
 }
 
 impl Note {
     /// Formats the note, and says which runs it applies to unless it applies to all.
     fn line(&self) -> String {
-        let Note { runs, all_runs, only_with, text } = self;
-        match &only_with[..] {
+        let Note { runs, all_runs, condition, text, .. } = self;
+        match &**condition {
             _ if runs == all_runs => text.clone(),
-            [] => format!("in {runs} of {all_runs} runs: {text}"),
-            values => format!("in {runs} of {all_runs} runs ({}): {text}", values.join(" ")),
+            "" => format!("in {runs} of {all_runs} runs: {text}"),
+            _ => format!("in {runs} of {all_runs} runs ({condition}): {text}"),
         }
     }
 }
@@ -54,8 +56,9 @@ fn of_row(row: &Row) -> impl Iterator<Item = &str> {
 pub fn of(points: &Points<'_>) -> Vec<Note> {
     let all_runs = points.all.iter().map(Point::runs).sum();
     let on_sweeps = points.study.notes.iter().cloned().chain(ineffective_sweeps(points));
-    let mut notes: Vec<Note> =
-        on_sweeps.map(|text| Note { text, runs: all_runs, all_runs, only_with: Vec::new() }).collect();
+    let mut notes: Vec<Note> = on_sweeps
+        .map(|text| Note { text, runs: all_runs, all_runs, only_with: Vec::new(), condition: String::new() })
+        .collect();
 
     let mut occurrences = Vec::new();
     for point in &points.all {
@@ -66,10 +69,11 @@ pub fn of(points: &Points<'_>) -> Vec<Note> {
         for (key, value) in affected[0].swept {
             let has_value = |point: &Point<'_>| point.value(key) == value;
             if affected.iter().copied().all(has_value) && !points.all.iter().all(has_value) {
-                only_with.push(format!("{}={value}", sweep::standard_key(key)));
+                only_with.push((key.clone(), value.clone()));
             }
         }
-        notes.push(Note { text: text.to_owned(), runs: affected.len(), all_runs, only_with });
+        let condition = points.study.assignments(&only_with);
+        notes.push(Note { text: text.to_owned(), runs: affected.len(), all_runs, only_with, condition });
     }
     notes
 }
@@ -82,8 +86,11 @@ fn ineffective_sweeps(points: &Points<'_>) -> Vec<String> {
 
     let mut notes = Vec::new();
     for sweep in points.study.sweeps.iter().filter(|sweep| sweep.values.len() > 1) {
-        let key = sweep::standard_key(&sweep.key);
-        if !known.iter().any(|note| note.contains(&key)) && !changes_a_measure(points, sweep) {
+        let key = &sweep.written;
+        let standard = sweep::standard_key(&sweep.key);
+        if !known.iter().any(|note| note.contains(key) || note.contains(&standard))
+            && !changes_a_measure(points, sweep)
+        {
             notes.push(format!(
                 "every value of {key} gave exactly the same results, so it is overridden or does not matter here"
             ));
@@ -114,10 +121,13 @@ pub fn report(notes: &[Note]) -> String {
 
 /// Returns the value of `notes` in a study's JSON report.
 pub fn json(notes: &[Note]) -> Value {
-    notes
-        .iter()
-        .map(|note| json!({"text": note.text, "runs": note.runs, "only_with": note.only_with}))
-        .collect()
+    let mut all = Vec::new();
+    for note in notes {
+        let only_with =
+            note.only_with.iter().map(|(key, value)| format!("{}={value}", sweep::standard_key(key)));
+        all.push(json!({"text": note.text, "runs": note.runs, "only_with": Vec::from_iter(only_with)}));
+    }
+    all.into()
 }
 
 /// Returns the sentences for the caption of a figure.

@@ -47,7 +47,7 @@ pub fn caption(points: &Points<'_>) -> Option<String> {
 pub fn report(points: &Points<'_>) -> String {
     let mut text = String::new();
     for point in points.all.iter().filter(|point| point.overloaded() > 0) {
-        let name = point.named();
+        let name = points.prefix(point);
         let overloaded = point.overloaded();
         let runs = point.runs();
         text += &format!("warning: {name}the host was overloaded in {overloaded} of {runs} runs\n");

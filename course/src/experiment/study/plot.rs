@@ -7,9 +7,10 @@
     reason = "floats only position the plot; they cannot affect a run"
 )]
 
+use super::omitted;
 use super::points::{Point, Points, Quartiles};
 use super::style::{self, unit_of};
-use super::sweep::Sweep;
+use super::sweep::{Sweep, canonical_key};
 use crate::measures::{THROUGHPUT, UNREACHED};
 use crate::run::Args;
 use crate::show;
@@ -60,7 +61,7 @@ fn parse_with_suffix(values: &[String], suffix: &str) -> Option<Vec<f64>> {
 }
 
 /// Returns the x-axis, the position of each value on it, and whether the points should be connected.
-fn x_axis(Sweep { key, values }: &Sweep, settings: &Measure) -> Result<(Axis, Vec<f64>, bool)> {
+fn x_axis(Sweep { written: key, values, .. }: &Sweep, settings: &Measure) -> Result<(Axis, Vec<f64>, bool)> {
     let label =
         |unit| settings.x_label.clone().unwrap_or_else(|| style::label(&style::key_in_words(key), unit));
     let Some((numbers, unit)) = parse_quantities(values) else {
@@ -112,9 +113,9 @@ fn line(name: String, points: &[(f64, Quartiles)], is_connected: bool, scale: f6
 
 /// Returns the sweep on the x-axis: the one that `--x` names, or else the first with several values.
 fn x_sweep<'a>(args: &Args, sweeps: &'a [Sweep]) -> Result<&'a Sweep> {
-    let keys = || sweeps.iter().map(|sweep| &*sweep.key);
+    let keys = || sweeps.iter().map(|sweep| &*sweep.written);
     match &args.study.x {
-        Some(x) => sweeps.iter().find(|sweep| sweep.key == *x).with_context(|| {
+        Some(x) => sweeps.iter().find(|sweep| sweep.key == canonical_key(x)).with_context(|| {
             let known = keys().collect::<Vec<_>>().join(", ");
             format!("--x must be a key that is swept ({known}), got `{x}`{}", hint(x, keys()))
         }),
@@ -176,7 +177,9 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
         }
     }
     let all = style::with_predictions(measured, predicted, &measure.name, &study.measure);
-    style::write(points, (across, up), all, notes(points, measure.unit), path)
+    let mut caption = notes(points, measure.unit);
+    caption.extend(omitted::sentences(points, [&*measure.name]));
+    style::write(points, (across, up), all, caption, path)
 }
 
 /// Builds a [`line()`] for each of `series`.
@@ -214,7 +217,7 @@ fn series(points: &Points<'_>, x: &Sweep, positions: &[f64], measure: &str) -> V
         let Some(index) = x.values.iter().position(|value| value == point.value(&x.key)) else { continue };
         let Some(quartiles) = point.quartiles(measure) else { continue };
         let swept = others.iter().map(|other| (&*other.key, point.value(&other.key)));
-        let name = style::legend(swept, &points.study.measure);
+        let name = style::legend(swept, points.study);
         named_values.push((name, (positions[index], quartiles)));
     }
 

@@ -1,7 +1,7 @@
 //! Summarizes the runs of each parameter combination as medians and quartiles.
 
 use super::table::{HELD, Row, units};
-use super::{Study, notes, overload, sweep};
+use super::{Study, notes, omitted, overload, sweep};
 use crate::measures::{self, Measured, UNREACHED, rank};
 use crate::{show, table};
 use anyhow::{Context, Result, ensure};
@@ -162,12 +162,6 @@ impl Point<'_> {
             "overloaded": self.overloaded(),
         })
     }
-
-    /// Returns the prefix for output lines about this combination, such as `roles.members=3: `.
-    pub(super) fn named(&self) -> String {
-        let values: Vec<String> = self.swept.iter().map(|(key, value)| format!("{key}={value}")).collect();
-        if values.is_empty() { String::new() } else { values.join(" ") + ": " }
-    }
 }
 
 /// Returns the value that one run contributes to the quartiles of `measure`.
@@ -183,10 +177,22 @@ fn ranked_value(row: &Row, measure: &str, unit: Unit) -> Option<u64> {
     }
 }
 
-/// Returns the entry of `measure.expected` for the first of the `swept` values that has one. `units` has the unit
-/// of each measure.
+/// Returns the key whose values `measure.expected` lists. It is the swept key with the most listed values, and one that
+/// the file itself sweeps if possible, because a flag may add another key with the same values.
+fn expected_key(study: &Study<'_>) -> Option<String> {
+    let listed = |sweep: &&sweep::Sweep| {
+        sweep.values.iter().filter(|value| study.measure.expected.contains_key(*value)).count()
+    };
+    let in_file: Vec<sweep::Sweep> =
+        study.measure.sweep.iter().filter_map(|text| text.parse().ok()).collect();
+    let candidates = if in_file.iter().any(|sweep| listed(&sweep) > 0) { &in_file } else { &study.sweeps };
+    // Of equal maxima, `max_by_key` returns the last.
+    Some(candidates.iter().rev().max_by_key(listed)?.key.clone())
+}
+
+/// Returns the entry of `measure.expected` for the `swept` values. `units` has the unit of each measure.
 fn expected(study: &Study<'_>, swept: &[(String, String)], units: &[(&str, Unit)]) -> Option<Measured> {
-    let text = swept.iter().find_map(|(_, value)| study.measure.expected.get(value))?;
+    let text = study.measure.expected.get(sweep::value(swept, &expected_key(study)?))?;
     let (given_unit, number) = Unit::read(text)?;
     let main_measure = study.measure.only.first()?;
     let &(_, unit) = units.iter().find(|(name, _)| name == main_measure)?;
@@ -213,6 +219,11 @@ impl<'a> Points<'a> {
             point.expected = expected(study, point.swept, &units);
         }
         Points { all, study }
+    }
+
+    /// Returns the prefix for output lines about `point`, such as `roles.members=3: `.
+    pub(super) fn prefix(&self, point: &Point<'_>) -> String {
+        if point.swept.is_empty() { String::new() } else { self.study.assignments(point.swept) + ": " }
     }
 
     /// Returns the worst exit status of all runs. An invariant violation (1) is worse than a run without a
@@ -289,6 +300,7 @@ impl<'a> Points<'a> {
         let shown = self.shown_measures()?;
         let (held, mut bounds_report) = self.holds()?;
         let notes = notes::of(self);
+        bounds_report.push_str(&omitted::report(self, shown.iter().map(String::as_str)));
         bounds_report.push_str(&notes::report(&notes));
         bounds_report.push_str(&overload::report(self));
 
@@ -358,7 +370,7 @@ impl<'a> Points<'a> {
     /// Formats the quartiles of `measures`, with one row per parameter combination.
     fn format_table(&self, measures: &[String]) -> String {
         let measure_heads: Vec<String> = measures.iter().map(|measure| format!(">{measure}")).collect();
-        let mut heads: Vec<&str> = self.study.sweeps.iter().map(|sweep| &*sweep.key).collect();
+        let mut heads: Vec<&str> = self.study.sweeps.iter().map(|sweep| &*sweep.written).collect();
         heads.push(">finished");
         heads.extend(measure_heads.iter().map(String::as_str));
 
@@ -376,7 +388,7 @@ impl<'a> Points<'a> {
     /// whether all are met, and a report. A ratio bound applies to the largest median divided by the
     /// smallest.
     fn holds(&self) -> Result<(bool, String)> {
-        let medians = self.all.iter().map(|point| (point.named(), point.medians()));
+        let medians = self.all.iter().map(|point| (self.prefix(point), point.medians()));
         measures::hold_all(&self.study.claims.hold, medians, ", largest to smallest", |name| {
             self.spread_percent(name)
         })

@@ -43,9 +43,8 @@ pub fn label(name: &str, unit: &str) -> String {
 /// Returns an experiment key in words: `topology.loss` is `link loss`, and `roles.back_off` is `back off`.
 pub fn key_in_words(key: &str) -> String {
     let name = key.rsplit('.').next().unwrap_or(key).replace('_', " ");
-    let name = if name == "lasts" { "duration".to_owned() } else { name };
     match key.split(['.', '[']).next() {
-        Some("weather") => format!("message {name}"),
+        Some("network" | "weather") => format!("message {name}"),
         Some("topology") if key.starts_with("topology.links.") => {
             let link = key.trim_start_matches("topology.links.").rsplit_once('.').unwrap_or_default().0;
             format!("{name} of link {link}")
@@ -57,14 +56,14 @@ pub fn key_in_words(key: &str) -> String {
     }
 }
 
-/// Returns the legend entry for a combination of swept values. `settings.legend` may rename a value.
-pub fn legend<'a>(swept: impl Iterator<Item = (&'a str, &'a str)>, settings: &Measure) -> String {
+/// Returns the legend entry for a combination of swept values. `measure.legend` may rename a value.
+pub fn legend<'a>(swept: impl Iterator<Item = (&'a str, &'a str)>, study: &Study<'_>) -> String {
     let mut entries = Vec::new();
     for (key, value) in swept {
-        entries.push(match (settings.legend.get(value), key) {
+        entries.push(match (study.measure.legend.get(value), study.written(key)) {
             (Some(name), _) => name.clone(),
             (None, WORLD | "placement.first") => value.to_owned(),
-            (None, _) => format!("{} {value}", key.rsplit('.').next().unwrap_or(key).replace('_', " ")),
+            (None, key) => format!("{} {value}", key.rsplit('.').next().unwrap_or(key).replace('_', " ")),
         });
     }
     entries.join(", ")
@@ -171,7 +170,7 @@ pub fn write(
         shared.push(format!("transport {transport}"));
     }
     let fixed = sweeps.iter().filter(|sweep| sweep.values.len() == 1);
-    shared.extend(fixed.map(|sweep| format!("{} {}", sweep.key, sweep.values[0])));
+    shared.extend(fixed.map(|sweep| format!("{} {}", sweep.written, sweep.values[0])));
     if study.measure.warmup.0 > 0 {
         shared.push(format!("warm-up {}", study.measure.warmup));
     }

@@ -48,6 +48,11 @@ impl Row {
         self.result == HELD || self.result == UNKNOWN
     }
 
+    /// Returns the value of a measure, if the run has reported it.
+    pub fn measure(&self, name: &str) -> Option<u64> {
+        Some(self.measures.iter().find(|measured| measured.name == name)?.number)
+    }
+
     /// Returns the value of a parameter, or an empty string if the experiment does not set it.
     pub fn parameter(&self, key: &str) -> &str {
         super::sweep::value(&self.parameters, key)
@@ -131,6 +136,7 @@ fn parse_row(record: &[String], head: &[&str], seed_column: usize, path: &Path) 
             row.others.push(text);
         }
     }
+    measures::mark_unreached(&mut row.measures);
     Ok(row)
 }
 
@@ -264,10 +270,13 @@ impl<'a> Columns<'a> {
         let mut cells: Vec<String> =
             self.parameters.iter().map(|key| row.parameter(key).to_owned()).collect();
         cells.extend([row.seed.to_string(), row.commit.clone(), row.result.clone()]);
-        for &(name, _) in &self.measures {
+        for &(name, unit) in &self.measures {
             // Text that the user has written in this column is kept as it is.
             let text = super::sweep::value(&row.others, name);
             cells.push(match row.measures.iter().find(|measured| measured.name == name) {
+                Some(measured) if unit == Unit::Time && measured.number == measures::UNREACHED => {
+                    String::new()
+                }
                 Some(measured) if measured.unit == Unit::Decimal => Unit::Decimal.show(measured.number),
                 Some(measured) if text.is_empty() => measured.number.to_string(),
                 _ => text.to_owned(),

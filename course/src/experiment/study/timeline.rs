@@ -14,19 +14,15 @@ use anyhow::{Context, Result, ensure};
 use course_run::study::Flags;
 use simnet::delay::format_us;
 use simnet::lab::measure::Scale;
+use simnet::lab::operations::Rate;
+use simnet::lab::operations::time_series::{FaultSpan, TimeSeries};
 use simnet::lab::result::timeline::rounded;
-use simnet::lab::time_series::{FaultSpan, TimeSeries};
 use simnet_chart::timeline::{Mark, Run, Timeline};
 use simnet_chart::{Axis, abbreviate};
 use std::path::Path;
 
 /// The maximum number of runs in one figure.
 const MAX_RUNS: usize = 6;
-/// The range of the number of intervals in which the throughput is shown.
-const MIN_INTERVALS: u64 = 20;
-const MAX_INTERVALS: u64 = 120;
-/// The number of requests that an average interval should have, so that the line is not mostly noise.
-const REQUESTS_PER_INTERVAL: u64 = 5;
 /// The maximum number of faults and of leaders to mark in one run.
 const MAX_MARKS: usize = 200;
 
@@ -75,10 +71,10 @@ pub fn plot(request: &Request, runs: &[Named], notes: Vec<String>, path: &Path) 
     let (time_unit, time) = style::unit_of(end_us as f64);
     // Most requests are far faster than the slowest, so their latencies are never shown in seconds.
     let (latency_unit, latency) = style::unit_of(longest_us.unwrap_or_default().min(1_000_000) as f64);
-    let scales = Scales { time, latency, interval_us: interval_us(&series, end_us) };
+    let scales = Scales { time, latency };
     let drawn: Vec<Run> = runs.iter().zip(&series).map(|(run, series)| scales.convert(run, series)).collect();
 
-    let mut caption = explanation(&series, runs, scales.interval_us);
+    let mut caption = explanation(&series, runs);
     caption.extend(notes);
     caption.push(format!("Lab {}, seed {seed}", lab.short()));
     let highest = drawn.iter().flat_map(|run| &run.throughput).map(|(_, rate)| *rate).fold(0.0, f64::max);
@@ -96,11 +92,11 @@ pub fn plot(request: &Request, runs: &[Named], notes: Vec<String>, path: &Path) 
 }
 
 /// Returns the sentences of the caption that say what is drawn.
-fn explanation(series: &[&TimeSeries], runs: &[Named], interval_us: u64) -> Vec<String> {
+fn explanation(series: &[&TimeSeries], runs: &[Named]) -> Vec<String> {
     let mut sentences = Vec::new();
     if let Some(latency) = series.iter().find_map(|series| series.latency.as_ref()) {
-        let interval = format_us(interval_us);
-        sentences.push(format!("Latency: {latency}. Throughput: in intervals of {interval}."));
+        sentences
+            .push(format!("Latency: {latency}. Throughput: the mean of each period with a steady rate."));
     }
     if series.iter().any(|series| series.completed() > series.requests_us.len() as u64) {
         sentences.push(
@@ -131,29 +127,12 @@ fn latency_axis(runs: &[Run], unit: &str, flags: &Flags) -> Result<Axis> {
     style::axis(latencies.into_iter(), scale, title)
 }
 
-/// Returns the length of the intervals in which the throughput is shown: 1, 2 or 5 times a power of 10, and a
-/// multiple of the intervals in which the runs have counted.
-fn interval_us(series: &[&TimeSeries], end_us: u64) -> u64 {
-    let most_requests = series.iter().map(|series| series.completed()).max().unwrap_or_default();
-    let intervals = (most_requests / REQUESTS_PER_INTERVAL).clamp(MIN_INTERVALS, MAX_INTERVALS);
-    let mut power = series.iter().map(|series| series.bin_us).max().unwrap_or_default().max(1);
-    loop {
-        for digit in [1, 2, 5] {
-            if digit * power >= end_us / intervals {
-                return digit * power;
-            }
-        }
-        power *= 10;
-    }
-}
-
 /// Converts microseconds to the units of the axes.
 struct Scales {
     /// The microseconds in one unit of the time axis.
     time: f64,
     /// The microseconds in one unit of the latency axis.
     latency: f64,
-    interval_us: u64,
 }
 
 impl Scales {
@@ -166,9 +145,14 @@ impl Scales {
         if !values.is_empty() {
             name.push_str(&format!(", {values}"));
         }
-        name.push_str(&format!(": {} completed", show::count(series.completed() as usize, "request")));
+        name.push_str(&format!(": {} completed", show::count(series.completed() as usize, "operation")));
         if series.incomplete > 0 {
             name.push_str(&format!(", and {} did not", series.incomplete));
+        }
+        if let Some(counts) = outcome.times.operations
+            && counts.skipped > 0
+        {
+            name.push_str(&format!(" ({} skipped)", counts.skipped));
         }
 
         let end_us = outcome.virtual_us;
@@ -209,36 +193,11 @@ impl Scales {
 
     /// Returns the corners of a step function of the completed requests per second.
     fn throughput(&self, series: &TimeSeries, end_us: u64) -> Vec<(f64, f64)> {
-        // The last interval takes in the remainder, because a rate over a very short time would be noise.
-        let intervals = (end_us / self.interval_us).max(1);
-        let mut counts = vec![0; intervals as usize];
-        for (bin, count) in (0..).zip(&series.completions) {
-            let interval = (bin * series.bin_us / self.interval_us).min(intervals - 1);
-            counts[interval as usize] += count;
-        }
-
         let mut corners = Vec::new();
-        for (interval, count) in (0..).zip(counts) {
-            let from_us = interval * self.interval_us;
-            let until_us = if interval + 1 == intervals { end_us } else { from_us + self.interval_us };
-            let rate = count as f64 * 1e6 / (until_us - from_us).max(1) as f64;
-            corners.extend([(self.at(from_us), rate), (self.at(until_us), rate)]);
+        for Rate { period_us, count, .. } in series.rates() {
+            let rate = count as f64 * 1e6 / (period_us.end - period_us.start).max(1) as f64;
+            corners.extend([period_us.start, period_us.end].map(|us| (self.at(us.min(end_us)), rate)));
         }
         corners
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn throughput_is_the_count_of_each_interval_divided_by_its_length() {
-        let mut series = TimeSeries::default();
-        series.bin_us = 100_000;
-        series.completions = vec![1, 3, 0, 0, 2, 2, 2];
-        let scales = Scales { time: 1e3, latency: 1.0, interval_us: 200_000 };
-        let corners = [(0.0, 20.0), (200.0, 20.0), (200.0, 0.0), (400.0, 0.0), (400.0, 24.0), (650.0, 24.0)];
-        assert_eq!(scales.throughput(&series, 650_000), corners);
     }
 }

@@ -42,6 +42,8 @@ pub fn run(workspace: &Workspace, labs: &[(Lab, Vec<Question>)]) -> Result<u8> {
                 exec: &[],
                 kubernetes: &[],
                 time_series: false,
+                operations: None,
+                study_worlds: &[],
                 trace: Some(&trace),
                 quiet: false,
             };

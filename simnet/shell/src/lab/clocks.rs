@@ -4,7 +4,7 @@
 //! its concurrent events are ordered by timestamps from different clocks, which can invent or hide a violation of an
 //! invariant about real-time order.
 
-use super::times::Times;
+use super::operations::Times;
 use simnet_core::monitor::{Coverage, Judgement, Monitor, MonitorEvent, Nodes, Violation};
 use simnet_core::{Process, Time};
 

@@ -1,7 +1,7 @@
 //! The faults of an experiment file: checks their targets, injects those on the leader into a simulation, and
 //! lists the ones that a run has had.
 
-use super::time_series::FaultSpan;
+use super::operations::time_series::FaultSpan;
 use crate::local::notes::Notes;
 use crate::local::targets::{LEADER, Planned, expand};
 use simnet_core::Process;

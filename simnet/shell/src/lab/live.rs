@@ -105,8 +105,10 @@ pub(super) fn run(
         conditions.shares_clock = world.shares_clock();
         let host = meter.map(LoadMeter::finish);
         let check_and_print = || {
-            let (replayed, judged, RunSummary { done, outcome, times, waits }) =
+            let (replayed, judged, RunSummary { done, outcome, times, log, waits }) =
                 roles.replay(&conditions, &played.trace).map_err(anyhow::Error::msg)?;
+            notes.add_all(times.failover_note());
+            log.save(arguments.operations.as_deref(), &conditions.locations.names)?;
             let (final_violation, unknown) = match judged {
                 Judgement::Held => (None, None),
                 Judgement::Broken(violation) => (Some(violation), None),

@@ -14,6 +14,7 @@
 //! "Asked to Answered" = "..3x"    # with --compare: measured is at most 3 times predicted
 //! ```
 
+use super::operations::Reporting;
 use serde::{Deserialize, Serialize};
 use simnet_core::delay::{Micros, format_us, parse_us};
 use std::collections::BTreeMap;
@@ -66,6 +67,18 @@ pub enum Scale {
     Linear,
     /// Equal distances are equal ratios
     Log,
+}
+
+impl Measure {
+    /// Returns what to report of a run on one clock. `with_series` adds the data of a timeline.
+    pub(crate) fn reporting(&self, with_series: bool) -> Reporting {
+        Reporting {
+            warmup_us: self.warmup.0,
+            with_quantiles: self.quantiles,
+            with_series,
+            has_several_clocks: false,
+        }
+    }
 }
 
 impl Default for Measure {

@@ -79,6 +79,7 @@ mod clocks;
 pub mod conformance;
 mod custom_commands;
 pub mod experiment;
+mod fault_notes;
 mod faults;
 #[doc(hidden)]
 pub mod hand_calculation;
@@ -86,13 +87,15 @@ mod ignored_keys;
 #[doc(hidden)]
 pub mod links;
 mod live;
+mod long_run;
 pub mod measure;
 mod node;
 mod nodes;
+#[doc(hidden)]
+pub mod operations;
 mod position;
 pub mod programs;
 mod progress;
-mod requests;
 #[doc(hidden)]
 pub mod result;
 mod roles;
@@ -103,23 +106,20 @@ mod setup;
 mod shell;
 mod simulate;
 mod startup;
-mod stopwatch;
 mod sync;
 mod test_case;
-#[doc(hidden)]
-pub mod time_series;
-mod times;
 
 pub use bounds::{Bounds, in_range, keep_links_reliable, reliable_fifo};
 pub use custom_commands::{block_on, fresh_seed};
 pub use node::{NodeArgs, delay, run_node};
 pub use nodes::{NodeInfo, NodeList};
+#[doc(hidden)]
+pub use operations::time_series;
+#[doc(inline)]
+pub use operations::{Latencies, LatencySummary, LeaderFn, Leadership, Stopwatch, Throughput, Times};
 pub use progress::Progress;
-pub use requests::Throughput;
 pub use setup::{GatewayOf, Outputs, Setup, facts, quotient};
 pub use shell::{NoCommands, Shell};
 pub use simnet_core::history::{Call, history_of};
-pub use stopwatch::{Latencies, Stopwatch};
 pub use sync::{MEASURED, measured_sync};
 pub use test_case::TestCase;
-pub use times::{LatencySummary, LeaderFn, Leadership, Times};

@@ -4,13 +4,15 @@
 use super::bounds::Bounds;
 use super::clocks::{self, Except};
 use super::experiment::with_changes;
+use super::fault_notes;
 use super::faults;
 use super::links::LinkCounts;
+use super::long_run;
 use super::measure::Measure;
+use super::operations::{Log, NodeLocations, Recorder, Recording, Reporting, Sources, Times};
 use super::progress::{Folds, Progress};
 use super::setup::{Outputs, Setup};
 use super::test_case::TestCase;
-use super::times::{NodeLocations, Recording, Times, TimingMonitor};
 use crate::local::child::{Ended, play_reporting_leadership, serve_member};
 use crate::local::cluster::Membership;
 use crate::local::live_run::RunEvent;
@@ -63,10 +65,10 @@ impl Conditions {
         Storm { plan: faults::plan_of(faults), ..self.storm.clone() }
     }
 
-    fn recording(&self) -> Recording {
-        let mut recording = Recording::new(&self.measure, self.with_series);
-        recording.has_several_clocks = !self.shares_clock;
-        recording
+    fn times(&self, recording: &Recording) -> Times {
+        let reporting =
+            Reporting { has_several_clocks: !self.shares_clock, ..self.measure.reporting(self.with_series) };
+        Times::of(recording, &self.locations, reporting)
     }
 }
 
@@ -75,6 +77,7 @@ pub(super) struct RunSummary {
     pub done: bool,
     pub outcome: Map<String, Value>,
     pub times: Times,
+    pub log: Log,
     /// One line per node that describes what the node is waiting for.
     pub waits: Vec<String>,
 }
@@ -142,6 +145,15 @@ pub(super) fn erased(setup: impl Setup) -> Box<dyn Roles> {
 struct Typed<S>(S);
 
 impl<S: Setup> Typed<S> {
+    fn sources(&self) -> Sources<S::Node> {
+        Sources {
+            logger: self.0.operation_logger(),
+            latencies: S::LATENCIES,
+            leads: S::LEADS,
+            group: S::leader_group,
+        }
+    }
+
     /// Returns the lab's own results: those of its outputs and nodes, and then those of its messages.
     fn outcome<'a>(
         &self,
@@ -235,37 +247,50 @@ impl<S: Setup> Roles for Typed<S> {
             sim = sim.with_hub(hub).described(format!("{description}; {placed}"));
             counted = Some((counters, placed.graph()));
         }
-        let (timing, recorded) = TimingMonitor::new(S::LEADS, S::LATENCIES, conditions.recording());
-        if S::LEADS.is_some() || S::LATENCIES.is_some() {
-            sim = sim.with_monitor(timing);
-        }
+        let recorder = Recorder::default();
+        sim = sim.with_monitor(recorder.monitor(self.sources()));
 
-        let leader = || recorded.borrow().leader();
+        let leader = || recorder.leader();
+        let mut is_done = case.when_done();
         let done = faults::run_with_leader_faults(
             &mut sim,
             *limit,
-            &mut case.when_done(),
+            &mut |sim| {
+                long_run::reach(sim.now());
+                is_done(sim)
+            },
             on_leader,
             &leader,
             notes,
         );
         sim.conclude(self.0.judge_with_delay(*longest, sim.outputs()));
-        if let Some(placed) = placed {
-            sim.conclude(placed.check_cuts_took_effect(sim.now(), sim.tally()));
+        let cuts = match placed {
+            Some(placed) => placed.check_cuts_took_effect(sim.now(), sim.tally()),
+            None => Judgement::Held,
+        };
+        if fault_notes::study_worlds().is_empty() {
+            // These faults were written by hand, so a fault without any effect is a mistake in the experiment.
+            sim.conclude(cuts);
+            sim.every_fault_must_have_fired();
+        } else if sim.violation().is_none() {
+            notes.add_all(fault_notes::without_effect(&all_faults, &sim.results(), &cuts));
         }
-        // These faults were written by hand, so a fault without any effect is a mistake in the experiment.
-        sim.every_fault_must_have_fired();
+        if !transport.has_datagrams() {
+            notes.add_all(fault_notes::unlike_tcp(&all_faults, placed.is_some(), sim.now().as_micros()));
+        }
 
         let graph = placed.as_ref().map(Placed::graph);
         if sim.violation().is_none() {
             faults::note_late_faults(&all_faults, graph, sim.now().as_micros(), notes);
         }
-        recorded.borrow_mut().faults = faults::simulated_spans(&sim.results(), graph);
+        let recording =
+            recorder.finish(faults::simulated_spans(&sim.results(), graph), sim.now().as_micros());
         let ending = RunSummary {
             done: done
                 || self.0.is_enough(&Progress::new(sim.outputs(), &|node| sim.first_output_index(node))),
             outcome: self.outcome(sim.outputs(), &|node| sim.process(node), sim.tally()),
-            times: Times::of(sim.outputs(), recorded.take(), sim.now().as_micros(), locations),
+            times: conditions.times(&recording),
+            log: recording.log,
             waits: sim.waits(),
         };
         let link_counts = counted.map(|(counters, graph)| counters.read(graph));
@@ -310,17 +335,19 @@ impl<S: Setup> Roles for Typed<S> {
         let unverifiable = if conditions.shares_clock { Vec::new() } else { self.0.real_time_invariants() };
         let monitor = self.0.rules_in(&conditions.storm_with(&conditions.faults()));
         let mut rules = Except { monitor, unverifiable: &unverifiable };
-        let (mut timing, recorded) = TimingMonitor::new(S::LEADS, S::LATENCIES, conditions.recording());
+        let recorder = Recorder::default();
+        let mut timing = recorder.monitor(self.sources());
         let replay = Replay::run(trace, &self.0.cluster(), vec![&mut rules, &mut timing])?;
         let node_outputs: &Outputs<S> = replay.outputs();
         let life = |node| replay.outputs_before_start(node);
         let progress = Progress::new(node_outputs, &life);
         let end_us = trace.events.last().map_or(0, |event| event.at);
-        recorded.borrow_mut().faults = faults::recorded_spans(trace);
+        let recording = recorder.finish(faults::recorded_spans(trace), end_us);
         let ending = RunSummary {
             done: self.0.is_done(&progress) || self.0.is_enough(&progress),
             outcome: self.outcome(node_outputs, &|node| replay.process(node), &replay.replayed.tally),
-            times: Times::of(node_outputs, recorded.take(), end_us, &conditions.locations),
+            times: conditions.times(&recording),
+            log: recording.log,
             waits: replay.waits(),
         };
         let judged = self.0.judge_with_delay(conditions.longest, node_outputs);

@@ -5,11 +5,12 @@ use super::faults;
 use super::ignored_keys::{self, Keys};
 use super::links;
 use super::live;
+use super::long_run;
+use super::operations::NodeLocations;
 use super::result;
 use super::roles::{Conditions, Roles, RunSummary};
 use super::shell::{Protocol, Shell};
 use super::test_case::longest_delay;
-use super::times::NodeLocations;
 use crate::local::docker::Docker;
 use crate::local::kubernetes::{Kubernetes, Settings, Target};
 #[cfg(unix)]
@@ -53,6 +54,9 @@ pub(super) struct Arguments {
     /// Write the trace of the run to this file
     #[arg(long, value_name = "FILE")]
     pub trace: Option<PathBuf>,
+    /// Write the run's requests and deliveries to this file, as CSV
+    #[arg(long, value_name = "FILE")]
+    pub operations: Option<PathBuf>,
     /// Print the report as one JSON object on the last line
     #[arg(long)]
     pub json: bool,
@@ -191,10 +195,7 @@ pub(super) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
     let placed = experiment::place(topology, placement, &roster.names, seed).map_err(invalid)?;
 
     let storm = experiment.storm();
-    let locations = NodeLocations {
-        names: roster.names.clone(),
-        sites: placed.as_ref().map(|placed| placed.nodes().map(|(_, host)| host.clone()).collect()),
-    };
+    let locations = NodeLocations::new(&roster.names, placed.as_ref());
     let has_links = ignored_keys::has_links(&arguments.on);
 
     // The links of a simulated or emulated topology can drop and delay messages, so a run that uses them has
@@ -332,9 +333,14 @@ fn simulated(
     }
     let is_recorded =
         arguments.trace.is_some() || result::is_drawn(arguments, conditions.locations.names.len());
-    let (sim, RunSummary { done, outcome, times, waits }, link_counts) =
-        roles.simulate(&conditions, &Trial::new(seed, is_recorded), &mut notes);
+    let (sim, RunSummary { done, outcome, times, log, waits }, link_counts) =
+        long_run::watch(conditions.limit, || {
+            roles.simulate(&conditions, &Trial::new(seed, is_recorded), &mut notes)
+        });
     let real_us = real_us_since(started);
+    notes.add_all(times.failover_note());
+    log.save(arguments.operations.as_deref(), &conditions.locations.names)?;
+    drop(log);
 
     let recorded = sim.trace(shell.lab);
     if let (Some(path), Some(trace)) = (&arguments.trace, &recorded) {

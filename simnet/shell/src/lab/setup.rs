@@ -1,9 +1,8 @@
 //! The [`Setup`] trait, which describes a lab's protocol so that it can run in every world.
 
 use super::bounds::Bounds;
+use super::operations::{Latencies, LeaderFn, Logger};
 use super::progress::Progress;
-use super::stopwatch::Latencies;
-use super::times::LeaderFn;
 use crate::local::gateway::Gateway;
 use crate::local::transport::TransportKind;
 use serde::Serialize;
@@ -186,6 +185,19 @@ pub trait Setup:
     /// For protocols with a leader: a function that returns a leader's term, view or ballot, such as
     /// `term 3`. Reports use it to list the leaders over time, and a fault can then have `node = "leader"`.
     const LEADS: Option<LeaderFn<Self::Node>> = None;
+
+    /// For protocols in which each of several groups has a leader: returns the group that `node` leads. The measure
+    /// `failover` waits for a successor in the same group.
+    fn leader_group(node: &Self::Node) -> u32 {
+        let _ = node;
+        0
+    }
+
+    /// Returns the logger that writes the rows of a run's operations, instead of the outputs. Only `run` calls this.
+    #[doc(hidden)]
+    fn operation_logger(&self) -> Option<Box<dyn Logger<Self::Node>>> {
+        None
+    }
 
     /// A function that measures the latencies for the report. It is needed only if clients do not emit an
     /// output such as `Asked` at the start of each request.

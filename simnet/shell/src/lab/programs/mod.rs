@@ -5,8 +5,12 @@
 //! file in `local`, `docker` and `mininet`, and `cargo course manifest` can deploy it. It has no simulation and
 //! no traces, because its nodes are not [processes](simnet_core::Process).
 
+mod arrivals;
 mod node;
 mod run;
+
+#[doc(hidden)]
+pub use arrivals::operations_csv;
 
 use super::experiment::{self, File};
 use super::nodes::{NodeInfo, NodeList};
@@ -74,6 +78,13 @@ pub trait Programs: Default + Serialize + DeserializeOwned {
 
     /// Computes the result of the `clients` that have finished.
     fn summarize(&self, clients: &[Client<Self::Observed>]) -> Summary;
+
+    /// Returns how many messages a client has missed before each of its [arrivals](Summary::arrivals), and then how
+    /// many after the last one. Missing entries count as 0.
+    fn missed_messages(&self, observed: &Self::Observed) -> Vec<u64> {
+        let _ = observed;
+        Vec::new()
+    }
 
     /// Stores what the clients of a complete run have observed. The default stores nothing.
     ///

@@ -1,16 +1,16 @@
 //! The `run` command, which starts one process per node on the hosts of a world, and prints the report.
 
 use super::node::Finished;
-use super::{Arrival, Client, Programs, TRANSPORT, names, print_json, read_checked};
+use super::{Client, Programs, TRANSPORT, arrivals, names, print_json, read_checked};
 use crate::lab::experiment::{self, Claims, File};
 use crate::lab::faults;
 use crate::lab::ignored_keys::{Keys, has_links};
 use crate::lab::links;
 use crate::lab::measure::Measure;
+use crate::lab::operations::{NodeLocations, Recording, Times};
 use crate::lab::run::{
     DEFAULT_SEED, REAL_WORLDS, check_exec, exit_when_tool_dies, in_real_world, is_run_by_tool, shown,
 };
-use crate::lab::times::{NodeLocations, Recording, Times};
 use crate::local::fault_injector::WireFaults;
 use crate::local::host_load::LoadMeter;
 use crate::local::live_run::{Description, RunEvent, play};
@@ -53,6 +53,9 @@ pub struct Arguments {
     /// Not supported: runs of this lab have no trace
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
+    /// Write the run's requests and deliveries to this file, as CSV
+    #[arg(long, value_name = "FILE")]
+    operations: Option<PathBuf>,
     /// Print the report as one line of JSON
     #[arg(long)]
     json: bool,
@@ -175,7 +178,6 @@ impl<P: Programs> Run<P> {
         let host = meter.map(LoadMeter::finish);
 
         let waits = self.waits(&finished);
-        let nodes: Vec<NodeId> = finished.keys().copied().collect();
         let clients: Vec<_> =
             finished.into_iter().map(|(node, observed)| self.client(node, observed)).collect();
         let summary = self.file.roles.summarize(&clients);
@@ -183,12 +185,17 @@ impl<P: Programs> Run<P> {
             self.file.roles.store(world.name(), self.seed, &clients)?;
         } else {
             end_us = self.file.limit.0;
+            notes.add("a subscriber did not finish and has reported nothing, so none of its deliveries counts as completed");
         }
 
-        let mut recording = Recording::new(&self.measure, arguments.time_series);
-        recording.faults = faults::recorded_spans(&played.trace);
-        let outputs = &mut outputs_of(summary.arrivals, &nodes, epoch_us.unwrap_or_default());
-        let times = Times::from_json(outputs, recording, end_us, &self.locations());
+        let recording = Recording {
+            faults: faults::recorded_spans(&played.trace),
+            end_us,
+            ..arrivals::record(&self.file.roles, &clients, &summary.arrivals, epoch_us.unwrap_or_default())
+        };
+        let locations = NodeLocations::new(&self.roster.names, self.placed.as_ref());
+        let times = Times::of(&recording, &locations, self.measure.reporting(arguments.time_series));
+        recording.log.save(arguments.operations.as_deref(), &self.roster.names)?;
 
         let mut report = json!({
             "lab": P::LAB,
@@ -249,58 +256,10 @@ impl<P: Programs> Run<P> {
         let path = self.placed.as_ref().map(|placed| path_from_server(placed, node));
         Client { name: self.roster.names[node.index()].clone(), path, observed }
     }
-
-    fn locations(&self) -> NodeLocations {
-        let sites = self.placed.as_ref().map(|placed| placed.nodes().map(|(_, host)| host.clone()).collect());
-        NodeLocations { names: self.roster.names.clone(), sites }
-    }
-}
-
-/// Converts `arrivals` to timed outputs, in the order of their arrival. `nodes` has the node of each client that
-/// they refer to, and the run began at `epoch_us`.
-fn outputs_of(
-    mut arrivals: Vec<Arrival>,
-    nodes: &[NodeId],
-    epoch_us: u64,
-) -> impl Iterator<Item = (u64, NodeId, Value)> {
-    let micros = |ns: i64| ns.max(0).unsigned_abs() / 1000;
-    arrivals.sort_by_key(|arrival| arrival.sent_ns.saturating_add(arrival.latency_ns));
-    arrivals.into_iter().map(move |arrival| {
-        let latency_us = micros(arrival.latency_ns);
-        let at_us = micros(arrival.sent_ns).saturating_sub(epoch_us) + latency_us;
-        (at_us, nodes[arrival.client], json!({ "Received": { "latency_us": latency_us } }))
-    })
 }
 
 fn path_from_server(placed: &Placed, client: NodeId) -> Vec<Link> {
     let graph = placed.graph();
     let path = graph.path(placed.host_of(NodeId(0)), placed.host_of(client));
     path.into_iter().map(|(link, _)| graph.links[link].clone()).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn known_timestamps_give_the_latencies_of_each_subscriber() {
-        // The run begins 5 s after the Unix epoch. Samples are sent at 1 and 2 ms, and take 100 µs to sub1 and
-        // 700 µs to sub2.
-        let mut arrivals = Vec::new();
-        for (client, latency_ns) in [(0, 100_000), (1, 700_000)] {
-            for sent_ns in [5_001_000_000, 5_002_000_000] {
-                arrivals.push(Arrival { client, sent_ns, latency_ns });
-            }
-        }
-        let outputs = &mut outputs_of(arrivals, &[NodeId(1), NodeId(2)], 5_000_000);
-        let locations =
-            NodeLocations { names: ["pub1", "sub1", "sub2"].map(Into::into).to_vec(), sites: None };
-        let times = Times::from_json(outputs, Recording::default(), 3_000, &locations);
-
-        let all = times.latencies["Received latency"];
-        assert_eq!((all.count, all.p50_us, all.longest_us), (4, 100, 700));
-        assert_eq!(times.latencies["Received latency of sub2"].p50_us, 700);
-        assert_eq!(times.last_us["Received"], 2_700);
-        assert_eq!(times.throughput.map(|rate| (rate.requests, rate.period_us)), Some((4, 1_700)));
-    }
 }

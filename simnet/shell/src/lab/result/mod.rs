@@ -6,6 +6,7 @@ pub mod terminal;
 pub mod timeline;
 
 use super::measure::Unit;
+use super::operations::{Counts, Times};
 use super::run::Arguments;
 use super::shell::Shell;
 use outcome::Outcome;
@@ -15,6 +16,7 @@ use simnet_core::diagram::{self, Options};
 use simnet_core::report::{INVARIANT_VIOLATED, RunReport, UNDECIDED, print_error};
 use simnet_core::text::{quoted, sanitize};
 use simnet_core::trace::Trace;
+use std::collections::BTreeSet;
 use std::io::{self, IsTerminal, Write, stdout};
 
 /// The largest cluster that gets a diagram. More nodes do not fit side by side, and tracing them would take
@@ -149,6 +151,12 @@ fn facts_table(outcome: &Outcome) -> String {
         let rate = Unit::Decimal.show(rounded_decimal(rate));
         facts.add_row(["throughput".to_owned(), format!("{rate} per second")]);
     }
+    if let Some(Counts { ok, failed, pending, skipped }) = outcome.times.operations
+        && failed + pending > 0
+    {
+        let counts = format!("{ok} ok, {failed} failed, {pending} pending, {skipped} skipped");
+        facts.add_row(["outcomes".to_owned(), counts]);
+    }
     facts.add_row(["nodes".to_owned(), names(&outcome.nodes)]);
 
     let fired = outcome.faults.iter().filter(|(_, count)| **count > 0);
@@ -208,19 +216,40 @@ fn format_value(value: &Value) -> String {
 
 /// Formats the table of request latencies: overall, per client and per site.
 fn latencies(outcome: &Outcome) -> String {
-    let spans = &outcome.times.latencies;
-    if spans.is_empty() {
+    let Times { latencies, omitted, .. } = &outcome.times;
+    let names: BTreeSet<&String> = latencies.keys().chain(omitted.keys()).collect();
+    if names.is_empty() {
         return String::new();
     }
-    let mut rows = table::with_header(&["latency", ">count", ">p50", ">p90", ">p99", ">max"]);
-    for (name, span) in spans.iter().take(MAX_LATENCY_ROWS) {
-        let times = [span.p50_us, span.p90_us, span.p99_us, span.longest_us]
-            .map(|us| format_us(timeline::rounded(us)));
-        rows.add_row([name.clone(), span.count.to_string()].into_iter().chain(times));
+
+    // If not all rows fit, those of single nodes and sites are left out first.
+    let mut shown = Vec::from_iter(names.iter().copied());
+    shown.sort_by_key(|name| is_partial(name));
+    shown.truncate(MAX_LATENCY_ROWS);
+    shown.sort();
+
+    let mut headings = vec!["latency", ">count", ">p50", ">p90", ">p99", ">max"];
+    if !omitted.is_empty() {
+        headings.push(">never completed");
     }
-    let more = spans.len().saturating_sub(MAX_LATENCY_ROWS);
+    let mut rows = table::with_header(&headings);
+    for name in shown {
+        let span = latencies.get(name).copied().unwrap_or_default();
+        let mut cells = vec![name.clone(), span.count.to_string()];
+        for us in [span.p50_us, span.p90_us, span.p99_us, span.longest_us] {
+            cells.push(if span.count == 0 { "–".to_string() } else { format_us(timeline::rounded(us)) });
+        }
+        cells.push(omitted.get(name).unwrap_or(&0).to_string());
+        rows.add_row(&cells[..headings.len()]);
+    }
+    let more = names.len().saturating_sub(MAX_LATENCY_ROWS);
     let more = if more == 0 { String::new() } else { format!("… {more} more with --json\n") };
     format!("\n{}{more}", table::text(&rows))
+}
+
+/// Returns whether the latency `name` is that of one node or site.
+pub fn is_partial(name: &str) -> bool {
+    name.contains(" of ") || name.contains(" at ")
 }
 
 /// Formats the node count and the node names. For a large cluster, only the first two and the last are

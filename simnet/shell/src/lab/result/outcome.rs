@@ -1,6 +1,6 @@
 //! Parses the JSON report that a lab's binary prints on the last line of `<topic> run … --json`.
 
-use crate::lab::times::Times;
+use crate::lab::operations::Times;
 use crate::local::host_load::HostLoad;
 use anyhow::{Result, anyhow};
 use serde::Deserialize;

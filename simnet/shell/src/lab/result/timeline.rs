@@ -2,7 +2,7 @@
 
 use super::outcome::Outcome;
 use super::table;
-use crate::lab::times::FAILOVER;
+use crate::lab::operations::FAILOVER;
 use simnet_core::delay::format_us;
 use simnet_core::diagram;
 use simnet_core::trace::Trace;

@@ -1,7 +1,7 @@
 //! The data from which `cargo course run --timeline` draws a run. Its size does not grow with the number of
 //! requests.
 
-use super::requests::Requests;
+use super::log::{Log, Row, Status};
 use serde::{Deserialize, Serialize};
 use simnet_core::report::percentile;
 use simnet_core::trace::Name;
@@ -26,7 +26,7 @@ pub struct TimeSeries {
     pub requests_us: Vec<(u64, u64)>,
     /// The number of requests that never completed.
     pub incomplete: u64,
-    /// Their starts, at most one per interval.
+    /// Their starts. Of more than 2,000, at most one per interval is listed.
     pub incomplete_us: Vec<u64>,
     /// The length of the intervals of `completions`, which is a power of 10.
     pub bin_us: u64,
@@ -54,28 +54,32 @@ pub struct FaultSpan {
 
 impl TimeSeries {
     /// Summarizes a run that ended at `end_us`.
-    pub(super) fn of(requests: &Requests, faults: Vec<FaultSpan>, end_us: u64) -> Self {
-        let end_us = requests.completed.iter().map(|sample| sample.ended_us()).fold(end_us, u64::max);
+    pub(super) fn of(log: &Log, latency: String, faults: Vec<FaultSpan>, end_us: u64) -> Self {
+        let completed = log.owed().filter(|row| row.status == Status::Ok);
+        let end_us = completed.clone().map(|row| row.end_us).fold(end_us, u64::max);
         let interval_us = end_us.div_ceil(INTERVALS).max(1);
 
         let mut incomplete_us: Vec<u64> =
-            requests.incomplete.iter().map(|request| request.started_us).collect();
+            log.owed().filter(|row| row.status != Status::Ok).map(|row| row.start_us).collect();
+        let incomplete = incomplete_us.len() as u64;
         incomplete_us.sort_unstable();
-        incomplete_us.dedup_by_key(|started_us| *started_us / interval_us);
+        if incomplete_us.len() > MAX_LISTED {
+            incomplete_us.dedup_by_key(|started_us| *started_us / interval_us);
+        }
 
         let mut bin_us = 1;
         while end_us / bin_us >= MAX_BINS {
             bin_us *= 10;
         }
         let mut completions = vec![0; (end_us / bin_us) as usize + 1];
-        for sample in &requests.completed {
-            completions[(sample.ended_us() / bin_us) as usize] += 1;
+        for row in completed.clone() {
+            completions[(row.end_us / bin_us) as usize] += 1;
         }
 
         TimeSeries {
-            latency: requests.latency.clone(),
-            requests_us: representatives(requests, interval_us),
-            incomplete: requests.incomplete.len() as u64,
+            latency: completed.clone().next().map(|_| latency),
+            requests_us: representatives(completed, interval_us),
+            incomplete,
             incomplete_us,
             bin_us,
             completions,
@@ -90,9 +94,8 @@ impl TimeSeries {
 }
 
 /// Returns the start and the latency of each completed request or, if there are too many, of some per interval.
-fn representatives(requests: &Requests, interval_us: u64) -> Vec<(u64, u64)> {
-    let mut all: Vec<(u64, u64)> =
-        requests.completed.iter().map(|sample| (sample.started_us, sample.latency_us)).collect();
+fn representatives<'a>(completed: impl Iterator<Item = &'a Row>, interval_us: u64) -> Vec<(u64, u64)> {
+    let mut all: Vec<(u64, u64)> = completed.map(|row| (row.start_us, row.latency_us)).collect();
     if all.len() <= MAX_LISTED {
         return all;
     }
@@ -104,32 +107,4 @@ fn representatives(requests: &Requests, interval_us: u64) -> Vec<(u64, u64)> {
     }
     chosen.dedup();
     chosen
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::lab::requests::{Incomplete, Sample};
-    use simnet_core::NodeId;
-
-    #[test]
-    fn million_requests_give_a_small_series_that_keeps_the_outlier_and_all_counts() {
-        let sample =
-            |number: u64| Sample { node: NodeId(0), started_us: 10 * number, latency_us: 1 + number % 7 };
-        let mut completed: Vec<Sample> = (0..1_000_000).map(sample).collect();
-        completed[123_456].latency_us = 900_000;
-        let incomplete = (0..5_000)
-            .map(|number| Incomplete { node: NodeId(0), started_us: number, abandoned_us: None })
-            .collect();
-        let series =
-            TimeSeries::of(&Requests { latency: None, completed, incomplete }, Vec::new(), 10_000_000);
-
-        assert!(serde_json::to_string(&series).unwrap().len() < 50_000);
-        assert!(series.requests_us.contains(&(1_234_560, 900_000)));
-        assert_eq!(
-            (series.completed(), series.incomplete, &series.incomplete_us[..]),
-            (1_000_000, 5_000, &[0][..])
-        );
-        assert_eq!((series.bin_us, series.completions[0], series.completions[123]), (10_000, 1_000, 999));
-    }
 }

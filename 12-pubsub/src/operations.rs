@@ -1,0 +1,99 @@
+//! Writes an experiment's log of operations: one row for each sample and each subscriber that has its topic and a
+//! compatible QoS. Provided code.
+
+use crate::cluster::Roles;
+use crate::contract::fits;
+use crate::node::{Node, Output};
+use crate::rules::SampleId;
+use simnet::lab::operations::{Deliveries, Log, Logger, Status};
+use simnet::{MonitorEvent, NodeId, Nodes};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The deliveries that the subscribers expect.
+pub(crate) struct Operations {
+    roles: Roles,
+    /// The streams of each publisher that has published a sample, by subscriber.
+    streams: BTreeMap<NodeId, BTreeMap<NodeId, Deliveries<SampleId>>>,
+    /// The nodes that have started, and have not crashed since.
+    running: BTreeSet<NodeId>,
+}
+
+impl Operations {
+    pub(crate) fn new(roles: &Roles) -> Self {
+        Operations { roles: roles.clone(), streams: BTreeMap::new(), running: BTreeSet::new() }
+    }
+
+    fn publish(&mut self, publisher: NodeId, sample: SampleId, log: &mut Log) {
+        let kind = log.kind("Published to Heard");
+        let streams = self.streams.entry(publisher).or_insert_with(|| streams_of(&self.roles, publisher));
+        for (&subscriber, stream) in streams {
+            let row = log.start(kind, publisher, Some(subscriber));
+            stream.expect(log, sample, row);
+            // The subscriber may still get the sample later, from a history.
+            if !self.running.contains(&subscriber) {
+                log.set(row, Status::Skipped);
+            }
+        }
+    }
+
+    /// Records what `subscriber` reports about the `count` samples up to `number`.
+    fn report(&mut self, subscriber: NodeId, output: &Output, log: &mut Log) {
+        let (publisher, session, number, count, status) = match *output {
+            Output::Heard { publisher, session, number, .. } => (publisher, session, number, 1, Status::Ok),
+            Output::Missed { publisher, session, number, count } => {
+                (publisher, session, number, count, Status::Failed)
+            }
+            Output::Shadowed { publisher, session, number, count } => {
+                (publisher, session, number, count, Status::Skipped)
+            }
+            Output::Joined { publisher, session, number } => (publisher, session, number, 0, Status::Skipped),
+            _ => return,
+        };
+        let Some(streams) = self.streams.get_mut(&publisher) else { return };
+        let Some(stream) = streams.get_mut(&subscriber) else { return };
+
+        let first = number.saturating_add(1).saturating_sub(count);
+        stream.report(log, (session, first)..=(session, number), status);
+        // A subscriber reports every sample since it has joined, so any earlier one was not owed.
+        stream.end_pending(log, ..(session, first), Status::Skipped);
+    }
+
+    fn crash(&mut self, node: NodeId, log: &mut Log) {
+        self.running.remove(&node);
+        for stream in self.streams.values_mut().filter_map(|streams| streams.get_mut(&node)) {
+            stream.end_pending(log, .., Status::Skipped);
+        }
+        // A subscriber cannot notice that the last samples of a crashed publisher are missing. They have failed, unless
+        // they still arrive.
+        for stream in self.streams.get_mut(&node).into_iter().flat_map(BTreeMap::values_mut) {
+            stream.end_pending(log, .., Status::Failed);
+        }
+    }
+}
+
+/// Returns an empty stream for each subscriber that `publisher` serves.
+fn streams_of(roles: &Roles, publisher: NodeId) -> BTreeMap<NodeId, Deliveries<SampleId>> {
+    let mut streams = BTreeMap::new();
+    for (index, subscriber) in (0..).zip(roles.subscribers()) {
+        if roles.topic(index) == roles.topic(publisher.0)
+            && fits(&roles.offer(publisher.0), &roles.request(index)).is_ok()
+        {
+            streams.insert(subscriber, Deliveries::default());
+        }
+    }
+    streams
+}
+
+impl Logger<Node> for Operations {
+    fn record(&mut self, event: &MonitorEvent<'_, Node>, _nodes: &dyn Nodes<Node>, log: &mut Log) {
+        match *event {
+            MonitorEvent::Output { node, output: Output::Began } => _ = self.running.insert(node),
+            MonitorEvent::Output { node, output: &Output::Published { session, number } } => {
+                self.publish(node, (session, number), log)
+            }
+            MonitorEvent::Output { node, output } => self.report(node, output, log),
+            MonitorEvent::Crashed { node } => self.crash(node, log),
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! Says how many operations the latencies of a table or figure omit, because they never completed.
+
+use super::points::Points;
+use crate::measures::{OMITTED, latency_of};
+use crate::show;
+use simnet::lab::operations::FAILOVER;
+use std::collections::BTreeSet;
+
+/// The maximum number of combinations that a sentence lists.
+const MAX_LISTED: usize = 6;
+
+/// Returns one sentence for each latency among the `shown` measures that omits an operation.
+pub fn sentences<'a>(points: &Points<'_>, shown: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+    let all = points.measures();
+    let mut latencies = BTreeSet::new();
+    for name in shown {
+        let longest = format!("{} longest", latency_of(name));
+        if all.iter().any(|measured| measured.name == longest) {
+            latencies.insert(latency_of(name));
+        } else if ["p50", "p90", "p99", "max"].iter().any(|suffix| name.ends_with(suffix)) {
+            // A lab's own percentile, such as `humidity p50`, is computed from the operations of its first latency.
+            latencies.extend(all.iter().find_map(|measured| measured.name.strip_suffix(" longest")));
+        }
+    }
+
+    let mut sentences = Vec::new();
+    // A missing successor has a note of its own.
+    for latency in latencies.into_iter().filter(|latency| *latency != FAILOVER) {
+        let own_count = format!("{latency}{OMITTED}");
+        let mut total = 0;
+        let mut parts = Vec::new();
+        for point in &points.all {
+            let count: u64 = point.rows.iter().filter_map(|row| row.measure(&own_count)).sum();
+            if count > 0 {
+                total += count;
+                parts.push(format!("{}{count}", points.prefix(point)));
+            }
+        }
+        if total == 0 {
+            continue;
+        }
+
+        let mut sentence =
+            format!("`{latency}` omits {} that never completed", show::count(total as usize, "operation"));
+        if points.study.runs > 1 {
+            sentence.push_str(", over all runs");
+        }
+        if points.all.len() > 1 && parts.len() <= MAX_LISTED {
+            sentence.push_str(&format!(" ({})", parts.join("; ")));
+        }
+        sentences.push(sentence + ".");
+    }
+    sentences
+}
+
+/// Returns the [`sentences`] as lines that follow a table.
+pub fn report<'a>(points: &Points<'_>, shown: impl IntoIterator<Item = &'a str>) -> String {
+    sentences(points, shown).into_iter().map(|sentence| sentence + "\n").collect()
+}

@@ -1,0 +1,68 @@
+//! The notes on what the faults of a simulated run mean. A study merges equal notes, so they name a fault by its index,
+//! and not by the values that a sweep may change.
+
+use crate::local::targets::Planned;
+use simnet_core::fault::{Fault, Late, Scheduled};
+use simnet_core::monitor::Judgement;
+use simnet_core::sim::Results;
+
+/// Returns the worlds of the study that this run is a part of. A single run has none.
+pub(super) fn study_worlds() -> Vec<String> {
+    let worlds = std::env::var("COURSE_STUDY").unwrap_or_default();
+    worlds.split_terminator(',').map(String::from).collect()
+}
+
+/// Returns a note for each of `faults` that began but had no effect. `cuts` is the verdict on the link cuts.
+pub(super) fn without_effect(faults: &[Planned], results: &Results<'_>, cuts: &Judgement) -> Vec<String> {
+    let idle = results.idle_faults();
+    let mut notes = Vec::new();
+    for planned in faults.iter().filter(|planned| planned.scheduled.at.0 <= results.now.as_micros()) {
+        let is_on_leader = results.faults.iter().all(|state| state.scheduled != planned.scheduled);
+        let is_planned = |injected: &&Scheduled| {
+            let mut aimed = planned.clone();
+            if is_on_leader && let Some(node) = injected.fault.nodes().first() {
+                aimed.aim_at(node);
+            }
+            aimed.scheduled == **injected
+        };
+        if idle.iter().any(is_planned) {
+            notes.push(format!("{} had no effect", name(planned)));
+        }
+    }
+    if *cuts != Judgement::Held {
+        notes.push("topology.cuts had no effect".to_string());
+    }
+    notes
+}
+
+/// Returns a note for each of `faults` that has lost messages of a stream, which real TCP would have retransmitted.
+/// Only a run that predicts a real one gets them: one that `has_topology`, or whose study includes a real world.
+pub(super) fn unlike_tcp(faults: &[Planned], has_topology: bool, end_us: u64) -> Vec<String> {
+    let worlds = study_worlds();
+    let predicts_mininet = has_topology || worlds.iter().any(|world| world == "mininet");
+    let predicts_real = has_topology || worlds.iter().any(|world| world != "sim");
+
+    let mut notes = Vec::new();
+    for planned in faults.iter().filter(|planned| planned.scheduled.at.0 <= end_us) {
+        let Scheduled { fault, late, lasts, .. } = &planned.scheduled;
+        let is_cut = matches!(fault, Fault::Partition { .. } | Fault::Isolate { .. } | Fault::OneWay { .. });
+        if is_cut && predicts_real && lasts.is_some() && *late != Late::InOrder {
+            let effect = if *late == Late::Never { "loses" } else { "reorders" };
+            notes.push(format!(
+                "{} {effect} messages in the simulation, whereas real TCP delivers them in order after the fault; \
+                next: add `late = \"in_order\"`, or use topology.cuts",
+                name(planned)
+            ));
+        } else if predicts_mininet && matches!(fault, Fault::Loss { .. }) {
+            notes.push(format!(
+                "{} loses messages in the simulation, whereas TCP on Mininet retransmits them; next: use topology.loss",
+                name(planned)
+            ));
+        }
+    }
+    notes
+}
+
+fn name(planned: &Planned) -> String {
+    format!("faults[{}] ({})", planned.entry, planned.scheduled.fault.kind())
+}

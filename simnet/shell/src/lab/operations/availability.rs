@@ -1,0 +1,111 @@
+//! The measures that depend on when operations started and ended: `throughput`, `silence` and `gap`. Each function
+//! takes the end of the warm-up period and that of the run.
+
+use super::log::{Log, Row, Status};
+use serde::{Deserialize, Serialize};
+use simnet_core::NodeId;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+/// The number of silences to report.
+const MAX_SILENCES: usize = 5;
+
+/// The number of requests that completed in a period.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Throughput {
+    /// The number of completed requests that started after the warm-up period.
+    pub requests: u64,
+    /// The time from the first start after the warm-up to the last end, in microseconds. Failed requests count for it.
+    /// If a request was still pending at the end of the run, the period lasts until then.
+    pub period_us: u64,
+}
+
+impl Throughput {
+    /// Returns the requests per second in thousandths, or `None` if they took no time.
+    pub fn thousandths_per_second(self) -> Option<u64> {
+        if self.requests == 0 {
+            return Some(0);
+        }
+        let period_us = u128::from(self.period_us);
+        // Adding half of the divisor rounds to the nearest thousandth.
+        let rate = (u128::from(self.requests) * 1_000_000_000 + period_us / 2).checked_div(period_us)?;
+        rate.try_into().ok()
+    }
+}
+
+/// Returns the time until which an operation was waited for.
+fn awaited_until(row: &Row, end_us: u64) -> u64 {
+    if row.status == Status::Pending { end_us.max(row.start_us) } else { row.end_us }
+}
+
+/// Returns the throughput of the operations that started after the warm-up period.
+pub(super) fn throughput(log: &Log, warmup_us: u64, end_us: u64) -> Throughput {
+    let counted = log.owed().filter(|row| row.start_us >= warmup_us);
+    let from_us = counted.clone().map(|row| row.start_us).min().unwrap_or_default();
+    let mut until_us = counted.clone().map(|row| row.end_us).max().unwrap_or_default();
+    if log.owed().any(|row| row.status == Status::Pending) {
+        until_us = until_us.max(end_us);
+    }
+    let requests = counted.filter(|row| row.status == Status::Ok).count() as u64;
+    Throughput { requests, period_us: until_us - from_us }
+}
+
+/// Returns the longest periods in which an operation was pending and none succeeded, as (start, end) pairs, longest
+/// first.
+pub(super) fn longest_silences(log: &Log, warmup_us: u64, end_us: u64) -> Vec<(u64, u64)> {
+    let mut starts_us: Vec<u64> = log.owed().map(|row| row.start_us).collect();
+    starts_us.sort_unstable();
+    let mut starts_us = starts_us.into_iter().peekable();
+    let mut by_end: Vec<&Row> = log.owed().collect();
+    by_end.sort_unstable_by_key(|row| (awaited_until(row, end_us), row.status != Status::Ok));
+
+    let mut longest = Vec::new();
+    let mut pending = 0_usize;
+    let mut silent_since_us = 0;
+    for row in by_end {
+        let at_us = awaited_until(row, end_us);
+        while let Some(start_us) = starts_us.next_if(|start_us| *start_us <= at_us) {
+            if pending == 0 {
+                silent_since_us = start_us;
+            }
+            pending += 1;
+        }
+
+        pending -= 1;
+        if row.status != Status::Ok && pending > 0 {
+            continue;
+        }
+        if at_us >= warmup_us {
+            longest.push((silent_since_us.max(warmup_us), at_us));
+            longest.sort_by_key(|(from_us, until_us)| Reverse(until_us - from_us));
+            longest.truncate(MAX_SILENCES);
+        }
+        silent_since_us = at_us;
+    }
+    longest
+}
+
+/// Returns the longest time between two successes at one receiver. So that an outage at either end of the run counts
+/// too, a receiver's first gap begins with its first operation, and its last one lasts while it waits in vain.
+pub(super) fn longest_gap(log: &Log, warmup_us: u64, end_us: u64) -> Option<u64> {
+    let mut by_receiver: BTreeMap<NodeId, Vec<&Row>> = BTreeMap::new();
+    for row in log.owed() {
+        if let Some(receiver) = row.receiver {
+            by_receiver.entry(receiver).or_default().push(row);
+        }
+    }
+
+    let mut longest_us = None;
+    for rows in by_receiver.values() {
+        let successes = rows.iter().filter(|row| row.status == Status::Ok);
+        let mut edges_us: Vec<u64> = successes.map(|row| row.end_us).collect();
+        edges_us.extend(rows.iter().map(|row| row.start_us).min());
+        edges_us.extend(rows.iter().map(|row| awaited_until(row, end_us)).max());
+        edges_us.sort_unstable();
+        for pair in edges_us.windows(2) {
+            longest_us = longest_us.max(pair[1].checked_sub(pair[0].max(warmup_us)));
+        }
+    }
+    longest_us
+}

@@ -1,0 +1,66 @@
+//! Writes the rows of one stream of numbered messages, from one publisher to one receiver.
+
+use super::log::{Log, RowId, Status};
+use std::ops::{Bound, RangeBounds};
+
+/// The row of each message of a stream, whose numbers have the type `N`.
+#[derive(Clone, Debug, Default)]
+pub struct Deliveries<N> {
+    /// The numbers and their rows, in ascending order.
+    rows: Vec<(N, RowId)>,
+    /// No row before this index is pending.
+    settled: usize,
+}
+
+impl<N: Copy + Ord> Deliveries<N> {
+    /// Records that `row` is the delivery of the message `number`.
+    ///
+    /// A restarted publisher may repeat a number, which the receiver delivers only once. The new message then takes
+    /// the place of a pending one, and is skipped otherwise.
+    pub fn expect(&mut self, log: &mut Log, number: N, row: RowId) {
+        match self.rows.binary_search_by_key(&number, |(known, _)| *known) {
+            Ok(index) if log.status(self.rows[index].1) == Status::Pending => {
+                let replaced = std::mem::replace(&mut self.rows[index].1, row);
+                log.set(replaced, Status::Skipped);
+            }
+            Ok(_) => log.set(row, Status::Skipped),
+            Err(index) => {
+                self.rows.insert(index, (number, row));
+                self.settled = self.settled.min(index);
+            }
+        }
+    }
+
+    /// Returns the row of the message `number`, if it has been published.
+    pub fn row(&self, number: N) -> Option<RowId> {
+        let index = self.rows.binary_search_by_key(&number, |(known, _)| *known).ok()?;
+        Some(self.rows[index].1)
+    }
+
+    /// Sets the status of the messages `numbers`, except for those that have been delivered.
+    pub fn report(&mut self, log: &mut Log, numbers: impl RangeBounds<N>, status: Status) {
+        let first = match numbers.start_bound() {
+            Bound::Included(start) => self.rows.partition_point(|(number, _)| number < start),
+            Bound::Excluded(start) => self.rows.partition_point(|(number, _)| number <= start),
+            Bound::Unbounded => 0,
+        };
+        for &(_, row) in self.rows[first..].iter().take_while(|(number, _)| numbers.contains(number)) {
+            if ![Status::Ok, status].contains(&log.status(row)) {
+                log.set(row, status);
+            }
+        }
+        if status == Status::Pending {
+            self.settled = self.settled.min(first);
+        }
+    }
+
+    /// Sets the status of the pending messages among `numbers`, a range without a start.
+    pub fn end_pending(&mut self, log: &mut Log, numbers: impl RangeBounds<N>, status: Status) {
+        while let Some(&(number, row)) = self.rows.get(self.settled)
+            && numbers.contains(&number)
+        {
+            log.end(row, status);
+            self.settled += 1;
+        }
+    }
+}

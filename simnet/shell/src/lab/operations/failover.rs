@@ -1,0 +1,105 @@
+//! The leaders of a run, and the time that it takes to replace one.
+
+use super::time_series::FaultSpan;
+use serde::{Deserialize, Serialize};
+use simnet_core::Name;
+use std::collections::BTreeMap;
+
+/// The name of the latency from a fault on a leader to the start of its successor's term.
+pub const FAILOVER: &str = "failover";
+
+/// A function that returns a node's term as text if the node is a leader, and `None` otherwise.
+pub type LeaderFn<P> = fn(&P) -> Option<String>;
+
+/// A period during which one node acted as leader.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Leadership {
+    /// The name of the leader.
+    pub node: Name,
+    /// The leader's term, view or ballot as text, such as `term 3`.
+    pub term: String,
+    /// The time at which the node became leader, in microseconds.
+    pub from_us: u64,
+    /// The time at which the node stopped being leader, or `None` if it was still leader at the end of the
+    /// run.
+    pub until_us: Option<u64>,
+    /// The group that the node has led.
+    #[serde(skip)]
+    group: u32,
+}
+
+/// The leaderships of a run, in the order in which they began.
+#[derive(Default)]
+pub(crate) struct Leaders(pub(super) Vec<Leadership>);
+
+/// The replacement of one leader.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Failover {
+    pub from_us: u64,
+    /// The start of the successor's term, or `None` if there was no successor.
+    pub until_us: Option<u64>,
+}
+
+impl Leadership {
+    fn is_same_term(&self, other: &Leadership) -> bool {
+        self.node == other.node && self.term == other.term
+    }
+}
+
+impl Leaders {
+    /// Records that `node` leads `group` in `term`, or with `None` that it does not lead.
+    pub fn update(&mut self, at_us: u64, node: &str, group: u32, term: Option<String>) {
+        let current = self.0.iter_mut().rfind(|led| led.until_us.is_none() && &*led.node == node);
+        if current.as_ref().map(|led| &led.term) == term.as_ref() {
+            return;
+        }
+        if let Some(ended) = current {
+            ended.until_us = Some(at_us);
+        }
+        if let Some(term) = term {
+            self.0.push(Leadership { node: node.into(), term, from_us: at_us, until_us: None, group });
+        }
+    }
+
+    /// Returns the leader whose term began last, among the nodes that still act as leaders.
+    pub fn newest(&self) -> Option<Name> {
+        Some(self.0.iter().rfind(|led| led.until_us.is_none())?.node.clone())
+    }
+
+    /// Returns the failovers that `faults` have caused. Of several faults before one change of leader, the first counts.
+    pub(super) fn failovers(&self, faults: &[FaultSpan]) -> Vec<Failover> {
+        // Maps the group and the end of each failover to its start.
+        let mut starts_us = BTreeMap::new();
+        for fault in faults {
+            let (earlier, later) = self.0.split_at(self.0.partition_point(|led| led.from_us < fault.from_us));
+            let Some(hit) = hit_by(fault, earlier) else { continue };
+
+            // A former leader that resumes its old term is no successor.
+            let is_new = |led: &Leadership| !earlier.iter().any(|old| old.is_same_term(led));
+            let successor = later.iter().find(|led| led.group == hit.group && is_new(led));
+            let until_us = successor.map(|led| led.from_us);
+            if !keeps_role(hit, later, fault, until_us.unwrap_or(u64::MAX)) {
+                let start_us = starts_us.entry((hit.group, until_us)).or_insert(fault.from_us);
+                *start_us = fault.from_us.min(*start_us);
+            }
+        }
+        starts_us.into_iter().map(|((_, until_us), from_us)| Failover { from_us, until_us }).collect()
+    }
+}
+
+/// Returns the leadership that `fault` hits, if it is the newest of its group.
+fn hit_by<'a>(fault: &FaultSpan, earlier: &'a [Leadership]) -> Option<&'a Leadership> {
+    // A crash ends the leadership at the very time at which the fault begins.
+    let mut active =
+        earlier.iter().filter(|led| led.until_us.is_none_or(|until_us| until_us >= fault.from_us));
+    let hit = active.clone().rfind(|led| fault.node.as_ref() == Some(&led.node))?;
+    active.rfind(|led| led.group == hit.group).filter(|newest| *newest == hit)
+}
+
+/// Returns whether the leader `hit` leads in the same term after `fault` has ended, and before `replaced_us`.
+fn keeps_role(hit: &Leadership, later: &[Leadership], fault: &FaultSpan, replaced_us: u64) -> bool {
+    let Some(healed_us) = fault.until_us else { return false };
+    let mut periods = later.iter().filter(|led| led.is_same_term(hit)).chain([hit]);
+    periods.any(|led| led.from_us.max(healed_us) < led.until_us.unwrap_or(u64::MAX).min(replaced_us))
+}

@@ -1,0 +1,32 @@
+//! The **log of operations** of a run, and the measures that are computed from it. Apart from the items that
+//! [`lab`](crate::lab) re-exports, this module serves the course's own labs and tool, and is not a stable interface.
+//!
+//! | step | files |
+//! |---|---|
+//! | `recording.rs` watches a run, and has rows written by | `outputs.rs`, `stopwatch.rs`, or a lab's [`Logger`] with `deliveries.rs` |
+//! | the rows are stored in | `log.rs` |
+//! | `times.rs` computes the report's measures, with | `availability.rs`, `failover.rs`, `time_series.rs` and `rates.rs` |
+
+mod availability;
+mod deliveries;
+mod failover;
+mod log;
+mod outputs;
+mod rates;
+mod recording;
+mod stopwatch;
+#[cfg(test)]
+mod tests;
+pub mod time_series;
+mod times;
+
+pub use availability::Throughput;
+pub use deliveries::Deliveries;
+pub use failover::{FAILOVER, LeaderFn, Leadership};
+pub use log::{Counts, Kind, Log, RowId, Status};
+pub use rates::Rate;
+pub use recording::Logger;
+pub(crate) use recording::{Recorder, Recording, Sources};
+pub use stopwatch::{Latencies, Stopwatch};
+pub use times::{LatencySummary, Times};
+pub(crate) use times::{NodeLocations, Reporting};

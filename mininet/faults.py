@@ -1,10 +1,12 @@
-"""Injects faults into a running network: links that are down, and partitions between nodes."""
+"""Injects faults into a running network: links that are down, and cuts and loss between nodes."""
 
 from collections.abc import Callable
 from typing import Any
 
 from cable import EmulatedLink
 from commands import run
+
+MILLION = 1_000_000
 
 
 class Faults:
@@ -25,27 +27,39 @@ class Faults:
         self.links = links
         self.down: set[str] = set()
         self.cut_pairs: list[list[str]] = []
+        self.losses: list[dict[str, Any]] = []
+
+    def reset(self) -> None:
+        """Ends the faults between nodes that an earlier run on this network has left."""
+        if self.cut_pairs or self.losses:
+            self.losses = []
+            self.apply({"cut": []})
 
     def apply(self, request: dict[str, Any]) -> None:
         """Applies `{"down": "s1-s2"}`, `{"up": "s1-s2"}` or `{"cut": [["10.0.0.1", "10.0.0.2"]]}`.
 
         `cut` replaces the list of (source, destination) addresses between which packets are dropped. In a
         network with loops, `down` and `up` come with the new `routes`.
+
+        `{"lose": [{"from": ["10.0.0.1"], "to": ["10.0.0.2"], "millionths": 50000}]}` replaces the losses.
         """
         if "cut" in request:
             self.cut_pairs = request["cut"]
+        elif "lose" in request:
+            self.losses = [loss for loss in request["lose"] if loss["from"] and loss["to"]]
         elif "down" in request:
             self.down.add(self.existing(request["down"]))
         elif "up" in request:
             self.down.discard(self.existing(request["up"]))
         else:
-            raise ValueError(f"a request must have one of the keys down, up and cut, got {request}")
+            raise ValueError(f"a request must have one of the keys down, up, cut and lose, got {request}")
         ports = [port for link in sorted(self.down) for port in self.links[link].ports]
         rules = [f'{direction} "{port}" drop' for port in ports for direction in ("iifname", "oifname")]
         for source, target in self.cut_pairs:
             rules.append(f"ip saddr {source} ip daddr {target} drop")
             # A multicast packet does not carry the target's address.
             rules.append(f'ip saddr {source} ip daddr 224.0.0.0/4 oifname "{self.port_of[target]}" drop')
+        rules += map(self.loss_rule, self.losses)
         # The table is replaced in one transaction, so that no packet passes while it is empty.
         table = "table bridge faults"
         chain = "; ".join(["type filter hook forward priority 0", *rules])
@@ -53,6 +67,15 @@ class Faults:
         run("nft", "-f", "-", stdin=script)
         if request.get("routes"):
             self.reroute(request["routes"])
+
+    def loss_rule(self, loss: dict[str, Any]) -> str:
+        """Returns a rule that matches only at a receiver's port, so that a longer path loses no more."""
+        sources = ", ".join(loss["from"])
+        ports = ", ".join(f'"{self.port_of[target]}"' for target in loss["to"])
+        rule = f"ip saddr {{ {sources} }} oifname {{ {ports} }}"
+        if loss["millionths"] < MILLION:
+            rule += f" numgen random mod {MILLION} < {loss['millionths']}"
+        return f"{rule} drop"
 
     def existing(self, link: str) -> str:
         """Returns `link`, or raises `ValueError` if the network has no link of that name."""

@@ -58,6 +58,7 @@ def serve(
     """
     while True:
         with server.accept()[0] as connection, connection.makefile("rw") as lines:
+            faults.reset()
             counts_at_start = counters.read(net)
             print(json.dumps(hosts), file=lines, flush=True)
             for line in lines:

@@ -139,7 +139,7 @@ pub(super) fn recorded_spans(trace: &Trace) -> Vec<FaultSpan> {
     let mut spans: Vec<FaultSpan> = Vec::new();
     for event in &trace.events {
         let Some((what, node)) = fault_of(event) else { continue };
-        if matches!(event.kind, Kind::Crash | Kind::Pause | Kind::Partition) {
+        if matches!(event.kind, Kind::Crash | Kind::Pause | Kind::Partition | Kind::Fault) {
             let is_crash = event.kind == Kind::Crash;
             spans.push(FaultSpan { what, node, is_crash, from_us: event.at, until_us: None });
         } else if let Some(span) = spans.iter_mut().find(|span| span.what == what && span.until_us.is_none())
@@ -155,7 +155,7 @@ fn fault_of(event: &Event) -> Option<(String, Option<Name>)> {
     match event.kind {
         Kind::Crash | Kind::Restart => Some((format!("crash {}", event.node.as_ref()?), event.node.clone())),
         Kind::Pause | Kind::Resume => Some((format!("pause {}", event.node.as_ref()?), event.node.clone())),
-        Kind::Partition | Kind::Heal => {
+        Kind::Partition | Kind::Fault | Kind::Heal => {
             let described = event.why.as_deref()?;
             let what = match described.strip_suffix(" up") {
                 Some(link) => format!("{link} down"),

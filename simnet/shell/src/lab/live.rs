@@ -20,6 +20,7 @@ use anyhow::{Context, bail};
 use simnet_core::campaign::write_trace;
 use simnet_core::monitor::Judgement;
 use simnet_core::report::{INTERRUPTED, RunReport, real_us_since, wall_clock};
+use std::collections::BTreeMap;
 use std::process::{Command, ExitCode};
 use std::time::Duration;
 
@@ -120,6 +121,11 @@ pub(super) fn run(
             let mut base_report = played.report(shell.lab, run.transport, &replayed, waits);
             base_report.more.insert("host".to_string(), serde_json::json!(host));
             base_report.more.insert("notes".to_string(), serde_json::json!(notes.all));
+            base_report.idle_faults = notes.idle_faults;
+            let machines: BTreeMap<_, _> = run.roster.names.iter().zip(world.machines()).collect();
+            if !machines.is_empty() {
+                base_report.more.insert("machines".to_string(), serde_json::json!(machines));
+            }
             links::report_counts(&world.link_counts(), &mut base_report.more);
             let violation = base_report.violation.or(final_violation.as_ref());
             let report = times.in_report(RunReport {

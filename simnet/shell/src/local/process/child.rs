@@ -2,6 +2,7 @@
 
 use super::cluster::Membership;
 use super::control::{FromNode, ToNode};
+use super::fault_rules::{AddRules, DriverLink};
 use super::node::{NodeError, Notification, Options, run_with_hosts};
 use super::node_core::{LeaderWatch, NodeCore, TypedCore};
 use super::peers::{Host, resolve_hosts};
@@ -207,11 +208,13 @@ fn run_to_completion<'a>(
     let ended = runtime.block_on(async {
         let mut signals = Signals::listen()?;
         let (address_book, addresses) = watch::channel(vec![None; options.names.len()]);
-        let (parent, stdin_closed) = if configured.is_none() {
-            let (parent, stdin_closed) = listen_to_parent(address_book.clone())?;
-            (Some(parent), Some(stdin_closed))
+        let (parent, stdin_closed, driver) = if configured.is_none() {
+            let (add_rules, rules) = mpsc::unbounded_channel();
+            let (parent, stdin_closed) = listen_to_parent(address_book.clone(), add_rules)?;
+            let driver = DriverLink { rules, report: |report| _ = send_to_parent(&report) };
+            (Some(parent), Some(stdin_closed), Some(driver))
         } else {
-            (None, None)
+            (None, None, None)
         };
 
         let reason = Cell::new(Ended::Told);
@@ -245,7 +248,8 @@ fn run_to_completion<'a>(
         };
 
         let mut inner = open.await?;
-        let report = run_with_hosts(&mut *inner, options, membership, (bound, addresses, hosts), stop).await?;
+        let network = (bound, addresses, hosts);
+        let report = run_with_hosts(&mut *inner, options, membership, network, driver, stop).await?;
         let _ = send_to_parent(&FromNode::Done(report.wire));
         drop(address_book);
         Ok(reason.get())
@@ -265,11 +269,16 @@ fn send_to_parent(what: &impl Serialize) -> io::Result<()> {
 /// Returns a receiver for the messages, and one that completes when stdin is closed.
 fn listen_to_parent(
     address_book: watch::Sender<Vec<Option<SocketAddr>>>,
+    add_rules: mpsc::UnboundedSender<AddRules>,
 ) -> io::Result<(mpsc::UnboundedReceiver<ToNode>, oneshot::Receiver<()>)> {
     let (ended, stdin_closed) = oneshot::channel();
     let (forward, parent) = mpsc::unbounded_channel();
     std::thread::Builder::new().name("parent".to_string()).spawn(move || {
         for line in io::stdin().lock().lines().map_while(Result::ok) {
+            if let Ok(rules) = serde_json::from_str(&line) {
+                let _ = add_rules.send(rules);
+                continue;
+            }
             match serde_json::from_str(&line) {
                 Ok(ToNode::Addresses(addresses)) if addresses.len() != address_book.borrow().len() => warn(format_args!(
                     "stdin gave {} addresses, but the cluster has {} nodes",

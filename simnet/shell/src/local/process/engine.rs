@@ -5,6 +5,7 @@
 //! (unless [recording is off](Engine::without_events)). The enclosing [`node`](super::node) does both, with
 //! real sockets and files.
 
+use super::outbox::Dropped;
 use super::timers::TimerQueue;
 use crate::local::frame::Envelope;
 use crate::local::transport::{Identity, TransportKind};
@@ -394,6 +395,12 @@ impl<P: Process> Engine<P> {
 
         let envelope = Envelope { from: self.identity.me, id, clock: self.clock.clone(), message: bytes };
         self.actions.push(Action::Send { to, letter: envelope });
+    }
+
+    /// Records that a fault has dropped a message of this node.
+    pub(super) fn record_drop(&mut self, Dropped { message, why }: Dropped, now_us: u64) {
+        let detail = Detail::message(message.to, message.envelope.id, message.name);
+        self.record(now_us, Kind::Drop, Detail { why: Some(why.to_string()), ..detail });
     }
 
     fn emit_output(&mut self, output: P::Output, now_us: u64) {

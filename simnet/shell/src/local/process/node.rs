@@ -2,8 +2,10 @@
 
 use super::cluster::{Gate, Membership};
 use super::engine::header;
+use super::fault_rules::{AddRules, DriverLink, FaultReport};
 use super::node_core::{NodeCore, TypedCore};
 use super::node_disk::Disk;
+use super::outbox::{Outbox, Outgoing};
 use super::polling::Polling;
 use crate::local::fault_injector::{InjectedFaults, WireFaults};
 use crate::local::frame::Envelope;
@@ -15,13 +17,11 @@ use crate::local::transport::{Addresses, Bound, Identity, NodeLabels, TransportK
 use serde::{Deserialize, Serialize};
 use simnet_core::delay::Delay;
 use simnet_core::monitor::Violation;
-use simnet_core::random::{Purpose, Random};
 use simnet_core::storage::Write;
 use simnet_core::text::warn;
 use simnet_core::time::micros;
 use simnet_core::trace::{Kind, Name};
 use simnet_core::{NodeId, Observe, Tally};
-use std::collections::BTreeMap;
 use std::fmt;
 use std::future::{Future, poll_fn};
 use std::io;
@@ -167,7 +167,7 @@ const CLOCK_SAMPLES: u32 = 20;
 
 /// The time since the run began. It is set from the wall clock once, and then advances monotonically.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct RunClock {
+pub(in crate::local) struct RunClock {
     base_us: u64,
     since: Instant,
 }
@@ -216,6 +216,18 @@ const MAX_UNSHARED_SYNCS: u32 = 16;
 const MARKER_DELAY_US: u64 = 1_000;
 /// The maximum number of messages of one kind handled before the clock is read again.
 const BATCH_SIZE: usize = 64;
+/// The longest sleep of a paused node, in microseconds. It keeps the deadline of an endless pause representable.
+const MAX_PAUSED_SLEEP_US: u64 = 60_000_000;
+
+/// Why the event loop has woken up.
+enum Wakeup {
+    Message(Envelope),
+    Requests,
+    Synced,
+    Deadline,
+    /// There is nothing for the process to handle.
+    Idle,
+}
 
 struct EventLoop<'a, I: ?Sized> {
     options: Options,
@@ -229,12 +241,9 @@ struct EventLoop<'a, I: ?Sized> {
     /// since the run began.
     marker_due_us: Option<u64>,
     recording: Option<Recording>,
-    /// Artificially delayed messages, keyed by send time and message ID.
-    delayed: BTreeMap<(u64, u64), (NodeId, Envelope)>,
-    delays: Random,
-    /// The latest scheduled send time for each receiver, if the transport preserves order. Later messages are
-    /// not sent before it.
-    last_send_us: Option<Vec<u64>>,
+    outbox: Outbox,
+    /// The source of the outbox's rules. A node that was started by hand has none.
+    driver: Option<DriverLink>,
     halted: bool,
     /// The number of syncs since one was last shared by several requests (group commit). It is halved on
     /// reaching twice [`MAX_UNSHARED_SYNCS`], which makes the node try group commit again.
@@ -280,6 +289,7 @@ pub async fn run_with_gateway<P: Observe>(
         options,
         None,
         (bound, addresses, Vec::new()),
+        None,
         stop,
     )
     .await
@@ -292,6 +302,7 @@ pub(super) async fn run_with_hosts(
     options: Options,
     membership: Option<Membership>,
     (bound, addresses, hosts): (Bound, Addresses, Vec<String>),
+    driver: Option<DriverLink>,
     stop: impl Future<Output = ()>,
 ) -> Result<Report, NodeError> {
     let (disk, Opened { mut contents, written, .. }) = Disk::open(&options, inner.repairs_log())?;
@@ -319,10 +330,9 @@ pub(super) async fn run_with_hosts(
     };
     inner.open(identity, &options, contents);
 
-    let delays = Random::new(options.seed, Purpose::Network);
     // Give each node a different sequence of injected faults.
     let wire_seed = options.seed.wrapping_add(u64::from(options.me.0) << 32);
-    let last_send_us = if bound.keeps_order() { Some(vec![0; options.names.len()]) } else { None };
+    let outbox = Outbox::new(options.names.len(), options.delay, bound.keeps_order(), wire_seed);
     let wire = bound.over(wire_seed, options.wire).start(identity, addresses);
     wire.counts().set_labels(NodeLabels { names: options.names.clone(), hosts });
 
@@ -335,9 +345,8 @@ pub(super) async fn run_with_hosts(
         disk,
         marker_due_us: None,
         recording,
-        delayed: BTreeMap::new(),
-        delays,
-        last_send_us,
+        outbox,
+        driver,
         halted: false,
         unshared_syncs: 0,
         has_sent: false,
@@ -369,6 +378,11 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
         stop: impl Future<Output = ()>,
     ) -> Result<(), NodeError> {
         tokio::pin!(stop);
+        while let Some(driver) = &mut self.driver
+            && let Ok(added) = driver.rules.try_recv()
+        {
+            self.add_rules(added);
+        }
         self.gate.start(identity.life, || self.inner.start(written, self.clock.now_us()))?;
         self.flush_gate();
         // Busy-poll only in a standalone service (one with a data directory and no trace), because the nodes
@@ -377,21 +391,90 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
         let mut polling = Polling::new();
         loop {
             self.execute_actions().await?;
+            self.release_messages().await?;
             self.has_sent = false;
             let wakes_at = self.wakes_at();
-            tokio::select! {
+            let wakeup = tokio::select! {
                 () = &mut stop => return Ok(()),
-                envelope = self.wire.receive(), if !self.halted => self.receive(envelope)?,
-                () = poll_fn(|context| self.inner.poll_requests(context)), if !self.halted => self.inner.serve(self.clock.now_us())?,
+                envelope = self.wire.receive(), if !self.halted => Wakeup::Message(envelope),
+                () = poll_fn(|context| self.inner.poll_requests(context)), if !self.halted => Wakeup::Requests,
                 done = self.disk.finished(), if !self.halted => {
                     done?;
-                    self.synced();
+                    Wakeup::Synced
                 }
-                () = or_never(wakes_at.map(sleep_until)) => self.wake()?,
-                () = polling.begin(), if is_service => {}
+                () = or_never(wakes_at.map(sleep_until)) => Wakeup::Deadline,
+                Some(added) = or_never(self.driver.as_mut().map(|driver| driver.rules.recv())) => {
+                    self.add_rules(added);
+                    Wakeup::Idle
+                }
+                () = polling.begin(), if is_service => Wakeup::Idle,
+            };
+
+            if !self.outbox.is_transparent() {
+                tokio::select! {
+                    biased;
+                    resumed = self.wait_while_paused() => resumed?,
+                    () = &mut stop => return Ok(()),
+                }
+            }
+            match wakeup {
+                Wakeup::Message(envelope) => self.receive(envelope)?,
+                Wakeup::Requests => self.inner.serve(self.clock.now_us())?,
+                Wakeup::Synced => self.synced(),
+                Wakeup::Deadline => self.wake()?,
+                Wakeup::Idle => {}
             }
             polling.end();
         }
+    }
+
+    fn add_rules(&mut self, added: AddRules) {
+        self.outbox.add_rules(added.rules, self.clock.now_us());
+    }
+
+    /// Returns once no fault pauses this node. Messages that it has sent before the pause still leave when they are due.
+    async fn wait_while_paused(&mut self) -> io::Result<()> {
+        while let Some(until_us) = self.outbox.paused_until(self.clock.now_us()) {
+            self.release_messages().await?;
+            let due_us = self.outbox.next_due_us().unwrap_or(until_us);
+            let wakes_at_us = until_us.min(due_us).min(self.clock.now_us() + MAX_PAUSED_SLEEP_US);
+            tokio::select! {
+                () = sleep_until(self.clock.instant(wakes_at_us)) => {}
+                Some(added) = or_never(self.driver.as_mut().map(|driver| driver.rules.recv())) => self.add_rules(added),
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends all messages of the outbox that are due, records those that it has dropped, and passes on its reports.
+    async fn release_messages(&mut self) -> io::Result<()> {
+        if !self.outbox.is_transparent() {
+            while self.release_batch() == BATCH_SIZE {
+                // Let the transport empty its queue, which the end of a cut could otherwise overflow.
+                yield_now().await;
+            }
+            for dropped in self.outbox.dropped.drain(..) {
+                self.inner.record_drop(dropped, self.clock.now_us());
+            }
+            self.record()?;
+        }
+        if let Some(driver) = &self.driver {
+            for report in self.outbox.reports.drain(..) {
+                (driver.report)(report);
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends up to [`BATCH_SIZE`] messages of the outbox that are due, and returns their number.
+    fn release_batch(&mut self) -> usize {
+        let now_us = self.clock.now_us();
+        for released in 0..BATCH_SIZE {
+            let Some(Outgoing { to, envelope, .. }) = self.outbox.pop(now_us) else { return released };
+            self.gate.send(to, envelope);
+            self.flush_gate();
+        }
+        BATCH_SIZE
     }
 
     /// Passes `envelope` to the gate, and delivers every envelope that the gate then admits.
@@ -419,7 +502,9 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
     /// Passes the gate's outgoing envelopes to the transport.
     fn flush_gate(&mut self) {
         while let Some((to, envelope)) = self.gate.next_outgoing() {
-            self.wire.send(to, envelope);
+            if !self.wire.send(to, envelope) {
+                self.outbox.report(FaultReport::Overflowed { to });
+            }
         }
     }
 
@@ -481,23 +566,15 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
     }
 
     fn wakes_at(&mut self) -> Option<Instant> {
-        let delayed = self.delayed.keys().next().map(|(at_us, _)| *at_us);
+        let delayed = self.outbox.next_due_us();
         let engine = if self.halted { None } else { self.inner.wakes_at() };
         let earliest_us = [delayed, engine, self.marker_due_us].into_iter().flatten().min()?;
         Some(self.clock.instant(earliest_us))
     }
 
-    /// Handles what is due: delayed messages, the sync marker, and the process's own events.
+    /// Handles what is due: the sync marker, and the process's own events.
     fn wake(&mut self) -> Result<(), NodeError> {
         let now_us = self.clock.now_us();
-        while let Some(entry) = self.delayed.first_entry()
-            && entry.key().0 <= now_us
-        {
-            let (to, envelope) = entry.remove();
-            self.gate.send(to, envelope);
-            self.flush_gate();
-            self.has_sent = true;
-        }
         if self.marker_due_us.is_some_and(|at| at <= now_us) {
             self.marker_due_us = None;
             self.disk.mark()?;
@@ -585,18 +662,14 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
 
     fn send(&mut self, to: NodeId, envelope: Envelope) {
         self.has_sent = true;
-        if self.options.delay == Delay::NONE {
+        if self.outbox.is_transparent() {
             self.gate.send(to, envelope);
             self.flush_gate();
             return;
         }
-        let mut send_at_us = self.clock.now_us() + self.options.delay.sample_us(&mut self.delays);
-        if let Some(last) = &mut self.last_send_us {
-            send_at_us = send_at_us.max(last[to.index()]);
-            last[to.index()] = send_at_us;
-        }
-        // Message IDs increase, so messages with the same send time stay in order.
-        self.delayed.insert((send_at_us, envelope.id), (to, envelope));
+        let name = self.inner.message_name(&envelope);
+        self.outbox.push(Outgoing { to, name, envelope }, self.clock.now_us());
+        self.release_batch();
     }
 
     /// Prepares for a clean shutdown: waits for the commit in progress, then commits the unsynced writes.

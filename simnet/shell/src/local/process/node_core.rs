@@ -7,13 +7,14 @@
 use super::control::LeaderChange;
 use super::engine::{Action, Engine};
 use super::node::{Notification, Options};
+use super::outbox::Dropped;
 use crate::local::frame::Envelope;
 use crate::local::gateway::Gateway;
 use crate::local::transport::Identity;
 use simnet_core::monitor::Violation;
 use simnet_core::storage::{BackgroundCheckpoint, Contents, Write};
 use simnet_core::trace::{Event, Name};
-use simnet_core::{NodeId, Observe, Tally};
+use simnet_core::{Message, NodeId, Observe, Tally};
 use std::task::{Context, Poll};
 
 /// A type-erased node. Undocumented methods forward to the [`Engine`] methods of the same name.
@@ -41,12 +42,15 @@ pub(super) trait NodeCore {
     ) -> Option<Vec<Write>>;
     /// Reports that the node has halted.
     fn notify_halted(&mut self);
+    /// Returns the name of the message in an envelope of this node.
+    fn message_name(&self, envelope: &Envelope) -> &'static str;
     /// Starts the process, and returns its [current members](Observe::current_members).
     fn start(&mut self, written: u64, now_us: u64) -> Result<Option<Vec<NodeId>>, Violation>;
     fn receive(&mut self, envelope: &Envelope, now_us: u64) -> Result<Result<(), String>, Violation>;
     fn wake(&mut self, now_us: u64) -> Result<(), Violation>;
     fn wakes_at(&mut self) -> Option<u64>;
     fn synced(&mut self, now_us: u64);
+    fn record_drop(&mut self, dropped: Dropped, now_us: u64);
     fn has_logged(&mut self) -> bool;
     fn take_unsynced(&mut self) -> Vec<Write>;
     fn take_background_checkpoint(&mut self) -> Option<BackgroundCheckpoint>;
@@ -207,6 +211,15 @@ impl<P: Observe, T: FnMut(Notification<'_, P::Output>)> NodeCore for TypedCore<P
 
     fn synced(&mut self, now_us: u64) {
         self.engine().synced(now_us);
+    }
+
+    fn message_name(&self, envelope: &Envelope) -> &'static str {
+        // The receiver reports a message that cannot be decoded.
+        postcard::from_bytes::<P::Message>(&envelope.message).map_or("", |message| message.name())
+    }
+
+    fn record_drop(&mut self, dropped: Dropped, now_us: u64) {
+        self.engine().record_drop(dropped, now_us);
     }
 
     fn has_logged(&mut self) -> bool {

@@ -75,5 +75,5 @@ pub async fn run_standalone<P: Observe>(
         .map_err(|error| io::Error::new(error.kind(), format!("could not bind a loopback port: {error}")))?;
     let (_address_book, addresses) = watch::channel(vec![None; cluster.names().len()]);
     let mut core = TypedCore::new(process, Some(gateway), notify);
-    run_with_hosts(&mut core, options, Some(membership), (bound, addresses, Vec::new()), stop).await
+    run_with_hosts(&mut core, options, Some(membership), (bound, addresses, Vec::new()), None, stop).await
 }

@@ -37,12 +37,13 @@ pub(super) fn merge_owned(mut incarnations: Vec<Trace>, dead: &[Name]) -> Option
     let mut recorder = Recorder::new(&header.nodes);
     let mut message_ids = BTreeMap::new();
     while let Some((me, Pending { event, peer, .. })) = order.next() {
-        // A send gets the next free number. Other events look up the number of their peer's send.
+        // A send gets the next free number. A drop refers to the node's own send, and a delivery to its peer's.
         let id = match (event.id, peer) {
             (Some(id), _) if event.kind == Kind::Send => {
                 let number = message_ids.len() as u64;
                 Some(*message_ids.entry((me, id)).or_insert(number))
             }
+            (Some(id), _) if event.kind == Kind::Drop => message_ids.get(&(me, id)).copied(),
             (Some(id), Some(sender)) => message_ids.get(&(sender, id)).copied(),
             _ => None,
         };

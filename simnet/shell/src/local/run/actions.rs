@@ -1,13 +1,12 @@
-//! Converts a fault plan into timed actions on live nodes, and reports the faults that a world does not
-//! support. This module does no I/O.
+//! Converts a fault into timed actions of the driver, and into rules for the nodes. This module does no I/O.
 
-use super::notes::Notes;
 use super::targets::Planned;
 use super::world::Cuts;
+use crate::local::process::fault_rules::{Effect, Rule};
 use simnet_core::NodeId;
-use simnet_core::fault::{Fault, Late};
-use simnet_core::storage::DiskOutcome;
+use simnet_core::fault::Fault;
 use simnet_core::trace::Name;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// An action that the driver (the process that manages the cluster) performs at a set time, such as killing a
@@ -32,53 +31,24 @@ pub(crate) enum ActionKind {
     Restart(NodeId),
     Pause(NodeId),
     Resume(NodeId),
-    /// Cuts these links, in addition to those that other faults have cut.
-    Cut(Cuts),
-    /// Restores the links that this fault cut, unless another fault also cuts them.
+    /// Begins a fault on these links, in addition to their other faults.
+    Impair(Cuts),
+    /// Ends a fault on links.
     Heal,
     /// Applies a network change that the world itself scheduled, such as a Mininet link failure. Holds its
     /// index in `World::changes`.
     Change(usize),
 }
 
-/// Returns the actions for `faults` in time order. Adds a note for whatever the world called `world` does not
-/// support.
-pub(crate) fn plan_actions(
-    faults: &[Planned],
-    nodes: &[Name],
-    world: &str,
-    can: impl Fn(&Fault) -> bool,
-    notes: &mut Notes,
-) -> Vec<Action> {
-    let mut actions = Vec::new();
-    for (index, planned) in faults.iter().enumerate() {
-        let Planned { entry, scheduled } = planned;
-        let is_possible = matches!(scheduled.fault, Fault::Crash { .. }) || can(&scheduled.fault);
-        let own_actions = if is_possible { actions_of(index, planned, nodes) } else { Vec::new() };
-        if own_actions.is_empty() {
-            let kind = scheduled.fault.kind();
-            notes.add(format!(
-                "skipping faults[{entry}]: the {world} world does not support `{kind}` ({scheduled})"
-            ));
-            continue;
-        }
-        actions.extend(own_actions);
-
-        if let Fault::Crash { disk, .. } = scheduled.fault
-            && !matches!(disk, DiskOutcome::Keep | DiskOutcome::LoseUnsynced)
-        {
-            notes.add(format!(
-                "ignoring faults[{entry}].disk, because a crash in the {world} world leaves the node's files intact"
-            ));
-        }
-        if scheduled.late != Late::Never {
-            notes.add(format!(
-                "ignoring faults[{entry}].late, because in the {world} world the transport decides what is sent again"
-            ));
+impl ActionKind {
+    /// Returns the node whose process the action affects.
+    pub fn node(&self) -> Option<NodeId> {
+        use ActionKind::*;
+        match *self {
+            Join(node) | Kill(node) | Restart(node) | Pause(node) | Resume(node) => Some(node),
+            AimAtLeader | Impair(_) | Heal | Change(_) => None,
         }
     }
-    sort(&mut actions);
-    actions
 }
 
 /// Returns the actions of the fault with index `fault`, or none if the driver cannot inject it.
@@ -107,8 +77,43 @@ fn begin_and_end(fault: &Fault, nodes: &[Name]) -> Option<(ActionKind, ActionKin
             let node = find(nodes, node)?;
             Some((ActionKind::Pause(node), ActionKind::Resume(node)))
         }
-        _ => Some((ActionKind::Cut(cuts_of(fault, nodes)?), ActionKind::Heal)),
+        _ => Some((ActionKind::Impair(links_of(fault, nodes)?), ActionKind::Heal)),
     }
+}
+
+/// Returns the rule of each node that has to apply the fault with index `fault`.
+pub(super) fn rules_of(fault: usize, planned: &Planned, nodes: &[Name]) -> BTreeMap<NodeId, Rule> {
+    let scheduled = &planned.scheduled;
+    let effect = match &scheduled.fault {
+        Fault::Pause { .. } => Effect::Pause,
+        Fault::Loss { chance, .. } => Effect::Drop { message: None, chance: *chance },
+        Fault::Filter { message, chance, .. } => {
+            Effect::Drop { message: Some(message.clone()), chance: *chance }
+        }
+        Fault::Slow { by, .. } => Effect::Slow { by_us: by.0 },
+        _ => Effect::Cut,
+    };
+    let rule = Rule {
+        fault,
+        kind: scheduled.fault.kind().into(),
+        from_us: scheduled.at.0,
+        until_us: planned.until_us(),
+        receivers: Vec::new(),
+        effect,
+        late: scheduled.late,
+    };
+
+    let mut rules = BTreeMap::new();
+    match begin_and_end(&scheduled.fault, nodes) {
+        Some((ActionKind::Pause(node), _)) => _ = rules.insert(node, rule),
+        Some((ActionKind::Impair(links), _)) => {
+            for (from, to) in links {
+                rules.entry(from).or_insert_with(|| rule.clone()).receivers.push(to);
+            }
+        }
+        _ => {}
+    }
+    rules
 }
 
 /// Sorts actions by time, keeping simultaneous ones in their original order.
@@ -121,16 +126,19 @@ pub(crate) fn find(nodes: &[Name], name: &str) -> Option<NodeId> {
     nodes.iter().position(|node| **node == *name).map(|node| NodeId(node as u32))
 }
 
-/// Returns the links that `fault` cuts, as in the simulation. Returns `None` if it is not a link fault or
+/// Returns the links that `fault` affects, as in the simulation. Returns `None` if it is not a link fault or
 /// names an unknown node.
-fn cuts_of(fault: &Fault, nodes: &[Name]) -> Option<Cuts> {
+pub(super) fn links_of(fault: &Fault, nodes: &[Name]) -> Option<Cuts> {
     if fault.nodes().into_iter().any(|name| find(nodes, name).is_none()) {
         return None;
     }
     match fault {
         Fault::Partition { sides } => Some(links_where(nodes, |from, to| are_separated(sides, from, to))),
         // An empty list of senders or receivers means all nodes.
-        Fault::OneWay { from: senders, to: receivers } => Some(links_where(nodes, |from, to| {
+        Fault::OneWay { from: senders, to: receivers }
+        | Fault::Loss { from: senders, to: receivers, .. }
+        | Fault::Filter { from: senders, to: receivers, .. }
+        | Fault::Slow { from: senders, to: receivers, .. } => Some(links_where(nodes, |from, to| {
             (senders.is_empty() || senders.contains(from)) && (receivers.is_empty() || receivers.contains(to))
         })),
         Fault::Isolate { node } => Some(links_where(nodes, |from, to| from == node || to == node)),
@@ -188,15 +196,10 @@ mod tests {
     use super::*;
     use crate::local::run::targets::expand;
     use simnet_core::fault::Plan;
+    use simnet_core::storage::DiskOutcome;
 
     fn nodes() -> [Name; 3] {
         ["a", "b", "c"].map(Name::from)
-    }
-
-    fn actions_and_notes(plan: &Plan, can: impl Fn(&Fault) -> bool) -> (Vec<Action>, Vec<String>) {
-        let mut notes = Notes { is_quiet: true, ..Notes::default() };
-        let actions = plan_actions(&expand(plan, &nodes()), &nodes(), "local", can, &mut notes);
-        (actions, notes.all)
     }
 
     fn pairs(pairs: &[(u32, u32)]) -> Cuts {
@@ -211,53 +214,26 @@ mod tests {
             .during(MS * 5, MS * 10, Fault::Crash { node: "a".into(), disk: DiskOutcome::Keep })
             .during(MS * 2, MS * 4, Fault::Isolate { node: "c".into() })
             .at(MS * 3, Fault::Pause { node: "b".into() });
-        let (actions, skipped) = actions_and_notes(&plan, |_| true);
+        let mut actions = Vec::new();
+        for (fault, planned) in expand(&plan, &nodes()).iter().enumerate() {
+            actions.extend(actions_of(fault, planned, &nodes()));
+        }
+        sort(&mut actions);
+
         let isolated = pairs(&[(2, 0), (2, 1), (0, 2), (1, 2)]);
         let expected = [
-            (2, 1, ActionKind::Cut(isolated)),
+            (2, 1, ActionKind::Impair(isolated)),
             (3, 2, ActionKind::Pause(NodeId(1))),
             (5, 0, ActionKind::Kill(NodeId(0))),
             (6, 1, ActionKind::Heal),
             (15, 0, ActionKind::Restart(NodeId(0))),
         ];
         assert_eq!(actions, expected.map(|(at, fault, effect)| Action { at: MS * at, fault, effect }));
-        assert!(skipped.is_empty());
-    }
-
-    #[test]
-    fn unsupported_faults_are_reported_by_index_and_kind() {
-        let plan = Plan::new()
-            .at(MS, Fault::Crash { node: "a".into(), disk: DiskOutcome::Keep })
-            .at(MS, Fault::Replay { messages: 3 })
-            .during(MS, MS, Fault::Isolate { node: "c".into() });
-        let (actions, skipped) = actions_and_notes(&plan, |fault| matches!(fault, Fault::Replay { .. }));
-        assert_eq!(actions.len(), 1, "every world supports a crash, and none supports a replay");
-        assert_eq!(
-            skipped,
-            [
-                "skipping faults[1]: the local world does not support `replay` (at 1ms: replay 3 old messages)",
-                "skipping faults[2]: the local world does not support `isolate` (at 1ms for 1ms: isolate c)",
-            ]
-        );
-    }
-
-    #[test]
-    fn keys_that_only_the_simulator_applies_get_a_note() {
-        let mut plan = Plan::new().at(MS, Fault::Crash { node: "a".into(), disk: DiskOutcome::Wipe }).during(
-            MS,
-            MS,
-            Fault::Isolate { node: "c".into() },
-        );
-        plan.faults[1].late = Late::InOrder;
-        let (actions, notes) = actions_and_notes(&plan, |_| true);
-        assert_eq!(actions.len(), 3);
-        assert!(notes[0].starts_with("ignoring faults[0].disk, because"), "{notes:?}");
-        assert!(notes[1].starts_with("ignoring faults[1].late, because"), "{notes:?}");
     }
 
     #[test]
     fn link_is_restored_once_no_fault_cuts_it() {
-        let cuts = |fault| cuts_of(&fault, &nodes()).unwrap();
+        let cuts = |fault| links_of(&fault, &nodes()).unwrap();
         let split = cuts(Fault::Partition { sides: vec![vec!["a".into()], vec!["b".into()]] });
         assert_eq!(split, pairs(&[(0, 1), (1, 0)]), "c is on neither side, so its links stay up");
         let one_way = cuts(Fault::OneWay { from: vec!["a".into()], to: vec!["b".into(), "c".into()] });

@@ -40,8 +40,8 @@ const ALTERNATIVE: &str = "or run on another world, such as `--on local`";
 /// The Docker world. It requires Linux and a local Docker Engine.
 #[derive(Debug)]
 pub struct Docker {
-    /// The path of the `ip` program, which cuts individual links. Without it, only whole nodes can be
-    /// isolated.
+    /// The path of the `ip` program, which cuts individual links. Without it, the nodes apply partitions
+    /// themselves.
     ip: Option<PathBuf>,
     /// The dynamic loader invocation that precedes every command in a container.
     loader: Vec<String>,
@@ -50,6 +50,8 @@ pub struct Docker {
     network: String,
     /// The container name and address of each node, indexed by node ID.
     nodes: Vec<(String, Ipv4Addr)>,
+    /// Nodes that were killed, and whose new containers may not be running yet.
+    down: Vec<NodeId>,
     /// Nodes whose containers are disconnected from the network.
     disconnected: Vec<NodeId>,
     /// Links that have blackhole routes. This excludes the links of disconnected nodes.
@@ -69,6 +71,7 @@ impl Docker {
             folder: None,
             network: String::new(),
             nodes: Vec::new(),
+            down: Vec::new(),
             disconnected: Vec::new(),
             blackholed: Cuts::new(),
         }
@@ -111,7 +114,7 @@ impl Docker {
                 let (_, address) = &self.nodes[receiver.index()];
                 routes += &format!("route {verb} blackhole {address}\n");
             }
-            if routes.is_empty() {
+            if routes.is_empty() || self.down.contains(&sender) {
                 continue;
             }
             let mut exec = vec!["exec", "--interactive", "--user", "0", self.container(sender)];
@@ -190,6 +193,10 @@ impl World for Docker {
         }
     }
 
+    fn lets_nodes_apply_faults(&self) -> bool {
+        true
+    }
+
     fn open(&mut self, run: &Run<'_>) -> io::Result<Vec<Host>> {
         let program = Program::of_this_process()?;
         self.loader = program.loader();
@@ -203,6 +210,7 @@ impl World for Docker {
         self.folder = Some(run.folder.to_owned());
         self.network = name.to_string();
         self.nodes.clear();
+        self.down.clear();
         self.disconnected.clear();
         self.blackholed.clear();
 
@@ -242,9 +250,14 @@ impl World for Docker {
         // Kill first, because Podman's `rm --force` waits for a graceful exit.
         let _ = docker_command(&["kill", self.container(node)]);
         docker_command(&["rm", "--force", self.container(node)])?;
+        self.down.push(node);
         self.disconnected.retain(|other| *other != node);
         self.blackholed.retain(|(from, _)| *from != node);
         Ok(())
+    }
+
+    fn restarted(&mut self, node: NodeId) {
+        self.down.retain(|other| *other != node);
     }
 
     fn pause(&mut self, node: NodeId, _process: u32) -> io::Result<()> {
@@ -261,7 +274,7 @@ impl World for Docker {
         // Add the new cuts before removing the old ones, so that a link in both sets is never briefly
         // restored.
         for &node in &isolated {
-            if self.disconnected.contains(&node) {
+            if self.disconnected.contains(&node) || self.down.contains(&node) {
                 continue;
             }
             let answer = docker_command(&["network", "disconnect", &self.network, self.container(node)]);
@@ -359,8 +372,7 @@ fn is_rootless(answer: &str) -> bool {
         || answer["host"]["security"]["rootless"] == Value::Bool(true)
 }
 
-/// Returns whether a `docker` command found its container. A killed node has none, which is not an error,
-/// because its links are cut again when it restarts.
+/// Returns whether a `docker` command found its container. The driver reports a node that has lost its container.
 fn container_exists(answer: io::Result<String>) -> io::Result<bool> {
     match answer {
         Ok(_) => Ok(true),

@@ -1,31 +1,40 @@
 //! Drives a live run: handles events from its nodes, and injects the planned faults.
 
-use super::actions::{Action, ActionKind, CutLinks, actions_of, plan_actions, sort};
+use super::actions::{Action, ActionKind, CutLinks, actions_of, rules_of, sort};
 use super::host_load::LoadMeter;
-use super::launch::{Launch, Listens, NodeEvent};
+use super::lateness::Lateness;
+use super::launch::{LISTEN_TIMEOUT, Launch, Listens, NodeEvent, Update};
 use super::live_run::{KillTrigger, LiveRunError, RunEvent, failed, traces};
+use super::means::{self, Means, is_cut};
 use super::notes::Notes;
 use super::targets::{Planned, expand};
-use super::world::{Change, Host, Run, World};
+use super::world::{Change, Cuts, Host, PacketLoss, Run, World};
 use crate::local::child::Signals;
 use crate::local::fault_injector::WireFaults;
 use crate::local::merge::event;
 use crate::local::node::{Options, WireReport, unix_us};
+use crate::local::process::fault_rules::{FaultReport, Rule};
 use crate::local::todo::Todo;
 use crate::local::transport::TransportKind;
+use crate::local::wire::transport::{QUEUE, QUEUE_BYTES};
 use serde_json::Value;
 use simnet_core::NodeId;
 use simnet_core::cluster::Roster;
 use simnet_core::delay::{Delay, Micros};
-use simnet_core::fault::Plan;
+use simnet_core::fault::{Fault, Plan};
 use simnet_core::text::{plural, warn};
+use simnet_core::time::micros;
 use simnet_core::trace::{Event, Kind, Name};
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 use std::process::{self, Stdio};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
+
+/// The time between two checks for lost hosts and stuck restarts.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A type-erased description of a live run, so that the driver is compiled once instead of once per protocol.
 pub(crate) struct Description<'a> {
@@ -39,7 +48,8 @@ pub(crate) struct Description<'a> {
     pub delay: Delay,
     pub ambush: Option<&'a KillTrigger>,
     pub limit: Duration,
-    /// Whether the nodes write traces. If not, the run's trace has only the injected faults.
+    /// Whether the nodes are simnet processes, which write traces and can apply faults. If not, the run's trace has
+    /// only the injected faults.
     pub is_traced: bool,
 }
 
@@ -55,7 +65,9 @@ pub(super) struct Driver<'a> {
     world: &'a mut dyn World,
     notes: &'a mut Notes,
     /// The faults to inject. Once a fault on the leader has begun, it names the actual node.
-    faults: Vec<Planned>,
+    pub faults: Vec<Planned>,
+    /// How each of `faults` is injected.
+    means: Vec<Means>,
     /// The network changes that the world itself has scheduled, such as the link failures of a Mininet
     /// topology.
     changes: Vec<Change>,
@@ -70,6 +82,15 @@ pub(super) struct Driver<'a> {
     pub kills: u64,
     nodes: Vec<Node>,
     cuts: CutLinks,
+    /// The active `loss` faults that the world injects, by their index.
+    losses: BTreeMap<usize, PacketLoss>,
+    /// The faults on links that the nodes have begun to apply, and that are not known to have affected a message.
+    idle_faults: BTreeSet<usize>,
+    lateness: Lateness,
+    /// The run's time 0, once it has come.
+    begun: Option<Instant>,
+    /// How long the nodes have run, once the run has ended.
+    pub duration: Duration,
     /// The faults that the driver has injected, as trace events.
     pub fault_events: Vec<Event>,
     /// The node that exited unexpectedly, if any.
@@ -91,6 +112,19 @@ struct Node {
     is_down: bool,
     /// The index of the fault that paused the node.
     paused_by: Option<usize>,
+    restart: Option<Restart>,
+    /// When the node last joined or restarted, or 0 if it has run from the start.
+    up_since: Duration,
+    /// The rules that the node's next process has to apply.
+    rules: Vec<Rule>,
+}
+
+/// A restart whose process is not listening yet.
+#[derive(Clone)]
+struct Restart {
+    spawned: Instant,
+    /// The action that has caused it, unless a `KillTrigger` has.
+    action: Option<Action>,
 }
 
 impl<'a> Driver<'a> {
@@ -106,6 +140,7 @@ impl<'a> Driver<'a> {
             description,
             notes,
             faults: expand(description.faults, &description.roster.names),
+            means: Vec::new(),
             changes: world.changes(),
             world,
             hosts: Vec::new(),
@@ -117,6 +152,11 @@ impl<'a> Driver<'a> {
             kills: 0,
             nodes: vec![Node::default(); description.roster.names.len()],
             cuts: CutLinks::default(),
+            losses: BTreeMap::new(),
+            idle_faults: BTreeSet::new(),
+            lateness: Lateness::default(),
+            begun: None,
+            duration: Duration::ZERO,
             fault_events: Vec::new(),
             ended: None,
             todo: Arc::default(),
@@ -148,8 +188,7 @@ impl<'a> Driver<'a> {
             ));
         }
 
-        let can = |fault: &_| self.world.can(fault);
-        let mut actions = plan_actions(&self.faults, &roster.names, &world, can, self.notes);
+        let mut actions = self.plan_faults();
         // Simultaneous actions happen in this order: planned faults, network changes that the world schedules
         // (such as Mininet link failures), then nodes joining.
         for (position, change) in self.changes.iter().enumerate() {
@@ -178,14 +217,16 @@ impl<'a> Driver<'a> {
         let mut launch = Launch::empty(self.todo.clone());
         launch.clock_offsets_us = self.ids().map(|node| self.world.clock_offset_us(node)).collect();
         let start_and_drive = async {
-            let started = launch.start_all_but(commands, joining.iter().map(|(node, _)| *node).collect());
-            started.await.map_err(failed("could not start the cluster"))?;
+            launch.spawn_all(commands).await.map_err(failed("could not start the cluster"))?;
+            self.prepare_faults(&mut launch, &mut actions).await?;
+            let begun = launch.start_all_but(joining.iter().map(|(node, _)| *node).collect()).await;
+            self.begun = Some(begun);
             warn(format_args!("{} running over {transport}", plural(self.nodes.len(), "node")));
             if self.world.is_on_this_machine() {
                 self.meter =
                     Some(LoadMeter::start().map_err(failed("could not measure the machine's load"))?);
             }
-            self.drive(&mut launch, actions).await
+            self.drive(&mut launch, begun, actions).await
         };
         let interrupted = tokio::select! {
             biased;
@@ -193,6 +234,7 @@ impl<'a> Driver<'a> {
             result = start_and_drive => { result?; false }
         };
 
+        self.duration = self.elapsed();
         if let Some(meter) = &mut self.meter {
             meter.stop();
         }
@@ -200,40 +242,184 @@ impl<'a> Driver<'a> {
         for node in self.ids() {
             self.resume(&launch, node)?;
         }
-        let wire = launch.stop().await.map_err(failed("could not stop the cluster"))?;
+        let wire = launch.stop_nodes().await.map_err(failed("could not stop the cluster"))?;
+        self.note_effects(&launch);
         Ok((wire, interrupted))
     }
 
+    /// Returns the time since the nodes started, or 0 before that.
+    fn elapsed(&self) -> Duration {
+        self.begun.map(|begun| begun.elapsed()).unwrap_or_default()
+    }
+
+    /// Chooses the means of each fault, and returns the actions of those that can be injected.
+    fn plan_faults(&mut self) -> Vec<Action> {
+        let &Description { roster, transport, is_traced, .. } = self.description;
+        let transport = if is_traced { Some(transport) } else { None };
+        let mut actions = Vec::new();
+        for (fault, planned) in self.faults.iter().enumerate() {
+            let means = means::choose(planned, self.world, transport, self.notes);
+            self.means.push(means);
+            if means == Means::Unsupported {
+                continue;
+            }
+
+            let own_actions = actions_of(fault, planned, &roster.names);
+            if own_actions.is_empty() {
+                self.notes.add(format!("skipping {planned}, because it names an unknown node"));
+            }
+            actions.extend(own_actions);
+            if means == Means::Nodes {
+                for (node, rule) in rules_of(fault, planned, &roster.names) {
+                    self.nodes[node.index()].rules.push(rule);
+                }
+            }
+        }
+        actions
+    }
+
+    /// Sends the listening nodes their rules, and begins the network faults of time 0, so that no message escapes them.
+    async fn prepare_faults(
+        &mut self,
+        launch: &mut Launch,
+        actions: &mut Vec<Action>,
+    ) -> Result<(), LiveRunError> {
+        for node in self.ids() {
+            self.send_rules(launch, node).await;
+        }
+        let is_initial =
+            |action: &Action| action.at.is_zero() && matches!(action.effect, ActionKind::Impair(_));
+        while let Some(position) = actions.iter().position(is_initial) {
+            let action = actions.remove(position);
+            self.perform(launch, action, actions).await?;
+        }
+        Ok(())
+    }
+
+    /// Sends a node's new process its rules. Even an empty list makes it report the overflows that a fault causes.
+    async fn send_rules(&self, launch: &mut Launch, node: NodeId) {
+        let has_faults = !self.faults.is_empty() || !self.changes.is_empty();
+        if has_faults && self.description.is_traced && self.world.lets_nodes_apply_faults() {
+            launch.add_rules(node, self.nodes[node.index()].rules.clone()).await;
+        }
+    }
+
     /// Handles node events and performs the scheduled actions until the run ends.
-    async fn drive(&mut self, launch: &mut Launch, mut actions: Vec<Action>) -> Result<(), LiveRunError> {
-        let begun = Instant::now();
+    async fn drive(
+        &mut self,
+        launch: &mut Launch,
+        begun: Instant,
+        mut actions: Vec<Action>,
+    ) -> Result<(), LiveRunError> {
         let limit = self.description.limit;
-        while !(self.done && actions.is_empty()) && self.ended.is_none() {
-            let next = match actions.first() {
-                Some(action) => action.at.min(limit),
-                None => limit,
-            };
+        let mut next_check = begun + CHECK_INTERVAL;
+        while self.ended.is_none() {
+            if self.done && actions.is_empty() && self.nodes.iter().all(|node| node.restart.is_none()) {
+                break;
+            }
+            let next = actions.iter().position(|action| action.at < limit && !self.awaits_restart(action));
+            let due = next.map_or(limit, |position| actions[position].at);
             tokio::select! {
-                () = sleep_until(begun + next) => {
-                    if next == limit {
+                () = sleep_until(begun + due) => {
+                    let Some(position) = next else {
                         warn(format_args!("stopping the run: the time limit of {limit:?} is reached"));
                         self.note_unperformed(&actions);
-                        return Ok(());
-                    }
-                    let action = actions.remove(0);
+                        break;
+                    };
+                    let action = actions.remove(position);
                     self.perform(launch, action, &mut actions).await?;
                 }
-                (node, node_event) = launch.next() => self.handle_node_event(launch, node, node_event).await?,
+                (node, update) = launch.next_update() => match update {
+                    Update::Event(node_event) => self.handle_node_event(launch, node, node_event).await?,
+                    Update::Respawned => self.finish_restart(launch, node).await?,
+                },
+                () = sleep_until(next_check) => {
+                    self.check_hosts()?;
+                    next_check = Instant::now() + CHECK_INTERVAL;
+                }
             }
         }
         Ok(())
+    }
+
+    /// Returns whether `action` has to wait, because it affects a node that is restarting.
+    fn awaits_restart(&self, action: &Action) -> bool {
+        action.effect.node().is_some_and(|node| self.nodes[node.index()].restart.is_some())
+    }
+
+    /// Fails if the world has lost a host, or a restart is stuck.
+    fn check_hosts(&mut self) -> Result<(), LiveRunError> {
+        self.world.check_hosts().map_err(failed("could not finish the run"))?;
+        for node in self.ids() {
+            if let Some(restart) = &self.nodes[node.index()].restart
+                && restart.spawned.elapsed() > LISTEN_TIMEOUT
+            {
+                let error = io::Error::other(format!("it did not start listening within {LISTEN_TIMEOUT:?}"));
+                return Err(failed(format!("could not restart {}", self.name(node)))(error));
+            }
+        }
+        Ok(())
+    }
+
+    /// Records by how much `action`, which took effect at the time `at`, was late.
+    fn record_lateness(&mut self, action: &Action, at: Duration) {
+        let delay = at.saturating_sub(action.at);
+        let step = match action.effect {
+            ActionKind::Join(_) | ActionKind::AimAtLeader => return,
+            ActionKind::Change(position) => {
+                return self.lateness.record(format!("`{}`", self.changes[position].described), None, delay);
+            }
+            // The nodes keep the schedule themselves, and report if they cannot.
+            _ if self.means[action.fault] == Means::Nodes => return,
+            ActionKind::Kill(_) | ActionKind::Pause(_) | ActionKind::Impair(_) => "the start of",
+            ActionKind::Resume(_) | ActionKind::Heal => "the end of",
+            ActionKind::Restart(_) => "the restart after",
+        };
+        let planned = &self.faults[action.fault];
+        self.lateness.record(format!("{step} {}", planned.label()), planned.scheduled.lasts, delay);
+    }
+
+    /// Adds the notes on how the faults have turned out, once the nodes have stopped.
+    fn note_effects(&mut self, launch: &Launch) {
+        for &(node, report) in &launch.fault_reports {
+            match report {
+                FaultReport::TookEffect { fault } => _ = self.idle_faults.remove(&fault),
+                FaultReport::BeganLate { fault, at_us } => {
+                    let Some(planned) = self.faults.get(fault) else { continue };
+                    let due = self.nodes[node.index()].up_since.max(planned.scheduled.at.into());
+                    // A restarted node also receives the rules of faults that are over.
+                    if micros(due) < planned.until_us() {
+                        let delay = Duration::from_micros(at_us).saturating_sub(due);
+                        self.lateness.record(format!("the start of {}", planned.label()), planned.scheduled.lasts, delay);
+                    }
+                }
+                // Messages to a node that stays down would be lost anyway.
+                FaultReport::Overflowed { to } if self.nodes.get(to.index()).is_none_or(|to| to.is_down) => {}
+                FaultReport::Overflowed { .. } => self.notes.add(format!(
+                    "messages were dropped, because a send queue overflowed (its limits are {QUEUE} messages and \
+                     {QUEUE_BYTES} bytes)"
+                )),
+            }
+        }
+        for node in self.ids() {
+            if let Some(Restart { action: Some(action), .. }) = self.nodes[node.index()].restart.take() {
+                self.record_lateness(&action, self.duration);
+            }
+        }
+
+        self.notes.add_all(self.lateness.notes());
+        self.notes.idle_faults =
+            self.idle_faults.iter().map(|fault| self.faults[*fault].scheduled.to_string()).collect();
     }
 
     /// Adds a note for each fault or link cut among `actions`, which the end of the run has prevented.
     fn note_unperformed(&mut self, actions: &[Action]) {
         for action in actions {
             match action.effect {
-                ActionKind::AimAtLeader | ActionKind::Kill(_) | ActionKind::Pause(_) | ActionKind::Cut(_) => {
+                ActionKind::AimAtLeader
+                | ActionKind::Kill(_)
+                | ActionKind::Pause(_)
+                | ActionKind::Impair(_) => {
                     self.notes.add_too_late(&self.faults[action.fault].to_string());
                 }
                 ActionKind::Change(position) if !self.changes[position].heals => {
@@ -246,7 +432,7 @@ impl<'a> Driver<'a> {
     }
 
     /// Makes the current leader the target of `fault`, and adds the fault's actions to `remaining`.
-    fn aim_at_leader(&mut self, launch: &mut Launch, fault: usize, remaining: &mut Vec<Action>) {
+    async fn aim_at_leader(&mut self, launch: &mut Launch, fault: usize, remaining: &mut Vec<Action>) {
         let nodes = &self.description.roster.names;
         let planned = &mut self.faults[fault];
         let Some(leader) = launch.leader() else {
@@ -256,6 +442,16 @@ impl<'a> Driver<'a> {
         planned.aim_at(&nodes[leader.index()]);
         remaining.splice(..0, actions_of(fault, planned, nodes));
         sort(remaining);
+
+        if self.means[fault] == Means::Nodes {
+            for (node, rule) in rules_of(fault, planned, nodes) {
+                let state = &mut self.nodes[node.index()];
+                state.rules.push(rule.clone());
+                if !state.is_down {
+                    launch.add_rules(node, vec![rule]).await;
+                }
+            }
+        }
     }
 
     /// Performs `action`, which may add further actions to `remaining`.
@@ -267,37 +463,69 @@ impl<'a> Driver<'a> {
     ) -> Result<(), LiveRunError> {
         let fault = action.fault;
         match action.effect {
-            ActionKind::AimAtLeader => self.aim_at_leader(launch, fault, remaining),
-            ActionKind::Join(node) => launch.join(node).await,
+            ActionKind::AimAtLeader => self.aim_at_leader(launch, fault, remaining).await,
+            ActionKind::Join(node) => {
+                self.nodes[node.index()].up_since = self.elapsed();
+                launch.join(node).await;
+            }
             ActionKind::Kill(node) => self.kill(launch, node).await?,
-            ActionKind::Restart(node) => self.restart(launch, node).await?,
+            ActionKind::Restart(node) => return self.begin_restart(launch, node, Some(action)).await,
             ActionKind::Pause(node) => self.pause(launch, node, fault)?,
             ActionKind::Resume(node) if self.nodes[node.index()].paused_by == Some(fault) => {
                 self.resume(launch, node)?
             }
             ActionKind::Resume(_) => {}
-            ActionKind::Cut(cuts) => {
-                let all = self.cuts.cut(fault, cuts);
-                self.world.cut(&all).map_err(failed("could not partition the network"))?;
-                self.record_cut(launch, Kind::Partition, fault);
-            }
-            ActionKind::Heal => {
-                // Record the heal before restoring the links, so that it precedes any message that crosses
-                // them.
-                self.record_cut(launch, Kind::Heal, fault);
-                let all = self.cuts.heal(fault);
-                self.world.cut(&all).map_err(failed("could not heal the network"))?;
-            }
+            ActionKind::Impair(ref links) => self.impair(fault, links)?,
+            ActionKind::Heal => self.heal(fault)?,
             ActionKind::Change(position) => {
                 let Change { heals, kind: name, described, .. } = self.changes[position].clone();
                 let changed = self.world.change(position);
                 changed.map_err(failed(format!("{described}: could not change the network")))?;
                 warn(&described);
                 let kind = if heals { Kind::Heal } else { Kind::Partition };
-                self.record_change(launch, kind, name, described);
+                self.record_change(micros(self.elapsed()), kind, name, described);
             }
         }
+        self.record_lateness(&action, self.elapsed());
         Ok(())
+    }
+
+    /// Begins a fault on `links`.
+    fn impair(&mut self, fault: usize, links: &Cuts) -> Result<(), LiveRunError> {
+        let scheduled = &self.faults[fault].scheduled;
+        let planned_us = scheduled.at.0;
+        let kind = if is_cut(&scheduled.fault) { Kind::Partition } else { Kind::Fault };
+
+        if self.means[fault] == Means::Nodes {
+            self.idle_faults.insert(fault);
+        } else if let Fault::Loss { chance, .. } = scheduled.fault {
+            let (senders, receivers) = links.iter().copied().unzip();
+            self.losses.insert(fault, PacketLoss { senders, receivers, chance });
+            self.apply_losses()?;
+        } else {
+            let all = self.cuts.cut(fault, links.clone());
+            self.world.cut(&all).map_err(failed("could not partition the network"))?;
+        }
+        self.record_link_fault(kind, fault, planned_us);
+        Ok(())
+    }
+
+    /// Ends a fault on links.
+    fn heal(&mut self, fault: usize) -> Result<(), LiveRunError> {
+        // Record the heal before restoring the links, so that it precedes any message that crosses them.
+        self.record_link_fault(Kind::Heal, fault, self.faults[fault].until_us());
+        if self.means[fault] == Means::Nodes {
+            Ok(())
+        } else if self.losses.remove(&fault).is_some() {
+            self.apply_losses()
+        } else {
+            self.world.cut(&self.cuts.heal(fault)).map_err(failed("could not heal the network"))
+        }
+    }
+
+    fn apply_losses(&mut self) -> Result<(), LiveRunError> {
+        let losses: Vec<PacketLoss> = self.losses.values().cloned().collect();
+        self.world.lose_packets(&losses).map_err(failed("could not change the network's packet loss"))
     }
 
     async fn handle_node_event(
@@ -321,7 +549,6 @@ impl<'a> Driver<'a> {
                 }
             }
             NodeEvent::Done(_) => {}
-            NodeEvent::Ended if self.nodes[node.index()].is_down => {}
             NodeEvent::Ended => self.ended = Some(self.name(node)),
         }
         Ok(())
@@ -334,7 +561,7 @@ impl<'a> Driver<'a> {
             self.nodes[node.index()]
         {
             self.kill(launch, node).await?;
-            self.restart(launch, node).await?;
+            self.begin_restart(launch, node, None).await?;
         }
         Ok(())
     }
@@ -359,27 +586,50 @@ impl<'a> Driver<'a> {
         }
         launch.kill(node).await.map_err(failed(format!("could not kill {name}")))?;
         warn(format_args!("killed {name}"));
-        self.fault_events.push(now(launch, Kind::Crash, Some(name)));
+        self.fault_events.push(event(micros(self.elapsed()), Kind::Crash, Some(name)));
         self.kills += 1;
         // A kill trigger fires at most once per node, so reset its state.
-        self.nodes[node.index()] = Node { was_killed: true, is_down: true, ..Node::default() };
+        let Node { rules, up_since, .. } = std::mem::take(&mut self.nodes[node.index()]);
+        self.nodes[node.index()] =
+            Node { was_killed: true, is_down: true, rules, up_since, ..Node::default() };
         self.report(RunEvent::Killed(node), false)
     }
 
-    async fn restart(&mut self, launch: &mut Launch, node: NodeId) -> Result<(), LiveRunError> {
+    /// Spawns a new process for a killed node. That can take seconds, so the driver does not wait for it.
+    async fn begin_restart(
+        &mut self,
+        launch: &mut Launch,
+        node: NodeId,
+        action: Option<Action>,
+    ) -> Result<(), LiveRunError> {
         if !self.nodes[node.index()].is_down {
             return Ok(());
         }
+        let spawned = async { launch.respawn(node, self.command(node)?).await };
+        spawned.await.map_err(failed(format!("could not restart {}", self.name(node))))?;
+        self.nodes[node.index()].restart = Some(Restart { spawned: Instant::now(), action });
+        Ok(())
+    }
+
+    /// Subjects a node whose new process is listening to the current faults, and starts it.
+    async fn finish_restart(&mut self, launch: &mut Launch, node: NodeId) -> Result<(), LiveRunError> {
         let name = self.name(node);
-        let started = async { launch.spawn_again(node, self.command(node)?).await };
-        started.await.map_err(failed(format!("could not restart {name}")))?;
+        self.world.restarted(node);
         let cuts = self.cuts.all();
         if !cuts.is_empty() {
             self.world.cut(&cuts).map_err(failed(format!("could not reapply the partition to {name}")))?;
         }
-        launch.announce(node).await;
+        self.send_rules(launch, node).await;
+        launch.join(node).await;
         warn(format_args!("restarted {name}"));
-        self.nodes[node.index()].is_down = false;
+
+        let now = self.elapsed();
+        let state = &mut self.nodes[node.index()];
+        state.is_down = false;
+        state.up_since = now;
+        if let Some(Restart { action: Some(action), .. }) = state.restart.take() {
+            self.record_lateness(&action, now);
+        }
         self.report(RunEvent::StartedAgain(node), false)
     }
 
@@ -387,43 +637,56 @@ impl<'a> Driver<'a> {
     fn pause(&mut self, launch: &Launch, node: NodeId, fault: usize) -> Result<(), LiveRunError> {
         let name = self.name(node);
         let state = &mut self.nodes[node.index()];
+        // As in the simulation, a pause ends with the process that it has hit.
+        state.rules.retain(|rule| rule.fault != fault);
         if state.is_down || state.paused_by.is_some() {
             return Ok(());
         }
         state.paused_by = Some(fault);
         // A node that has exited unexpectedly is reported separately.
         let Some(process) = launch.process_id(node) else { return Ok(()) };
-        self.world.pause(node, process).map_err(failed(format!("could not pause {name}")))?;
+        if self.means[fault] == Means::World {
+            self.world.pause(node, process).map_err(failed(format!("could not pause {name}")))?;
+        }
         warn(format_args!("paused {name}"));
-        self.fault_events.push(now(launch, Kind::Pause, Some(name)));
+        let at_us = self.effective_us(fault, self.faults[fault].scheduled.at.0);
+        self.fault_events.push(event(at_us, Kind::Pause, Some(name)));
         Ok(())
     }
 
     /// Resumes a node if it is paused.
     fn resume(&mut self, launch: &Launch, node: NodeId) -> Result<(), LiveRunError> {
         let name = self.name(node);
-        let paused_by = self.nodes[node.index()].paused_by.take();
-        if paused_by.is_none() {
-            return Ok(());
-        }
+        let Some(fault) = self.nodes[node.index()].paused_by.take() else { return Ok(()) };
         let Some(process) = launch.process_id(node) else { return Ok(()) };
         // Record this before resuming the node, so that it precedes the node's next events.
-        self.fault_events.push(now(launch, Kind::Resume, Some(name.clone())));
-        self.world.resume(node, process).map_err(failed(format!("could not resume {name}")))?;
+        let at_us = self.effective_us(fault, self.faults[fault].until_us());
+        self.fault_events.push(event(at_us, Kind::Resume, Some(name.clone())));
+        if self.means[fault] == Means::World {
+            self.world.resume(node, process).map_err(failed(format!("could not resume {name}")))?;
+        }
         warn(format_args!("resumed {name}"));
         Ok(())
     }
 
+    /// Returns the time for the trace of a step of `fault` that the driver performs now. The nodes do not wait for the
+    /// driver, so their steps happen at `planned_us`.
+    fn effective_us(&self, fault: usize, planned_us: u64) -> u64 {
+        let now_us = micros(self.elapsed());
+        if self.means[fault] == Means::Nodes { planned_us.min(now_us) } else { now_us }
+    }
+
     /// Logs and records the start or end of a network fault.
-    fn record_cut(&mut self, launch: &Launch, kind: Kind, fault: usize) {
+    fn record_link_fault(&mut self, kind: Kind, fault: usize, planned_us: u64) {
+        let at_us = self.effective_us(fault, planned_us);
         let fault = &self.faults[fault].scheduled.fault;
         let verb = if kind == Kind::Heal { "fault ended" } else { "fault started" };
         warn(format_args!("{verb}: {fault}"));
-        self.record_change(launch, kind, fault.kind(), fault.to_string());
+        self.record_change(at_us, kind, fault.kind(), fault.to_string());
     }
 
-    fn record_change(&mut self, launch: &Launch, kind: Kind, name: &str, why: String) {
-        self.fault_events.push(Event { name: Some(name.into()), why: Some(why), ..now(launch, kind, None) });
+    fn record_change(&mut self, at_us: u64, kind: Kind, name: &str, why: String) {
+        self.fault_events.push(Event { name: Some(name.into()), why: Some(why), ..event(at_us, kind, None) });
     }
 
     /// Builds the command that starts or restarts a node on its host.
@@ -467,9 +730,4 @@ impl<'a> Driver<'a> {
         command.stderr(Stdio::inherit());
         Ok(command.into())
     }
-}
-
-/// Creates a trace event for an action that the driver performs at the current time.
-fn now(launch: &Launch, kind: Kind, node: Option<Name>) -> Event {
-    event(unix_us().saturating_sub(launch.epoch_us()), kind, node)
 }

@@ -3,8 +3,10 @@
 
 use crate::local::Boxed;
 use crate::local::control::{FromNode, LeaderChange, ToNode};
-use crate::local::node::{MAX_START_DELAY, WireReport, unix_us};
+use crate::local::node::{MAX_START_DELAY, RunClock, WireReport};
+use crate::local::process::fault_rules::{AddRules, FaultReport, Rule};
 use crate::local::todo::Todo;
+use serde::Serialize;
 use serde_json::Value;
 use simnet_core::NodeId;
 use simnet_core::text::warn;
@@ -22,7 +24,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 /// How long to wait for each node to start listening. Containers start slowly on a busy machine.
-const LISTEN_TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const LISTEN_TIMEOUT: Duration = Duration::from_secs(60);
 /// The delay between all nodes listening and the start of the run, during which each node opens its storage.
 const START_DELAY: Duration = Duration::from_millis(40);
 /// The additional start delay per node.
@@ -44,6 +46,13 @@ pub enum NodeEvent {
     Done(WireReport),
     /// The node's stdout was closed, which means that it has exited.
     Ended,
+}
+
+/// What the driver learns from a node.
+pub(super) enum Update {
+    Event(NodeEvent),
+    /// The node's new process is listening, and starts when it [joins](Launch::join).
+    Respawned,
 }
 
 pub use crate::deprecated::local_launch::*;
@@ -74,10 +83,12 @@ struct Member {
     /// The address of a node that is listening but has not joined yet. It is withheld from the other nodes
     /// until it joins.
     joins_at: Option<SocketAddr>,
+    /// Whether the process replaces a killed one, and has not joined yet.
+    is_respawning: bool,
 }
 
 impl Member {
-    async fn send(&mut self, message: &ToNode) {
+    async fn send(&mut self, message: &impl Serialize) {
         let Some(stdin) = &mut self.stdin else { return };
         let mut sent = stdin.write_all(line(message).as_bytes()).await;
         if sent.is_ok() {
@@ -101,15 +112,16 @@ struct ControlLine {
 enum Content {
     Message(FromNode),
     Leadership(LeaderChange),
+    Fault(FaultReport),
     EndOfStream,
 }
 
 impl Content {
     fn parse(line: &str) -> serde_json::Result<Self> {
-        match serde_json::from_str(line) {
-            Ok(message) => Ok(Content::Message(message)),
-            Err(error) => serde_json::from_str(line).map(Content::Leadership).map_err(|_| error),
-        }
+        serde_json::from_str(line)
+            .map(Content::Message)
+            .or_else(|_| serde_json::from_str(line).map(Content::Leadership))
+            .or_else(|_| serde_json::from_str(line).map(Content::Fault))
     }
 }
 
@@ -139,7 +151,9 @@ pub struct Launch {
     incoming: mpsc::UnboundedReceiver<ControlLine>,
     incoming_sender: mpsc::UnboundedSender<ControlLine>,
     /// The events that [`Launch::next`] has not returned yet.
-    events: VecDeque<(NodeId, NodeEvent)>,
+    events: VecDeque<(NodeId, Update)>,
+    /// What the nodes have reported about the faults that they apply.
+    pub(super) fault_reports: Vec<(NodeId, FaultReport)>,
     /// The nodes that act as leaders, in the order in which their terms began.
     leaders: Vec<NodeId>,
     wire: WireReport,
@@ -170,7 +184,8 @@ impl Launch {
     pub fn start_on(commands: Vec<(Command, Listens)>) -> Boxed<'static, io::Result<Self>> {
         Box::pin(async move {
             let mut launch = Launch::empty(Arc::default());
-            launch.start_all_but(commands, Vec::new()).await?;
+            launch.spawn_all(commands).await?;
+            launch.start_all_but(Vec::new()).await;
             Ok(launch)
         })
     }
@@ -184,6 +199,7 @@ impl Launch {
             incoming,
             incoming_sender,
             events: VecDeque::new(),
+            fault_reports: Vec::new(),
             leaders: Vec::new(),
             wire: WireReport::default(),
             epoch_us: 0,
@@ -193,13 +209,9 @@ impl Launch {
         }
     }
 
-    /// Like [`Launch::start_on`], except that the `joining` nodes only listen. Their processes start when
-    /// they [join](Launch::join). If this is canceled, [`Launch::stop`] stops the nodes that were started.
-    pub(super) async fn start_all_but(
-        &mut self,
-        commands: Vec<(Command, Listens)>,
-        joining: Vec<NodeId>,
-    ) -> io::Result<()> {
+    /// Spawns one command per node, and waits until all are listening. If this is canceled, [`Launch::stop`] stops the
+    /// nodes that were spawned.
+    pub(super) async fn spawn_all(&mut self, commands: Vec<(Command, Listens)>) -> io::Result<()> {
         let nodes = commands.len();
         self.address_book = vec![None; nodes];
         for (node, (command, listens)) in commands.into_iter().enumerate() {
@@ -211,13 +223,21 @@ impl Launch {
         for node in 0..nodes {
             self.await_listening(NodeId(node as u32)).await?;
         }
+        Ok(())
+    }
+
+    /// Starts the processes of the listening nodes, and returns the run's time 0 once it has come. The `joining` nodes
+    /// start only when they [join](Launch::join).
+    pub(super) async fn start_all_but(&mut self, joining: Vec<NodeId>) -> Instant {
+        let nodes = self.members.len();
         for node in joining {
             self.members[node.index()].joins_at = self.address_book[node.index()].take();
         }
         // Choose a start time slightly in the future, so that all nodes start simultaneously.
         let ahead = (START_DELAY + START_DELAY_PER_NODE * nodes as u32).min(MAX_START_DELAY);
-        self.epoch_us = unix_us() + micros(ahead);
-        let begins = Instant::now() + ahead;
+        let clock = RunClock::start(0);
+        self.epoch_us = clock.now_us() + micros(ahead);
+        let begins = clock.instant(self.epoch_us);
         for node in 0..nodes {
             if self.members[node].joins_at.is_none() {
                 self.send_epoch(NodeId(node as u32)).await;
@@ -225,7 +245,12 @@ impl Launch {
         }
         self.broadcast(&ToNode::Addresses(self.address_book.clone())).await;
         sleep_until(begins).await;
-        Ok(())
+        begins
+    }
+
+    /// Sends a node rules for faults that it has to apply.
+    pub(super) async fn add_rules(&mut self, node: NodeId, rules: Vec<Rule>) {
+        self.members[node.index()].send(&AddRules { rules }).await;
     }
 
     /// Shows what the nodes print to stdout after these names, instead of their IDs. Only the first call has an effect.
@@ -285,23 +310,27 @@ impl Launch {
             let _ = incoming_sender.send(ControlLine { node, incarnation, content: Content::EndOfStream });
         });
         let stdin = child.stdin.take();
-        Ok(Member { child, listens, stdin, incarnation, ended: false, joins_at: None })
+        Ok(Member { child, listens, stdin, incarnation, ended: false, joins_at: None, is_respawning: false })
     }
 
     /// Sends a message to every node that has joined. The others are skipped, because receiving the addresses
     /// starts a node's process.
     async fn broadcast(&mut self, message: &ToNode) {
-        for member in self.members.iter_mut().filter(|member| member.joins_at.is_none()) {
+        for member in
+            self.members.iter_mut().filter(|member| member.joins_at.is_none() && !member.is_respawning)
+        {
             member.send(message).await;
         }
     }
 
-    /// Starts a joining node. Does nothing if the node was killed before its join time, because its restart
-    /// starts it.
+    /// Starts a joining or respawned node, and sends its address to all other nodes. Does nothing if the node was
+    /// killed before its join time, because its restart starts it.
     pub(super) async fn join(&mut self, node: NodeId) {
         if let Some(address) = self.members[node.index()].joins_at.take() {
             self.address_book[node.index()] = Some(address);
-            self.announce(node).await;
+            self.members[node.index()].is_respawning = false;
+            self.send_epoch(node).await;
+            self.broadcast(&ToNode::Addresses(self.address_book.clone())).await;
         }
     }
 
@@ -310,12 +339,21 @@ impl Launch {
     pub fn next(&mut self) -> Boxed<'_, (NodeId, NodeEvent)> {
         Box::pin(async move {
             loop {
-                match self.events.pop_front() {
-                    Some(event) => return event,
-                    None => self.receive().await,
+                if let (node, Update::Event(event)) = self.next_update().await {
+                    return (node, event);
                 }
             }
         })
+    }
+
+    /// Like [`Launch::next`], but also reports respawned nodes.
+    pub(super) async fn next_update(&mut self) -> (NodeId, Update) {
+        loop {
+            match self.events.pop_front() {
+                Some(update) => return update,
+                None => self.receive().await,
+            }
+        }
     }
 
     /// Waits for the next control message from any node, and handles it.
@@ -330,7 +368,7 @@ impl Launch {
         if let Ok(line) = self.incoming.try_recv() {
             self.handle(line);
         }
-        matches!(self.events.front(), Some((_, NodeEvent::Output(_))))
+        matches!(self.events.front(), Some((_, Update::Event(NodeEvent::Output(_)))))
     }
 
     /// Returns the leader whose term began last, among the nodes that still act as leaders.
@@ -341,15 +379,13 @@ impl Launch {
         self.leaders.last().copied()
     }
 
-    /// Records a node's address or leadership, or queues the event that the line reports. Ignores killed
-    /// incarnations.
+    /// Records a node's address or leadership, or queues the event that the line reports. Of a killed
+    /// incarnation, only the reports on faults count.
     fn handle(&mut self, ControlLine { node, incarnation, content }: ControlLine) {
         let member = &mut self.members[node.index()];
-        if incarnation != member.incarnation {
-            return;
-        }
-
         let event = match content {
+            Content::Fault(report) => return self.fault_reports.push((node, report)),
+            _ if incarnation != member.incarnation => return,
             Content::Leadership(LeaderChange { is_leader }) => {
                 self.leaders.retain(|leader| *leader != node);
                 if is_leader {
@@ -359,7 +395,13 @@ impl Launch {
             }
             Content::Message(FromNode::Listening(address)) => {
                 let announced = member.listens.announced.unwrap_or(address.ip());
-                self.address_book[node.index()] = Some((announced, address.port()).into());
+                let address = Some((announced, address.port()).into());
+                if member.is_respawning {
+                    member.joins_at = address;
+                    self.events.push_back((node, Update::Respawned));
+                } else {
+                    self.address_book[node.index()] = address;
+                }
                 return;
             }
             Content::Message(FromNode::Output(output)) => NodeEvent::Output(output),
@@ -374,7 +416,7 @@ impl Launch {
                 NodeEvent::Ended
             }
         };
-        self.events.push_back((node, event));
+        self.events.push_back((node, Update::Event(event)));
     }
 
     /// Kills a node with SIGKILL, and waits until it has exited.
@@ -400,25 +442,25 @@ impl Launch {
     /// # Errors
     /// Fails if the command cannot be started, or the node is not listening within 60 s.
     pub async fn start_again(&mut self, node: NodeId, command: Command) -> io::Result<()> {
-        self.spawn_again(node, command).await?;
-        self.announce(node).await;
+        self.respawn(node, command).await?;
+        self.await_listening(node).await?;
+        self.join(node).await;
         Ok(())
     }
 
-    /// Spawns `command` to replace a killed node, and waits until it is listening.
-    pub(super) async fn spawn_again(&mut self, node: NodeId, command: Command) -> io::Result<()> {
+    /// Spawns `command` to replace a killed node. [`Update::Respawned`] follows once it is listening.
+    pub(super) async fn respawn(&mut self, node: NodeId, command: Command) -> io::Result<()> {
         let index = node.index();
-        self.address_book[index] = None;
         let Member { incarnation, listens, .. } = self.members[index];
-        self.members[index] = self.spawn(node, incarnation, command, listens)?;
+        self.members[index] =
+            Member { is_respawning: true, ..self.spawn(node, incarnation, command, listens)? };
         self.members[index].send(&ToNode::Listen(listens.on)).await;
-        self.await_listening(node).await
+        Ok(())
     }
 
-    /// Starts the process of a listening node, and sends its address to all other nodes.
-    pub(super) async fn announce(&mut self, node: NodeId) {
-        self.send_epoch(node).await;
-        self.broadcast(&ToNode::Addresses(self.address_book.clone())).await;
+    fn is_listening(&self, index: usize) -> bool {
+        let member = &self.members[index];
+        if member.is_respawning { member.joins_at.is_some() } else { self.address_book[index].is_some() }
     }
 
     /// Sends a node the start time of the run, as its own clock shows it.
@@ -430,13 +472,13 @@ impl Launch {
     /// Waits until `node` is listening. Events from other nodes are queued meanwhile.
     async fn await_listening(&mut self, node: NodeId) -> io::Result<()> {
         let deadline = Instant::now() + LISTEN_TIMEOUT;
-        while self.address_book[node.index()].is_none() {
+        while !self.is_listening(node.index()) {
             if self.members[node.index()].ended {
                 let why = format!("{node} exited before it started listening; see its output above");
                 return Err(io::Error::other(why));
             }
             if timeout_at(deadline, self.receive()).await.is_err() {
-                let silent = (0..self.address_book.len()).filter(|node| self.address_book[*node].is_none());
+                let silent = (0..self.address_book.len()).filter(|node| !self.is_listening(*node));
                 let silent: Vec<String> = silent.map(|node| format!("n{node}")).collect();
                 let why = format!("{} did not start listening within {LISTEN_TIMEOUT:?}", silent.join(" "));
                 return Err(io::Error::new(io::ErrorKind::TimedOut, why));
@@ -451,24 +493,27 @@ impl Launch {
     /// # Errors
     /// Fails if a process cannot be killed or waited for.
     pub fn stop(mut self) -> Boxed<'static, io::Result<WireReport>> {
-        Box::pin(async move {
-            for member in self.members.iter_mut() {
-                member.stdin = None;
-            }
-            let deadline = Instant::now() + SHUTDOWN_TIMEOUT;
-            for node in 0..self.members.len() {
-                let exits = async {
-                    while !self.members[node].ended {
-                        self.receive().await;
-                    }
-                    self.members[node].child.wait().await
-                };
-                if timeout_at(deadline, exits).await.is_err() {
-                    self.members[node].child.kill().await?;
+        Box::pin(async move { self.stop_nodes().await })
+    }
+
+    /// Like [`Launch::stop`], but keeps what the nodes have reported.
+    pub(super) async fn stop_nodes(&mut self) -> io::Result<WireReport> {
+        for member in self.members.iter_mut() {
+            member.stdin = None;
+        }
+        let deadline = Instant::now() + SHUTDOWN_TIMEOUT;
+        for node in 0..self.members.len() {
+            let exits = async {
+                while !self.members[node].ended {
+                    self.receive().await;
                 }
+                self.members[node].child.wait().await
+            };
+            if timeout_at(deadline, exits).await.is_err() {
+                self.members[node].child.kill().await?;
             }
-            Ok(self.wire)
-        })
+        }
+        Ok(self.wire)
     }
 }
 
@@ -487,7 +532,8 @@ mod tests {
         let mut launch = Launch::empty(Arc::default());
         let offsets_us = [0, 5_000_000, -7];
         launch.clock_offsets_us = offsets_us.to_vec();
-        launch.start_all_but((0..3).map(echoes_its_epoch).collect(), vec![NodeId(2)]).await.unwrap();
+        launch.spawn_all((0..3).map(echoes_its_epoch).collect()).await.unwrap();
+        launch.start_all_but(vec![NodeId(2)]).await;
         launch.join(NodeId(2)).await;
 
         for _ in 0..3 {
@@ -514,7 +560,7 @@ mod tests {
             let mut launch = Launch::empty(Arc::default());
             tokio::select! {
                 biased;
-                started = launch.start_all_but((0..3).map(never_listens).collect(), Vec::new()) => panic!("{started:?}"),
+                started = launch.spawn_all((0..3).map(never_listens).collect()) => panic!("{started:?}"),
                 () = cancel => {}
             }
             assert_eq!(launch.stop().await.unwrap(), WireReport::default());

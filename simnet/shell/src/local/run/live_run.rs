@@ -54,6 +54,7 @@ use super::driver::{Driver, Start, Watch};
 use super::host_load::LoadMeter;
 use super::notes::Notes;
 use super::run_folder::RunFolder;
+use super::silent_links;
 use super::world::{ThisMachine, World};
 use crate::local::child::Signals;
 use crate::local::engine::header;
@@ -69,6 +70,7 @@ use simnet_core::delay::Delay;
 use simnet_core::fault::{Fault, Plan};
 use simnet_core::report::{LiveReplay, RunReport};
 use simnet_core::text::warn;
+use simnet_core::time::micros;
 use simnet_core::topology::CUT;
 use simnet_core::trace::{Event, Kind, Name, ReadError, Trace};
 use simnet_core::{Cluster, NodeId, Observe, Process, TraceHash};
@@ -164,7 +166,7 @@ impl LiveRunResult {
             let is_named = |kind: &&str| Some(*kind) == event.name.as_deref();
             let kind = match event.kind {
                 Kind::Pause => Some("pause"),
-                Kind::Partition => Fault::KINDS.into_iter().chain([CUT]).find(is_named),
+                Kind::Partition | Kind::Fault => Fault::KINDS.into_iter().chain([CUT]).find(is_named),
                 _ => None,
             };
             if let Some(kind) = kind {
@@ -314,7 +316,7 @@ pub(crate) fn play(
     let mut driver = Driver::new(description, world, folder.path(), command, watch, notes);
     let mut result = runtime.block_on(driver.run(&mut signals));
     let dead = driver.dead();
-    let Driver { kills, ended, fault_events, meter, todo, .. } = driver;
+    let Driver { kills, ended, fault_events, meter, todo, faults, duration, .. } = driver;
     if let Ok((wire, false)) = result {
         result = match world.collect(&traces(folder.path())) {
             Ok(()) => Ok((wire, false)),
@@ -322,7 +324,7 @@ pub(crate) fn play(
             Err(error) => Err(failed("could not collect the nodes' traces")(error)),
         };
     }
-    // Clean up even after a failed run, but report the run's error first, because it is the root cause.
+    // Clean up even after a failed run, but return the run's error, because it is the root cause.
     let closed = world.close().map_err(failed(format!("could not clean up the {} world", world.name())));
     if let Some(todo) = todo.get() {
         // Exiting runs no destructors.
@@ -330,8 +332,14 @@ pub(crate) fn play(
         closed?;
         todo.exit();
     }
-    let (wire, mut interrupted) = result?;
-    closed?;
+    let (wire, mut interrupted) = match (result, closed) {
+        (Err(cause), Err(leftovers)) => {
+            warn(format_args!("warning: {leftovers}"));
+            return Err(cause);
+        }
+        (Err(error), Ok(())) | (Ok(_), Err(error)) => return Err(error),
+        (Ok(result), Ok(())) => result,
+    };
     notes.add_all(world.notes());
     let &Description { lab, seed, roster, described, is_traced, .. } = description;
 
@@ -361,6 +369,16 @@ pub(crate) fn play(
         && !trace.events.iter().any(|event| event.kind == Kind::Violation)
     {
         return Err(LiveRunError::Ended(node));
+    }
+
+    let loss =
+        if description.transport == TransportKind::Datagram { Some(description.wire.drop) } else { None };
+    if let Some(mut note) = silent_links::note(&trace, &faults, micros(duration), loss) {
+        if !world.is_on_this_machine() {
+            note +=
+                "; next: check whether a firewall or a NetworkPolicy blocks the traffic between their hosts";
+        }
+        notes.add(note);
     }
     Ok((LiveRunResult { trace, wire, kills, interrupted }, meter))
 }

@@ -7,7 +7,7 @@
 //! run continues as in any other world. The namespaces disappear with their first process, so nothing
 //! survives a killed driver.
 
-use super::world::{Change, Cuts, Host, Run, World};
+use super::world::{Change, Cuts, Host, PacketLoss, Run, World};
 use crate::local::child::Signals;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -258,10 +258,15 @@ impl World for Mininet {
         "mininet"
     }
 
-    /// `one_way` cuts are unsupported: they would also drop TCP's acknowledgments, and so block the opposite
-    /// direction.
     fn can(&self, fault: &Fault) -> bool {
-        matches!(fault, Fault::Pause { .. } | Fault::Isolate { .. } | Fault::Partition { .. })
+        matches!(
+            fault,
+            Fault::Pause { .. } | Fault::Isolate { .. } | Fault::Partition { .. } | Fault::OneWay { .. }
+        )
+    }
+
+    fn lets_nodes_apply_faults(&self) -> bool {
+        true
     }
 
     fn open(&mut self, run: &Run<'_>) -> io::Result<Vec<Host>> {
@@ -300,6 +305,20 @@ impl World for Mininet {
             .map(|(from, to)| [self.addresses[from.index()], self.addresses[to.index()]])
             .collect();
         self.send_request(&json!({ "cut": pairs })).map(drop)
+    }
+
+    fn can_lose_packets(&self) -> bool {
+        true
+    }
+
+    fn lose_packets(&mut self, losses: &[PacketLoss]) -> io::Result<()> {
+        let mut entries = Vec::new();
+        for PacketLoss { senders, receivers, chance } in losses {
+            let from: Vec<IpAddr> = senders.iter().map(|node| self.addresses[node.index()]).collect();
+            let to: Vec<IpAddr> = receivers.iter().map(|node| self.addresses[node.index()]).collect();
+            entries.push(json!({ "from": from, "to": to, "millionths": chance.as_millionths() }));
+        }
+        self.send_request(&json!({ "lose": entries })).map(drop)
     }
 
     fn changes(&self) -> Vec<Change> {

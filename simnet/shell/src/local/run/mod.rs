@@ -10,11 +10,14 @@ pub mod host_load;
 pub(crate) mod interrupt;
 #[cfg(feature = "lab")]
 pub mod kubernetes;
+mod lateness;
 pub mod launch;
 pub mod live_run;
+mod means;
 #[cfg(unix)]
 pub mod mininet;
 pub(crate) mod notes;
 pub mod run_folder;
+mod silent_links;
 pub(crate) mod targets;
 pub mod world;

@@ -10,6 +10,8 @@ use simnet_core::text::warn;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Notes {
     pub all: Vec<String>,
+    /// The faults that the nodes of a live run have applied, but that have affected no message.
+    pub idle_faults: Vec<String>,
     /// Whether notes are only recorded. By default, each is also printed as a warning when it is added.
     pub is_quiet: bool,
 }

@@ -1,5 +1,6 @@
 //! The targets of a fault that are not the name of one node: a range such as `n1..n10`, and the current leader.
 
+use crate::local::process::fault_rules::NEVER;
 use simnet_core::fault::{Fault, Plan, Scheduled};
 use simnet_core::trace::Name;
 use std::fmt;
@@ -31,6 +32,19 @@ impl Planned {
         if let Some(target) = target_of(&mut self.scheduled.fault) {
             *target = node.clone();
         }
+    }
+
+    /// Returns when the fault ends, or [`NEVER`].
+    pub fn until_us(&self) -> u64 {
+        match self.scheduled.lasts {
+            Some(lasts) => self.scheduled.at.0.saturating_add(lasts.0),
+            None => NEVER,
+        }
+    }
+
+    /// Returns a name for notes that is the same for each node of a range, and for each leader.
+    pub fn label(&self) -> String {
+        format!("faults[{}] (`{}`)", self.entry, self.scheduled.fault.kind())
     }
 
     /// Returns the note for a fault on the leader that has found none.

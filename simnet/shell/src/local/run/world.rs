@@ -12,6 +12,7 @@
 
 use simnet_core::NodeId;
 use simnet_core::fault::Fault;
+use simnet_core::random::Chance;
 use simnet_core::topology::LinkCount;
 use simnet_core::trace::Name;
 use std::collections::{BTreeMap, BTreeSet};
@@ -87,6 +88,15 @@ impl Host {
 /// A set of directed links that are cut, each as a `(sender, receiver)` pair.
 pub type Cuts = BTreeSet<(NodeId, NodeId)>;
 
+/// The loss of a fraction of the packets from any of some nodes to any of some others.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PacketLoss {
+    pub(super) senders: BTreeSet<NodeId>,
+    pub(super) receivers: BTreeSet<NodeId>,
+    pub(super) chance: Chance,
+}
+
 /// A network change that a world schedules itself in addition to the planned faults, such as a link failure
 /// in a Mininet topology.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -106,13 +116,19 @@ pub trait World {
     /// Returns the name used in reports and traces, such as `local` or `docker`.
     fn name(&self) -> &str;
 
-    /// Returns whether this world supports `fault`. The driver warns about unsupported faults before the run
-    /// starts, and skips them.
+    /// Returns whether this world has its own means to inject `fault`. If neither it
+    /// [nor the nodes](World::lets_nodes_apply_faults) have, the driver warns before the run starts, and skips the fault.
     ///
     /// The result matters only for `pause`, which is injected with [`pause`](World::pause), and for
     /// `isolate`, `partition` and `one_way`, which are injected with [`cut`](World::cut). Every world
-    /// supports `crash`, and none supports the other kinds.
+    /// supports `crash`.
     fn can(&self, fault: &Fault) -> bool;
+
+    /// Returns whether the nodes themselves apply those of `pause`, `isolate`, `partition`, `one_way`, `loss`, `slow`
+    /// and `filter` that this world cannot inject. They need no privileges for that. The default is `false`.
+    fn lets_nodes_apply_faults(&self) -> bool {
+        false
+    }
 
     /// Creates a host for each node, in node ID order. It may also remove resources that earlier, killed runs
     /// left behind.
@@ -130,6 +146,12 @@ pub trait World {
     fn kill(&mut self, node: NodeId, process: u32) -> io::Result<()> {
         let _ = (node, process);
         Ok(())
+    }
+
+    /// Reports that a killed node is listening again. The driver injects other faults while a node is starting.
+    #[doc(hidden)]
+    fn restarted(&mut self, node: NodeId) {
+        let _ = node;
     }
 
     /// Pauses a node until [`resume`](World::resume). The default sends SIGSTOP to the driver's child
@@ -159,6 +181,31 @@ pub trait World {
     fn cut(&mut self, cuts: &Cuts) -> io::Result<()> {
         let _ = cuts;
         Err(io::ErrorKind::Unsupported.into())
+    }
+
+    /// Returns whether this world injects `loss` with [`lose_packets`](World::lose_packets).
+    #[doc(hidden)]
+    fn can_lose_packets(&self) -> bool {
+        false
+    }
+
+    /// Applies exactly these losses, each independently of the others.
+    #[doc(hidden)]
+    fn lose_packets(&mut self, losses: &[PacketLoss]) -> io::Result<()> {
+        let _ = losses;
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    /// Fails if a host has been lost. The driver calls this about once per second, so it must not wait for a reply.
+    #[doc(hidden)]
+    fn check_hosts(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+
+    /// Returns the machine of each host from the last call of `open`, or nothing if the world has only this machine.
+    #[doc(hidden)]
+    fn machines(&self) -> Vec<String> {
+        Vec::new()
     }
 
     /// Returns the network changes that the world itself schedules for the run. The driver calls
@@ -268,6 +315,10 @@ impl World for ThisMachine {
 
     fn can(&self, fault: &Fault) -> bool {
         cfg!(unix) && matches!(fault, Fault::Pause { .. })
+    }
+
+    fn lets_nodes_apply_faults(&self) -> bool {
+        true
     }
 
     fn open(&mut self, run: &Run<'_>) -> io::Result<Vec<Host>> {

@@ -115,6 +115,10 @@ impl World for Kubernetes {
         false
     }
 
+    fn lets_nodes_apply_faults(&self) -> bool {
+        true
+    }
+
     fn open(&mut self, run: &Run<'_>) -> io::Result<Vec<Host>> {
         self.interruptibly(|cluster| cluster.start(run))
     }

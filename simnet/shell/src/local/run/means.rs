@@ -1,0 +1,161 @@
+//! Decides who injects each fault of a live run, and notes where its effect differs from that in the simulation.
+
+use super::notes::Notes;
+use super::targets::Planned;
+use super::world::World;
+use crate::local::wire::transport::TransportKind;
+use simnet_core::fault::{Fault, Late, Scheduled};
+use simnet_core::storage::DiskOutcome;
+
+/// How a fault is injected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Means {
+    /// The world acts on processes or packets.
+    World,
+    /// The nodes apply [rules](crate::local::process::fault_rules) to themselves and their messages.
+    Nodes,
+    /// The fault is skipped.
+    Unsupported,
+}
+
+/// Returns the means for a fault, and adds its notes. `transport` is `None` if the nodes open their own sockets.
+pub(super) fn choose(
+    planned: &Planned,
+    world: &dyn World,
+    transport: Option<TransportKind>,
+    notes: &mut Notes,
+) -> Means {
+    let Planned { entry, scheduled } = planned;
+    let means = means_for(scheduled, world, transport);
+    let world = world.name();
+    if means == Means::Unsupported {
+        let kind = scheduled.fault.kind();
+        notes.add(format!(
+            "skipping faults[{entry}]: the {world} world does not support `{kind}` ({scheduled})"
+        ));
+        return means;
+    }
+
+    if let Fault::Crash { disk, .. } = scheduled.fault
+        && !matches!(disk, DiskOutcome::Keep | DiskOutcome::LoseUnsynced)
+    {
+        notes.add(format!(
+            "ignoring faults[{entry}].disk, because a crash in the {world} world leaves the node's files intact"
+        ));
+    }
+
+    let is_stream = transport != Some(TransportKind::Datagram);
+    let follows_late = match scheduled.fault {
+        _ if is_stream && is_cut(&scheduled.fault) => scheduled.late == Late::InOrder,
+        Fault::Pause { .. } | Fault::Slow { .. } => false,
+        _ => means == Means::Nodes,
+    };
+    if scheduled.late != Late::Never && !follows_late {
+        notes.add(format!(
+            "ignoring faults[{entry}].late, because in the {world} world the transport decides what is sent again"
+        ));
+    }
+    if is_stream && let Some(transport) = transport {
+        note_retransmission(planned, means, transport, notes);
+    }
+    means
+}
+
+fn means_for(scheduled: &Scheduled, world: &dyn World, transport: Option<TransportKind>) -> Means {
+    let fault = &scheduled.fault;
+    let world_can = match fault {
+        Fault::Crash { .. } => return Means::World,
+        Fault::Pause { .. } => world.can(fault),
+        Fault::Loss { .. } => world.can_lose_packets(),
+        Fault::Slow { .. } | Fault::Filter { .. } => false,
+        _ if is_cut(fault) => world.can(fault),
+        _ => return Means::Unsupported,
+    };
+    let nodes_can = transport.is_some() && world.lets_nodes_apply_faults();
+    // A world cannot deliver a datagram that it has dropped.
+    let needs_nodes = transport == Some(TransportKind::Datagram) && scheduled.late != Late::Never;
+
+    if nodes_can && (needs_nodes || !world_can) {
+        Means::Nodes
+    } else if world_can {
+        Means::World
+    } else {
+        Means::Unsupported
+    }
+}
+
+/// Returns whether `fault` blocks all messages on its links.
+pub(super) fn is_cut(fault: &Fault) -> bool {
+    matches!(fault, Fault::Partition { .. } | Fault::Isolate { .. } | Fault::OneWay { .. })
+}
+
+/// Adds the notes for a fault on a `transport` that retransmits.
+fn note_retransmission(planned: &Planned, means: Means, transport: TransportKind, notes: &mut Notes) {
+    let Scheduled { fault, lasts, late, .. } = &planned.scheduled;
+    let subject = planned.label();
+    if is_cut(fault) && lasts.is_some() && *late == Late::Never {
+        notes.add(format!(
+            "{subject} delays messages instead of dropping them, because the {transport} transport retransmits; \
+             with `late = \"in_order\"`, the simulator delivers them too"
+        ));
+    }
+    match (fault, means) {
+        (Fault::Loss { .. } | Fault::Filter { .. }, Means::Nodes) => notes.add(format!(
+            "{subject} drops whole messages, which real TCP would not, because it retransmits lost packets"
+        )),
+        (Fault::Loss { .. }, Means::World) => notes.add(format!(
+            "{subject} drops packets, which the {transport} transport retransmits, so it only delays messages"
+        )),
+        (Fault::OneWay { .. }, Means::World) => notes.add(format!(
+            "{subject} also drops the {transport} transport's acknowledgments, so the opposite direction stalls too"
+        )),
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::local::run::docker::Docker;
+    use serde_json::{Value, json};
+
+    const TCP: Option<TransportKind> = Some(TransportKind::Tcp);
+    const DATAGRAM: Option<TransportKind> = Some(TransportKind::Datagram);
+
+    #[track_caller]
+    fn assert_in_docker(mut fault: Value, transport: Option<TransportKind>, means: Means, note: &str) {
+        fault["at"] = json!("1ms");
+        fault["duration"] = json!("1ms");
+        let planned = Planned { entry: 2, scheduled: serde_json::from_value(fault).unwrap() };
+        let mut notes = Notes { is_quiet: true, ..Notes::default() };
+
+        assert_eq!(choose(&planned, &Docker::new(), transport, &mut notes), means);
+        let notes = notes.all.join("\n");
+        assert!(notes.starts_with(note) && notes.is_empty() == note.is_empty(), "{notes}");
+    }
+
+    #[test]
+    fn nodes_apply_what_the_world_cannot() {
+        let loss = json!({"fault": "loss", "chance": "5%"});
+        assert_in_docker(loss.clone(), DATAGRAM, Means::Nodes, "");
+        assert_in_docker(loss.clone(), TCP, Means::Nodes, "faults[2] (`loss`) drops whole messages");
+        assert_in_docker(loss, None, Means::Unsupported, "skipping faults[2]: the docker world does not");
+        assert_in_docker(json!({"fault": "replay", "messages": 1}), TCP, Means::Unsupported, "skipping");
+    }
+
+    #[test]
+    fn late_is_followed_or_noted() {
+        let isolate = |late| json!({"fault": "isolate", "node": "a", "late": late});
+        assert_in_docker(isolate("never"), DATAGRAM, Means::World, "");
+        assert_in_docker(isolate("shuffled"), DATAGRAM, Means::Nodes, "");
+        assert_in_docker(isolate("in_order"), TCP, Means::World, "");
+        assert_in_docker(isolate("never"), TCP, Means::World, "faults[2] (`isolate`) delays messages");
+        assert_in_docker(isolate("shuffled"), TCP, Means::World, "ignoring faults[2].late");
+    }
+
+    #[test]
+    fn damage_to_a_disk_is_noted() {
+        let crash = json!({"fault": "crash", "node": "a", "disk": "wipe"});
+        assert_in_docker(crash, TCP, Means::World, "ignoring faults[2].disk");
+    }
+}

@@ -2,7 +2,9 @@
 
 use serde_json::Value;
 use simnet::lab::conformance;
-use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, assert_outage, simulate, under_faults};
+use simnet::lab::hand_calculation::{
+    FIVE_MS, Logged, assert_latencies, assert_outage, simulate, under_faults,
+};
 use simnet::test_kit::{Program, TIMEOUT, run_locally};
 use socket2::{Domain, Socket, Type};
 use sockets::rpc::setup::Roles;
@@ -391,4 +393,16 @@ fn measured_outage_has_its_known_length() {
     // A call takes one round trip.
     let roles = "roles = { clients = 3, calls = 40 }";
     assert_outage(env!("CARGO_BIN_EXE_sockets"), roles, "s", 102..1_102, 10);
+}
+
+#[test]
+fn measured_fault_without_an_effect_is_a_note_only_in_a_study() {
+    let experiment = "faults = [{ fault = 'loss', chance = '0%', at = '1ms' }]";
+
+    let in_study = Logged::of(env!("CARGO_BIN_EXE_sockets"), experiment, true);
+    assert!(in_study.has_finished);
+    assert_eq!(in_study.report.notes, ["faults[0] (`loss`) had no effect"]);
+
+    let single = Logged::of(env!("CARGO_BIN_EXE_sockets"), experiment, false);
+    assert_eq!(single.report.violations[0].rule, "every fault of a scenario does something");
 }

@@ -125,5 +125,5 @@ fn samples_behind_a_loss_keep_their_start_and_their_latency() {
     // The subscriber delivers nothing from the first loss until it gives up, after the last sample.
     let first_loss = run.rows.iter().find(|row| row.outcome == "failed").unwrap();
     assert_eq!(run.report.times.silences_us[0], (first_loss.start_us, run.rows[249].end_us.unwrap()));
-    assert!(run.report.notes[0].starts_with("faults[0] (isolate) loses messages in the simulation"));
+    assert!(run.report.notes[0].starts_with("faults[0] (`isolate`) loses messages in the simulation"));
 }

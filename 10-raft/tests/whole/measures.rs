@@ -139,7 +139,7 @@ fn real_processes_report_their_leadership_to_the_driver() {
 #[test]
 fn operations_add_up_under_faults() {
     let program = RAFT;
-    let roles = "roles = { requests = 30 }";
+    let roles = "roles = { requests = 60, every = '1ms' }";
     under_faults(program, roles, &["leader", "m1", "c1"], &["leader", "c2"], 300..1_200, |run| {
         assert_eq!(run.report.outcome["answered"], run.count("ok"));
         assert!(run.count("failed") <= run.crashes("c"), "only the crash of its client fails a request");

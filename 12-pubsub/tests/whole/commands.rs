@@ -92,13 +92,13 @@ fn measured_sample_takes_one_message_directly_and_two_through_a_broker() {
 #[test]
 fn operations_add_up_under_faults() {
     let program = env!("CARGO_BIN_EXE_pubsub");
-    let roles = "roles = { publishers = 3, subscribers = 3, topics = 2, samples = 80 }";
+    let roles = "roles = { publishers = 3, subscribers = 3, topics = 2, samples = 80, begins = '500ms' }";
     under_faults(
         program,
         roles,
         &["leader", "pub1", "sub1", "sub2"],
         &["b1", "b2", "sub3", "pub1"],
-        300..1_200,
+        600..1_500,
         |run| {
             let outcome = &run.report.outcome;
             assert_eq!(outcome["heard"], run.count("ok"));

@@ -47,8 +47,8 @@ pub struct Run<'a> {
     pub time_series: bool,
     /// Where to write the log of operations, relative to the current directory.
     pub operations: Option<&'a Path>,
-    /// The worlds of the study that the run is a part of. A single run has none.
-    pub study_worlds: &'a [&'a str],
+    /// Whether the run is a part of a study, in which a fault without an effect is only a note.
+    pub is_in_study: bool,
     /// Whether to capture the binary's stderr. It is returned if the run produces no report.
     pub quiet: bool,
 }
@@ -107,7 +107,7 @@ impl Run<'_> {
         if let Some(path) = self.operations {
             command.arg("--operations").arg(std::path::absolute(path)?);
         }
-        command.env("COURSE_STUDY", self.study_worlds.join(","));
+        command.env("COURSE_STUDY", self.is_in_study.to_string());
         for line in self.exec {
             command.args(["--exec", line]);
         }

@@ -164,7 +164,7 @@ pub fn once(request: &Request, draw_more: impl FnOnce(&Outcome) -> Result<()>) -
         trace: Some(&trace),
         time_series,
         operations: args.operations.as_deref(),
-        study_worlds: &[],
+        is_in_study: false,
         quiet: false,
     };
     let (status, line) = match run.of(workspace, lab, &program)? {

@@ -89,7 +89,7 @@ pub fn recorded(workspace: &Workspace, lab: &Lab) -> Result<(Trace, Option<Strin
         kubernetes: &[],
         time_series: false,
         operations: None,
-        study_worlds: &[],
+        is_in_study: false,
         trace: Some(&trace),
         quiet: false,
     };

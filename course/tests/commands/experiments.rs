@@ -732,7 +732,7 @@ fn tables_and_figures_count_the_operations_that_they_omit() {
     }
     assert!(course.course.read("r.csv").contains("weather.delay"));
     course.run("run 01").expect(0, &["never completed", "1 ok, 2 failed, 1 pending"]);
-    assert_eq!(course.course.read("study"), "\n");
+    assert_eq!(course.course.read("study"), "false\n");
 }
 
 #[test]
@@ -758,7 +758,7 @@ fn default_comparison_leaves_out_the_details() {
         .run("run 01 --compare sim,local")
         .expect(0, &["Asked to Answered p99", "pending", "… 32 more with --json"]);
     course.run("run 01 --compare sim,local --json").expect(0, &["A to B30"]);
-    assert_eq!(course.course.read("study"), "local,sim\n");
+    assert_eq!(course.course.read("study"), "true\n");
 }
 
 #[test]

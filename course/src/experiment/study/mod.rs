@@ -415,8 +415,6 @@ impl Study<'_> {
             None
         };
 
-        let worlds: BTreeSet<&str> =
-            self.combinations.iter().map(|combination| &*combination.world).collect();
         let run = Run {
             world,
             transport,
@@ -427,7 +425,7 @@ impl Study<'_> {
             trace: trace.as_deref(),
             time_series: self.is_drawn(seed),
             operations: None,
-            study_worlds: &Vec::from_iter(worlds),
+            is_in_study: true,
             quiet: true,
         };
         let (status, line) = match run.of(self.workspace, self.lab, &self.program)? {

@@ -43,7 +43,7 @@ pub fn run(workspace: &Workspace, labs: &[(Lab, Vec<Question>)]) -> Result<u8> {
                 kubernetes: &[],
                 time_series: false,
                 operations: None,
-                study_worlds: &[],
+                is_in_study: false,
                 trace: Some(&trace),
                 quiet: false,
             };

@@ -6,10 +6,9 @@ use simnet_core::fault::{Fault, Late, Scheduled};
 use simnet_core::monitor::Judgement;
 use simnet_core::sim::Results;
 
-/// Returns the worlds of the study that this run is a part of. A single run has none.
-pub(super) fn study_worlds() -> Vec<String> {
-    let worlds = std::env::var("COURSE_STUDY").unwrap_or_default();
-    worlds.split_terminator(',').map(String::from).collect()
+/// Returns whether this run is a part of a study, in which a fault may happen to have no effect.
+pub(super) fn is_in_study() -> bool {
+    std::env::var_os("COURSE_STUDY").is_some_and(|value| value == "true")
 }
 
 /// Returns a note for each of `faults` that began but had no effect. `cuts` is the verdict on the link cuts.
@@ -26,7 +25,7 @@ pub(super) fn without_effect(faults: &[Planned], results: &Results<'_>, cuts: &J
             aimed.scheduled == **injected
         };
         if idle.iter().any(is_planned) {
-            notes.push(format!("{} had no effect", name(planned)));
+            notes.push(format!("{} had no effect", planned.label()));
         }
     }
     if *cuts != Judgement::Held {
@@ -36,33 +35,24 @@ pub(super) fn without_effect(faults: &[Planned], results: &Results<'_>, cuts: &J
 }
 
 /// Returns a note for each of `faults` that has lost messages of a stream, which real TCP would have retransmitted.
-/// Only a run that predicts a real one gets them: one that `has_topology`, or whose study includes a real world.
-pub(super) fn unlike_tcp(faults: &[Planned], has_topology: bool, end_us: u64) -> Vec<String> {
-    let worlds = study_worlds();
-    let predicts_mininet = has_topology || worlds.iter().any(|world| world == "mininet");
-    let predicts_real = has_topology || worlds.iter().any(|world| world != "sim");
-
+pub(super) fn unlike_tcp(faults: &[Planned], end_us: u64) -> Vec<String> {
     let mut notes = Vec::new();
     for planned in faults.iter().filter(|planned| planned.scheduled.at.0 <= end_us) {
         let Scheduled { fault, late, lasts, .. } = &planned.scheduled;
         let is_cut = matches!(fault, Fault::Partition { .. } | Fault::Isolate { .. } | Fault::OneWay { .. });
-        if is_cut && predicts_real && lasts.is_some() && *late != Late::InOrder {
+        if is_cut && lasts.is_some() && *late != Late::InOrder {
             let effect = if *late == Late::Never { "loses" } else { "reorders" };
             notes.push(format!(
                 "{} {effect} messages in the simulation, whereas real TCP delivers them in order after the fault; \
                 next: add `late = \"in_order\"`, or use topology.cuts",
-                name(planned)
+                planned.label()
             ));
-        } else if predicts_mininet && matches!(fault, Fault::Loss { .. }) {
+        } else if matches!(fault, Fault::Loss { .. }) {
             notes.push(format!(
                 "{} loses messages in the simulation, whereas TCP on Mininet retransmits them; next: use topology.loss",
-                name(planned)
+                planned.label()
             ));
         }
     }
     notes
-}
-
-fn name(planned: &Planned) -> String {
-    format!("faults[{}] ({})", planned.entry, planned.scheduled.fault.kind())
 }

@@ -4,7 +4,7 @@
 use crate::lab::result::is_partial;
 use crate::lab::result::outcome::{self, Outcome};
 use simnet_core::delay::Micros;
-use simnet_core::random::{Purpose, Random, RandomSource};
+use simnet_core::random::{Purpose, Random};
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::process::Command;
@@ -19,16 +19,16 @@ pub const FIVE_MS: &str = "\n[network]\ndelay = '5ms'\nfifo = true\n";
 #[track_caller]
 pub fn simulate(program: &str, experiment: &str) -> Outcome {
     let run = Logged::of(program, experiment, false);
-    assert!(run.has_finished, "the run did not finish:\n{experiment}\n{:?}", run.report.waits);
+    assert!(run.has_finished, "the run did not pass:\n{experiment}\n{:?}", run.report);
     run.report
 }
 
-/// A simulated run without a violation, and its log of operations.
+/// A simulated run and its log of operations.
 #[non_exhaustive]
 pub struct Logged {
     /// The run's report.
     pub report: Outcome,
-    /// Whether the run has completed its workload.
+    /// Whether the run has completed its workload without a violation.
     pub has_finished: bool,
     /// The rows that `--operations` has written.
     pub rows: Vec<Operation>,
@@ -68,7 +68,7 @@ impl Logged {
     /// Simulates `experiment`. If the run `is_in_study`, a fault without an effect is no violation.
     ///
     /// # Panics
-    /// Panics after a violation.
+    /// Panics if there is no report.
     #[track_caller]
     pub fn of(program: &str, experiment: &str, is_in_study: bool) -> Self {
         let folder = tempfile::tempdir().expect("a temporary directory should be created");
@@ -78,11 +78,11 @@ impl Logged {
 
         let mut run = Command::new(program);
         run.args(["run", "--on", "sim", "--json", "--time-series", "--experiment"]).arg(file);
-        run.arg("--operations").arg(&csv).env("COURSE_STUDY", if is_in_study { "sim" } else { "" });
+        run.arg("--operations").arg(&csv).env("COURSE_STUDY", is_in_study.to_string());
         let output = run.output().unwrap_or_else(|error| panic!("could not start {run:?}: {error}"));
         let stdout = String::from_utf8_lossy(&output.stdout);
         let stderr = String::from_utf8_lossy(&output.stderr);
-        assert!(matches!(output.status.code(), Some(0 | 3)), "{experiment}\n{stdout}\n{stderr}");
+        assert!(matches!(output.status.code(), Some(0 | 1 | 3)), "{experiment}\n{stdout}\n{stderr}");
 
         let report = outcome::parse(outcome::line(&stdout).unwrap_or_default())
             .expect("the last line should be the report");
@@ -140,7 +140,7 @@ impl Logged {
 /// `nodes`, pauses one, and crashes one of `crashing`. These faults begin within `period_ms`, and each lasts at most as long.
 ///
 /// # Panics
-/// Panics after a violation, if a report contradicts its log, or if no run has an operation that never completed.
+/// Panics if a report contradicts its log, or if no run has an operation that never completed.
 pub fn under_faults(
     program: &str,
     experiment: &str,

@@ -268,15 +268,16 @@ impl<S: Setup> Roles for Typed<S> {
             Some(placed) => placed.check_cuts_took_effect(sim.now(), sim.tally()),
             None => Judgement::Held,
         };
-        if fault_notes::study_worlds().is_empty() {
+        if !fault_notes::is_in_study() {
             // These faults were written by hand, so a fault without any effect is a mistake in the experiment.
             sim.conclude(cuts);
             sim.every_fault_must_have_fired();
         } else if sim.violation().is_none() {
             notes.add_all(fault_notes::without_effect(&all_faults, &sim.results(), &cuts));
         }
-        if !transport.has_datagrams() {
-            notes.add_all(fault_notes::unlike_tcp(&all_faults, placed.is_some(), sim.now().as_micros()));
+        // Only a topology models TCP. The real worlds have notes of their own.
+        if placed.is_some() && !transport.has_datagrams() {
+            notes.add_all(fault_notes::unlike_tcp(&all_faults, sim.now().as_micros()));
         }
 
         let graph = placed.as_ref().map(Placed::graph);

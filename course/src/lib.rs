@@ -78,6 +78,10 @@ enum Command {
     /// Score a disposable checkout by the rules of `grade`; the hosted autograders run this
     #[command(hide = true)]
     Autograde(autograde::Args),
+    /// Act as the binary of a system file; `run` starts this
+    #[cfg(unix)]
+    #[command(hide = true)]
+    System(simnet::lab::system::Command),
     #[command(flatten)]
     Teach(teach::Command),
 }
@@ -106,10 +110,15 @@ pub fn main() -> ExitCode {
         return ExitCode::from(2);
     }
     let cli = Cli::parse();
+    #[cfg(unix)]
+    if let Command::System(command) = &cli.command {
+        return command.execute().unwrap_or_else(|error| ended(Err(error)));
+    }
     let found = found.or_else(|error| match &cli.command {
-        // These commands only read the output of earlier runs, so they work without a checkout.
+        // These commands need no lab, so they work without a checkout.
         Command::Replay(args) if args.draws_a_trace() => Workspace::elsewhere(),
         Command::Merge(_) => Workspace::elsewhere(),
+        Command::Run(args) if course_run::subject::is_system(&args.lab) => Workspace::elsewhere(),
         _ => Err(error),
     });
     if let (Err(_), Command::Run(args)) = (&found, &cli.command)
@@ -139,6 +148,8 @@ pub fn main() -> ExitCode {
         Command::Search(args) => search::run(&args, &workspace),
         Command::Book(args) => book::run(&args, &workspace),
         Command::Autograde(args) => autograde::run(&args, &workspace),
+        #[cfg(unix)]
+        Command::System(_) => unreachable!("it needs no workspace, and has run above"),
         Command::Teach(command) => command.run(&workspace),
     }))
 }

@@ -1,8 +1,8 @@
 //! Prepares runs in the `kubernetes` world.
 
-use crate::lab::Lab;
 use crate::program::Profile;
 use crate::run::Args;
+use crate::subject::Subject;
 use crate::workspace::Workspace;
 use anyhow::{Context, Result, ensure};
 use simnet::local::kubernetes::Target;
@@ -16,15 +16,24 @@ const SOURCES_SCRIPT: &str = "docker/sources";
 
 /// Checks `args` for runs in `worlds`. If one of those is this world, prints the context of `kubectl`, and returns the
 /// flags that keep the lab's binary in that context, and make it refuse an outdated image.
-pub fn prepare(args: &Args, workspace: &Workspace, lab: &Lab, worlds: &[&str]) -> Result<Vec<String>> {
+pub fn prepare(
+    args: &Args,
+    workspace: &Workspace,
+    subject: &dyn Subject,
+    worlds: &[&str],
+) -> Result<Vec<String>> {
     if !worlds.contains(&WORLD) {
         ensure!(args.image.is_none(), "--image applies only to the {WORLD} world; next: add --on {WORLD}");
         return Ok(Vec::new());
     }
     ensure!(
-        lab.sheet.worlds.iter().any(|world| world == WORLD),
+        subject.system_file().is_none(),
+        "a system file runs only in the worlds local and mininet, got `{WORLD}`"
+    );
+    ensure!(
+        subject.worlds().contains(&WORLD),
         "lab {0} has no {WORLD} world; next: deploy it with `cargo course manifest {0} --to {WORLD}`",
-        lab.short()
+        subject.argument()
     );
 
     if args.profile == Profile::Release {
@@ -43,7 +52,7 @@ pub fn prepare(args: &Args, workspace: &Workspace, lab: &Lab, worlds: &[&str]) -
     let script = workspace.root.join(SOURCES_SCRIPT);
     if script.is_file() {
         // An archive may have dropped the script's permission to execute.
-        let output = Command::new("bash").arg(script).arg(&lab.folder.name).output();
+        let output = Command::new("bash").arg(script).arg(subject.name()).output();
         let output = output.with_context(|| format!("cannot start bash for {SOURCES_SCRIPT}"))?;
         ensure!(
             output.status.success(),

@@ -16,6 +16,7 @@ pub mod seed;
 pub mod show;
 pub mod spacetime;
 pub mod study;
+pub mod subject;
 pub mod sweep;
 pub mod workspace;
 

@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use clap::Parser;
 use course_run::run::{self, Args, Request};
 use course_run::workspace::Workspace;
-use course_run::{cargo, ended};
+use course_run::{cargo, ended, subject};
 use std::env;
 use std::path::Path;
 use std::process::{Command, ExitCode};
@@ -27,8 +27,8 @@ fn main() -> ExitCode {
 fn single_run() -> Option<Result<u8>> {
     let LocalCommand::Run(args) = LocalCommand::try_parse().ok()?;
     // The experiment file may be a pipe. If it were read here, the full tool could not read it again.
-    // Only the full tool draws plots.
-    if args.experiment.is_some() || args.study.timeline.is_some() {
+    // Only the full tool draws plots and runs system files.
+    if args.experiment.is_some() || args.study.timeline.is_some() || subject::is_system(&args.lab) {
         return None;
     }
     let workspace = Workspace::find().ok()?;

@@ -97,8 +97,11 @@ fn of(outcome: &Outcome) -> Vec<Measured> {
 
     let messages: u64 = outcome.messages.values().map(|count| count.count).sum();
     let bytes: u64 = outcome.messages.values().map(|count| count.bytes).sum();
-    all.push(Measured::new("messages", Unit::Count, messages));
-    all.push(Measured::new("bytes", Unit::Count, bytes));
+    // The run of a system file has no trace hash, and its messages are unknown.
+    if messages > 0 || !outcome.trace_hash.is_empty() {
+        all.push(Measured::new("messages", Unit::Count, messages));
+        all.push(Measured::new("bytes", Unit::Count, bytes));
+    }
     for (name, count) in &outcome.messages {
         all.push(Measured::new(format!("{name} messages"), Unit::Count, count.count));
     }

@@ -4,15 +4,17 @@ use crate::cargo::Build;
 use crate::kubernetes;
 use crate::lab::Lab;
 use crate::outcome;
+use crate::run;
 use crate::running;
 use crate::show;
+use crate::subject::Subject;
 use crate::workspace::{Workspace, files};
 use anyhow::{Context, Result, bail};
 use simnet::lab::experiment;
 use simnet::text::warn;
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 
 /// The environment variable that configures glibc's allocator.
 const GLIBC_TUNABLES: &str = "GLIBC_TUNABLES";
@@ -84,11 +86,17 @@ pub fn build(workspace: &Workspace, lab: &Lab, profile: Profile) -> Result<PathB
 
 impl Run<'_> {
     /// Runs `program` and waits for it to exit.
-    pub fn of(self, workspace: &Workspace, lab: &Lab, program: &Path) -> Result<Ended> {
-        let mut command = Command::new(program);
+    pub fn of(self, workspace: &Workspace, subject: &dyn Subject, program: &Path) -> Result<Ended> {
+        let mut command = subject.command(program);
         command.current_dir(&workspace.root).args(["run", "--on", self.world, "--json"]);
         command.arg("--seed").arg(self.seed.to_string());
-        if let Some(trace) = self.trace {
+        // The reservation must last until the run has ended.
+        let logs;
+        if subject.system_file().is_some() {
+            logs = files::reserve(&workspace.root, &run::path(subject, self.world, None, self.seed, "logs"))?;
+            let _ = std::fs::remove_dir_all(workspace.root.join(&*logs));
+            command.arg("--logs").arg(&*logs);
+        } else if let Some(trace) = self.trace {
             files::prepare_output_path(&workspace.root.join(trace))?;
             command.arg("--trace").arg(trace).envs(workspace.commit_variable());
         }
@@ -138,8 +146,8 @@ impl Run<'_> {
             }
             Ok(done)
         };
-        let done = if self.world == kubernetes::WORLD {
-            // After Ctrl-C, the prompt must not return before the pods are gone.
+        let done = if self.world == kubernetes::WORLD || subject.system_file().is_some() {
+            // After Ctrl-C, the prompt must not return before the pods or programs are gone.
             running::with_cleanup(&mut command, wait)
         } else {
             command.spawn().and_then(wait)
@@ -160,19 +168,19 @@ impl Run<'_> {
             // A Rust program exits with status 101 when it panics.
             Some(101) => bail!(
                 "the binary of lab {} panicked; see its output above; next: cargo course test {}",
-                lab.folder.name,
-                lab.short()
+                subject.name(),
+                subject.argument()
             ),
             _ => bail!(
                 "the binary of lab {} ended with {}, expected status 0, 1, 2 or 3; see its output above",
-                lab.folder.name,
+                subject.name(),
                 done.status
             ),
         };
         let Some(line) = outcome::line(&stdout) else {
             bail!(
                 "the binary of lab {} printed nothing, expected a JSON object on its last line",
-                lab.folder.name
+                subject.name()
             );
         };
         Ok(Ended::Reported { status, line: line.to_owned() })

@@ -1,11 +1,11 @@
 //! `cargo course run`, which runs a lab's binary in one world and displays the run.
 
-use crate::lab::Lab;
 use crate::outcome::{self, Outcome};
 use crate::picture::Size;
-use crate::program::{self, Ended, Profile, Run};
+use crate::program::{Ended, Profile, Run};
+use crate::subject::{self, Subject};
 use crate::workspace::{Workspace, files};
-use crate::{kubernetes, lab, links, measures, network, picture, seed, show, study};
+use crate::{kubernetes, links, measures, network, picture, seed, show, study};
 use anyhow::{Context, Result, bail};
 use simnet::lab::experiment::{self, Claims};
 use simnet::lab::links::LinkCounts;
@@ -17,9 +17,9 @@ use std::path::{Path, PathBuf};
 /// The arguments of `cargo course run`.
 #[derive(clap::Args)]
 pub struct Args {
-    /// The lab: `7`, `07-paxos` or `paxos`
+    /// The lab: `7`, `07-paxos` or `paxos`. Or a system file, whose nodes are your own programs: `pubsub.toml`
     pub lab: String,
-    /// Where to run: `sim`, `local`, … [default: the first world in `lab.toml`]
+    /// Where to run: `sim`, `local`, … [default: the first world in `lab.toml`, and `local` for a system]
     #[arg(long, value_name = "WORLD")]
     pub on: Option<String>,
     /// Run the experiment in two worlds, such as `sim,local`, and compare the first world's predictions with
@@ -109,8 +109,8 @@ pub struct Request<'a> {
     pub args: &'a Args,
     /// The workspace that contains the lab.
     pub workspace: &'a Workspace,
-    /// The lab that `args.lab` refers to.
-    pub lab: Lab,
+    /// The lab or system that `args.lab` refers to.
+    pub subject: Box<dyn Subject>,
     /// The seed of the run, or the first seed if several runs are requested.
     pub seed: u64,
     /// The metrics to report and the bounds that they must meet: the `[measure]` and `[hold]` tables of the
@@ -122,12 +122,19 @@ pub struct Request<'a> {
 impl<'a> Request<'a> {
     /// Finds the lab, and reads the experiment file.
     pub fn read(args: &'a Args, workspace: &'a Workspace) -> Result<Self> {
-        let lab = lab::find(workspace, &args.lab)?;
-        let file = lab.experiment(args.experiment.as_deref());
+        let subject = subject::find(workspace, &args.lab, args.profile)?;
+        if subject.system_file().is_some()
+            && (args.transport.is_some() || args.page.is_some() || args.svg.is_some())
+        {
+            bail!(
+                "--transport, --page and --svg need a lab, because a system's messages are unknown; next: use --timeline"
+            );
+        }
+        let file = subject.experiment_file(args.experiment.as_deref());
         let named = file.as_deref().map(experiment::seed).transpose()?.flatten();
         let seed = args.seed.or(named).unwrap_or(SEED);
         let claims = file.as_deref().map(experiment::read).transpose()?.unwrap_or_default();
-        Ok(Request { args, workspace, lab, seed, claims, file })
+        Ok(Request { args, workspace, subject, seed, claims, file })
     }
 
     /// Returns whether the flags or the experiment request a study, that is, more than a single run.
@@ -139,21 +146,22 @@ impl<'a> Request<'a> {
 /// Builds and runs the lab's binary once, and prints the result. Returns the binary's exit status, or 1 if a
 /// metric violates a bound in the experiment's `[hold]` table. `draw_more` receives the run's report last.
 pub fn once(request: &Request, draw_more: impl FnOnce(&Outcome) -> Result<()>) -> Result<u8> {
-    let &Request { args, workspace, ref lab, seed, ref claims, ref file } = request;
+    let &Request { args, workspace, ref subject, seed, ref claims, ref file } = request;
+    let subject = subject.as_ref();
     if args.study.measure.is_some() {
         bail!("--measure applies only to a study; next: add --runs, --sweep or --compare");
     }
     if let Some(path) = &args.operations {
         check_operations_path(path)?;
     }
-    let world = world(args, lab);
-    let program = program::build(workspace, lab, args.profile)?;
+    let world = world(args, subject);
+    let program = subject.program(workspace, args.profile)?;
     let transport = args.transport.as_deref();
-    let trace = files::reserve(&workspace.root, &path(lab, world, transport, seed, "jsonl"))?;
+    let trace = files::reserve(&workspace.root, &path(subject, world, transport, seed, "jsonl"))?;
     let trace_path = workspace.root.join(&*trace);
     let experiment = file.as_deref();
     let time_series = args.study.timeline.is_some();
-    let kubernetes = kubernetes::prepare(args, workspace, lab, &[world])?;
+    let kubernetes = kubernetes::prepare(args, workspace, subject, &[world])?;
     let run = Run {
         world,
         transport,
@@ -167,7 +175,7 @@ pub fn once(request: &Request, draw_more: impl FnOnce(&Outcome) -> Result<()>) -
         is_in_study: false,
         quiet: false,
     };
-    let (status, line) = match run.of(workspace, lab, &program)? {
+    let (status, line) = match run.of(workspace, subject, &program)? {
         Ended::Reported { status, line } => (status, line),
         Ended::Refused { status, .. } => return Ok(status),
     };
@@ -178,7 +186,7 @@ pub fn once(request: &Request, draw_more: impl FnOnce(&Outcome) -> Result<()>) -
     let written = [reported.as_deref(), Some(&trace_path)].into_iter().flatten().find(|path| path.is_file());
     let recorded = || match written {
         Some(path) => picture::read(path),
-        None => bail!("cannot draw the run: the binary of lab {} wrote no trace", lab.folder.name),
+        None => bail!("cannot draw the run: the binary of lab {} wrote no trace", subject.name()),
     };
 
     if args.json {
@@ -189,7 +197,8 @@ pub fn once(request: &Request, draw_more: impl FnOnce(&Outcome) -> Result<()>) -
             show::out(&network::drawn(file, &outcome)?);
         }
         show::out(&drawn(args, &outcome, &link_counts, written)?);
-        show::out(&result::page(&lab.title(), &outcome, status));
+        let page = if subject.system_file().is_some() { result::system_page } else { result::page };
+        show::out(&page(&subject.heading(), &outcome, status));
     }
     if status == 0 || measures::is_only_unverified(&outcome) {
         measures::check_warmup(claims.measure.warmup, &outcome)?;
@@ -197,12 +206,15 @@ pub fn once(request: &Request, draw_more: impl FnOnce(&Outcome) -> Result<()>) -
     let (held, bounds_report) =
         measures::hold(&claims.hold, &measures::with_counters(&outcome, &link_counts))?;
     args.print(&bounds_report);
-    if !args.json {
+    if !args.json && subject.system_file().is_none() {
         show::out(&next_steps(request, &outcome, status, written));
     }
     if let Some(file) = &args.page {
         let file = file.clone().unwrap_or_else(|| trace_path.with_extension("html"));
-        picture::write_page(&Explained::of(&recorded()?).replayed_by(&command(args, lab, &outcome)), &file)?;
+        picture::write_page(
+            &Explained::of(&recorded()?).replayed_by(&command(args, subject, &outcome)),
+            &file,
+        )?;
         args.print(&format!("page: {}\n", workspace.shown(&file)));
     }
     if let Some(to) = &args.svg {
@@ -227,18 +239,25 @@ fn check_operations_path(path: &Path) -> Result<()> {
 }
 
 /// Returns the world selected with `--on`, or else the lab's first world.
-pub fn world<'a>(args: &'a Args, lab: &'a Lab) -> &'a str {
-    args.on.as_deref().or(lab.sheet.worlds.first().map(String::as_str)).unwrap_or("sim")
+pub fn world<'a>(args: &'a Args, subject: &'a dyn Subject) -> &'a str {
+    args.on.as_deref().or(subject.worlds().first().copied()).unwrap_or("sim")
 }
 
 /// Returns the path of a run's output file, such as its trace, relative to the workspace root. The name
 /// includes the world, so that runs with the same seed in different worlds do not overwrite each other.
-pub fn path(lab: &Lab, world: &str, transport: Option<&str>, seed: u64, extension: &str) -> PathBuf {
+pub fn path(
+    subject: &dyn Subject,
+    world: &str,
+    transport: Option<&str>,
+    seed: u64,
+    extension: &str,
+) -> PathBuf {
     // The world and the transport have not been validated yet, and could contain a `/`.
     let part =
         |text: &str| -> String { text.chars().map(|c| if c.is_alphanumeric() { c } else { '_' }).collect() };
     let transport = transport.map(|transport| format!("-{}", part(transport))).unwrap_or_default();
-    format!("target/course/runs/{}-{}{transport}-{seed}.{extension}", lab.folder.name, part(world)).into()
+    let name = Path::new(subject.name()).file_stem().unwrap_or_default().display();
+    format!("target/course/runs/{name}-{}{transport}-{seed}.{extension}", part(world)).into()
 }
 
 /// Formats the diagram and the timeline of the run, and the `--links` tables if requested.
@@ -259,7 +278,8 @@ fn drawn(args: &Args, outcome: &Outcome, link_counts: &LinkCounts, trace: Option
 
 /// Formats the path of the trace, and the commands to try next.
 fn next_steps(request: &Request, outcome: &Outcome, status: u8, trace: Option<&Path>) -> String {
-    let Request { args, workspace, lab, .. } = request;
+    let Request { args, workspace, subject, .. } = request;
+    let subject = subject.as_ref();
     let Some(path) = trace else { return "\nno trace was written\n".to_owned() };
     let mut text = format!("\ntrace: {}\n", workspace.shown(path));
     text += &format!("replay: cargo course replay {}\n", workspace.quoted_path(path));
@@ -267,21 +287,21 @@ fn next_steps(request: &Request, outcome: &Outcome, status: u8, trace: Option<&P
         return text;
     }
 
-    let mut run = format!("cargo course run {}", lab.short());
+    let mut run = format!("cargo course run {}", subject.argument());
     if let Some(experiment) = &args.experiment {
         run += &format!(" --experiment {}", quoted(experiment));
     }
     text += &format!("try another seed: {run} --seed {}\n", outcome.seed.wrapping_add(1));
     let is_small = outcome.nodes.len() <= MAX_SUGGESTED_PROCESSES && outcome.virtual_us <= MAX_SUGGESTED_US;
-    if is_small && lab.sheet.worlds.iter().any(|world| world == "local") {
+    if is_small && subject.worlds().contains(&"local") {
         text += &format!("try real processes: {run} --on local\n");
     }
     text
 }
 
 /// Returns the command that reproduces the run.
-fn command(args: &Args, lab: &Lab, outcome: &Outcome) -> String {
-    let mut command = format!("cargo course run {} --on {}", lab.short(), world(args, lab));
+fn command(args: &Args, subject: &dyn Subject, outcome: &Outcome) -> String {
+    let mut command = format!("cargo course run {} --on {}", subject.argument(), world(args, subject));
     // Name the transport that was actually used, even if it was the default.
     if let Some(transport) = outcome.transport.as_ref().or(args.transport.as_ref()) {
         command.push_str(&format!(" --transport {transport}"));

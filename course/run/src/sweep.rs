@@ -275,7 +275,10 @@ pub fn explain_error(stderr: &str, file: Option<&Path>, swept: &[(String, String
         return explanation;
     }
 
-    let error = stderr.rsplit_once("error: ").map_or(stderr, |(_, error)| error).trim();
+    let error = match stderr.rsplit_once("\nerror: ") {
+        Some((_, error)) => error.trim(),
+        None => stderr.trim_start_matches("error: ").trim(),
+    };
     // The binary read a temporary JSON copy of the user's file, with the swept values filled in.
     let Some((_, error)) = error.split_once(".json: ") else { return error.to_owned() };
     let error = error.split(" at line 1 column ").next().unwrap_or(error);

@@ -65,7 +65,7 @@ impl Row {
 
 /// Prints the comparison, and returns whether the metrics meet all bounds in the experiment's `[hold]` table.
 pub fn report(worlds: &[String; 2], points: &Points<'_>) -> Result<bool> {
-    let &Study { args, lab, runs, seed, claims, .. } = points.study;
+    let &Study { args, subject, runs, seed, claims, .. } = points.study;
     let both = [&points.all[0], &points.all[1]];
     let all = points.measures();
     let mut rows = Vec::new();
@@ -100,7 +100,7 @@ pub fn report(worlds: &[String; 2], points: &Points<'_>) -> Result<bool> {
     if args.json {
         let measures: Vec<Value> = shown.iter().map(|row| row.json(worlds)).collect();
         let report = json!({
-            "lab": lab.folder.name,
+            "lab": subject.name(),
             "worlds": worlds,
             "seed": seed,
             "runs": runs,
@@ -141,7 +141,7 @@ fn keep_most_important(rows: &mut Vec<&Row>) {
     kept.sort_by_key(|row| detail_level(&row.name, rows));
     if let Some(first_removed) = kept.get(MAX_DEFAULT_ROWS) {
         // Half of a level would look like an arbitrary choice.
-        let level = detail_level(&first_removed.name, rows).max(Detail::Percentile);
+        let level = detail_level(&first_removed.name, rows).max(Detail::LastOutput);
         kept.retain(|row| detail_level(&row.name, rows) < level);
         kept.truncate(MAX_DEFAULT_ROWS);
     }
@@ -152,8 +152,9 @@ fn keep_most_important(rows: &mut Vec<&Row>) {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Detail {
     Summary,
-    /// A result of the lab, or the time of its last output.
+    /// A number in the lab's own outcome.
     Result,
+    LastOutput,
     Percentile,
     MessageType,
     Other,
@@ -168,6 +169,8 @@ fn detail_level(name: &str, rows: &[&Row]) -> Detail {
         Detail::Summary
     } else if ["p50", "p90", "p99", "max", " longest"].iter().any(|suffix| name.ends_with(suffix)) {
         Detail::Percentile
+    } else if name.starts_with("last ") {
+        Detail::LastOutput
     } else if name.ends_with(" messages") {
         Detail::MessageType
     } else if name.contains(" to ") {
@@ -184,13 +187,13 @@ fn show_table_and_chart(
     rows: &[&Row],
     bounds_report: &str,
 ) -> Result<()> {
-    let &Study { workspace, lab, runs, seed, .. } = points.study;
+    let &Study { workspace, subject, runs, seed, .. } = points.study;
     let runs = match runs {
         1 => String::new(),
         runs => format!(", medians of {runs} runs with interquartile ranges"),
     };
     let [predicts, measures] = worlds;
-    let title = format!("Lab {}, seed {seed}{runs}: {predicts} predicts, {measures} measures", lab.short());
+    let title = format!("{}, seed {seed}{runs}: {predicts} predicts, {measures} measures", subject.label());
     let mut table =
         table::with_header(&["measure", &format!(">{predicts}"), &format!(">{measures}"), ">ratio"]);
     for row in rows {
@@ -198,7 +201,7 @@ fn show_table_and_chart(
     }
     show::out(&format!("\n{title}\n\n{}{bounds_report}", table::text(&table)));
 
-    let picture = workspace.root.join(run::path(lab, predicts, Some(measures), seed, "svg"));
+    let picture = workspace.root.join(run::path(subject, predicts, Some(measures), seed, "svg"));
     let mut caption = omitted::sentences(points, rows.iter().map(|row| &*row.name));
     caption.extend(overload::caption(points));
     caption.extend(notes::caption(&notes::of(points)));
@@ -212,6 +215,7 @@ fn show_table_and_chart(
 fn svg(title: &str, worlds: &[String; 2], rows: &[&Row], caption: &[String]) -> String {
     const WIDTH: u64 = 400;
     const LINE_HEIGHT: usize = 18;
+    let title = escape_html(title);
     let caption_y = 70 + rows.len() * 40;
     let height = caption_y + caption.len() * LINE_HEIGHT;
     let mut bars = String::new();

@@ -22,7 +22,7 @@ pub fn list_for(
     protocol: Option<&str>,
 ) -> Result<NodeList> {
     let program = program::build(workspace, lab, Profile::Dev)?;
-    match query_for(&program, experiment, protocol) {
+    match query_for(Command::new(program), experiment, protocol) {
         Ok(Some(line)) => serde_json::from_str(&line)
             .with_context(|| format!("the binary of lab {} did not print a valid node list", lab.short())),
         Ok(None) => bail!(
@@ -38,16 +38,15 @@ pub fn list_for(
 ///
 /// Returns `Ok(None)` if the binary has no such subcommand, in which case the experiment is not validated
 /// until it runs.
-pub fn query(program: &Path, experiment: Option<&Path>) -> Result<Option<String>, String> {
+pub fn query(program: Command, experiment: Option<&Path>) -> Result<Option<String>, String> {
     query_for(program, experiment, None)
 }
 
 fn query_for(
-    program: &Path,
+    mut command: Command,
     experiment: Option<&Path>,
     protocol: Option<&str>,
 ) -> Result<Option<String>, String> {
-    let mut command = Command::new(program);
     command.args(["nodes", "--json"]).stdin(Stdio::null());
     if let Some(protocol) = protocol {
         command.args(["--protocol", protocol]);
@@ -55,8 +54,9 @@ fn query_for(
     if let Some(file) = experiment {
         command.arg("--experiment").arg(file);
     }
-    let output =
-        command.output().map_err(|error| format!("could not start {}: {error}", program.display()))?;
+    let output = command
+        .output()
+        .map_err(|error| format!("could not start {}: {error}", command.get_program().display()))?;
     let stdout = String::from_utf8_lossy(&output.stdout);
     let stderr = String::from_utf8_lossy(&output.stderr);
     if !output.status.success() {

@@ -606,7 +606,7 @@ fn timeline_shows_a_single_run_or_both_worlds() {
     let course = Course::new();
     course.run("run 01 --timeline one.svg").expect(0, &["trace:", "timeline: one.svg"]);
     let one = course.course.read("one.svg");
-    for text in ["sim: 1 request completed, and 1 did not", "crash a1 for 1ms", "never completed"] {
+    for text in ["sim: 1 operation completed, and 1 did not", "crash a1 for 1ms", "never completed"] {
         assert!(one.contains(text), "{text} is missing from {one}");
     }
 

@@ -25,6 +25,7 @@ mod score;
 mod starter;
 mod stuck;
 mod student;
+mod systems;
 mod tasks_and_parts;
 mod teaching_material;
 mod upgrade;

@@ -5,9 +5,9 @@ use super::placement;
 use super::sweep::{self, Sweep, TRANSPORT, WORLD};
 use super::table::Row;
 use crate::experiment::nodes;
-use crate::lab::Lab;
 use crate::run::{self, Args};
 use anyhow::{Result, bail};
+use course_run::subject::Subject;
 use serde_json::{Map, Value};
 use simnet::lab::measure::Measure;
 use simnet::lab::{MEASURED, NodeList, experiment, measured_sync};
@@ -15,6 +15,7 @@ use simnet::text::quoted;
 use simnet::trace::Name;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 /// The key that makes a run report its latency distributions. It does not change the run, so it is not a parameter.
 const QUANTILES: &str = "measure.quantiles";
@@ -52,14 +53,14 @@ impl Combination {
 /// whatever makes the combinations differ from what the file and the sweeps ask for.
 pub fn all(
     args: &Args,
-    lab: &Lab,
+    subject: &dyn Subject,
     program: &Path,
     sweeps: &[Sweep],
     measure: &Measure,
     folder: &Path,
     notes: &mut Vec<String>,
 ) -> Result<Vec<Combination>> {
-    let file = lab.experiment(args.experiment.as_deref());
+    let file = subject.experiment_file(args.experiment.as_deref());
     let mut base = base(args, file.as_deref(), sweeps, notes)?;
     if measure.warmup.0 > 0 {
         sweep::set(&mut base, "measure.warmup", &measure.warmup.to_string(), true)?;
@@ -68,11 +69,12 @@ pub fn all(
         sweep::set(&mut base, QUANTILES, "true", false)?;
     }
 
+    let program = &|| subject.command(program);
     let mut combinations = Vec::new();
     let mut effective_roles = Vec::new();
     for values in sweep::combinations(sweeps) {
         let value_of = |name: &str| values.iter().find(|(key, _)| *key == name).map(|(_, value)| *value);
-        let world = value_of(WORLD).unwrap_or(run::world(args, lab)).to_owned();
+        let world = value_of(WORLD).unwrap_or(run::world(args, subject)).to_owned();
         let transport = value_of(TRANSPORT).or(args.transport.as_deref()).map(str::to_owned);
         let swept: Vec<_> = values.iter().map(|&(key, value)| (key.to_owned(), value.to_owned())).collect();
 
@@ -85,7 +87,7 @@ pub fn all(
             }
         };
 
-        let mut parameters = csv_parameters(lab, &world, transport.as_deref(), &contents);
+        let mut parameters = csv_parameters(subject, &world, transport.as_deref(), &contents);
         name_links(&mut parameters, contents, &keys)?;
         if !args.exec.is_empty() {
             parameters.push(("exec".to_owned(), args.exec.join("; ")));
@@ -108,13 +110,13 @@ pub fn all(
 
 /// Returns the parameters that identify a combination in the CSV file.
 fn csv_parameters(
-    lab: &Lab,
+    subject: &dyn Subject,
     world: &str,
     transport: Option<&str>,
     experiment: &Experiment,
 ) -> Vec<(String, String)> {
     let mut parameters =
-        vec![("lab".to_owned(), lab.folder.name.clone()), (WORLD.to_owned(), world.to_owned())];
+        vec![("lab".to_owned(), subject.name().to_owned()), (WORLD.to_owned(), world.to_owned())];
     if let Some(transport) = transport {
         parameters.push((TRANSPORT.to_owned(), transport.to_owned()));
     }
@@ -191,7 +193,7 @@ fn base(args: &Args, file: Option<&Path>, sweeps: &[Sweep], notes: &mut Vec<Stri
 fn validated(
     base: &Experiment,
     keys: &[(&str, &str)],
-    program: &Path,
+    program: &dyn Fn() -> Command,
     path: &Path,
 ) -> Result<Result<(Experiment, Option<NodeList>), String>> {
     let mut experiment = base.clone();
@@ -212,7 +214,7 @@ fn validated(
 /// can list them, or its error message.
 fn query_nodes(
     experiment: &Experiment,
-    program: &Path,
+    program: &dyn Fn() -> Command,
     path: &Path,
 ) -> Result<Result<Option<NodeList>, String>> {
     let mut written = experiment.clone();
@@ -224,7 +226,7 @@ fn query_nodes(
     }
     fs::write(path, serde_json::to_string(&written)?)?;
 
-    let answer = match nodes::query(program, Some(path)) {
+    let answer = match nodes::query(program(), Some(path)) {
         Ok(Some(line)) => Ok(serde_json::from_str(&line).ok()),
         Ok(None) => Ok(None),
         Err(message) => Err(message),

@@ -17,8 +17,7 @@ pub use points::{Point, Points, Quartiles};
 
 use crate::experiment::{compare, spreadsheet};
 use crate::kubernetes;
-use crate::lab::Lab;
-use crate::program::{self, Ended, Run};
+use crate::program::{Ended, Run};
 use crate::run::{self, Args, Request};
 use crate::workspace::{Workspace, files};
 use crate::{measures, outcome, terminal};
@@ -26,6 +25,7 @@ use anyhow::{Result, bail};
 use combinations::Combination;
 use course_run::links;
 use course_run::study::MAX_RUNS;
+use course_run::subject::Subject;
 use course_run::sweep::{self, Sweep, WORLD};
 use simnet::delay::Micros;
 use simnet::lab::experiment::Claims;
@@ -37,7 +37,7 @@ use std::fs;
 use std::io::stderr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use table::{Row, UNKNOWN};
+use table::{FINISHED, Row, UNKNOWN};
 
 /// A study (an experiment repeated over several seeds and parameter values) that is ready to run: its
 /// parameters are validated, and the lab's binary is built.
@@ -46,8 +46,8 @@ pub struct Study<'a> {
     pub args: &'a Args,
     /// The checkout that contains the lab.
     pub workspace: &'a Workspace,
-    /// The lab whose binary is run.
-    pub lab: &'a Lab,
+    /// The lab or system that is run.
+    pub subject: &'a dyn Subject,
     /// The number of runs per combination.
     pub runs: u32,
     /// The seed of each combination's first run. Later runs use consecutive seeds.
@@ -80,7 +80,8 @@ struct Performed {
 /// Runs the experiment for every seed and parameter combination, and prints the results. Returns the worst
 /// exit status of all runs, or 1 if a metric violates a bound in the experiment's `[hold]` table.
 pub fn run(request: &Request) -> Result<u8> {
-    let &Request { args, workspace, ref lab, seed, ref claims, .. } = request;
+    let &Request { args, workspace, ref subject, seed, ref claims, .. } = request;
+    let subject = subject.as_ref();
     if args.shows_one_run() || args.operations.is_some() {
         bail!(
             "--operations, --page, --svg and --links apply to a single run and cannot be used in a study; next: remove them"
@@ -105,22 +106,23 @@ pub fn run(request: &Request) -> Result<u8> {
     }
     check_expected(&measure)?;
 
-    let program = program::build(workspace, lab, args.profile)?;
+    let program = subject.program(workspace, args.profile)?;
     let folder = tempfile::tempdir()?;
     let mut notes = Vec::new();
-    let combinations = combinations::all(args, lab, &program, &sweeps, &measure, folder.path(), &mut notes)?;
+    let combinations =
+        combinations::all(args, subject, &program, &sweeps, &measure, folder.path(), &mut notes)?;
     if !is_simulated(&combinations) {
         for note in &notes {
             warn(format_args!("warning: {note}"));
         }
     }
     let worlds: Vec<&str> = combinations.iter().map(|combination| &*combination.world).collect();
-    let kubernetes = kubernetes::prepare(args, workspace, lab, &worlds)?;
+    let kubernetes = kubernetes::prepare(args, workspace, subject, &worlds)?;
     let commit = workspace.commit_variable().map(|(_, commit)| commit).unwrap_or_default();
     let study = Study {
         args,
         workspace,
-        lab,
+        subject,
         runs,
         seed,
         claims,
@@ -304,6 +306,12 @@ impl Study<'_> {
                 "warning: keeping runs of {theirs} in {file}, but the sources are at {}; delete the file to repeat all runs",
                 describe_commit(&self.commit)
             ));
+        } else if let Some(system) = self.subject.system_file() {
+            if !rows.is_empty() && is_newer(system, path) {
+                warn(format_args!(
+                    "the system file is newer than {file}; delete the file to repeat all runs"
+                ));
+            }
         } else if !rows.is_empty() && is_newer(&self.program, path) {
             warn(format_args!("the lab's binary is newer than {file}; delete the file to repeat all runs"));
         }
@@ -409,7 +417,7 @@ impl Study<'_> {
         let records_traces =
             self.combinations.iter().all(|combination| combination.swept.iter().all(|(key, _)| key == WORLD));
         let trace = if records_traces {
-            let path = run::path(self.lab, world, transport, seed, "jsonl");
+            let path = run::path(self.subject, world, transport, seed, "jsonl");
             Some(files::reserve(&self.workspace.root, &path)?)
         } else {
             None
@@ -428,11 +436,11 @@ impl Study<'_> {
             is_in_study: true,
             quiet: true,
         };
-        let (status, line) = match run.of(self.workspace, self.lab, &self.program)? {
+        let (status, line) = match run.of(self.workspace, self.subject, &self.program)? {
             Ended::Reported { status, line } => (status, line),
             Ended::Refused { status, said } => {
                 if status == USAGE_ERROR {
-                    let file = self.lab.experiment(self.args.experiment.as_deref());
+                    let file = self.subject.experiment_file(self.args.experiment.as_deref());
                     warn(format_args!(
                         "\nerror: {}",
                         sweep::explain_error(
@@ -446,7 +454,13 @@ impl Study<'_> {
             }
         };
         let mut outcome = outcome::parse(&line)?;
-        let result = if measures::is_only_unverified(&outcome) { UNKNOWN } else { outcome::status(status) };
+        let result = if measures::is_only_unverified(&outcome) {
+            UNKNOWN
+        } else if status == 0 && self.subject.system_file().is_some() {
+            FINISHED
+        } else {
+            outcome::status(status)
+        };
         if let Some(invariant) = &outcome.unknown {
             outcome.notes.push(format!("could not be verified: {invariant}"));
         }
@@ -492,7 +506,7 @@ impl Study<'_> {
     ) -> Result<()> {
         let rule = outcome.violations.first().map_or("", |violation| &violation.rule);
         let mut replay =
-            format!("cargo course run {} --on {} --seed {seed}", self.lab.short(), combination.world);
+            format!("cargo course run {} --on {} --seed {seed}", self.subject.argument(), combination.world);
         if let Some(transport) = &combination.transport {
             replay.push_str(&format!(" --transport {transport}"));
         }
@@ -507,7 +521,7 @@ impl Study<'_> {
         let ending =
             format!("experiment-{}", combination.experiment.file_name().unwrap_or_default().display());
         let kept = self.workspace.root.join(run::path(
-            self.lab,
+            self.subject,
             &combination.world,
             combination.transport.as_deref(),
             seed,

@@ -135,7 +135,9 @@ pub fn caption(notes: &[Note]) -> Vec<String> {
     notes.iter().map(|note| sentence(&note.line())).collect()
 }
 
-/// Converts a note to a sentence of a caption, which omits the advice.
+/// Converts a note to a sentence of a caption, which omits the advice and a program's output.
 pub fn sentence(note: &str) -> String {
-    format!("Note: {}.", note.split("; next: ").next().unwrap_or(note))
+    let endings = ["; next: ", "; its output, ", "; its other output, "];
+    let end = endings.iter().filter_map(|ending| note.find(ending)).min().unwrap_or(note.len());
+    format!("Note: {}.", &note[..end])
 }

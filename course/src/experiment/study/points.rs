@@ -1,6 +1,6 @@
 //! Summarizes the runs of each parameter combination as medians and quartiles.
 
-use super::table::{HELD, Row, units};
+use super::table::{FINISHED, HELD, Row, units};
 use super::{Study, notes, omitted, overload, sweep};
 use crate::measures::{self, Measured, UNREACHED, rank};
 use crate::{show, table};
@@ -232,7 +232,7 @@ impl<'a> Points<'a> {
         let results = || self.all.iter().flat_map(|point| &point.rows).map(|row| &*row.result);
         if results().any(|result| result == crate::outcome::status(INVARIANT_VIOLATED)) {
             INVARIANT_VIOLATED
-        } else if results().any(|result| result != HELD) {
+        } else if results().any(|result| result != HELD && result != FINISHED) {
             UNDECIDED
         } else {
             0
@@ -296,7 +296,7 @@ impl<'a> Points<'a> {
     /// Prints one row per parameter combination, and returns whether the metrics meet all bounds in the
     /// experiment's `[hold]` table.
     pub fn report(&self) -> Result<bool> {
-        let Study { args, lab, runs, seed, .. } = self.study;
+        let Study { args, subject, runs, seed, .. } = self.study;
         let shown = self.shown_measures()?;
         let (held, mut bounds_report) = self.holds()?;
         let notes = notes::of(self);
@@ -306,15 +306,15 @@ impl<'a> Points<'a> {
 
         if args.json {
             let points: Vec<Value> = self.all.iter().map(Point::json).collect();
-            let report = json!({"lab": lab.folder.name, "seed": seed, "held": held, "points": points, "notes": notes::json(&notes)});
+            let report = json!({"lab": subject.name(), "seed": seed, "held": held, "points": points, "notes": notes::json(&notes)});
             show::out(&format!("{report}\n"));
             eprint!("{bounds_report}");
         } else {
             let spread = if *runs == 1 { "" } else { ": medians with interquartile ranges" };
             let table = self.format_tables(&shown);
             show::out(&format!(
-                "\nLab {}, seeds from {seed}{spread}\n\n{table}\n{bounds_report}",
-                lab.short()
+                "\n{}, seeds from {seed}{spread}\n\n{table}\n{bounds_report}",
+                subject.label()
             ));
         }
         Ok(held)

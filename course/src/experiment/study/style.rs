@@ -5,10 +5,10 @@
 use super::points::EXPECTED;
 use super::sweep::WORLD;
 use super::{Points, Study, notes, overload};
-use crate::lab::Lab;
 use crate::run::Args;
 use crate::{measures, picture, run, show};
 use anyhow::{Context, Result, bail, ensure};
+use course_run::subject::Subject;
 use simnet::lab::measure::{Measure, Scale};
 use simnet::text;
 use simnet_chart::{Axis, Chart, Line, MAX_LINES};
@@ -125,13 +125,13 @@ pub fn check_path(flag: &str, path: &Path) -> Result<()> {
 }
 
 /// Returns the title of a figure: that of `--title`, of a named experiment, or of the lab.
-pub fn title(args: &Args, lab: &Lab) -> Result<String> {
+pub fn title(args: &Args, subject: &dyn Subject) -> Result<String> {
     // Do not use the default experiment's title, which describes a single run.
     let experiment_title = match args.experiment.as_deref() {
         Some(file) => picture::title(file)?,
         None => None,
     };
-    Ok(args.study.title.clone().or(experiment_title).unwrap_or_else(|| lab.title()))
+    Ok(args.study.title.clone().or(experiment_title).unwrap_or_else(|| subject.heading()))
 }
 
 /// Wraps the sentences of a caption to the width of a figure. With `--no-caption`, there are no lines.
@@ -161,10 +161,10 @@ pub fn write(
     path: &Path,
 ) -> Result<String> {
     let study = points.study;
-    let Study { args, lab, sweeps, seed, .. } = study;
-    let mut shared = vec![format!("Lab {}", lab.short())];
+    let &Study { args, subject, ref sweeps, seed, .. } = study;
+    let mut shared = vec![subject.label()];
     if !sweeps.iter().any(|sweep| sweep.key == WORLD) {
-        shared.push(format!("world {}", run::world(args, lab)));
+        shared.push(format!("world {}", run::world(args, subject)));
     }
     if let Some(transport) = &args.transport {
         shared.push(format!("transport {transport}"));
@@ -182,7 +182,7 @@ pub fn write(
     notes.extend(notes::caption(&notes::of(points)));
     notes.push(shared.join(", "));
     let notes = caption_lines(args, &notes);
-    let title = title(args, lab)?;
+    let title = title(args, subject)?;
 
     let left_out = lines.len().saturating_sub(MAX_LINES);
     lines.truncate(MAX_LINES);

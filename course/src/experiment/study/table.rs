@@ -25,6 +25,9 @@ pub const HELD: &str = "held";
 /// The value in the `result` column for a run that is like [`HELD`], except that an invariant could not be verified.
 pub const UNKNOWN: &str = "unknown";
 
+/// The value in the `result` column for a complete run of a system file, which has no invariants.
+pub const FINISHED: &str = "finished";
+
 /// The record of one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Row {
@@ -34,7 +37,7 @@ pub struct Row {
     pub seed: u64,
     /// The git commit of the sources, or an empty string outside a repository.
     pub commit: String,
-    /// [`HELD`], [`UNKNOWN`], or else the reason why the run does not count as finished.
+    /// [`HELD`], [`UNKNOWN`], [`FINISHED`], or else the reason why the run does not count as finished.
     pub result: String,
     /// The measures that the run reported. Times are in microseconds.
     pub measures: Vec<Measured>,
@@ -45,7 +48,7 @@ pub struct Row {
 impl Row {
     /// Returns whether the run has completed its workload without a violation, so that its times count.
     pub fn is_finished(&self) -> bool {
-        self.result == HELD || self.result == UNKNOWN
+        [HELD, UNKNOWN, FINISHED].contains(&&*self.result)
     }
 
     /// Returns the value of a measure, if the run has reported it.

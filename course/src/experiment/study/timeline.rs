@@ -57,13 +57,14 @@ pub fn run_once(request: &Request) -> Result<u8> {
 
 /// Draws `runs` into the file at `path`, and prints that path. `notes` become part of the caption.
 pub fn plot(request: &Request, runs: &[Named], notes: Vec<String>, path: &Path) -> Result<()> {
-    let Request { args, lab, workspace, seed, .. } = request;
+    let Request { args, subject, workspace, seed, .. } = request;
+    let subject = subject.as_ref();
     let series: Option<Vec<&TimeSeries>> = runs.iter().map(|run| run.outcome.times.series.as_ref()).collect();
     let series = series.context("this lab's binary does not support --timeline")?;
     ensure!(
         series.iter().any(|series| series.completed() + series.incomplete > 0),
-        "--timeline needs requests, and this run of lab {} has none; next: use --svg for its messages over time",
-        lab.short()
+        "--timeline needs requests, and this run has none{}",
+        if subject.system_file().is_none() { "; next: use --svg for its messages over time" } else { "" }
     );
 
     let end_us = runs.iter().map(|run| run.outcome.virtual_us).max().unwrap_or_default().max(1);
@@ -76,10 +77,10 @@ pub fn plot(request: &Request, runs: &[Named], notes: Vec<String>, path: &Path) 
 
     let mut caption = explanation(&series, runs);
     caption.extend(notes);
-    caption.push(format!("Lab {}, seed {seed}", lab.short()));
+    caption.push(format!("{}, seed {seed}", subject.label()));
     let highest = drawn.iter().flat_map(|run| &run.throughput).map(|(_, rate)| *rate).fold(0.0, f64::max);
     let timeline = Timeline {
-        title: style::title(args, lab)?,
+        title: style::title(args, subject)?,
         time: Axis::linear(0.0, end_us as f64 / time, style::label("time", time_unit)),
         latency: latency_axis(&drawn, latency_unit, &args.study)?,
         throughput: Axis::linear(0.0, highest, "Completed per s".to_owned()),

@@ -373,6 +373,9 @@ fn derive_with(
     if workspace.root.join("mininet").is_dir() {
         tree.extend(tree::read_dir(&workspace.root, "mininet")?);
     }
+    if workspace.root.join("systems").is_dir() {
+        tree.extend(tree::read_dir(&workspace.root, "systems")?);
+    }
     if tree.keys().any(|path| path.ends_with("/fuzz/Cargo.toml")) {
         tree.extend(tree::read_existing(&workspace.root, ["fuzz/Cargo.toml", "fuzz/Cargo.lock"])?);
     }

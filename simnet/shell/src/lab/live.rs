@@ -25,7 +25,7 @@ use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 /// The maximum number of node processes. More would overload a typical machine.
-const MAX_PROCESSES: usize = 250;
+pub(super) const MAX_PROCESSES: usize = 250;
 
 /// Runs the experiment `--iterations` times and reports each run. Returns the highest exit status.
 pub(super) fn run(
@@ -89,6 +89,7 @@ pub(super) fn run(
             ambush: kill_trigger.as_ref(),
             limit: conditions.limit,
             is_traced: true,
+            stages: None,
         };
         let mut notes = known_notes.clone();
         let (played, meter) = play(&run, world, &command, &mut roles.completion_check(nodes), &mut notes)?;

@@ -107,6 +107,9 @@ mod shell;
 mod simulate;
 mod startup;
 mod sync;
+#[cfg(unix)]
+#[doc(hidden)]
+pub mod system;
 mod test_case;
 
 pub use bounds::{Bounds, in_range, keep_links_reliable, reliable_fifo};

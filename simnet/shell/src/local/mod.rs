@@ -26,7 +26,7 @@ pub mod clients;
 mod disk;
 mod process;
 mod record;
-mod run;
+pub(crate) mod run;
 mod wire;
 
 #[doc(inline)]

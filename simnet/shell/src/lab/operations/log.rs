@@ -145,6 +145,15 @@ impl Log {
         self.rows[id.0].status
     }
 
+    /// Makes `epoch_us` the time 0 of all rows. Earlier times become 0, and latencies stay.
+    #[cfg(unix)]
+    pub(crate) fn start_at(&mut self, epoch_us: u64) {
+        for row in &mut self.rows {
+            row.start_us = row.start_us.saturating_sub(epoch_us);
+            row.end_us = row.end_us.saturating_sub(epoch_us);
+        }
+    }
+
     pub(super) fn add(&mut self, row: Row) -> RowId {
         self.rows.push(row);
         RowId(self.rows.len() - 1)

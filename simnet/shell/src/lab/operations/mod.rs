@@ -22,6 +22,8 @@ mod times;
 
 pub use availability::Throughput;
 pub use deliveries::Deliveries;
+#[cfg(unix)]
+pub(crate) use failover::Leaders;
 pub use failover::{FAILOVER, LeaderFn, Leadership};
 pub use log::{Counts, Kind, Log, RowId, Status};
 pub use rates::Rate;

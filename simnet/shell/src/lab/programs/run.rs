@@ -238,6 +238,7 @@ impl<P: Programs> Run<P> {
             ambush: None,
             limit: self.file.limit.into(),
             is_traced: false,
+            stages: None,
         }
     }
 

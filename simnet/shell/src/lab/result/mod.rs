@@ -89,7 +89,29 @@ pub(super) fn print_report(
 ///
 /// The details come first and the verdict last, so that it is on the screen when the command ends.
 pub fn page(title: &str, outcome: &Outcome, status: u8) -> String {
-    let mut page = format!("\n{}{}", messages_table(outcome), latencies(outcome));
+    let verdict = match status {
+        0 => "passed",
+        INVARIANT_VIOLATED => "invariant violated",
+        UNDECIDED => "undecided",
+        _ => "unknown",
+    };
+    format!(
+        "\n{}{}{}",
+        messages_table(outcome),
+        summary(title, outcome, verdict),
+        conclusion(outcome, status)
+    )
+}
+
+/// Like [`page`], for the run of a system file, which has neither invariants nor known messages.
+pub fn system_page(title: &str, outcome: &Outcome, status: u8) -> String {
+    let verdict = if status == 0 { "finished" } else { "did not finish" };
+    summary(title, outcome, verdict) + "A system file has no invariants, so nothing was checked.\n"
+}
+
+/// Formats the latencies, the `verdict`, the facts and the warnings of a run.
+fn summary(title: &str, outcome: &Outcome, verdict: &str) -> String {
+    let mut page = latencies(outcome);
     if !outcome.waits.is_empty() {
         page.push_str("\nwhat each node is waiting for\n");
         for line in outcome.waits.iter() {
@@ -97,12 +119,6 @@ pub fn page(title: &str, outcome: &Outcome, status: u8) -> String {
         }
     }
 
-    let verdict = match status {
-        0 => "passed",
-        INVARIANT_VIOLATED => "invariant violated",
-        UNDECIDED => "undecided",
-        _ => "unknown",
-    };
     page.push_str(&format!("\n{title}, world {}, seed {}: {verdict}\n\n", outcome.world, outcome.seed));
     page.push_str(&facts_table(outcome));
     page.push('\n');
@@ -115,7 +131,7 @@ pub fn page(title: &str, outcome: &Outcome, status: u8) -> String {
     for note in &outcome.notes {
         page.push_str(&format!("warning: {}\n", sanitize(note)));
     }
-    page + &conclusion(outcome, status)
+    page
 }
 
 /// Formats what the run has shown about the invariants.
@@ -175,7 +191,9 @@ fn facts_table(outcome: &Outcome) -> String {
     if let Some(host) = outcome.host {
         facts.add_row(["host".to_owned(), host.to_string()]);
     }
-    facts.add_row(["trace hash".to_owned(), outcome.trace_hash.clone()]);
+    if !outcome.trace_hash.is_empty() {
+        facts.add_row(["trace hash".to_owned(), outcome.trace_hash.clone()]);
+    }
     table::text(&facts)
 }
 

@@ -44,3 +44,14 @@ pub enum ToNode {
 pub(crate) struct LeaderChange {
     pub is_leader: bool,
 }
+
+/// A message from a **wrapper**: a node that runs another program, in a process group of its own.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum FromWrapper {
+    /// The ID of the program's process group, which the driver pauses instead of the wrapper. The wrapper kills that
+    /// group when its stdin is closed.
+    ProcessGroup(u32),
+    /// The program, which was started before time 0, is ready.
+    Ready,
+}

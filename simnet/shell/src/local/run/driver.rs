@@ -8,7 +8,7 @@ use super::live_run::{KillTrigger, LiveRunError, RunEvent, failed, traces};
 use super::means::{self, Means, is_cut};
 use super::notes::Notes;
 use super::targets::{Planned, expand};
-use super::world::{Change, Cuts, Host, PacketLoss, Run, World};
+use super::world::{Change, Cuts, Host, PacketLoss, ProcessSignal, Run, World, signal_group};
 use crate::local::child::Signals;
 use crate::local::fault_injector::WireFaults;
 use crate::local::merge::event;
@@ -51,6 +51,8 @@ pub(crate) struct Description<'a> {
     /// Whether the nodes are simnet processes, which write traces and can apply faults. If not, the run's trace has
     /// only the injected faults.
     pub is_traced: bool,
+    /// If the nodes are wrappers: the groups of them that start before time 0, each once the previous one is ready.
+    pub stages: Option<&'a [Vec<NodeId>]>,
 }
 
 /// Builds the command that runs a node.
@@ -218,10 +220,18 @@ impl<'a> Driver<'a> {
         launch.clock_offsets_us = self.ids().map(|node| self.world.clock_offset_us(node)).collect();
         let start_and_drive = async {
             launch.spawn_all(commands).await.map_err(failed("could not start the cluster"))?;
+            self.start_stages(&mut launch).await?;
+            if self.ended.is_some() {
+                return Ok(());
+            }
             self.prepare_faults(&mut launch, &mut actions).await?;
             let begun = launch.start_all_but(joining.iter().map(|(node, _)| *node).collect()).await;
             self.begun = Some(begun);
-            warn(format_args!("{} running over {transport}", plural(self.nodes.len(), "node")));
+            let nodes = plural(self.nodes.len(), "node");
+            match self.description.stages {
+                Some(_) => warn(format_args!("{nodes} running")),
+                None => warn(format_args!("{nodes} running over {transport}")),
+            }
             if self.world.is_on_this_machine() {
                 self.meter =
                     Some(LoadMeter::start().map_err(failed("could not measure the machine's load"))?);
@@ -245,6 +255,28 @@ impl<'a> Driver<'a> {
         let wire = launch.stop_nodes().await.map_err(failed("could not stop the cluster"))?;
         self.note_effects(&launch);
         Ok((wire, interrupted))
+    }
+
+    /// Starts the nodes that must be ready before time 0. A wrapper exits if its program takes too long.
+    async fn start_stages(&mut self, launch: &mut Launch) -> Result<(), LiveRunError> {
+        for stage in self.description.stages.unwrap_or_default() {
+            for &node in stage {
+                warn(format_args!("starting {}", self.name(node)));
+                launch.start_early(node).await;
+            }
+            let mut ready = 0;
+            while ready < stage.len() {
+                match launch.next_update().await {
+                    (node, Update::Event(event)) => self.handle_node_event(launch, node, event).await?,
+                    (_, Update::Ready) => ready += 1,
+                    (_, Update::Respawned) => {}
+                }
+                if self.ended.is_some() {
+                    return Ok(());
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Returns the time since the nodes started, or 0 before that.
@@ -332,6 +364,7 @@ impl<'a> Driver<'a> {
                 (node, update) = launch.next_update() => match update {
                     Update::Event(node_event) => self.handle_node_event(launch, node, node_event).await?,
                     Update::Respawned => self.finish_restart(launch, node).await?,
+                    Update::Ready => {}
                 },
                 () = sleep_until(next_check) => {
                     self.check_hosts()?;
@@ -468,7 +501,11 @@ impl<'a> Driver<'a> {
                 self.nodes[node.index()].up_since = self.elapsed();
                 launch.join(node).await;
             }
-            ActionKind::Kill(node) => self.kill(launch, node).await?,
+            ActionKind::Kill(node) => {
+                let killed_at = self.kill(launch, node).await?;
+                self.record_lateness(&action, killed_at);
+                return Ok(());
+            }
             ActionKind::Restart(node) => return self.begin_restart(launch, node, Some(action)).await,
             ActionKind::Pause(node) => self.pause(launch, node, fault)?,
             ActionKind::Resume(node) if self.nodes[node.index()].paused_by == Some(fault) => {
@@ -575,24 +612,34 @@ impl<'a> Driver<'a> {
         Ok(())
     }
 
-    async fn kill(&mut self, launch: &mut Launch, node: NodeId) -> Result<(), LiveRunError> {
+    /// Kills a node, and returns the time at which that happened.
+    async fn kill(&mut self, launch: &mut Launch, node: NodeId) -> Result<Duration, LiveRunError> {
         // Two crash faults of one node may overlap in time, so the node may already be down.
         if self.nodes[node.index()].is_down {
-            return Ok(());
+            return Ok(self.elapsed());
         }
         let name = self.name(node);
-        if let Some(process) = launch.process_id(node) {
+        // A wrapper kills its program at once, but then takes some time to pass on its last lines.
+        let mut killed_at = None;
+        if launch.process_group(node).is_some() {
+            killed_at = Some(self.elapsed());
+            for output in launch.kill_program(node).await {
+                self.report(RunEvent::Told(node, output), true)?;
+            }
+        } else if let Some(process) = launch.process_id(node) {
             self.world.kill(node, process).map_err(failed(format!("could not kill {name}")))?;
         }
         launch.kill(node).await.map_err(failed(format!("could not kill {name}")))?;
         warn(format_args!("killed {name}"));
-        self.fault_events.push(event(micros(self.elapsed()), Kind::Crash, Some(name)));
+        let killed_at = killed_at.unwrap_or(self.elapsed());
+        self.fault_events.push(event(micros(killed_at), Kind::Crash, Some(name)));
         self.kills += 1;
         // A kill trigger fires at most once per node, so reset its state.
         let Node { rules, up_since, .. } = std::mem::take(&mut self.nodes[node.index()]);
         self.nodes[node.index()] =
             Node { was_killed: true, is_down: true, rules, up_since, ..Node::default() };
-        self.report(RunEvent::Killed(node), false)
+        self.report(RunEvent::Killed(node), false)?;
+        Ok(killed_at)
     }
 
     /// Spawns a new process for a killed node. That can take seconds, so the driver does not wait for it.
@@ -624,6 +671,9 @@ impl<'a> Driver<'a> {
         warn(format_args!("restarted {name}"));
 
         let now = self.elapsed();
+        if !self.description.is_traced {
+            self.fault_events.push(event(micros(now), Kind::Restart, Some(name)));
+        }
         let state = &mut self.nodes[node.index()];
         state.is_down = false;
         state.up_since = now;
@@ -645,7 +695,9 @@ impl<'a> Driver<'a> {
         state.paused_by = Some(fault);
         // A node that has exited unexpectedly is reported separately.
         let Some(process) = launch.process_id(node) else { return Ok(()) };
-        if self.means[fault] == Means::World {
+        if let Some(group) = launch.process_group(node) {
+            signal_group(group, ProcessSignal::Stop);
+        } else if self.means[fault] == Means::World {
             self.world.pause(node, process).map_err(failed(format!("could not pause {name}")))?;
         }
         warn(format_args!("paused {name}"));
@@ -662,7 +714,9 @@ impl<'a> Driver<'a> {
         // Record this before resuming the node, so that it precedes the node's next events.
         let at_us = self.effective_us(fault, self.faults[fault].until_us());
         self.fault_events.push(event(at_us, Kind::Resume, Some(name.clone())));
-        if self.means[fault] == Means::World {
+        if let Some(group) = launch.process_group(node) {
+            signal_group(group, ProcessSignal::Continue);
+        } else if self.means[fault] == Means::World {
             self.world.resume(node, process).map_err(failed(format!("could not resume {name}")))?;
         }
         warn(format_args!("resumed {name}"));

@@ -2,7 +2,7 @@
 //! ensures that none outlives the run.
 
 use crate::local::Boxed;
-use crate::local::control::{FromNode, LeaderChange, ToNode};
+use crate::local::control::{FromNode, FromWrapper, LeaderChange, ToNode};
 use crate::local::node::{MAX_START_DELAY, RunClock, WireReport};
 use crate::local::process::fault_rules::{AddRules, FaultReport, Rule};
 use crate::local::todo::Todo;
@@ -53,6 +53,8 @@ pub(super) enum Update {
     Event(NodeEvent),
     /// The node's new process is listening, and starts when it [joins](Launch::join).
     Respawned,
+    /// The node that was [started early](Launch::start_early) is ready.
+    Ready,
 }
 
 pub use crate::deprecated::local_launch::*;
@@ -85,6 +87,8 @@ struct Member {
     joins_at: Option<SocketAddr>,
     /// Whether the process replaces a killed one, and has not joined yet.
     is_respawning: bool,
+    /// The process group of the node's program, if the node is a wrapper.
+    group: Option<u32>,
 }
 
 impl Member {
@@ -113,6 +117,7 @@ enum Content {
     Message(FromNode),
     Leadership(LeaderChange),
     Fault(FaultReport),
+    Wrapper(FromWrapper),
     EndOfStream,
 }
 
@@ -122,6 +127,7 @@ impl Content {
             .map(Content::Message)
             .or_else(|_| serde_json::from_str(line).map(Content::Leadership))
             .or_else(|_| serde_json::from_str(line).map(Content::Fault))
+            .or_else(|_| serde_json::from_str(line).map(Content::Wrapper))
     }
 }
 
@@ -248,6 +254,32 @@ impl Launch {
         begins
     }
 
+    /// Starts the program of a listening wrapper before time 0. [`Update::Ready`] follows.
+    pub(super) async fn start_early(&mut self, node: NodeId) {
+        self.members[node.index()].send(&ToNode::Addresses(self.address_book.clone())).await;
+    }
+
+    /// Returns the process group of the node's program, if the node is a running wrapper.
+    pub(super) fn process_group(&self, node: NodeId) -> Option<u32> {
+        self.members[node.index()].group
+    }
+
+    /// Makes a wrapper kill its program, and returns the outputs that had not been read yet.
+    pub(super) async fn kill_program(&mut self, node: NodeId) -> Vec<Value> {
+        self.members[node.index()].stdin = None;
+        let deadline = Instant::now() + SHUTDOWN_TIMEOUT;
+        while !self.members[node.index()].ended && timeout_at(deadline, self.receive()).await.is_ok() {}
+
+        let mut outputs = Vec::new();
+        for (of, update) in std::mem::take(&mut self.events) {
+            match update {
+                Update::Event(NodeEvent::Output(output)) if of == node => outputs.push(output),
+                other => self.events.push_back((of, other)),
+            }
+        }
+        outputs
+    }
+
     /// Sends a node rules for faults that it has to apply.
     pub(super) async fn add_rules(&mut self, node: NodeId, rules: Vec<Rule>) {
         self.members[node.index()].send(&AddRules { rules }).await;
@@ -310,7 +342,16 @@ impl Launch {
             let _ = incoming_sender.send(ControlLine { node, incarnation, content: Content::EndOfStream });
         });
         let stdin = child.stdin.take();
-        Ok(Member { child, listens, stdin, incarnation, ended: false, joins_at: None, is_respawning: false })
+        Ok(Member {
+            child,
+            listens,
+            stdin,
+            incarnation,
+            ended: false,
+            joins_at: None,
+            is_respawning: false,
+            group: None,
+        })
     }
 
     /// Sends a message to every node that has joined. The others are skipped, because receiving the addresses
@@ -393,6 +434,11 @@ impl Launch {
                 }
                 return;
             }
+            Content::Wrapper(FromWrapper::ProcessGroup(group)) => {
+                member.group = Some(group);
+                return;
+            }
+            Content::Wrapper(FromWrapper::Ready) => return self.events.push_back((node, Update::Ready)),
             Content::Message(FromNode::Listening(address)) => {
                 let announced = member.listens.announced.unwrap_or(address.ip());
                 let address = Some((announced, address.port()).into());
@@ -413,6 +459,7 @@ impl Launch {
             }
             Content::EndOfStream => {
                 member.ended = true;
+                member.group = None;
                 NodeEvent::Ended
             }
         };

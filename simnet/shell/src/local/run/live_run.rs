@@ -284,6 +284,7 @@ impl<'a, P: Process<Output: DeserializeOwned>> LiveRun<'a, P> {
             ambush: self.ambush.as_ref(),
             limit: self.limit,
             is_traced: true,
+            stages: None,
         };
         let mut watch = |run_event: &RunEvent<Value>, _more_follow| {
             Ok(watch(match *run_event {
@@ -363,7 +364,11 @@ pub(crate) fn play(
     // Set the Git commit in the trace header here, because the nodes' hosts may lack the environment variable
     // that holds it.
     trace.header.commit = simnet_core::trace::commit();
-    insert(&mut trace, fault_events);
+    if is_traced {
+        insert(&mut trace, fault_events);
+    } else {
+        trace.events = fault_events;
+    }
     if !interrupted
         && let Some(node) = ended
         && !trace.events.iter().any(|event| event.kind == Kind::Violation)

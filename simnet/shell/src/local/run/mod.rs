@@ -17,6 +17,8 @@ mod means;
 #[cfg(unix)]
 pub mod mininet;
 pub(crate) mod notes;
+#[cfg(feature = "lab")]
+pub(crate) mod ports;
 pub mod run_folder;
 mod silent_links;
 pub(crate) mod targets;

@@ -275,7 +275,7 @@ pub trait World {
 }
 
 /// A portable stand-in for SIGSTOP, SIGCONT and SIGKILL.
-enum ProcessSignal {
+pub(super) enum ProcessSignal {
     Stop,
     Continue,
     Kill,
@@ -286,9 +286,18 @@ pub(crate) fn kill(process: u32) -> io::Result<()> {
     signal(process, ProcessSignal::Kill)
 }
 
-#[cfg(unix)]
 fn signal(process: u32, kind: ProcessSignal) -> io::Result<()> {
-    use rustix::process::{Pid, Signal, kill_process};
+    send(process, kind, false)
+}
+
+/// Signals every process of a group. A group whose program has exited needs no signal.
+pub(super) fn signal_group(group: u32, kind: ProcessSignal) {
+    let _ = send(group, kind, true);
+}
+
+#[cfg(unix)]
+fn send(process: u32, kind: ProcessSignal, is_group: bool) -> io::Result<()> {
+    use rustix::process::{Pid, Signal, kill_process, kill_process_group};
     let pid = i32::try_from(process).ok().and_then(Pid::from_raw);
     let pid = pid.ok_or_else(|| io::Error::other(format!("{process} is not a valid process ID")))?;
     let signal = match kind {
@@ -296,11 +305,12 @@ fn signal(process: u32, kind: ProcessSignal) -> io::Result<()> {
         ProcessSignal::Continue => Signal::CONT,
         ProcessSignal::Kill => Signal::KILL,
     };
-    Ok(kill_process(pid, signal)?)
+    let sent = if is_group { kill_process_group(pid, signal) } else { kill_process(pid, signal) };
+    Ok(sent?)
 }
 
 #[cfg(not(unix))]
-fn signal(_: u32, _: ProcessSignal) -> io::Result<()> {
+fn send(_: u32, _: ProcessSignal, _: bool) -> io::Result<()> {
     Err(io::ErrorKind::Unsupported.into())
 }
 

@@ -1,0 +1,154 @@
+//! The **subject** of an experiment: a lab, or a system file whose nodes are arbitrary commands.
+
+use crate::lab::{self, Lab};
+use crate::program::{self, Profile};
+use crate::workspace::Workspace;
+use anyhow::{Context, Result, ensure};
+use simnet::text::quoted;
+use std::env;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// What `run` needs to know about its subject.
+pub trait Subject {
+    /// Returns the name in reports and file names, such as `07-paxos`.
+    fn name(&self) -> &str;
+    /// Returns the argument of `run` that selects the subject, such as `07`.
+    fn argument(&self) -> String;
+    /// Returns the name in captions, such as `Lab 07`.
+    fn label(&self) -> String;
+    /// Returns the heading of a report.
+    fn heading(&self) -> String;
+    /// Returns the supported worlds, the default first.
+    fn worlds(&self) -> Vec<&str>;
+    /// Returns the `requested` experiment file, or else the default one, if there is one.
+    fn experiment_file(&self, requested: Option<&Path>) -> Option<PathBuf>;
+    /// Returns the program that performs the runs, after building it if necessary.
+    fn program(&self, workspace: &Workspace, profile: Profile) -> Result<PathBuf>;
+    /// Returns a command for `program`, to which the caller adds `run` or `nodes`.
+    fn command(&self, program: &Path) -> Command;
+    /// Returns the path of the system file, or `None` for a lab.
+    fn system_file(&self) -> Option<&Path>;
+}
+
+/// Returns whether the `argument` of `run` names a system file instead of a lab.
+pub fn is_system(argument: &str) -> bool {
+    argument.to_lowercase().ends_with(".toml")
+}
+
+/// Finds the subject that `argument` names. A system's nodes can run the programs that were built with `profile`.
+pub fn find(workspace: &Workspace, argument: &str, profile: Profile) -> Result<Box<dyn Subject>> {
+    if !is_system(argument) {
+        return Ok(Box::new(lab::find(workspace, argument)?));
+    }
+    ensure!(cfg!(unix), "a system file needs Linux or macOS; next: use WSL");
+    let path = Path::new(argument)
+        .canonicalize()
+        .with_context(|| format!("cannot read the system file {argument}"))?;
+    let name = path.strip_prefix(&workspace.root).unwrap_or(&path).display().to_string();
+
+    let target = match env::var_os("CARGO_TARGET_DIR") {
+        Some(target) => std::path::absolute(target)?,
+        None => workspace.target(),
+    };
+    let mut directories = vec![target.join(if profile == Profile::Release { "release" } else { "debug" })];
+    directories.extend(env::split_paths(&env::var_os("PATH").unwrap_or_default()));
+    let search_path = env::join_paths(directories)?;
+    Ok(Box::new(System {
+        argument: argument.to_owned(),
+        name,
+        path,
+        root: workspace.root.clone(),
+        search_path,
+    }))
+}
+
+impl Subject for Lab {
+    fn name(&self) -> &str {
+        &self.folder.name
+    }
+
+    fn argument(&self) -> String {
+        self.short()
+    }
+
+    fn label(&self) -> String {
+        format!("Lab {}", self.short())
+    }
+
+    fn heading(&self) -> String {
+        self.title()
+    }
+
+    fn worlds(&self) -> Vec<&str> {
+        self.sheet.worlds.iter().map(String::as_str).collect()
+    }
+
+    fn experiment_file(&self, requested: Option<&Path>) -> Option<PathBuf> {
+        self.experiment(requested)
+    }
+
+    fn program(&self, workspace: &Workspace, profile: Profile) -> Result<PathBuf> {
+        program::build(workspace, self, profile)
+    }
+
+    fn command(&self, program: &Path) -> Command {
+        Command::new(program)
+    }
+
+    fn system_file(&self) -> Option<&Path> {
+        None
+    }
+}
+
+/// A system file. The tool's hidden command `system` runs it.
+struct System {
+    argument: String,
+    /// The path, relative to `root` if the file is in the workspace.
+    name: String,
+    path: PathBuf,
+    root: PathBuf,
+    /// The nodes' `PATH`.
+    search_path: OsString,
+}
+
+impl Subject for System {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn argument(&self) -> String {
+        quoted(&self.argument).into_owned()
+    }
+
+    fn label(&self) -> String {
+        format!("System {}", self.path.file_name().unwrap_or_default().display())
+    }
+
+    fn heading(&self) -> String {
+        self.label()
+    }
+
+    fn worlds(&self) -> Vec<&str> {
+        vec!["local", "mininet"]
+    }
+
+    fn experiment_file(&self, requested: Option<&Path>) -> Option<PathBuf> {
+        requested.map(Path::to_owned)
+    }
+
+    fn program(&self, _workspace: &Workspace, _profile: Profile) -> Result<PathBuf> {
+        env::current_exe().context("cannot determine the path of this executable")
+    }
+
+    fn command(&self, program: &Path) -> Command {
+        let mut command = Command::new(program);
+        command.args(["system", &self.name]).current_dir(&self.root).env("PATH", &self.search_path);
+        command
+    }
+
+    fn system_file(&self) -> Option<&Path> {
+        Some(&self.path)
+    }
+}

@@ -1,0 +1,282 @@
+//! Follows the reports of all wrappers. It decides when a run is over, and describes what has gone wrong.
+
+use super::file::System;
+use super::line::Line;
+use super::output::tail;
+use super::protocol::Report;
+use super::rows::{Rows, UNMATCHED};
+use super::wrapper::PROBE_INTERVAL;
+use crate::lab::operations::{Leaders, Log, RowId, Status};
+use crate::local::live_run::RunEvent;
+use crate::local::node::unix_us;
+use serde::Deserialize;
+use serde::de::Error;
+use serde_json::Value;
+use simnet_core::NodeId;
+use std::path::{Path, PathBuf};
+
+/// How long a run waits for the next of its last operations.
+const STALL_US: u64 = 2_000_000;
+/// How often it checks on them.
+const CHECK_INTERVAL_US: u64 = 100_000;
+/// The maximum number of rows and publications, which take up to 100 bytes each.
+const MAX_OPERATIONS: u64 = 5_000_000;
+/// By how much a program's timestamp may be outside the run.
+const CLOCK_TOLERANCE_US: u64 = 1_000_000;
+/// The number of nodes whose output a note on an empty log shows.
+const MAX_SHOWN: usize = 3;
+
+/// The state of a run. Times are in microseconds since the Unix epoch.
+pub(super) struct Observer<'a> {
+    system: &'a System,
+    logs: &'a Path,
+    nodes: Vec<NodeState>,
+    rows: Rows,
+    pub leaders: Leaders,
+    /// The latest term of each group.
+    terms: Vec<Term>,
+    launched_us: u64,
+    /// The run's time 0, or `u64::MAX` until it is known.
+    epoch_us: u64,
+    now_us: u64,
+    /// The time since time 0 at which the last fault begins or ends.
+    last_fault_us: u64,
+    ending: Option<Ending>,
+    /// The node because of which the run cannot continue, and the reason.
+    fatal: Option<(NodeId, String)>,
+}
+
+#[derive(Clone, Default)]
+struct NodeState {
+    is_down: bool,
+    has_finished: bool,
+    failure: Option<String>,
+    malformed_lines: u64,
+    first_malformed: Option<String>,
+}
+
+/// A probe does not report terms, so a new one begins whenever another process leads.
+#[derive(Clone, Default)]
+struct Term {
+    number: u64,
+    leader: Option<NodeId>,
+}
+
+/// The wait for the operations that were pending when the clients and the faults had finished.
+struct Ending {
+    pending: Vec<RowId>,
+    checked_us: u64,
+    progress_us: u64,
+}
+
+/// Returns the path of a node's log in the directory `logs`.
+pub(super) fn log_path(logs: &Path, node: &str) -> PathBuf {
+    logs.join(format!("{node}.log"))
+}
+
+impl NodeState {
+    fn add_malformed(&mut self, text: &str, why: &str) {
+        self.malformed_lines += 1;
+        self.first_malformed.get_or_insert_with(|| format!("`{}` ({why})", tail(text.as_bytes()).concat()));
+    }
+}
+
+impl<'a> Observer<'a> {
+    pub fn new(system: &'a System, logs: &'a Path, last_fault_us: u64) -> Self {
+        Observer {
+            system,
+            logs,
+            nodes: vec![NodeState::default(); system.nodes.len()],
+            rows: Rows::default(),
+            leaders: Leaders::default(),
+            terms: vec![Term::default(); system.entries.len()],
+            launched_us: unix_us(),
+            epoch_us: u64::MAX,
+            now_us: 0,
+            last_fault_us,
+            ending: None,
+            fatal: None,
+        }
+    }
+
+    /// Handles an event of the driver, and returns whether the run is over.
+    pub fn watch(&mut self, event: &RunEvent<Value>) -> serde_json::Result<bool> {
+        self.now_us = unix_us();
+        match *event {
+            RunEvent::Told(node, ref output) => self.handle(node, Report::deserialize(output)?),
+            RunEvent::Killed(node) => {
+                self.nodes[node.index()].is_down = true;
+                self.rows.end_process(node, self.now_us, Status::Skipped);
+                self.set_leadership(node, self.now_us, false);
+                self.terms[self.system.nodes[node.index()].group].leader.take_if(|leader| *leader == node);
+            }
+            RunEvent::StartedAgain(node) => {
+                self.nodes[node.index()].is_down = false;
+                self.nodes[node.index()].has_finished = false;
+                self.ending = None;
+            }
+        }
+
+        if let RunEvent::Told(node, _) = *event
+            && self.rows.size > MAX_OPERATIONS
+        {
+            self.fatal.get_or_insert((
+                node,
+                format!("has exceeded the limit of {MAX_OPERATIONS} operations in one run"),
+            ));
+            return Err(Error::custom("too many operations"));
+        }
+        Ok(self.is_over())
+    }
+
+    fn handle(&mut self, node: NodeId, report: Report) {
+        let state = &mut self.nodes[node.index()];
+        match report {
+            Report::Epoch(epoch_us) => self.epoch_us = epoch_us,
+            Report::Lines { read_us, text } => {
+                let plausible_us = self.launched_us - CLOCK_TOLERANCE_US..=read_us + CLOCK_TOLERANCE_US;
+                for text in text.lines() {
+                    if let Err(why) =
+                        Line::parse(text, read_us, &plausible_us).and_then(|line| self.rows.add(node, line))
+                    {
+                        state.add_malformed(text, why);
+                    }
+                }
+            }
+            Report::Leads { at_us, is_leader } => self.set_leadership(node, at_us, is_leader),
+            Report::Finished { failure } => {
+                state.has_finished = true;
+                state.failure = failure;
+                self.rows.end_process(node, self.now_us, Status::Failed);
+            }
+            Report::Fatal(why) => _ = self.fatal.get_or_insert((node, why)),
+            Report::Tick => {}
+        }
+    }
+
+    fn set_leadership(&mut self, id: NodeId, at_us: u64, is_leader: bool) {
+        let node = &self.system.nodes[id.index()];
+        let term = &mut self.terms[node.group];
+        if is_leader && term.leader.replace(id) != Some(id) {
+            term.number += 1;
+        }
+        let text = if is_leader { Some(format!("observed term {}", term.number)) } else { None };
+        self.leaders.update(at_us.saturating_sub(self.epoch_us), &node.name, node.group as u32, text);
+    }
+
+    fn clients(&self) -> impl Iterator<Item = usize> {
+        (0..self.nodes.len()).filter(|index| self.system.entry(&self.system.nodes[*index]).client)
+    }
+
+    fn running_clients(&self) -> impl Iterator<Item = usize> {
+        self.clients().filter(|index| !self.nodes[*index].is_down && !self.nodes[*index].has_finished)
+    }
+
+    fn is_over(&mut self) -> bool {
+        if self.nodes.iter().all(|node| node.is_down) {
+            return true;
+        }
+        // A system without clients runs until its limit.
+        if self.clients().next().is_none()
+            || self.running_clients().next().is_some()
+            || self.elapsed_us() < self.last_fault_us
+        {
+            return false;
+        }
+
+        let now_us = self.now_us;
+        let ending = self.ending.get_or_insert_with(|| Ending {
+            pending: self.rows.pending(),
+            checked_us: now_us,
+            progress_us: now_us,
+        });
+        if now_us >= ending.checked_us + CHECK_INTERVAL_US {
+            ending.checked_us = now_us;
+            let before = ending.pending.len();
+            ending.pending.retain(|row| self.rows.log.status(*row) == Status::Pending);
+            if ending.pending.len() < before {
+                ending.progress_us = now_us;
+            }
+        }
+        ending.pending.is_empty() || ending.checked_us >= ending.progress_us + STALL_US
+    }
+
+    /// Returns the time from time 0 to the latest event.
+    pub fn elapsed_us(&self) -> u64 {
+        self.now_us.saturating_sub(self.epoch_us)
+    }
+
+    /// Returns the message for the reason why the run could not continue, if there is one.
+    pub fn error(&self) -> Option<String> {
+        let (node, why) = self.fatal.as_ref()?;
+        Some(format!(
+            "{} {why}\n{}",
+            self.system.nodes[node.index()].name,
+            self.describe_output(node.index(), "\n  ")
+        ))
+    }
+
+    /// Returns a line for each client that was still running at the time limit.
+    pub fn waits(&self) -> Vec<String> {
+        let names = self.running_clients().map(|index| &self.system.nodes[index].name);
+        names.map(|name| format!("{name} had not exited at the experiment's `limit`")).collect()
+    }
+
+    pub fn has_failed_client(&self) -> bool {
+        self.nodes.iter().any(|node| node.failure.is_some())
+    }
+
+    /// Returns the log, with the times since time 0, and the notes on the run.
+    pub fn finish(&mut self) -> (Log, Vec<String>) {
+        for (node, text) in self.rows.unmatched() {
+            self.nodes[node.index()].add_malformed(text, UNMATCHED);
+        }
+        let mut log = std::mem::take(&mut self.rows).log;
+        log.start_at(self.epoch_us);
+
+        let mut notes = Vec::new();
+        for (index, state) in self.nodes.iter().enumerate() {
+            if let Some(failure) = &state.failure {
+                notes.push(self.note(index, &format!("has failed ({failure})")));
+            }
+            if let Some(first) = &state.first_malformed {
+                notes.push(self.note(
+                    index,
+                    &format!(
+                        "printed malformed lines, which are ignored: {} like {first}",
+                        state.malformed_lines
+                    ),
+                ));
+            }
+        }
+        if log.counts() == Default::default() {
+            let mut suspects: Vec<usize> = self.clients().collect();
+            if suspects.is_empty() {
+                suspects.extend(0..self.nodes.len());
+            }
+            for index in suspects.into_iter().take(MAX_SHOWN) {
+                notes.push(self.note(index, "reported no operation, and the log is empty: a row needs `@start`, or `@publish` and `@subscribe`, on stdout"));
+            }
+        }
+        if self.terms.iter().any(|term| term.number > 0) {
+            notes.push(format!("leaders are probed every {PROBE_INTERVAL:?}, so `failover` can be too long by that plus the time of a probe"));
+        } else if self.system.entries.iter().any(|entry| entry.leader.is_some()) {
+            notes.push("the probe `leader` never succeeded on any node".to_string());
+        }
+        (log, notes)
+    }
+
+    fn note(&self, index: usize, what: &str) -> String {
+        format!("{} {what}; {}", self.system.nodes[index].name, self.describe_output(index, " | "))
+    }
+
+    /// Describes the end of a node's log, with `separator` before each of its lines.
+    fn describe_output(&self, index: usize, separator: &str) -> String {
+        let path = log_path(self.logs, &self.system.nodes[index].name);
+        let lines = tail(&std::fs::read(&path).unwrap_or_default());
+        if lines.is_empty() {
+            return format!("its other output, {}, is empty", path.display());
+        }
+        format!("its output, {}, ends with:{separator}{}", path.display(), lines.join(separator))
+    }
+}

@@ -1,0 +1,52 @@
+//! What the driver and a node's wrapper exchange, beyond the [control protocol](crate::local::control).
+
+use super::file::Entry;
+use crate::local::control::FromNode;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use simnet_core::NodeId;
+use simnet_core::report::print_line;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+/// The argument of a wrapper.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Spec {
+    pub entry: Entry,
+    /// The directory in which the commands run.
+    pub directory: PathBuf,
+    /// The environment variables, except for the addresses.
+    pub variables: BTreeMap<String, String>,
+    /// The nodes of each entry, by its name.
+    pub groups: BTreeMap<String, Vec<NodeId>>,
+    pub port: u16,
+    pub log: PathBuf,
+}
+
+/// An output of a wrapper. Times are in microseconds since the Unix epoch.
+#[derive(Serialize, Deserialize)]
+pub(super) enum Report {
+    /// The run's time 0.
+    Epoch(u64),
+    /// Lines of the program that start with `@`.
+    Lines { read_us: u64, text: String },
+    /// The result of the probe `leader` has changed.
+    Leads { at_us: u64, is_leader: bool },
+    /// A client has exited, with the reason if it has failed.
+    Finished { failure: Option<String> },
+    /// The run cannot continue, for this reason. The wrapper then exits.
+    Fatal(String),
+    /// Time has passed, so the run may be over.
+    Tick,
+}
+
+impl Report {
+    pub fn send(&self) {
+        send(&FromNode::Output(json!(self)));
+    }
+}
+
+/// Sends a message to the driver. If the driver is gone, the wrapper notices that on its stdin.
+pub(super) fn send(message: &impl Serialize) {
+    let _ = print_line(json!(message));
+}

@@ -1,0 +1,250 @@
+//! The `run` command of a system, which starts one wrapper per node on the hosts of a world, and prints the report.
+
+use super::SUBCOMMAND;
+use super::file::System;
+use super::observer::{Observer, log_path};
+use super::protocol::Spec;
+use crate::lab::experiment::{self, Claims, File};
+use crate::lab::faults;
+use crate::lab::ignored_keys::{Keys, has_links};
+use crate::lab::links;
+use crate::lab::operations::{NodeLocations, Recording, Times};
+use crate::lab::run::{check_exec, exit_when_tool_dies, in_real_world, shown};
+use crate::local::fault_injector::WireFaults;
+use crate::local::host_load::LoadMeter;
+use crate::local::live_run::{Description, play};
+use crate::local::node::Options;
+use crate::local::notes::Notes;
+use crate::local::run::ports;
+use crate::local::transport::TransportKind;
+use crate::local::world::World;
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use serde::de::IgnoredAny;
+use serde_json::{Value, json};
+use simnet_core::cluster::Roster;
+use simnet_core::delay::Delay;
+use simnet_core::report::{INTERRUPTED, UNDECIDED, print_line, real_us_since, wall_clock};
+use simnet_core::text::warn;
+use simnet_core::time::micros;
+use simnet_core::topology::Placed;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf, absolute};
+use std::process::{Command, ExitCode};
+use std::{fs, io};
+
+/// The number of consecutive ports that each node gets.
+const PORTS_PER_NODE: u16 = 10;
+/// The first port on Mininet, whose hosts belong to one run.
+const FIRST_EMULATED_PORT: u16 = 20_000;
+
+/// The flags that the tool passes to a lab's `run`, and the directory for the nodes' logs.
+#[derive(clap::Args)]
+pub(super) struct Arguments {
+    #[arg(long)]
+    on: String,
+    #[arg(long)]
+    experiment: Option<PathBuf>,
+    #[arg(long)]
+    seed: u64,
+    #[arg(long)]
+    operations: Option<PathBuf>,
+    #[arg(long)]
+    exec: Vec<String>,
+    #[arg(long)]
+    time_series: bool,
+    #[arg(long, required = true)]
+    json: bool,
+    #[arg(long)]
+    logs: PathBuf,
+}
+
+/// A validated experiment on the system file at `path`.
+struct Run<'a> {
+    path: &'a Path,
+    arguments: &'a Arguments,
+    system: System,
+    file: File<IgnoredAny>,
+    roster: Roster,
+    /// The topology, if the experiment has one and the world emulates it.
+    placed: Option<Placed>,
+}
+
+pub(super) fn run(path: &Path, arguments: &Arguments) -> Result<ExitCode> {
+    let Arguments { on, seed, exec, .. } = arguments;
+    ensure!(
+        ["local", "mininet"].contains(&&**on),
+        "a system file runs only in the worlds local and mininet, got `{on}`"
+    );
+    check_exec(exec, on)?;
+    exit_when_tool_dies();
+
+    let experiment = arguments.experiment.as_deref();
+    let invalid = |error: String| anyhow!("{}: {error}", shown(experiment));
+    let system = System::read(path, experiment)?;
+    let file = experiment::shared(experiment)?;
+    let roster = Roster::of(&system.names());
+    faults::check_targets(&file.faults, &roster, true).map_err(invalid)?;
+    if system.entries.iter().all(|entry| entry.leader.is_none())
+        && faults::check_targets(&file.faults, &roster, false).is_err()
+    {
+        return Err(invalid(format!("`node = \"leader\"` needs a probe `leader` in {}", path.display())));
+    }
+
+    let placed = experiment::place(file.topology.clone(), file.placement.clone(), &roster.names, *seed)
+        .map_err(invalid)?;
+    let placed = if has_links(on) { placed } else { None };
+    if placed.as_ref().is_some_and(|placed| placed.graph().multicast) {
+        return Err(invalid(
+            "topology.multicast applies only to a lab's nodes; next: remove the key".to_string(),
+        ));
+    }
+
+    let run = Run { path, arguments, system, file, roster, placed };
+    in_real_world(on, run.placed.clone(), &run.roster.names, *seed, exec, |world| run.perform(world))
+}
+
+impl Run<'_> {
+    fn perform(&self, world: &mut dyn World) -> Result<ExitCode> {
+        let Arguments { experiment, seed, logs, .. } = self.arguments;
+        let measure =
+            experiment.as_deref().map(experiment::read::<Claims>).transpose()?.unwrap_or_default().measure;
+        let mut notes = self.ignored_keys()?;
+        let ports = self.ports()?;
+        fs::create_dir_all(logs).with_context(|| format!("cannot create {}", logs.display()))?;
+
+        let servers = self.system.groups().into_iter().filter(|(entry, _)| !entry.client);
+        let stages: Vec<_> = servers.map(|(_, nodes)| nodes).collect();
+        let description = Description {
+            lab: SUBCOMMAND,
+            described: &self.file.title,
+            roster: &self.roster,
+            seed: *seed,
+            faults: &self.file.faults,
+            transport: TransportKind::Tcp,
+            wire: WireFaults::NONE,
+            delay: Delay::NONE,
+            ambush: None,
+            limit: self.file.limit.into(),
+            is_traced: false,
+            stages: Some(&stages),
+        };
+        let mut observer = Observer::new(&self.system, logs, self.last_fault_us(world));
+        let command = |options: &Options| self.wrapper(options, ports[options.me.index()]);
+        let started = wall_clock();
+        let played = play(&description, world, &command, &mut |event, _| observer.watch(event), &mut notes);
+        if let Some(error) = observer.error() {
+            bail!(error);
+        }
+        let (played, meter) = played?;
+        if played.interrupted {
+            warn("interrupted: all nodes have been stopped");
+            return Ok(ExitCode::from(INTERRUPTED));
+        }
+
+        let (log, own_notes) = observer.finish();
+        let waits = observer.waits();
+        let status = if waits.is_empty() && !observer.has_failed_client() { 0 } else { UNDECIDED };
+        let end_us = observer.elapsed_us();
+        let faults = faults::recorded_spans(&played.trace);
+        let recording = Recording { log, leaders: observer.leaders, faults, end_us, ..Recording::default() };
+        let locations = NodeLocations::new(&self.roster.names, self.placed.as_ref());
+        let times = Times::of(&recording, &locations, measure.reporting(self.arguments.time_series));
+        recording.log.save(self.arguments.operations.as_deref(), &self.roster.names)?;
+        // The report follows at once, and lists the notes.
+        notes.is_quiet = true;
+        notes.add_all(own_notes.into_iter().chain(times.failover_note()));
+
+        let mut report = json!({
+            "lab": self.path,
+            "world": world.name(),
+            "seed": seed,
+            "nodes": self.roster.names,
+            "outcome": { "logs": logs },
+            "violations": [],
+            "waits": waits,
+            "messages": {},
+            "faults": played.faults(),
+            "times": times,
+            "trace_hash": "",
+            "virtual_us": end_us,
+            "real_us": real_us_since(started),
+            "trace": null,
+            "host": meter.map(LoadMeter::finish),
+            "notes": notes.all,
+        });
+        links::report_counts(&world.link_counts(), report.as_object_mut().expect("the report is an object"));
+        print_line(report)?;
+        Ok(ExitCode::from(status))
+    }
+
+    fn ignored_keys(&self) -> Result<Notes> {
+        let keys = Keys::read(self.arguments.experiment.as_deref())?;
+        let mut notes = Notes::default();
+        if !has_links(&self.arguments.on) {
+            notes.add_all(keys.note(&["topology", "placement"], "the local world does not emulate links"));
+        }
+        notes.add_all(
+            keys.note(
+                &["network", "sync", "protocol"],
+                "a system's programs use their own sockets and files",
+            ),
+        );
+        Ok(notes)
+    }
+
+    /// Returns the first port of each node.
+    fn ports(&self) -> Result<Vec<u16>> {
+        let nodes = 0..self.system.nodes.len() as u16;
+        if has_links(&self.arguments.on) {
+            return Ok(nodes.map(|node| FIRST_EMULATED_PORT + node * PORTS_PER_NODE).collect());
+        }
+        nodes.map(|_| ports::reserve(PORTS_PER_NODE).context("this machine has too few free ports")).collect()
+    }
+
+    /// Returns the time at which the last fault or link cut begins or ends.
+    fn last_fault_us(&self, world: &dyn World) -> u64 {
+        let faults = self
+            .file
+            .faults
+            .faults
+            .iter()
+            .map(|fault| fault.at.0.saturating_add(fault.lasts.map_or(0, |lasts| lasts.0)));
+        faults.chain(world.changes().iter().map(|change| micros(change.at))).max().unwrap_or(0)
+    }
+
+    /// Builds the command that starts or restarts a node's wrapper.
+    fn wrapper(&self, options: &Options, port: u16) -> io::Result<Command> {
+        let node = &self.system.nodes[options.me.index()];
+        let data = absolute(options.data.as_ref().expect("the driver gives each node a directory"))?;
+        fs::create_dir_all(&data)?;
+
+        let mut variables = BTreeMap::from([
+            ("NODE".to_string(), node.name.to_string()),
+            ("INDEX".to_string(), node.index.to_string()),
+            ("DATA".to_string(), data.display().to_string()),
+            ("SEED".to_string(), self.arguments.seed.to_string()),
+        ]);
+        for (role, value) in &self.system.roles {
+            let text = if let Value::String(text) = value { text.clone() } else { value.to_string() };
+            variables.insert(role.clone(), text);
+        }
+
+        let file = absolute(self.path)?;
+        let spec = Spec {
+            entry: self.system.entry(node).clone(),
+            directory: file.with_file_name(""),
+            variables,
+            groups: self
+                .system
+                .groups()
+                .into_iter()
+                .map(|(entry, nodes)| (entry.name.clone(), nodes))
+                .collect(),
+            port,
+            log: absolute(log_path(&self.arguments.logs, &node.name))?,
+        };
+        let mut command = Command::new(std::env::current_exe()?);
+        command.arg(SUBCOMMAND).arg(file).arg("node").arg(serde_json::to_string(&spec)?);
+        Ok(command)
+    }
+}

@@ -274,6 +274,7 @@ impl Peer {
             }
             let is_stored = self.values.store(key, kept.value, now + lives);
             if is_stored {
+                self.restored.insert(key, now + lives);
                 ctx.set_timer(Timer::Expire(key), lives);
                 self.replicate_later(key, ctx);
             }

@@ -86,6 +86,8 @@ pub(crate) enum Why {
     /// A STORE whose result no search waits for. It either caches a value after a lookup, or hands a value
     /// over to a newly discovered contact.
     Gift,
+    /// A FIND_VALUE that precedes the handover of the restored value with this key.
+    Offer(Id),
 }
 
 /// A lookup query counts as slow after the request timeout divided by this. The lookup then queries other
@@ -112,6 +114,8 @@ pub struct Peer {
     pub(crate) gateway: Option<NodeId>,
     pub(crate) table: Table,
     pub(crate) values: Values,
+    /// The expiration time of each value that was restored from disk, by key. Any update changes that time.
+    pub(crate) restored: BTreeMap<Id, Time>,
     /// The values of which this node is the original publisher. It renews them for as long as it runs.
     pub(crate) published: BTreeMap<Id, Value>,
     /// For each newly discovered contact, by id: the keys whose values this node has yet to send to it,
@@ -160,6 +164,7 @@ impl Peer {
             gateway: None,
             table: Table::new(id, settings.k, settings.refresh / 6),
             values: Values::default(),
+            restored: BTreeMap::new(),
             published: BTreeMap::new(),
             gifts: BTreeMap::new(),
             transfer_timeouts: BTreeMap::new(),
@@ -407,6 +412,9 @@ impl Peer {
 
     /// Sends the message that `request` builds from a fresh RPC id, and starts its timeout. `id` and
     /// `address` identify the receiver.
+    ///
+    /// A value that was restored from disk is handed over only to a receiver that has none under its key. The key may
+    /// have been updated while this node was down, and over UDP the receiver could not tell which value is older.
     pub(crate) fn request(
         &mut self,
         id: Option<Id>,
@@ -416,11 +424,46 @@ impl Peer {
         ctx: &mut Ctx<'_>,
     ) {
         let rpc = self.random_id();
+        match request(rpc) {
+            Message::Store { me, key, .. } if why == Why::Gift && self.is_restored(key, ctx.now()) => {
+                self.await_reply(rpc, id, address, Why::Offer(key), ctx);
+                self.send(address, Message::FindValue { rpc, me, key }, ctx);
+            }
+            message => {
+                self.await_reply(rpc, id, address, why, ctx);
+                self.send(address, message, ctx);
+            }
+        }
+    }
+
+    /// Registers the request `rpc` as pending, and starts its timeout.
+    fn await_reply(&mut self, rpc: Id, id: Option<Id>, address: Address, why: Why, ctx: &mut Ctx<'_>) {
         self.pending.insert(rpc, PendingRequest { id, address, why, is_slow: false });
         let patience = self.settings.patience;
         let first_timeout = if let Why::Look(_) = why { patience / SLOW_DIVISOR } else { patience };
         ctx.set_timer(Timer::Answer(rpc), first_timeout);
-        self.send(address, request(rpc), ctx);
+    }
+
+    /// Returns whether the value under `key` is still the one that was restored from disk.
+    fn is_restored(&self, key: Id, now: Time) -> bool {
+        let Some(expires) = self.restored.get(&key) else { return false };
+        self.values.get(key, now).is_some_and(|kept| kept.expires == *expires)
+    }
+
+    /// Hands the value under `key` over to `receiver` if its `answer` shows that it has none. Otherwise continues with
+    /// the next key.
+    fn offer_answered(&mut self, receiver: Contact, key: Id, answer: &Message, ctx: &mut Ctx<'_>) {
+        self.transfer_timeouts.remove(&receiver.id);
+        let now = ctx.now();
+        let (Message::Nodes { .. }, Some(kept)) = (answer, self.values.get(key, now).cloned()) else {
+            self.give(receiver, ctx);
+            return;
+        };
+
+        let rpc = self.random_id();
+        let store = Message::Store { rpc, me: self.id, key, value: kept.value, lives: kept.expires - now };
+        self.await_reply(rpc, Some(receiver.id), receiver.address, Why::Gift, ctx);
+        self.send(receiver.address, store, ctx);
     }
 
     /// Sends a message, directly within the cluster or through the gateway to an external node.
@@ -467,6 +510,7 @@ impl Peer {
                 self.transfer_timeouts.remove(&id);
                 self.give(Contact { id, address }, ctx);
             }
+            Why::Offer(key) => self.offer_answered(Contact { id, address }, key, &answer, ctx),
             Why::Look(number) => self.learned(number, id, answer, ctx),
             Why::Store(number) => self.took(number, matches!(answer, Message::Stored { .. }), ctx),
         }
@@ -493,11 +537,11 @@ impl Peer {
             Why::Look(number) => self.missed(number, id, ctx),
             Why::Store(number) => self.took(number, false, ctx),
             Why::Check => {}
-            Why::Gift => self.transfer_timed_out(Contact { id, address }, ctx),
+            Why::Gift | Why::Offer(_) => self.transfer_timed_out(Contact { id, address }, ctx),
         }
     }
 
-    /// Handles a STORE that timed out while this node was handing over values to the new contact `receiver`.
+    /// Handles a request that timed out while this node was handing over values to the new contact `receiver`.
     /// The transfer continues with the next key, because a single lost datagram does not mean that the
     /// receiver is dead.
     fn transfer_timed_out(&mut self, receiver: Contact, ctx: &mut Ctx<'_>) {

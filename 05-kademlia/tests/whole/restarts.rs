@@ -85,6 +85,30 @@ fn store(key: Id, value: Value) -> Message {
 }
 
 #[test]
+fn restored_values_go_only_to_nodes_that_lack_them() {
+    let (mut sim, client) = network(4, 100 * SECOND);
+    let keys: Vec<Id> = (0..40).map(|number| Id::of(format!("key {number}"))).collect();
+    let stores = |sim: &Sim<Node>| sim.tally().by_name()["Store"].count;
+    sim.run_for(5 * SECOND);
+    for &key in &keys {
+        put(&mut sim, client, NodeId(0), key, Value::from("red"));
+    }
+
+    let before = stores(&sim);
+    for node in [NodeId(1), NodeId(2)] {
+        sim.crash(node, DiskOutcome::Keep);
+        sim.restart(node);
+        sim.run_for(20 * SECOND);
+    }
+    assert_eq!(stores(&sim), before, "over UDP, each STORE could replace a newer value");
+
+    // Only the closest node hands a value over, so the last node needs both restarted ones.
+    sim.run_for(100 * SECOND);
+    assert_eq!(members(&sim, 4)[3].1.values().iter().count(), keys.len());
+    assert_eq!(sim.violation(), None);
+}
+
+#[test]
 fn value_is_durable_before_it_is_acknowledged() {
     let (mut solo, _) = network::peer(&[], settings());
     let key = |number: u32| Id::of(format!("key {number}"));

@@ -36,7 +36,7 @@ pub enum Reply {
 pub struct NoMessage {
     /// A description of the payload, such as `a request of 7 bytes`.
     pub read: String,
-    /// A description of the valid format, such as `8: a number, most significant byte first`.
+    /// A description of the valid format, such as `a big-endian number of 8 bytes`.
     pub expected: &'static str,
 }
 
@@ -51,15 +51,15 @@ impl Request {
     /// Decodes a payload that [`to_bytes`](Self::to_bytes) produced.
     ///
     /// # Errors
-    /// Fails unless the payload is exactly 8 bytes long. The tests compare the error's fields: for 7 bytes,
-    /// `read` is `"a request of 7 bytes"` and `expected` is `"8: a number, most significant byte first"`.
+    /// Fails unless the payload is exactly 8 bytes long. The error's `read` must contain the payload's length,
+    /// as in `"a request of 7 bytes"`, and its `expected` must contain `8`.
     pub fn from_bytes(payload: &[u8]) -> Result<Self, NoMessage> {
         // solution: begin — Part A: unmarshal a request
         match payload.try_into() {
             Ok(number) => Ok(Request { number: u64::from_be_bytes(number) }),
             Err(_) => Err(NoMessage {
                 read: format!("a request of {} bytes", payload.len()),
-                expected: "8: a number, most significant byte first",
+                expected: "a big-endian number of 8 bytes",
             }),
         }
         // solution: end

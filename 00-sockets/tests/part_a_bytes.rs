@@ -5,7 +5,7 @@
 use proptest::prelude::*;
 use simnet::rule::{expect, expect_ok, expect_that};
 use sockets::frame::{self, Decoder, TooLong};
-use sockets::message::{NoMessage, Reply, Request, answer, factorial};
+use sockets::message::{Reply, Request, answer, factorial};
 use sockets::naive;
 use sockets::stream::{StreamError, read_frame, read_full, write_full};
 use std::io::{self, ErrorKind, Read, Write};
@@ -196,11 +196,11 @@ fn part_a_twenty_factorial_and_beyond_are_right() {
 fn part_a_a_payload_that_is_no_message_is_refused_with_reasons() {
     let rule = "an invalid payload is an error that states what was read and what was expected";
     for length in [0, 7, 9] {
-        let why = NoMessage {
-            read: format!("a request of {length} bytes"),
-            expected: "8: a number, most significant byte first",
-        };
-        expect(rule, Err(why), Request::from_bytes(&vec![0; length]));
+        let result = Request::from_bytes(&vec![0; length]);
+        let holds = result
+            .as_ref()
+            .is_err_and(|why| why.read.contains(&length.to_string()) && why.expected.contains('8'));
+        expect_that(rule, &format!("an error with {length} in `read`, and 8 in `expected`"), holds, result);
     }
     for reply in [&[][..], &[0], &[0; 16], &[0; 18], &[1; 8], &[1; 10], &[2, 0xFF], &[3]] {
         let result = Reply::from_bytes(reply);

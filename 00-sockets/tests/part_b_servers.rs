@@ -18,7 +18,7 @@ use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::mpsc::channel;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
-use test_server::{Peer, StopOnSuccess, TEST_TIMEOUT, TestServer, request};
+use test_server::{Peer, StopOnSuccess, TEST_TIMEOUT, TestServer, expect_full_wait, request};
 
 const CONCURRENT_MODELS: [Model; 3] = [Model::Threads, Model::Poll, Model::Async];
 
@@ -328,18 +328,23 @@ fn part_b_a_silent_client_is_closed() {
         let timeout = Duration::from_millis(50);
         let server = TestServer::start(model, Settings { patience: timeout, ..Settings::default() });
         for stalls in [false, true] {
+            let begun = Instant::now();
             let silent = if stalls { stalled(&server) } else { server.connect() };
             let rule = format!("{model}: an idle connection is closed after the timeout");
-            expect(rule, Ending::Silent, server.ending(silent.address()));
+            expect(&rule, Ending::Silent, server.ending(silent.address()));
+            expect_full_wait(&rule, timeout, begun.elapsed());
         }
     }
-    check_that_a_short_write_is_activity();
+    for model in [Model::Poll, Model::Async] {
+        check_that_a_reply_restarts_the_timeout(model, 1);
+        // This reply does not fit in the socket's buffers.
+        check_that_a_reply_restarts_the_timeout(model, 1 << 20);
+    }
 }
 
-/// The service takes a whole idle timeout to compute a reply that does not fit in the socket's buffers, and the
-/// client never reads. The event loop's short write must restart the timeout. A busy machine can only make the
-/// connection last longer.
-fn check_that_a_short_write_is_activity() {
+/// The service takes a whole idle timeout to compute a reply, and the client never reads. Writing the reply, or a part
+/// of it, must restart the timeout. A busy machine can only make the connection last longer.
+fn check_that_a_reply_restarts_the_timeout(model: Model, reply_bytes: usize) {
     let timeout = Duration::from_millis(40);
     let (times_tx, times) = channel();
     let closed_tx = times_tx.clone();
@@ -350,7 +355,7 @@ fn check_that_a_short_write_is_activity() {
     });
     let mut house = House::new(Settings { patience: timeout, ..Settings::default() }, observer);
     house.service = Arc::new(move |_| {
-        let reply = vec![0; 1 << 20];
+        let reply = vec![0; reply_bytes];
         std::thread::sleep(timeout);
         let _ = times_tx.send(Instant::now());
         Some(reply)
@@ -359,11 +364,14 @@ fn check_that_a_short_write_is_activity() {
     let listener = test_server::listen_with_small_buffers();
     let mut client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
     client.write_all(&request(5)).unwrap();
-    let _server = start_event_loop(listener, house);
+    let _server = StopOnSuccess::new(Running::on(listener, model, house).unwrap());
 
-    let rule = "poll: a write of only some of the unsent bytes restarts the idle timeout";
+    let rule = &format!(
+        "{model}: the idle timeout restarts when a {reply_bytes}-byte reply is written, even in part"
+    );
     let computed = expect_ok(rule, "a call of the service", times.recv_timeout(TEST_TIMEOUT));
-    let closed = expect_ok(rule, "a `Closed` event", times.recv_timeout(TEST_TIMEOUT));
+    let bounded = format!("{model}: the idle timeout also closes a client that never reads");
+    let closed = expect_ok(bounded, "a `Closed` event", times.recv_timeout(TEST_TIMEOUT));
     let open_for = closed - computed;
     expect_that(
         rule,

@@ -20,7 +20,7 @@ use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream, UdpSocket
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread;
 use std::time::{Duration, Instant};
-use test_server::{TEST_TIMEOUT, TestServer, is_timeout, request, timed_out};
+use test_server::{TEST_TIMEOUT, TestServer, expect_full_wait, is_timeout, request, timed_out};
 
 const LOCALHOST: &str = "127.0.0.1";
 const SHORT_TIMEOUT: Duration = Duration::from_millis(100);
@@ -192,9 +192,11 @@ fn part_c_a_silent_server_is_not_waited_for_for_ever() {
     let port = listener.local_addr().unwrap().port();
     let connected = Client::connect(LOCALHOST, port, SHORT_TIMEOUT);
     let mut client = expect_ok("the client connects to a listening server", "a connection", connected);
+    let begun = Instant::now();
     let answer = client.ask(5);
     let rule = "the client stops waiting for a reply after its timeout";
     expect_that(rule, "Silent", matches!(answer, Err(ClientError::Silent(SHORT_TIMEOUT))), answer);
+    expect_full_wait(rule, SHORT_TIMEOUT, begun.elapsed());
     drop(listener);
 }
 
@@ -224,6 +226,26 @@ fn part_c_an_answer_has_one_bound_however_its_bytes_come() {
     expect_that(rule, "Silent", matches!(answer, Err(ClientError::Silent(_))), answer);
     server.join().unwrap();
     check_that_an_expired_deadline_is_an_error();
+    check_that_a_write_gets_the_remaining_time();
+}
+
+/// Reads back the timeout that `Until` has set on the socket, so that nothing has to expire.
+fn check_that_a_write_gets_the_remaining_time() {
+    let listener = TcpListener::bind(any_port()).unwrap();
+    let stream = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+    let timeout = Duration::from_secs(300);
+    let begun = Instant::now();
+    let mut until = Until::new(&stream, timeout);
+
+    thread::sleep(SHORT_TIMEOUT);
+    let rule = "the remaining time is the timeout minus the time that has elapsed";
+    expect_ok(rule, "a write before the deadline", until.write(&[7]));
+
+    // The kernel rounds a timeout to its ticks.
+    let rounding = SHORT_TIMEOUT / 4;
+    let possible = timeout - begun.elapsed() - rounding..timeout - SHORT_TIMEOUT + rounding;
+    let remaining = stream.write_timeout().unwrap().unwrap_or_default();
+    expect_that(rule, &format!("{possible:.2?} of {timeout:?}"), possible.contains(&remaining), remaining);
 }
 
 /// Both deadlines have passed before the first write starts.
@@ -282,16 +304,18 @@ fn part_c_a_full_backlog_answers_nothing() {
     let first = Client::connect(LOCALHOST, port, TEST_TIMEOUT);
     let mut waiting =
         vec![expect_ok("connecting succeeds while the backlog has space", "a connection", first)];
-    let error = loop {
+    let (error, waited) = loop {
+        let begun = Instant::now();
         match Client::connect(LOCALHOST, port, SHORT_TIMEOUT) {
             Ok(client) => waiting.push(client),
-            Err(error) => break error,
+            Err(error) => break (error, begun.elapsed()),
         }
         let rule = "a listener with a backlog of 1 queues only a few connections";
         expect_that(rule, "fewer than 10 connections", waiting.len() < 10, waiting.len());
     };
     let holds = matches!(&error, ClientError::Unreachable(_, cause) if cause.kind() == ErrorKind::TimedOut);
     expect_that("connecting to a full backlog times out", "TimedOut", holds, error);
+    expect_full_wait("a connection attempt gets the whole timeout", SHORT_TIMEOUT, waited);
 }
 
 /// The client announces 4 GiB and sends 512 KiB. It must still be able to read the error reply.
@@ -339,6 +363,7 @@ fn part_c_a_client_that_is_refused_is_not_held_for_ever() {
     for model in Model::ALL {
         let timeout = Duration::from_millis(200);
         let settings = Settings { patience: timeout, ..Settings::default() };
+        let begun = Instant::now();
         let (server, mut peer) = TestServer::start_after_sending(model, settings, &[0xFF; 4]);
         let reply = peer.reply();
         expect_that(
@@ -364,6 +389,8 @@ fn part_c_a_client_that_is_refused_is_not_held_for_ever() {
             )
         };
         expect_that(rule, "Refused", matches!(ending, Ending::Refused(_)), ending);
+        let rule = format!("{model}: a lingering close lasts until EOF or its deadline");
+        expect_full_wait(&rule, timeout, begun.elapsed());
     }
 }
 
@@ -511,11 +538,15 @@ fn part_c_a_lost_datagram_is_sent_again_and_a_late_answer_is_ignored() {
     let rule = "a duplicate of the first reply is not accepted for the second request";
     expect(rule, Counted { sequence: first.sequence.wrapping_add(1), length: 20, ..second }, second);
     server.join().unwrap();
-    check_that_stale_replies_do_not_extend_the_wait();
+    check_that_ignored_datagrams_do_not_change_the_wait("stale replies", |reply| {
+        Counted { sequence: reply.sequence.wrapping_sub(1), ..reply }.to_bytes().to_vec()
+    });
+    check_that_ignored_datagrams_do_not_change_the_wait("malformed datagrams", |_| b"noise".to_vec());
 }
 
-/// Answers a request with a stale reply every 10 ms. The client must retransmit all the same.
-fn check_that_stale_replies_do_not_extend_the_wait() {
+/// Answers a request every 10 ms with what `spoil` makes of the reply. The client must retransmit after its timeout.
+fn check_that_ignored_datagrams_do_not_change_the_wait(kind: &str, spoil: fn(Counted) -> Vec<u8>) {
+    let begun = Instant::now();
     let socket = UdpSocket::bind(any_port()).unwrap();
     socket.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
     let port = socket.local_addr().unwrap().port();
@@ -525,17 +556,17 @@ fn check_that_stale_replies_do_not_extend_the_wait() {
     let mut buffer = vec![0; LONGEST];
     let (length, peer) = receive_datagram(RETRANSMITS, &socket, &mut buffer);
     let reply = Counter::default().count(&buffer[..length]).unwrap();
-    let stale = Counted { sequence: reply.sequence.wrapping_sub(1), ..reply };
 
     socket.set_read_timeout(Some(SHORT_TIMEOUT / 10)).unwrap();
-    let begun = Instant::now();
     while socket.recv_from(&mut buffer).is_err() {
         if begun.elapsed() > TEST_TIMEOUT {
-            let rule = "a stream of stale replies does not delay the retransmission";
+            let rule = &format!("a stream of {kind} does not delay the retransmission");
             timed_out(rule, "the test's server", begun.elapsed(), "a retransmission");
         }
-        socket.send_to(&stale.to_bytes(), peer).unwrap();
+        socket.send_to(&spoil(reply), peer).unwrap();
     }
+    expect_full_wait(&format!("{kind} do not end the wait for the reply"), SHORT_TIMEOUT, begun.elapsed());
+
     socket.send_to(&reply.to_bytes(), peer).unwrap();
     let counted = client.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
     expect_ok(RETRANSMITS, "a reply", counted);

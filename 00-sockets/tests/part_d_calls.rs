@@ -13,6 +13,8 @@ use sockets::rpc::{Answer, Call, Message, Node, Output, Registry, RequestId, Sem
 use std::time::Duration;
 
 const CLIENT: NodeId = NodeId(1);
+/// The retransmission timeout of a client that is tested alone.
+const TIMEOUT: Duration = Duration::from_millis(37);
 
 fn append(text: &str) -> Vec<u8> {
     Call::Append { key: "k".into(), text: text.into() }.to_bytes()
@@ -228,7 +230,7 @@ fn part_d_an_answer_leaves_when_its_call_is_durable() {
 /// Starts a client on its own, with the test acting as its server. Also returns the messages that the client
 /// sent at startup.
 fn client(calls: u32) -> (Solo<Node>, Vec<Sent<Message>>) {
-    let roles = Roles { clients: 1, calls, ..Roles::default() };
+    let roles = Roles { clients: 1, calls, patience: TIMEOUT.into(), ..Roles::default() };
     let cluster = roles.cluster();
     Solo::start(CLIENT, move || cluster.build(CLIENT).expect("a client"))
 }
@@ -249,6 +251,8 @@ fn part_d_a_client_asks_until_it_is_answered_and_no_longer() {
     let (mut client, first) = client(2);
     expect("the client sends its first request at startup", vec![RequestId(1)], ids(&first));
     for _ in 0..3 {
+        let delays: Vec<Duration> = client.timers().map(|(_, delay)| delay).collect();
+        expect("each transmission sets one timer, to `self.timeout`", vec![TIMEOUT], delays);
         let again = client.fire_next_timer().map(|(_, sent)| outgoing(sent));
         let rule = "each timeout retransmits the same request, and sets the timer again";
         expect(rule, Some(outgoing(first.clone())), again);

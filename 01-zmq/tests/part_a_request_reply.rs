@@ -2,11 +2,13 @@
 
 mod background;
 mod raw;
+mod stepped_clock;
 
 use background::{TIMEOUT, expect_success, spawn_background, with_timeout};
 use raw::Raw;
 use simnet::rule::{expect, expect_that};
 use std::time::Duration;
+use stepped_clock::{expect_duration, use_stepped_clock};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::AbortHandle;
 use zeromq::{RepSocket, ReqSocket, Socket, SocketRecv, SocketSend, ZmqError, ZmqMessage};
@@ -187,7 +189,9 @@ async fn part_a_a_silent_server_is_given_up() {
     let timeout = Duration::from_millis(30);
     let rule = "every wait has a timeout";
     let awaited = "`ask` to return an error after its timeout of 30ms";
-    let got = with_timeout(rule, "the test", awaited, ask(&mut client, timeout)).await;
+    use_stepped_clock();
+    let asking = with_timeout(rule, "the test", awaited, ask(&mut client, timeout));
+    let got = expect_duration("`ask` waits for `timeout`", timeout, asking).await;
     let holds = matches!(got, Err(HelloError::Silent(reported)) if reported == timeout);
     expect_that("the error reports the timeout that expired", "Silent(30ms)", holds, got);
     let awaited = "the second call of `ask` to return an error";

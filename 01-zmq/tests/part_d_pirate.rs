@@ -1,16 +1,18 @@
 //! Part D: timeouts, retries and heartbeats, against servers that crash, reply late or hang.
 
 mod harness;
+mod raw;
 mod readable;
 mod stepped_clock;
 
 use harness::{ANY_PORT, TIMEOUT, Tasks, run_test, unused_port, waiting, watch_tasks};
+use raw::Raw;
 use readable::{expect, show};
 use simnet::random::{Purpose, Random};
 use simnet::rule::{expect_ok, expect_that};
 use std::collections::BTreeSet;
 use std::time::Duration;
-use stepped_clock::use_stepped_clock;
+use stepped_clock::{expect_duration, use_stepped_clock};
 use tokio::io::AsyncWriteExt;
 use tokio::sync::mpsc::unbounded_channel;
 use zeromq::{DealerSocket, ReqSocket, RouterSocket, Socket, SocketRecv, SocketSend};
@@ -283,6 +285,27 @@ fn part_d_a_client_gives_up_and_says_so_in_one_line() {
             none.as_ref().is_some_and(|line| line.starts_with("invalid address `nonsense`: expected"));
         expect_that("an invalid address is rejected before any try", "invalid address …", holds, none);
     });
+    run_test(check_that_one_timeout_covers_a_whole_try());
+}
+
+/// The server completes its handshake after 3/4 of the timeout, and never replies.
+async fn check_that_one_timeout_covers_a_whole_try() {
+    use_stepped_clock();
+    let timeout = 2 * SHORT_TIMEOUT;
+    let (listener, endpoint) = raw::listen().await;
+    let mut tasks = Tasks::new();
+    tasks.spawn(async move {
+        let mut server = Raw::accept(&listener).await;
+        tokio::time::sleep(timeout * 3 / 4).await;
+        server.handshake("REP").await;
+        std::future::pending().await
+    });
+
+    let mut client = Client::new(&endpoint, timeout, 1).unwrap();
+    let asking = waiting("the test", "`ask` to give up after 1 try", client.ask("a", |_| {}));
+    let rule = "one timeout covers a whole try: connecting (150ms here), sending and receiving";
+    let answer = expect_duration(rule, timeout, asking).await;
+    expect_that(rule, "an error after 1 try", matches!(answer, Err(GaveUp::Tries { tries: 1, .. })), answer);
 }
 
 const PACE: Pace = Pace { interval: Duration::from_millis(100), liveness: 3 };

@@ -1,11 +1,14 @@
 //! Part D: a socket that reconnects to its server, and what that guarantees.
 
 mod harness;
+mod raw;
 mod readable;
 
 use harness::{ANY_PORT, TIMEOUT, run_test, waiting};
+use raw::Raw;
 use readable::expect;
 use simnet::rule::expect_ok;
+use std::time::Duration;
 use zeromq::{RouterSocket, Socket, SocketRecv, SocketSend, ZmqMessage};
 use zmq::attach::{frames, message};
 use zmq::endpoint;
@@ -83,6 +86,26 @@ fn part_d_a_dealer_gives_back_what_it_cannot_hand_over() {
             waiting("the dealer", "the server's reply", dealer.recv()).await,
         );
     });
+    run_test(check_that_reconnecting_has_no_timeout());
+}
+
+/// The server closes the connection, and completes no further handshake. The paused clock skips the wait.
+async fn check_that_reconnecting_has_no_timeout() {
+    let (listener, endpoint) = raw::listen().await;
+    let accepting = async {
+        let mut server = Raw::accept(&listener).await;
+        server.handshake("ROUTER").await;
+        server
+    };
+    let (dealer, server) = tokio::join!(Dealer::connect(&endpoint, TIMEOUT), accepting);
+    let mut dealer = dealer.unwrap();
+    drop(server);
+    let lost = waiting("the test", "`Dealer::recv` to return `Lost`", dealer.recv()).await;
+    expect("`recv` reports a disconnection", Arrival::Lost, lost);
+
+    tokio::time::pause();
+    let arrival = tokio::time::timeout(Duration::from_secs(6), dealer.recv()).await;
+    expect("after `Lost`, `recv` returns nothing until it has reconnected", None, arrival.ok());
 }
 
 /// At-least-once delivery: a client that keeps its unanswered requests loses none in a server restart.

@@ -3,12 +3,14 @@
 mod harness;
 mod raw;
 mod readable;
+mod stepped_clock;
 
 use harness::{ANY_PORT, TIMEOUT, Tasks, run_test, run_test_within, waiting, watch_tasks};
 use raw::Raw;
 use readable::expect;
 use simnet::rule::{expect_ok, expect_that};
 use std::time::Duration;
+use stepped_clock::{expect_duration, use_stepped_clock};
 use zeromq::{PubSocket, Socket, SocketSend, SubSocket};
 use zmq::attach;
 use zmq::endpoint;
@@ -186,7 +188,9 @@ fn part_e_a_publisher_that_does_not_confirm_is_not_waited_for_for_ever() {
         let mut socket = SubSocket::new();
         endpoint::connect(&mut socket, &endpoint, TIMEOUT).await.unwrap();
         let topics = topics();
+        use_stepped_clock();
         let joining = Subscriber::join_on(socket, &endpoint, &topics, SHORT_TIMEOUT);
+        let joining = expect_duration("`join_on` waits for `timeout`", SHORT_TIMEOUT, joining);
         let joined = waiting("the test", "`join_on` to return an error after 100ms", joining).await;
         let none = matches!(&joined, Err(SubscribeError::NoWelcome { .. }));
         let error = joined.err().map(|error| error.to_string());

@@ -3,12 +3,14 @@
 mod harness;
 mod raw;
 mod readable;
+mod stepped_clock;
 
 use harness::{ANY_PORT, TIMEOUT, run_test, waiting};
 use raw::Raw;
 use readable::expect;
 use simnet::rule::{expect_ok, expect_that};
 use std::time::Duration;
+use stepped_clock::{expect_duration, use_stepped_clock};
 use tokio::net::TcpListener;
 use tokio::runtime::Builder;
 use zeromq::{DealerSocket, PushSocket, RouterSocket, Socket, SocketRecv, SocketSend};
@@ -122,6 +124,13 @@ fn part_e_a_push_whose_receiver_stays_away_says_so() {
         let failed = waiting("the test", "`Push::send` to fail after its timeout of 100ms", sending).await;
         let holds = matches!(failed, EndpointError::Unreachable(..));
         expect_that("a send times out if the receiver does not return", "Unreachable", holds, failed);
+
+        use_stepped_clock();
+        let body = numbered(2);
+        let sending = waiting("the test", "a second `Push::send` to fail", push.send(&body));
+        let rule = "each send tries to reconnect for `patience`";
+        let sent = expect_duration(rule, SHORT_TIMEOUT, sending).await;
+        expect_that(rule, "Unreachable", matches!(sent, Err(EndpointError::Unreachable(..))), sent);
     });
 }
 
@@ -305,7 +314,7 @@ fn part_e_without_credit_a_sender_waits_or_is_refused() {
     run_test(check_that_empty_grants_do_not_extend_the_wait());
 }
 
-/// The receiver keeps granting 0 credits until `send` returns.
+/// The receiver keeps granting 0 credits for twice the timeout.
 async fn check_that_empty_grants_do_not_extend_the_wait() {
     let (mut receiver, endpoint) = bound::<RouterSocket>(ANY_PORT).await;
     let mut sender = Sender::connect(&endpoint, TIMEOUT).await.unwrap();
@@ -313,13 +322,15 @@ async fn check_that_empty_grants_do_not_extend_the_wait() {
     let grant = [frames(hello.unwrap()), frames_of(&["0"])].concat();
     let timeout = Duration::from_millis(100);
     sender.patience = timeout;
+    use_stepped_clock();
 
     let granting = async {
         let mut ticks = tokio::time::interval(timeout / 50);
-        loop {
+        for _ in 0..100 {
             ticks.tick().await;
             receiver.send(message(grant.clone())).await.unwrap();
         }
+        std::future::pending().await
     };
     let body = numbered(0);
     let sending = async {
@@ -328,6 +339,7 @@ async fn check_that_empty_grants_do_not_extend_the_wait() {
             never = granting => never,
         }
     };
+    let sending = expect_duration("grants of 0 neither end nor extend the wait", timeout, sending);
     let sent =
         waiting("the test", "`send` to reach its one deadline, which grants of 0 do not extend", sending)
             .await;
@@ -375,6 +387,7 @@ fn part_e_whatever_the_window_all_arrives_in_order() {
 
 /// Two bare DEALERs act as senders, so that the test sees each grant.
 async fn check_that_each_sender_gets_its_own_credit() {
+    use_stepped_clock();
     let mut receiver = Receiver::bind(ANY_PORT, 3).await.unwrap();
     let mut senders = Vec::new();
     for name in ["first", "second"] {
@@ -389,6 +402,10 @@ async fn check_that_each_sender_gets_its_own_credit() {
         expect(rule, frames_of(&[name]), body.unwrap());
         let grant = waiting("the test's sender", "its first grant", sender.recv()).await;
         expect("a new sender is granted the whole window", frames_of(&["", "3"]), frames(grant.unwrap()));
+
+        let early = tokio::time::timeout(SHORT_TIMEOUT, sender.recv()).await;
+        let rule = "a message's credit is returned by the next call of `recv`, and not when it arrives";
+        expect(rule, None, early.ok().map(|grant| frames(grant.unwrap())));
         senders.push(sender);
     }
 

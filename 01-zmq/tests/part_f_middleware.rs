@@ -161,7 +161,7 @@ fn part_f_config_says_in_which_line_it_is_not_understood() {
         ("Strategy=Centralized", "Stategy=Centralized", ["line 2", "Stategy"]),
         ("Strategy=Centralized", "Port=5555", ["line 2", "Port"]),
         ("Strategy=Centralized", "Strategy=Chord", ["line 2", "Chord"]),
-        ("Strategy=Centralized", "Strategy", ["line 2", "Strategy=…"]),
+        ("Strategy=Centralized", "Strategy", ["line 2", "="]),
         ("Strategy=Centralized", "Strategy=Centralized\nStrategy=Centralized", ["line 3", "once"]),
         ("[Dissemination]", "[Discovery]", ["line 3", "once"]),
         ("[Dissemination]", "[Dissemination", ["line 3", "[Dissemination"]),
@@ -822,6 +822,11 @@ fn part_f_a_participant_subscribes_until_it_is_welcome() {
     );
     let again = effects(|turn| participant.on(Event::Alarm(Timer::Subscribe), turn));
     expect("only the unconfirmed subscription is retransmitted", vec![to(2)], wanted(&again));
+    for sent in [&last, &again] {
+        let timer = Effect::SetTimer(Timer::Subscribe, resend);
+        let rule = "each transmission of the subscriptions sets their timer to the retransmission interval";
+        expect_that(rule, &format!("{timer:?}"), sent.contains(&timer), sent);
+    }
     let all = effects(|turn| participant.on(welcome("q"), turn));
     let subscribed = Effect::Ask(Asked { number: 4, request: Request::Subscribed });
     expect("`Subscribed` is sent when the last welcome arrives", vec![subscribed], wanted(&all));

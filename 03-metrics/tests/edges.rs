@@ -368,7 +368,7 @@ fn check_neither_panics_nor_leaks_the_token_on_odd_responses() {
     let text = says(Reply::Respond(503, "", body));
     expect_that("a truncated message contains no part of the token", "x…", !text.contains("s3cr3t"), &text);
     let text = says(Reply::Respond(503, "", ""));
-    let why = "it cannot now (503): no reason given; next: try again later";
+    let why = "(503): no reason given; next: try again later";
     expect_that("an empty body is reported as such", why, text.contains(why), &text);
     let text = says(Reply::Respond(400, "", ""));
     expect_that(
@@ -382,7 +382,7 @@ fn check_neither_panics_nor_leaks_the_token_on_odd_responses() {
     expect_that(
         "a chunk with an absurd length is not read",
         "only the first chunk, `x`",
-        text.contains("it cannot now (503): x;"),
+        text.contains("(503): x;"),
         &text,
     );
 }

@@ -1284,14 +1284,26 @@ fn expect_finding(script: impl IntoIterator<Item = Reply>, wanted: &str, wrong: 
     let found = findings(script);
     let is_found = found.iter().any(|(says, is)| says.contains(wanted) && *is == wrong);
     let wanted = format!("a {} finding with \"{wanted}\"", if wrong { "failed" } else { "passed" });
-    let describe =
-        |(says, wrong): &(String, bool)| format!("{} {says}", if *wrong { "failed" } else { "passed" });
-    expect_that(
-        "the check identifies the cause of a response",
-        &wanted,
-        is_found,
-        found.iter().map(describe).collect::<Vec<_>>(),
-    );
+    expect_that("the check identifies the cause of a response", &wanted, is_found, describe_findings(&found));
+}
+
+/// Checks that `found` has a finding about `what` whose message contains all of `mentions`.
+#[track_caller]
+fn expect_finding_about(found: &[(String, bool)], what: &str, mentions: &[&str], wrong: bool) {
+    let is_found = found.iter().any(|(says, is_wrong)| {
+        says.starts_with(&format!("{what}: "))
+            && *is_wrong == wrong
+            && mentions.iter().all(|text| says.contains(text))
+    });
+    let mut wanted = format!("a {} finding about `{what}`", if wrong { "failed" } else { "passed" });
+    if !mentions.is_empty() {
+        wanted += &format!(" that mentions {}", mentions.join(" and "));
+    }
+    expect_that("the check identifies the cause of a response", &wanted, is_found, describe_findings(found));
+}
+
+fn describe_findings(found: &[(String, bool)]) -> Vec<String> {
+    found.iter().map(|(says, wrong)| format!("{} {says}", if *wrong { "failed" } else { "passed" })).collect()
 }
 
 #[test]
@@ -1301,39 +1313,28 @@ fn part_e_a_check_tells_token_bucket_and_lines_apart() {
     let failed: Vec<&String> = good.iter().filter(|(_, wrong)| *wrong).map(|(says, _)| says).collect();
     expect_that("a correct configuration passes every check", "no failed finding", failed.is_empty(), failed);
     expect_finding([ping(), Reply::Respond(400, "", "unable to parse")], "InfluxDB v2.7.1", false);
-    expect_finding(
-        [ping(), Reply::Respond(401, "", "unauthorized")],
-        "token: the server does not know it (401)",
-        true,
-    );
-    expect_finding([ping(), Reply::Respond(403, "", "forbidden")], "token: it may not write", true);
-    expect_finding(
-        [ping(), Reply::Respond(404, "", r#"bucket "a&b" not found s3cr3t-t0ken=="#)],
-        "bucket: there is no `a&b` of `my org` (404)",
-        true,
-    );
-    expect_finding(
-        [ping(), Reply::Respond(404, "", "404 page not found")],
-        "there is no /api/v2/write",
-        true,
-    );
-    expect_finding([ping(), ACCEPT], "a malformed line is answered 204", false);
+
+    let no_bucket = r#"bucket "a&b" not found s3cr3t-t0ken=="#;
+    let bad_name = r#"{"error":"invalid character in database name: must be ASCII"}"#;
+    for (status, body, what, mentions) in [
+        (401, "unauthorized", "token", &["401"][..]),
+        (403, "forbidden", "token", &["write"]),
+        (404, no_bucket, "bucket", &["a&b", "my org"]),
+        (404, "404 page not found", "address", &["/api/v2/write"]),
+        (400, bad_name, "request", &[]),
+        (400, NO_ORG, "org", &[]),
+        (503, "", "server", &["503"]),
+    ] {
+        expect_finding_about(&findings([ping(), Reply::Respond(status, "", body)]), what, mentions, true);
+    }
+
+    expect_finding_about(&findings([ping(), ACCEPT]), "lines", &["204"], false);
     let victoria =
         r#"cannot process influx line protocol data: incorrect influx line "metrics_check value=""#;
-    expect_finding([ping(), Reply::Respond(400, "", victoria)], "token: not looked at by this server", false);
-    expect_finding([ping(), Reply::Respond(400, "", victoria)], "history: points older than", false);
-    let name = r#"{"error":"invalid character in database name: must be ASCII"}"#;
-    expect_finding(
-        [ping(), Reply::Respond(400, "", name)],
-        "request: what is asked for is refused before any line",
-        true,
-    );
-    expect_finding(
-        [ping(), Reply::Respond(400, "", NO_ORG)],
-        "org: what is asked for is refused before any line",
-        true,
-    );
-    expect_finding([ping(), Reply::Respond(503, "", "")], "it cannot now (503)", true);
+    let found = findings([ping(), Reply::Respond(400, "", victoria)]);
+    expect_finding_about(&found, "token", &[], false);
+    expect_finding_about(&found, "history", &[], false);
+
     let no_token = Observed { write: Some(Ok((401, String::new()))), ..Observed::default() };
     expect_that(
         "a missing token is distinguished from a wrong one",

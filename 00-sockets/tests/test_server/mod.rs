@@ -2,7 +2,7 @@
 
 #![allow(dead_code, reason = "each test file uses only some of the helpers")]
 
-use simnet::rule::expect_ok;
+use simnet::rule::{expect_ok, expect_that};
 use socket2::{Domain, Socket, Type};
 use sockets::frame;
 use sockets::message::{Reply, Request};
@@ -26,6 +26,14 @@ pub const SMALL_BUFFER_BYTES: usize = 16 * 1024;
 pub fn timed_out(rule: &str, waiter: &str, waited: Duration, awaited: &str) -> ! {
     let got = format!("timed out: {waiter} waited {waited:.0?} for {awaited}");
     panic!("rule broken: {rule}\n  expected: no timeout\n  got: {got}")
+}
+
+/// Fails with `rule` if a wait has ended well before its `timeout`. A busy machine can only lengthen a wait, so there
+/// is no upper bound. A socket's timeout can expire one tick of the kernel early.
+#[track_caller]
+pub fn expect_full_wait(rule: &str, timeout: Duration, waited: Duration) {
+    const LONGEST_TICK: Duration = Duration::from_millis(16);
+    expect_that(rule, &format!("a wait of at least {timeout:?}"), waited + LONGEST_TICK >= timeout, waited);
 }
 
 /// Returns whether `error` means that a socket's timeout has expired. The kind depends on the OS.

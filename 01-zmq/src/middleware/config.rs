@@ -55,7 +55,7 @@ impl Config {
     /// |---|---|
     /// | an unknown section, or a key before the first section | `[Discovery] or [Dissemination]` |
     /// | a repeated section or key | `once` |
-    /// | a line in a section without `=` or `:` | `Strategy=…` |
+    /// | a line in a section without `=` or `:` | `=` |
     /// | a key other than `Strategy` | the key |
     /// | a discovery strategy other than `Centralized` | the value |
     /// | an unknown dissemination strategy | `Direct or Broker` |
@@ -86,7 +86,7 @@ impl Config {
             }
 
             let Some(section) = section else { return wrong(line, SECTIONS) };
-            let Some((key, value)) = line.split_once(['=', ':']) else { return wrong(line, "Strategy=…") };
+            let Some((key, value)) = line.split_once(['=', ':']) else { return wrong(line, "KEY=VALUE") };
             let key = key.trim();
             let value = value.trim();
             if !key.eq_ignore_ascii_case("Strategy") {

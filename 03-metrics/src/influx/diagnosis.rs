@@ -72,7 +72,7 @@ pub fn diagnose(observed: &Observed) -> Vec<Finding> {
         // VictoriaMetrics responds to a wrong path with 400, before it checks anything else.
         Some(Ok((_, body))) if body.contains("unsupported path") => {
             let says = format!(
-                "there is no /api/v2/write at {address}: {body}; next: pass the address without a path"
+                "the server has no /api/v2/write at {address}: {body}; next: pass the address without a path"
             );
             findings.push(finding("address", true, says));
         }
@@ -139,34 +139,32 @@ fn retention() -> Finding {
 ///
 /// A server checks the token, then the organization and bucket, and then the line. So a complaint about the
 /// line means that everything else is correct. The first matching case applies. Each finding is listed as its
-/// `what`, followed by text that its message must contain; you may add advice.
+/// `what`. The wording of its message is up to you, except for the values that it must mention.
 ///
-/// - 400 with `incorrect influx line` (VictoriaMetrics): no failure. Reports `token` and `bucket`, both
-///   starting with "not looked at by this server", and also `lines` and `retention()`.
+/// - 400 with `incorrect influx line` (VictoriaMetrics): no failure. Reports `token` and `bucket`, which this server
+///   does not check, and also `lines` and `retention()`.
 /// - 400 or 422 for which [`blames_a_line`] is true: no failure. Reports `token`, `bucket` and `lines`.
-/// - 400 or 422 with an empty body, or one that contains `org` in any case: `org` fails, starting with "what
-///   is asked for is refused before any line".
-/// - Any other 400 or 422: `request` fails, starting with the same text.
-/// - 401 with a token: `token` fails, starting with "the server does not know it (401)".
+/// - 400 or 422 with an empty body, or one that contains `org` in any case: `org` fails.
+/// - Any other 400 or 422: `request` fails.
+/// - 401 with a token: `token` fails, and mentions the status.
 /// - 401 without a token: `token` fails, and mentions `INFLUX_TOKEN`.
-/// - 403: `token` fails, starting with "it may not write".
-/// - 404 with `bucket` or `organization` in the body: `bucket` fails, starting with "there is no `{bucket}`
-///   of `{org}` (404)", including the backticks.
-/// - Any other 404: `address` fails with "there is no /api/v2/write".
-/// - 2xx: no failure. Like the first case, but `lines` has "a malformed line is answered {status}".
-/// - 429 or 5xx: `server` fails with "it cannot now ({status})".
+/// - 403: `token` fails, and mentions `write`, the missing permission.
+/// - 404 with `bucket` or `organization` in the body: `bucket` fails, and mentions the names of both.
+/// - Any other 404: `address` fails, and mentions `/api/v2/write`.
+/// - 2xx: no failure. Like the first case, but `lines` mentions the status.
+/// - 429 or 5xx: `server` fails, and mentions the status.
 /// - Any other status: `server` fails.
 fn diagnose_write(observed: &Observed, status: u16, body: &str) -> Vec<Finding> {
     let org = &observed.org;
     let bucket = &observed.bucket;
     let token = |wrong, says: &str| finding("token", wrong, says);
     // solution: begin — Part E: diagnose a rejected write
-    let not_looked_at = |what| finding(what, false, "not looked at by this server");
+    let not_checked = |what| finding(what, false, "this server does not check it");
     match status {
         // Only VictoriaMetrics sends this message, and it has neither tokens nor buckets.
         400 if body.contains("incorrect influx line") => vec![
-            not_looked_at("token"),
-            not_looked_at("bucket"),
+            not_checked("token"),
+            not_checked("bucket"),
             finding("lines", false, "a malformed line is refused, as it should be"),
             retention(),
         ],
@@ -177,19 +175,19 @@ fn diagnose_write(observed: &Observed, status: u16, body: &str) -> Vec<Finding> 
         ],
         400 | 422 if body.is_empty() || body.to_lowercase().contains("org") => {
             let says = format!(
-                "what is asked for is refused before any line is parsed ({status}): {body}; InfluxDB 2 requires an organization, and `{org}` was sent; next: set --org"
+                "the server rejected the request before parsing a line ({status}): {body}; InfluxDB 2 requires an organization, and `{org}` was sent; next: set --org"
             );
             vec![finding("org", true, says)]
         }
         400 | 422 => {
             let says = format!(
-                "what is asked for is refused before any line is parsed ({status}): {body}; next: check the bucket `{bucket}`, and that the address has no path"
+                "the server rejected the request before parsing a line ({status}): {body}; next: check the bucket `{bucket}`, and that the address has no path"
             );
             vec![finding("request", true, says)]
         }
         401 if observed.has_token => vec![token(
             true,
-            "the server does not know it (401); next: create a token with `influx auth create`, and copy all of it",
+            "the server rejected the token (401); next: create a token with `influx auth create`, and copy all of it",
         )],
         401 => vec![token(
             true,
@@ -197,27 +195,31 @@ fn diagnose_write(observed: &Observed, status: u16, body: &str) -> Vec<Finding> 
         )],
         403 => vec![token(
             true,
-            "it may not write to this bucket (403); next: grant write permission, or use another token",
+            "the token may not write to this bucket (403); next: grant write permission, or use another token",
         )],
         404 if body.contains("bucket") || body.contains("organization") => {
             let says = format!(
-                "there is no `{bucket}` of `{org}` (404): {body}; next: create it with `influx bucket create`, or set --bucket"
+                "the organization `{org}` has no bucket `{bucket}` (404): {body}; next: create it with `influx bucket create`, or set --bucket"
             );
             vec![token(false, "the server accepts the token"), finding("bucket", true, says)]
         }
         404 => vec![finding(
             "address",
             true,
-            "there is no /api/v2/write (404); next: check that the server is InfluxDB 2, and that the address has no path",
+            "the server has no /api/v2/write (404); next: check that the server is InfluxDB 2, and that the address has no path",
         )],
         200..=299 => {
             let says = format!(
-                "a malformed line is answered {status}, like a valid one, so a write is confirmed only once it is read back"
+                "a malformed line gets the status {status}, like a valid one, so a write is confirmed only once it is read back"
             );
-            vec![not_looked_at("token"), not_looked_at("bucket"), finding("lines", false, says), retention()]
+            vec![not_checked("token"), not_checked("bucket"), finding("lines", false, says), retention()]
         }
         429 | 500..=599 => {
-            vec![finding("server", true, format!("it cannot now ({status}): {body}; next: try again later"))]
+            vec![finding(
+                "server",
+                true,
+                format!("the server is unavailable ({status}): {body}; next: try again later"),
+            )]
         }
         _ => vec![finding(
             "server",

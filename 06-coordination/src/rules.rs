@@ -11,10 +11,9 @@ use simnet::{Coverage, Monitor, MonitorEvent, NodeId, Nodes, Time, Violation};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Invariant 4.
-pub(crate) const BARRIER: &str = "(4) no client passes a barrier before all have arrived";
+const BARRIER: &str = "(4) no client passes a barrier before all have arrived";
 /// Invariant 5.
-pub(crate) const EXCLUSION: &str =
-    "(5) among clients with open sessions, a lock has one writer or only readers";
+const EXCLUSION: &str = "(5) among clients with open sessions, a lock has one writer or only readers";
 
 /// The coverage goals: situations that at least one seed of a randomized test must reach.
 pub mod situation {

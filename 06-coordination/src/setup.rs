@@ -4,7 +4,7 @@
 use crate::client::Client;
 use crate::message::Message;
 use crate::node::{Node, Output};
-use crate::rules::{BARRIER, EXCLUSION, Rules};
+use crate::rules::Rules;
 use crate::server::{Server, Settings};
 use crate::store::Store;
 use crate::workload::Program;
@@ -287,10 +287,6 @@ impl Setup for Roles {
         storm.weather.fifo = true;
         storm.weather.duplication = Chance::NEVER;
         storm.plan.faults.retain(|scheduled| !matches!(scheduled.fault, Fault::Replay { .. }));
-    }
-
-    fn real_time_invariants(&self) -> Vec<&'static str> {
-        vec![BARRIER, EXCLUSION]
     }
 
     /// Returns how long the clients may take to finish once faults stop. It allows 40 session timeouts, so

@@ -168,10 +168,6 @@ impl Setup for Roles {
         self.learners_and_clients().any(|node| has_learned(progress, node))
     }
 
-    fn real_time_invariants(&self) -> Vec<&'static str> {
-        vec![HISTORY]
-    }
-
     fn judge(&self, outputs: &Outputs<Self>) -> Judgement {
         let history = history_of(&self.clients(), outputs, |output| match output {
             Output::Asked(value) => Some(Call::Asked(ConsensusOp::Propose(value.clone()))),

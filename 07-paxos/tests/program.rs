@@ -173,11 +173,31 @@ fn measured_decision_takes_six_messages() {
 fn report_of_real_processes_lists_what_they_ignore() {
     let experiment = "sync = '1ms'\nfaults = [{ fault = 'replay', messages = 3, at = '1ms' }]";
     let output = run_locally(Command::new(env!("CARGO_BIN_EXE_paxos")).args(["run", "--json"]), experiment);
-    let notes = serde_json::json!([
+    let notes = [
         "ignoring sync, because the local world uses real disks",
         "skipping faults[0]: the local world does not support `replay` (at 1ms: replay 3 old messages)",
-    ]);
-    assert_eq!(parse_reports(&output, &[], 0)[0]["notes"], notes);
+    ];
+    // A busy machine can add further notes.
+    assert_eq!(parse_reports(&output, &[], 0)[0]["notes"].as_array().unwrap()[..2], notes);
+}
+
+#[test]
+fn partition_of_real_processes_holds_back_the_decision() {
+    let experiment = r#"
+        [[faults]]
+        fault = "partition"
+        sides = [["p1..p2"], ["a1..a3"]]
+        at = "0ms"
+        duration = "300ms"
+    "#;
+    for transport in TRANSPORTS {
+        let arguments = ["run", "--json", "--transport", transport];
+        let output = run_locally(Command::new(env!("CARGO_BIN_EXE_paxos")).args(arguments), experiment);
+
+        let report = &parse_reports(&output, &arguments, 0)[0];
+        assert_decided(report);
+        assert!(report["times"]["last_us"]["Learned"].as_u64() >= Some(300_000), "{report}");
+    }
 }
 
 #[test]

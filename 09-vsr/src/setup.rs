@@ -634,10 +634,6 @@ impl Setup for Roles {
         running.all(|replica| has_entered(progress, *replica, last_epoch))
     }
 
-    fn real_time_invariants(&self) -> Vec<&'static str> {
-        vec![HISTORY]
-    }
-
     fn judge(&self, outputs: &Outputs<Self>) -> Judgement {
         let history = history_of(&self.clients(), outputs, |output| match output {
             Output::Asked(Operation::Command(command)) => Some(Call::Asked(command.clone())),

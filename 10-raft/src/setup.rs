@@ -611,10 +611,10 @@ impl Setup for Roles {
         Setup::clients(self).into_iter().all(|client| self.is_client_done(client, progress))
     }
 
-    fn real_time_invariants(&self) -> Vec<&'static str> {
+    fn clock_dependent_invariants(&self) -> Vec<&'static str> {
         match self.reading {
             Reading::Lease => vec![rules::LINEARIZABLE, rules::LEASED],
-            _ => vec![rules::LINEARIZABLE],
+            _ => Vec::new(),
         }
     }
 

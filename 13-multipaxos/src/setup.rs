@@ -318,10 +318,6 @@ impl<D: Design> Setup for Lab<D> {
         })
     }
 
-    fn real_time_invariants(&self) -> Vec<&'static str> {
-        vec![rules::LINEARIZABLE]
-    }
-
     fn judge(&self, outputs: &Outputs<Self>) -> Judgement {
         rules::check_history(&self.roles.client_ids(), outputs)
     }

@@ -470,13 +470,6 @@ impl Setup for Roles {
             && administrators.iter().all(has_finished)
     }
 
-    fn real_time_invariants(&self) -> Vec<&'static str> {
-        match self.checked_as.unwrap_or(self.isolation) {
-            Isolation::Snapshot => vec![rules::SNAPSHOT_ISOLATION],
-            Isolation::Serializable => vec![rules::STRICT_SERIALIZABILITY],
-        }
-    }
-
     fn judge(&self, outputs: &Outputs<Self>) -> Judgement {
         rules::judge(outputs, self.checked_as.unwrap_or(self.isolation))
     }

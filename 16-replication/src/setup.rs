@@ -168,7 +168,11 @@ impl<const STORE: usize> Setup for StoreSetup<STORE> {
         })
     }
 
-    fn real_time_invariants(&self) -> Vec<&'static str> {
+    /// Only `quorum` orders its writes by the clients' clocks.
+    fn clock_dependent_invariants(&self) -> Vec<&'static str> {
+        if Self::STORE != Protocol::Quorum {
+            return Vec::new();
+        }
         match self.0.model(Self::STORE) {
             Some(Model::Regular) => vec![rules::REGULAR],
             Some(Model::Linearizable) => vec![rules::LINEARIZABLE],

@@ -11,7 +11,6 @@ import csv
 import json
 import os
 import re
-import shutil
 import signal
 import subprocess
 import sys
@@ -22,9 +21,12 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import fault_effects
+
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target") / "debug"
 TIMEOUT = 300
+MACHINES = ["node1", "node2", "node3"]
 CRASH = '[[faults]]\nfault = "crash"\nnode = "{}"\nat = "{}"\nduration = "{}"\n'
 # Paxos decides at once, but the run lasts until its last fault.
 LONG_RUN = 'limit = "200s"\n' + CRASH.format("a1", "190s", "1s")
@@ -77,15 +79,34 @@ class Case(unittest.TestCase):
 
     def report(self, lab: str, *flags: object, status: int = 0) -> dict[str, Any]:
         result = self.execute("course", "run", lab, "--json", *flags, status=status)
-        context = "Kubernetes context `test` (https://10.244.0.1:6443), namespace `student`\n"
+        context = "Kubernetes context `test` (https://10.243.0.100:6443), namespace `student`\n"
         self.assertEqual(result.stderr.count(context), 1, result.stderr)
         report: dict[str, Any] = json.loads(result.stdout)
         return report
 
-    def wrap_kubectl(self, script: str) -> None:
-        """Replaces kubectl with a shell script, in which `$REAL` is the real one."""
-        self.write("kubectl", f"#!/bin/sh\nREAL={shutil.which('kubectl')}\n{script}\n").chmod(0o755)
-        self.environment["PATH"] = f"{self.directory}:{os.environ['PATH']}"
+    def start(self, line: str) -> subprocess.Popen[str]:
+        """Starts a long run, and returns once it has printed `line`."""
+        experiment = self.write("long.toml", LONG_RUN)
+        command = [str(PROGRAMS / "course"), "run", "07", "--on=kubernetes", f"--experiment={experiment}"]
+        run = subprocess.Popen(command, cwd=ROOT, stderr=subprocess.PIPE, text=True, start_new_session=True)
+        assert run.stderr
+        self.addCleanup(run.stderr.close)
+        self.addCleanup(run.kill)
+        self.assertTrue(any(line in printed for printed in run.stderr))
+        return run
+
+    def restrict_resources(self) -> str:
+        """Adds a LimitRange that refuses the default pods, and returns a flag that satisfies it."""
+        limits = {"type": "Container", "min": {"cpu": "100m"}, "max": {"memory": "128Mi"}}
+        spec = {"limits": [{**limits, "maxLimitRequestRatio": {"cpu": "1.2", "memory": "1.2"}}]}
+        policy = {"apiVersion": "v1", "kind": "LimitRange", "metadata": {"name": "strict"}, "spec": spec}
+        kubectl("create", "--filename", self.write("policy.json", json.dumps(policy)), admin=True)
+        self.addCleanup(kubectl, "delete", "limitrange", "strict", admin=True)
+        return "--resources=requests.cpu=200m,limits.cpu=0.2,requests.memory=128Mi,limits.memory=128Mi"
+
+
+class Effects(fault_effects.Effects):
+    world = "kubernetes"
 
 
 class Experiments(Case):
@@ -98,14 +119,49 @@ class Experiments(Case):
         self.assertEqual(len(lookups), 60)
         # Only a node that has just restarted, and so has no contact to ask, may miss a value.
         self.assertEqual([lookup for lookup in lookups if lookup["value"] is None and lookup["steps"]], [])
-        self.assertEqual((report["violations"], report["notes"], report["host"]), ([], [], None))
+        self.assertEqual((report["violations"], report["host"]), ([], None))
 
-    def test_paxos_decides_and_announces_the_fault_that_it_skips(self) -> None:
+    def test_paxos_passes_with_its_partition_on_three_machines(self) -> None:
         started = time.monotonic()
         report = self.report("07", "--on=kubernetes")
         print(f"{time.monotonic() - started:.1f} s from the command to the report", end=" ", file=sys.stderr)
         self.assertTrue(report["outcome"]["decided"])
-        self.assertIn("the kubernetes world does not support `partition`", " ".join(report["notes"]))
+        self.assertEqual(report["faults"], {"crash": 1, "partition": 1})
+        self.assertEqual(set(report["machines"]), set(report["nodes"]))
+        self.assertEqual(set(report["machines"].values()), set(MACHINES))
+
+    def test_one_machine_has_a_wrong_clock(self) -> None:
+        # A node that is started by hand stamps its events with the wall clock, and names its trace after it.
+        run = self.start("nodes running")
+        (pod, *_) = kubectl("get", "pods", "--field-selector=spec.nodeName=node3", "--output=name").split()
+        peers = "--peers=p1=127.0.0.1:7001,a1=127.0.0.1:7002,c1=127.0.0.1:7003"
+        before = time.time()
+        kubectl("exec", pod, "--", "/paxos", "node", "a1", peers, "--timeout=1", "--trace=/data/clock")
+        exported = kubectl("exec", pod, "--", "/paxos", "pod", "--export=/data/clock")
+        run.terminate()
+        run.wait(TIMEOUT)
+
+        self.assertGreater(int(exported.split(".")[1]) / 1e6, before + 3)
+
+    def test_write_skew_is_caught(self) -> None:
+        # The delay makes the two transactions overlap.
+        text = (ROOT / "14-shards/experiments/write-skew.toml").read_text()
+        text = 'limit = "200s"\n' + re.sub(r"(?m)^limit = .*", "", text)
+        experiment = self.write("skew.toml", text + '[[faults]]\nfault = "slow"\nat = "0s"\nby = "100ms"\n')
+        report = self.report("14", "--on=kubernetes", "--experiment", experiment, status=1)
+        self.assertIn("serializ", report["violations"][0]["rule"])
+
+    def test_machines_that_cannot_reach_each_other_get_a_note(self) -> None:
+        for machine in MACHINES:
+            subprocess.check_call(["bridge", "link", "set", "dev", machine, "isolated", "on"])
+            self.addCleanup(
+                subprocess.check_call, ["bridge", "link", "set", "dev", machine, "isolated", "off"]
+            )
+        experiment = self.write(
+            "three.toml", 'limit = "8s"\n[roles]\nproposers = 1\nacceptors = 1\nvalues = ["a"]'
+        )
+        report = self.report("07", "--on=kubernetes", "--experiment", experiment, status=3)
+        self.assertIn("could not reach each other", " ".join(report["notes"]))
 
     def test_a_killed_node_restarts_with_its_data(self) -> None:
         faults = CRASH.format("a1..a3", "3s", "100ms") + CRASH.format("l1", "10s", "100ms")
@@ -133,31 +189,18 @@ class Experiments(Case):
         (failover,) = [measure for measure in report["measures"] if measure["name"] == "failover"]
         self.assertGreater(failover["kubernetes"]["median"], 0)
 
-    def test_pods_on_two_machines_leave_linearizability_unknown_in_a_study(self) -> None:
-        rename = """'0,/"nodeName": "node1"/s//"nodeName": "node2"/'"""
-        self.wrap_kubectl(f'[ "$3" = get ] || exec "$REAL" "$@"\n"$REAL" "$@" | sed {rename}')
+    def test_a_study_on_several_machines_passes_with_notes_on_the_clocks(self) -> None:
         table = self.directory / "runs.csv"
-        self.report("07", "--on=kubernetes", "--sweep=roles.acceptors=3,5", "--csv", table, status=3)
+        self.report("07", "--on=kubernetes", "--sweep=roles.acceptors=3,5", "--csv", table)
 
         rows = list(csv.DictReader(table.read_text().splitlines()))
-        self.assertEqual([row["result"] for row in rows], ["unknown"] * 2)
-        for text in ["on several machines", "two clocks: `silence`", "could not be verified: (10)"]:
+        self.assertEqual([row["result"] for row in rows], ["held"] * 2)
+        for text in ["on several machines", "compare two clocks"]:
             self.assertIn(text, rows[0]["run notes"])
         self.assertGreater(int(rows[0]["Asked to Answered [us]"]), 0)
 
 
 class Endings(Case):
-    def start(self, line: str) -> subprocess.Popen[str]:
-        """Starts a long run, and returns once it has printed `line`."""
-        experiment = self.write("long.toml", LONG_RUN)
-        command = [str(PROGRAMS / "course"), "run", "07", "--on=kubernetes", f"--experiment={experiment}"]
-        run = subprocess.Popen(command, cwd=ROOT, stderr=subprocess.PIPE, text=True, start_new_session=True)
-        assert run.stderr
-        self.addCleanup(run.stderr.close)
-        self.addCleanup(run.kill)
-        self.assertTrue(any(line in printed for printed in run.stderr))
-        return run
-
     def test_ctrl_c_removes_only_the_own_job(self) -> None:
         other = self.start("nodes running")
         others = objects()
@@ -184,6 +227,27 @@ class Endings(Case):
         assert run.stderr
         self.assertIn("was deleted", run.stderr.read())
 
+    def test_a_lost_machine_ends_the_run_with_what_is_left(self) -> None:
+        run = self.start("nodes running")
+        stranded = kubectl("get", "pods", "--field-selector=spec.nodeName=node2", "--output=name").split()
+        self.addCleanup(
+            wait_for, "node2", lambda: "taints" not in kubectl("get", "nodes", "-oyaml", admin=True)
+        )
+        self.addCleanup(wait_for, "the pods to disappear", lambda: not objects())
+        self.addCleanup(subprocess.check_call, ["ip", "link", "set", "node2", "up"])
+
+        subprocess.check_call(["ip", "link", "set", "node2", "down"])
+        started = time.monotonic()
+        self.assertEqual(run.wait(TIMEOUT), 2)
+        print(f"{time.monotonic() - started:.0f} s until the error", end=" ", file=sys.stderr)
+
+        assert run.stderr
+        error = run.stderr.read()
+        self.assertIn("lost the connection to the machine node2;", error)
+        for pod in stranded:
+            self.assertIn(pod.removeprefix("pod/"), error)
+        kubectl(*re.findall(r"`kubectl (delete .*?)`", error)[0].split())
+
 
 class Errors(Case):
     def assert_error(self, program: str, flags: list[str], *texts: str) -> None:
@@ -205,11 +269,16 @@ class Errors(Case):
         kubectl("create", "quota", "small", "--hard=pods=3", admin=True)
         self.addCleanup(kubectl, "delete", "quota", "small", admin=True)
         kubectl("wait", "quota/small", "--for=jsonpath={.status.used.pods}=0")
-        self.assert_error("course", ["07"], "only 3 of 8 pods (exceeded quota", "kubectl describe quota")
+        self.assert_error("course", ["07"], "only 3 of 8 pods (exceeded quota", "--resources")
+
+    def test_limit_range_names_the_flag_that_satisfies_it(self) -> None:
+        flag = self.restrict_resources()
+        self.assert_error("course", ["07"], "only 0 of 8 pods", "minimum cpu usage", "--resources")
+        self.assertTrue(self.report("07", "--on=kubernetes", flag)["outcome"]["decided"])
 
     def test_no_machine(self) -> None:
-        kubectl("cordon", "node1", admin=True)
-        self.addCleanup(kubectl, "uncordon", "node1", admin=True)
+        kubectl("cordon", *MACHINES, admin=True)
+        self.addCleanup(kubectl, "uncordon", *MACHINES, admin=True)
         self.assert_error("course", ["07"], "8 of 8 pods cannot be scheduled", "next: reduce")
 
     def test_foreign_namespace(self) -> None:
@@ -220,10 +289,11 @@ class Errors(Case):
 
 
 class Manifests(Case):
-    def generate(self, lab: str, roles: str) -> Path:
+    def generate(self, lab: str, roles: str, *flags: str) -> Path:
         experiment = self.write("small.toml", f"[roles]\n{roles}")
         manifest = self.directory / "manifest.yaml"
-        self.execute("course", "manifest", lab, "--to=kubernetes", "--experiment", experiment, "-o", manifest)
+        files = ["--experiment", experiment, "-o", manifest]
+        self.execute("course", "manifest", lab, "--to=kubernetes", *files, *flags)
         return manifest
 
     def delete(self, manifest: Path) -> None:
@@ -233,6 +303,12 @@ class Manifests(Case):
     def logs(self, job: str) -> str:
         kubectl("wait", "--for=condition=complete", f"--timeout={TIMEOUT}s", f"job/{job}")
         return kubectl("logs", f"job/{job}")
+
+    def test_resources_satisfy_a_limit_range(self) -> None:
+        manifest = self.generate("07", 'proposers = 1\nvalues = ["red"]', self.restrict_resources())
+        self.addCleanup(self.delete, manifest)
+        kubectl("apply", "--filename", manifest)
+        self.assertIn('{"Answered":"red"}', self.logs("paxos-c1"))
 
     def test_a_second_deployment_of_paxos_has_no_old_data(self) -> None:
         for value in ["red", "green"]:

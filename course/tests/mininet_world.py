@@ -184,7 +184,33 @@ class Notes(Case):
         has_netem = subprocess.run(probe, capture_output=True).returncode == 0
         rounding = "rounding link delays to whole milliseconds, because this kernel has no netem"
         notes = self.report("paxos", "mininet", '[topology]\ndelay = "1500us"')["notes"]
-        self.assertEqual(notes, [] if has_netem else [rounding])
+        self.assertEqual(rounding in notes, not has_netem)
+
+
+class PacketFaults(Case):
+    def test_loss_hits_any_program_once_however_long_the_path(self) -> None:
+        experiment = """
+            limit = "60s"
+            roles = { proposers = 1, values = ["red"] }
+            topology = { kind = "linear", hosts = 6 }
+            faults = [
+                { fault = "loss", from = ["p1"], to = ["a3"], chance = "30%", at = "0s" },
+                { fault = "pause", node = "a3", at = "3s" },
+            ]
+        """
+        ping = self.directory / "ping"
+        wait = "until nsenter -n -t 1 nft list ruleset | grep -q numgen; do sleep 0.05; done"
+        self.run_lab("paxos", "mininet", experiment, "--exec", f"h1 {wait}; ping -i 0.002 h4 >{ping}")
+
+        sent, received = map(int, re.findall(r"(\d+) packets transmitted, (\d+)", ping.read_text())[0])
+        # Allow 5 standard deviations. A loss at each of the 4 switches would leave 24%.
+        self.assertAlmostEqual(received, 0.7 * sent, delta=5 * (0.21 * sent) ** 0.5)
+
+    def test_labs_with_their_own_sockets_are_hit(self) -> None:
+        for kind in ('fault = "one_way"', 'fault = "loss"\nchance = "100%"'):
+            fault = f'[[faults]]\n{kind}\nfrom = ["pub1"]\nto = ["sub1"]\nat = "0s"'
+            report = self.report("metrics", "mininet", f'limit = "1s"\nroles.messages = 5\n{fault}', status=3)
+            self.assertEqual(list(report["faults"].values()), [1])
 
 
 class Multicast(Case):

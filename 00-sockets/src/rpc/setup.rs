@@ -4,7 +4,7 @@ use super::call::Call;
 use super::client::Client;
 use super::node::{Node, Output};
 use super::request_id::RequestId;
-use super::rules::{ANSWERED, END, HISTORY, Invariants, judge_history};
+use super::rules::{ANSWERED, END, Invariants, judge_history};
 use super::server::{Semantics, Server};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -187,13 +187,6 @@ impl Setup for Roles {
         self.clients()
             .into_iter()
             .all(|client| progress.count_since_start(client, |output| *output == Output::Finished) > 0)
-    }
-
-    fn real_time_invariants(&self) -> Vec<&'static str> {
-        match self.semantics {
-            Semantics::AtMostOnce => vec![HISTORY],
-            Semantics::AtLeastOnce => Vec::new(),
-        }
     }
 
     fn judge(&self, outputs: &Outputs<Self>) -> Judgement {

@@ -1,7 +1,7 @@
 //! The cluster parameters, faults and liveness goal for mutual exclusion. Provided code.
 
 use super::process::{Mutex, Output, Pace};
-use super::rules::{EXCLUSION, Exclusion, LIVENESS};
+use super::rules::{Exclusion, LIVENESS};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::checked::Order;
@@ -98,10 +98,6 @@ impl Setup for Roles {
 
     fn tame(&self, storm: &mut Storm) {
         keep_links_reliable(storm);
-    }
-
-    fn real_time_invariants(&self) -> Vec<&'static str> {
-        vec![EXCLUSION]
     }
 
     /// Allows each request its idle time and holding time, plus 1 second for its messages.

@@ -19,6 +19,10 @@ const SOURCES_SCRIPT: &str = "docker/sources";
 pub fn prepare(args: &Args, workspace: &Workspace, lab: &Lab, worlds: &[&str]) -> Result<Vec<String>> {
     if !worlds.contains(&WORLD) {
         ensure!(args.image.is_none(), "--image applies only to the {WORLD} world; next: add --on {WORLD}");
+        ensure!(
+            args.resources.is_none(),
+            "--resources applies only to the {WORLD} world; next: add --on {WORLD}"
+        );
         return Ok(Vec::new());
     }
     ensure!(
@@ -38,6 +42,9 @@ pub fn prepare(args: &Args, workspace: &Workspace, lab: &Lab, worlds: &[&str]) -
     let mut flags = vec![format!("--target={}", serde_json::to_string(&target)?)];
     if let Some(image) = &args.image {
         flags.push(format!("--image={image}"));
+    }
+    if let Some(resources) = &args.resources {
+        flags.push(format!("--resources={resources}"));
     }
 
     let script = workspace.root.join(SOURCES_SCRIPT);

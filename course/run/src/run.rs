@@ -10,6 +10,7 @@ use anyhow::{Result, bail};
 use simnet::lab::experiment::{self, Claims};
 use simnet::lab::links::LinkCounts;
 use simnet::lab::result::{self, timeline};
+use simnet::local::kubernetes::Resources;
 use simnet::page::Explained;
 use simnet::text::quoted;
 use std::path::{Path, PathBuf};
@@ -45,6 +46,9 @@ pub struct Args {
     /// On Kubernetes: the container image with the lab's program, as built by `docker/build` [default: course]
     #[arg(long, value_name = "IMAGE")]
     pub image: Option<String>,
+    /// On Kubernetes: the requests and limits of each pod, as in requests.cpu=100m,limits.memory=128Mi
+    #[arg(long, value_name = "KEY=QUANTITY,…")]
+    pub resources: Option<Resources>,
     /// The Cargo profile. `release` compiles more slowly but runs faster
     #[arg(long, value_enum, default_value_t = Profile::Dev)]
     pub profile: Profile,
@@ -271,6 +275,9 @@ fn command(args: &Args, lab: &Lab, outcome: &Outcome) -> String {
     }
     if let Some(image) = &args.image {
         command.push_str(&format!(" --image {}", quoted(image)));
+    }
+    if let Some(resources) = &args.resources {
+        command.push_str(&format!(" --resources {resources}"));
     }
     for line in &args.exec {
         command.push_str(&format!(" --exec {}", quoted(line)));

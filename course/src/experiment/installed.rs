@@ -52,7 +52,7 @@ pub fn run(args: &Args) -> Result<u8> {
     let program = program(&args.lab)?;
     if args.needs_sources() {
         bail!(
-            "outside a checkout of the course, only --on, --transport, --experiment, --exec, --image, --seed and --json are supported; next: cd to a checkout, \
+            "outside a checkout of the course, only --on, --transport, --experiment, --exec, --image, --resources, --seed and --json are supported; next: cd to a checkout, \
              or record a run with `{program} run --trace run.jsonl` and view it with `course replay run.jsonl`"
         );
     }
@@ -73,6 +73,9 @@ pub fn run(args: &Args) -> Result<u8> {
         if let Some(value) = value {
             command.arg(flag).arg(value);
         }
+    }
+    if let Some(resources) = &args.resources {
+        command.arg(format!("--resources={resources}"));
     }
     if let Some(file) = &args.experiment {
         command.arg("--experiment").arg(file);

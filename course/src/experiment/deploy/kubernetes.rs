@@ -8,26 +8,26 @@ use super::{Cluster, PORT, yaml};
 use serde_json::{Value, json};
 use simnet::lab::NodeInfo;
 use simnet::lab::measure::Unit;
+use simnet::local::kubernetes::Resources;
 use simnet::text::{plural, warn};
 
 /// The number of pods that a kubelet runs by default.
 const MAX_PODS_PER_KUBELET: usize = 110;
-/// The CPU request of a node's pod, in thousandths of a CPU.
-const NODE_MILLICPUS: u64 = 50;
-/// The CPU request of a pod that runs a shard of a campaign.
-const SHARD_MILLICPUS: u64 = 1_000;
 /// The size of a node's volume.
 const VOLUME_SIZE: &str = "100Mi";
 
 /// Prints what a manifest asks for, and returns it as a sentence for its header. `remedy` says how to get fewer pods.
-fn announce_size(pods: usize, millicpus_each: u64, volumes: usize, remedy: &str) -> String {
-    let cpus = Unit::Decimal.show(pods as u64 * millicpus_each);
+fn announce_size(pods: usize, resources: &Value, volumes: usize, remedy: &str) -> String {
+    let cpus = Unit::Decimal.show(Resources::requested_millicpus(resources).saturating_mul(pods as u64));
     let mut size = format!("{} and {cpus} {}", plural(pods, "pod"), if cpus == "1" { "CPU" } else { "CPUs" });
     if volumes > 0 {
         size += &format!(", and {} of {VOLUME_SIZE}", plural(volumes, "volume"));
     }
 
     warn(format_args!("the manifest asks for {size}"));
+    warn(
+        "if no pod appears, `kubectl get events` shows why; to meet a LimitRange or a quota, pass --resources",
+    );
     if pods > MAX_PODS_PER_KUBELET {
         warn(format_args!(
             "warning: one kubelet runs at most {MAX_PODS_PER_KUBELET} pods by default, so this needs at least {} machines; \
@@ -83,7 +83,7 @@ pub fn nodes(cluster: &Cluster) -> String {
     let groups = cluster.list.nodes.chunk_by(are_consecutive);
     let volumes = groups.clone().filter(|group| has_volumes(group)).map(<[_]>::len).sum();
     let remedy = "pass an --experiment file with smaller [roles]";
-    let size = announce_size(cluster.list.nodes.len(), NODE_MILLICPUS, volumes, remedy);
+    let size = announce_size(cluster.list.nodes.len(), &node_resources(cluster), volumes, remedy);
 
     let objects = [service].into_iter().chain(groups.map(|group| object(cluster, group)));
     documents(
@@ -130,6 +130,13 @@ fn object(cluster: &Cluster, group: &[NodeInfo]) -> Value {
     }
 }
 
+/// Returns the requests and limits of a node's container.
+fn node_resources(cluster: &Cluster) -> Value {
+    cluster
+        .resources
+        .apply_to(json!({"requests": {"cpu": "50m", "memory": "32Mi"}, "limits": {"memory": "128Mi"}}))
+}
+
 /// Returns the container that runs `node`. `component` is the node's role, or its name if it is a client.
 fn node_container(cluster: &Cluster, node: &NodeInfo, component: &str) -> Value {
     // All pods of a StatefulSet share one template, so the node's name is built from the pod's ordinal.
@@ -150,7 +157,7 @@ fn node_container(cluster: &Cluster, node: &NodeInfo, component: &str) -> Value 
         // This makes the node wait for the servers, and keep failed lookups of their names out of the DNS cache.
         "env": [{"name": "SIMNET_IN_KUBERNETES", "value": "1"}],
         "ports": [{"name": "nodes", "containerPort": PORT, "protocol": cluster.protocol()}],
-        "resources": {"requests": {"cpu": format!("{NODE_MILLICPUS}m"), "memory": "32Mi"}, "limits": {"memory": "128Mi"}},
+        "resources": node_resources(cluster),
         "securityContext": container_security_context(),
     });
     if cluster.uses_tcp() && !node.is_client {
@@ -243,8 +250,10 @@ fn stateful_set(cluster: &Cluster, group: &[NodeInfo], role: &str, first: u32) -
 
 /// Returns an indexed Kubernetes Job that splits a campaign (one test over many seeds) into `shards` pods.
 /// Each pod runs its share of the seeds and prints a summary.
-pub fn campaign(program: &str, image: &str, seeds: u64, shards: u32) -> String {
+pub fn campaign(program: &str, image: &str, resources: &Resources, seeds: u64, shards: u32) -> String {
     let name = format!("{program}-campaign");
+    let resources = resources
+        .apply_to(json!({"requests": {"cpu": "1000m", "memory": "64Mi"}, "limits": {"memory": "1Gi"}}));
     let index = "metadata.annotations['batch.kubernetes.io/job-completion-index']";
     let container = json!({
         "name": "shard",
@@ -253,7 +262,7 @@ pub fn campaign(program: &str, image: &str, seeds: u64, shards: u32) -> String {
         "command": [format!("/{program}")],
         "args": ["simulate", "--seeds", seeds.to_string(), "--shard", format!("$(SHARD)/{shards}"), "--threads", "1", "--json"],
         "env": [{"name": "SHARD", "valueFrom": {"fieldRef": {"fieldPath": index}}}],
-        "resources": {"requests": {"cpu": format!("{SHARD_MILLICPUS}m"), "memory": "64Mi"}, "limits": {"memory": "1Gi"}},
+        "resources": resources,
         "securityContext": container_security_context(),
     });
     // A pod fails when one of its seeds violates an invariant. That is a valid test result, so the pod must
@@ -272,7 +281,7 @@ pub fn campaign(program: &str, image: &str, seeds: u64, shards: u32) -> String {
         "template": {"metadata": {"labels": labels(program, "campaign")}, "spec": pod},
     }});
     let size =
-        announce_size(shards as usize, SHARD_MILLICPUS, 0, "pass fewer --shards, or let the other pods wait");
+        announce_size(shards as usize, &resources, 0, "pass fewer --shards, or let the other pods wait");
     let header = format!(
         "{seeds} seeds of lab {program} in {shards} shards. {size}\n\
          # When all pods have finished, merge their results:\n\

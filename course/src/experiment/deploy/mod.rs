@@ -10,6 +10,7 @@ use crate::{lab, show};
 use anyhow::{Result, bail};
 use serde_json::{Map, Value};
 use simnet::lab::{NodeInfo, NodeList, experiment};
+use simnet::local::kubernetes::Resources;
 use simnet::text::warn;
 use std::path::PathBuf;
 
@@ -33,6 +34,9 @@ pub struct Args {
     /// The container image with the lab binaries, as built by `docker/build`
     #[arg(long, value_name = "IMAGE", default_value = "course")]
     image: String,
+    /// On Kubernetes: the requests and limits of each pod, as in requests.cpu=100m,limits.memory=128Mi
+    #[arg(long, value_name = "KEY=QUANTITY,…")]
+    resources: Option<Resources>,
     /// Instead of the nodes, deploy a campaign with this many seeds, one shard per pod
     #[arg(long, value_name = "SEEDS", requires = "shards", value_parser = clap::value_parser!(u64).range(1..))]
     campaign: Option<u64>,
@@ -59,6 +63,7 @@ struct Cluster {
     /// The lab's short name, such as `paxos`, which names both the cluster and the binary.
     name: String,
     image: String,
+    resources: Resources,
     list: NodeList,
     /// The experiment's `[roles]` table (such as the number of acceptors), as JSON.
     roles: Option<String>,
@@ -96,13 +101,17 @@ impl Cluster {
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let lab = lab::find(workspace, &args.lab)?;
     let name = lab.folder.topic.clone();
+    if args.resources.is_some() && args.to != Orchestrator::Kubernetes {
+        bail!("--resources applies only to --to kubernetes; next: remove it");
+    }
+    let resources = args.resources.clone().unwrap_or_default();
     let text = if let (Some(seeds), Some(shards)) = (args.campaign, args.shards) {
         if args.to != Orchestrator::Kubernetes {
             bail!(
                 "--campaign needs --to kubernetes, because it uses an indexed Job; on other systems, run `{name} simulate --shard` yourself"
             );
         }
-        kubernetes::campaign(&name, &args.image, seeds, shards)
+        kubernetes::campaign(&name, &args.image, &resources, seeds, shards)
     } else {
         let file = lab.experiment(args.experiment.as_deref()).map(std::path::absolute).transpose()?;
         let list = nodes::list(workspace, &lab, file.as_deref())?;
@@ -118,7 +127,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
             ));
         }
         let roles = roles_of(&experiment, &list.roles).map(|roles| roles.to_string());
-        let cluster = Cluster { name, image: args.image.clone(), list, roles };
+        let cluster = Cluster { name, image: args.image.clone(), resources, list, roles };
         match args.to {
             Orchestrator::Compose => compose::compose(&cluster),
             Orchestrator::Swarm => compose::swarm(&cluster),

@@ -473,6 +473,11 @@ impl Study<'_> {
         {
             replay.push_str(&format!(" --image {}", simnet::text::quoted(image)));
         }
+        if let Some(resources) = &self.args.resources
+            && combination.world == kubernetes::WORLD
+        {
+            replay.push_str(&format!(" --resources {resources}"));
+        }
 
         // The file name includes the combination's index, because several combinations may fail with the same
         // seed.

@@ -2,7 +2,7 @@
 //! once instead of once per lab.
 
 use super::bounds::Bounds;
-use super::clocks::{self, Except};
+use super::clocks::ClockFilter;
 use super::experiment::with_changes;
 use super::faults;
 use super::links::LinkCounts;
@@ -307,9 +307,8 @@ impl<S: Setup> Roles for Typed<S> {
         conditions: &Conditions,
         trace: &Trace,
     ) -> Result<(Replayed, Judgement, RunSummary), String> {
-        let unverifiable = if conditions.shares_clock { Vec::new() } else { self.0.real_time_invariants() };
         let monitor = self.0.rules_in(&conditions.storm_with(&conditions.faults()));
-        let mut rules = Except { monitor, unverifiable: &unverifiable };
+        let mut rules = ClockFilter::new(monitor, &self.0, conditions);
         let (mut timing, recorded) = TimingMonitor::new(S::LEADS, S::LATENCIES, conditions.recording());
         let replay = Replay::run(trace, &self.0.cluster(), vec![&mut rules, &mut timing])?;
         let node_outputs: &Outputs<S> = replay.outputs();
@@ -324,7 +323,7 @@ impl<S: Setup> Roles for Typed<S> {
             waits: replay.waits(),
         };
         let judged = self.0.judge_with_delay(conditions.longest, node_outputs);
-        Ok((replay.replayed, clocks::weaken(judged, &unverifiable), ending))
+        Ok((replay.into_replayed(), rules.weaken(judged), ending))
     }
 
     fn play(&self, options: &Options) -> Result<(), NodeError> {

@@ -11,7 +11,7 @@ use super::shell::{Protocol, Shell};
 use super::test_case::longest_delay;
 use super::times::NodeLocations;
 use crate::local::docker::Docker;
-use crate::local::kubernetes::{Kubernetes, Settings, Target};
+use crate::local::kubernetes::{Kubernetes, Resources, Settings, Target};
 #[cfg(unix)]
 use crate::local::mininet::{self, Entered};
 use crate::local::notes::Notes;
@@ -81,6 +81,9 @@ pub(super) struct Arguments {
     /// On Kubernetes: the container image with this program, as built by `docker/build` [default: course]
     #[arg(long, value_name = "IMAGE")]
     image: Option<String>,
+    /// On Kubernetes: the requests and limits of each pod, as in requests.cpu=100m,limits.memory=128Mi
+    #[arg(long, value_name = "KEY=QUANTITY,…")]
+    resources: Option<Resources>,
     /// Internal: the Kubernetes context and namespace that `cargo course run` has announced
     #[arg(long, hide = true)]
     target: Option<Target>,
@@ -165,11 +168,15 @@ pub(super) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
     let path = arguments.experiment.as_deref();
     let protocol = protocol_of(shell, arguments.protocol.as_deref(), path)?;
     check_exec(&arguments.exec, &arguments.on)?;
-    if arguments.image.is_some() && arguments.on != "kubernetes" {
-        bail!(
-            "--image applies only to the kubernetes world, got the world {}; next: remove it",
-            arguments.on
-        );
+    for (flag, is_given) in
+        [("--image", arguments.image.is_some()), ("--resources", arguments.resources.is_some())]
+    {
+        if is_given && arguments.on != "kubernetes" {
+            bail!(
+                "{flag} applies only to the kubernetes world, got the world {}; next: remove it",
+                arguments.on
+            );
+        }
     }
     exit_when_tool_dies();
 
@@ -261,7 +268,9 @@ fn kubernetes(shell: &Shell, arguments: &Arguments, limit: Duration) -> anyhow::
         None => Target::current().inspect(|target| warn(target))?,
     };
     let image = arguments.image.clone().unwrap_or_else(|| "course".to_string());
-    let settings = Settings { target, program: shell.name, image, sources: arguments.sources.clone(), limit };
+    let resources = arguments.resources.clone().unwrap_or_default();
+    let settings =
+        Settings { target, program: shell.name, image, resources, sources: arguments.sources.clone(), limit };
     Kubernetes::new(settings).context("cannot install signal handlers")
 }
 

@@ -191,14 +191,20 @@ pub trait Setup:
     /// output such as `Asked` at the start of each request.
     const LATENCIES: Option<Latencies<Self::Node>> = None;
 
-    /// Returns the invariants that depend on the real-time order of events at different nodes, such as
-    /// linearizability, each exactly as a violation states it. A run whose nodes share no clock reports them as unknown.
+    /// Returns the invariants that the protocol keeps only if its nodes' clocks agree, as with leases, each exactly as a
+    /// violation states it. A run whose nodes share no clock reports a violation of one of them as unknown.
+    fn clock_dependent_invariants(&self) -> Vec<&'static str> {
+        Vec::new()
+    }
+
+    /// Returns the invariants that a run whose nodes share no clock always reports as unknown, each exactly as a
+    /// violation states it. List one if its check compares the timestamps of different nodes. A check that uses only the
+    /// order of events, as that of linearizability does, need not be listed.
     fn real_time_invariants(&self) -> Vec<&'static str> {
         Vec::new()
     }
 
-    /// Checks an invariant over all outputs, such as linearizability, at the end of a run. List it in
-    /// [`real_time_invariants`](Self::real_time_invariants) if it depends on the order of different nodes' outputs.
+    /// Checks an invariant over all outputs, such as linearizability, at the end of a run.
     fn judge(&self, outputs: &Outputs<Self>) -> Judgement {
         let _ = outputs;
         Judgement::Held

@@ -110,6 +110,12 @@ impl<'a, P: Process<Output: DeserializeOwned>> Replay<'a, P> {
         Some(self.typed.nodes.incarnations.get(node.index())?.as_ref()?.outputs_before_start)
     }
 
+    /// Ends the borrow of the monitors.
+    #[cfg(feature = "lab")]
+    pub(crate) fn into_replayed(self) -> Replayed {
+        self.replayed
+    }
+
     /// Describes what each node is waiting for, one line per node.
     pub(crate) fn waits(&self) -> Vec<String>
     where

@@ -1,6 +1,7 @@
 //! The Job whose pods are the hosts of one run.
 
 use super::agent;
+use super::resources::Resources;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -8,9 +9,9 @@ use std::time::Duration;
 pub(super) const CONTAINER: &str = "node";
 /// The only directory that a pod can write to. It lives as long as the pod.
 pub(super) const DATA_DIRECTORY: &str = "/data";
-/// The memory limit of a pod.
-pub(super) const MEMORY_LIMIT: &str = "256Mi";
-/// The CPU limit of a pod, if it must have one.
+/// The default memory limit of a pod.
+const MEMORY_LIMIT: &str = "256Mi";
+/// The default CPU limit of a pod, if it must have one.
 const CPU_LIMIT: &str = "200m";
 /// The label on the Job and on its pods. Its value is the Job's name.
 const LABEL: &str = "simnet.run";
@@ -34,6 +35,7 @@ pub(super) struct Job {
     pub deadline: Duration,
     /// Whether each pod gets [`CPU_LIMIT`]. A limit throttles a node, so it is set only if a quota demands it.
     pub limits_cpu: bool,
+    pub resources: Resources,
 }
 
 impl Job {
@@ -48,10 +50,20 @@ impl Job {
         self.image.contains('/') && !self.image.starts_with("localhost/")
     }
 
+    /// Returns the requests and limits of each pod.
+    pub fn container_resources(&self) -> Value {
+        let mut defaults =
+            json!({"requests": {"cpu": "25m", "memory": "32Mi"}, "limits": {"memory": MEMORY_LIMIT}});
+        if self.limits_cpu {
+            defaults["limits"]["cpu"] = json!(CPU_LIMIT);
+        }
+        self.resources.apply_to(defaults)
+    }
+
     /// Returns the Job as an object of the Kubernetes API. Its pods meet the Pod Security Standard `restricted`.
     pub fn manifest(&self) -> Value {
         let labels = json!({LABEL: self.name});
-        let mut container = json!({
+        let container = json!({
             "name": CONTAINER,
             "image": self.image,
             // A tag in a registry may have been pushed again.
@@ -61,7 +73,7 @@ impl Job {
             "stdin": true,
             "stdinOnce": true,
             "terminationMessagePolicy": "FallbackToLogsOnError",
-            "resources": {"requests": {"cpu": "25m", "memory": "32Mi"}, "limits": {"memory": MEMORY_LIMIT}},
+            "resources": self.container_resources(),
             "securityContext": {
                 "allowPrivilegeEscalation": false,
                 "readOnlyRootFilesystem": true,
@@ -69,9 +81,6 @@ impl Job {
             },
             "volumeMounts": [{"name": "data", "mountPath": DATA_DIRECTORY}],
         });
-        if self.limits_cpu {
-            container["resources"]["limits"]["cpu"] = json!(CPU_LIMIT);
-        }
 
         let pod = json!({
             "restartPolicy": "Never",

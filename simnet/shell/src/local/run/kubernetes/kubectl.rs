@@ -15,6 +15,8 @@ use std::time::Duration;
 
 /// The timeout of a command that only talks to the API server.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
+/// Replaces [`COMMAND_TIMEOUT`] once the connection to the cluster is in doubt.
+const SHORT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The page that the errors of this world refer to.
 pub(super) const MANUAL: &str = "docs/kubernetes.md";
 
@@ -98,7 +100,16 @@ impl Kubectl {
 
     /// Returns the objects of a `kind` that match the flag `selector`.
     pub fn list(&self, kind: &str, selector: &str) -> io::Result<Vec<Value>> {
-        let list = self.read(&["get", kind, selector, "--output=json"], COMMAND_TIMEOUT)?;
+        self.list_within(kind, selector, COMMAND_TIMEOUT)
+    }
+
+    /// Like [`Kubectl::list`], for a cluster that may be unreachable.
+    pub fn list_promptly(&self, kind: &str, selector: &str) -> io::Result<Vec<Value>> {
+        self.list_within(kind, selector, SHORT_TIMEOUT)
+    }
+
+    fn list_within(&self, kind: &str, selector: &str, timeout: Duration) -> io::Result<Vec<Value>> {
+        let list = self.read(&["get", kind, selector, "--output=json"], timeout)?;
         let mut list: Value = serde_json::from_slice(&list)?;
         Ok(serde_json::from_value(list["items"].take())?)
     }
@@ -116,9 +127,24 @@ impl Kubectl {
         run(command, "", COMMAND_TIMEOUT, &|| false).map(drop)
     }
 
-    /// Runs `command` in `pod`, and returns its stdout.
-    pub fn exec(&self, pod: &str, command: &[&str], timeout: Duration) -> io::Result<Vec<u8>> {
-        self.read(&[&["exec", pod, "--container", CONTAINER, "--"], command].concat(), timeout)
+    /// Like [`Kubectl::delete_jobs`], but does not wait for the pods, which a lost machine would never remove.
+    pub fn delete_jobs_promptly(&self, selector: &str) -> io::Result<()> {
+        let command = self.command(&["delete", "jobs", selector, "--cascade=background", "--wait=false"]);
+        run(command, "", SHORT_TIMEOUT, &|| false).map(drop)
+    }
+
+    /// Runs `command` in `pod` unless `is_canceled` is set first, and returns its stdout.
+    pub fn exec(
+        &self,
+        pod: &str,
+        command: &[&str],
+        timeout: Duration,
+        is_canceled: &AtomicBool,
+    ) -> io::Result<Vec<u8>> {
+        let command = self.command(&[&["exec", pod, "--container", CONTAINER, "--"], command].concat());
+        run(command, "", timeout, &|| {
+            self.check_interrupted().is_err() || is_canceled.load(Ordering::Relaxed)
+        })
     }
 
     /// Returns the words that run the following command in `pod`, with its standard streams connected.

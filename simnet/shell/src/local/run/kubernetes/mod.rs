@@ -11,10 +11,13 @@ pub(crate) mod agent;
 mod job;
 mod kubectl;
 mod pods;
+mod resources;
 mod session;
 
 pub use kubectl::Target;
+pub use resources::Resources;
 
+use super::external::CANCEL_CHECK_INTERVAL;
 use super::interrupt::Interrupt;
 use super::live_run::traces;
 use super::world::{Host, Run, World};
@@ -28,7 +31,7 @@ use simnet_core::delay::format_us;
 use simnet_core::fault::Fault;
 use simnet_core::report::wall_clock;
 use simnet_core::text::{plural, warn};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Error};
 use std::path::Path;
 use std::sync::Arc;
@@ -55,6 +58,7 @@ pub(crate) struct Settings {
     /// The name of the lab's program, which is in the image's root directory.
     pub program: &'static str,
     pub image: String,
+    pub resources: Resources,
     /// The checksum from `docker/sources` that the image must have, if it is known.
     pub sources: Option<String>,
     /// The time limit of a run.
@@ -135,6 +139,15 @@ impl World for Kubernetes {
         self.interruptibly(|cluster| cluster.copy_traces(traces).map_err(|error| cluster.explain(error)))
     }
 
+    fn check_hosts(&mut self) -> io::Result<()> {
+        let Cluster { pods, sessions, .. } = &mut self.cluster;
+        check_machines(pods, sessions).map_err(|error| self.cluster.explain(error))
+    }
+
+    fn machines(&self) -> Vec<String> {
+        self.cluster.pods.iter().map(|pod| pod.machine.clone()).collect()
+    }
+
     fn is_on_this_machine(&self) -> bool {
         false
     }
@@ -161,7 +174,7 @@ impl World for Kubernetes {
         }
         if let Some(limit) = self.cluster.pods.first().and_then(|pod| pod.cpu_limit.as_ref()) {
             notes.push(format!(
-                "the namespace requires a CPU limit, so a node that uses more than {limit} of a CPU is throttled"
+                "the pods have a CPU limit, so a node that uses more than {limit} of a CPU is throttled"
             ));
         }
         if !self.shares_clock() {
@@ -180,7 +193,7 @@ impl World for Kubernetes {
 impl Cluster {
     /// Creates the Job, and returns a host for each node once all agents have answered.
     fn start(&mut self, run: &Run<'_>) -> io::Result<Vec<Host>> {
-        let Settings { program, image, limit, .. } = &self.settings;
+        let Settings { program, image, limit, resources, .. } = &self.settings;
         let mut job = Job {
             name: format!("{program}-{:x}-{:x}", unix_us(), std::process::id()),
             lab: run.lab.to_string(),
@@ -189,6 +202,7 @@ impl Cluster {
             pods: run.names.len(),
             deadline: START_TIMEOUT + *limit + COPY_TIMEOUT,
             limits_cpu: false,
+            resources: resources.clone(),
         };
         self.pods.clear();
         self.clocks.clear();
@@ -204,6 +218,11 @@ impl Cluster {
 
         self.await_pods(&job)?;
         self.check_agents(&job).map_err(|error| self.explain(error))?;
+        for machine in self.clocks.keys() {
+            let pods = self.pods.iter().filter(|pod| pod.machine == *machine);
+            let nodes: Vec<&str> = pods.map(|pod| &*run.names[pod.index]).collect();
+            warn(format_args!("the machine {machine} runs {}", nodes.join(", ")));
+        }
 
         let mut hosts = Vec::new();
         for pod in &self.pods {
@@ -286,19 +305,28 @@ impl Cluster {
         Ok(())
     }
 
-    fn copy_traces(&self, to: &Path) -> io::Result<()> {
+    fn copy_traces(&mut self, to: &Path) -> io::Result<()> {
         let job = self.job.as_ref().expect("the world is open");
         let from = traces(Path::new(job::DATA_DIRECTORY)).to_string_lossy().replace('\\', "/");
         let command = [&job.program, agent::COMMAND, "--export", &from];
         let kubectl = &self.kubectl;
+        let is_canceled = AtomicBool::new(false);
 
         for pods in self.pods.chunks(PARALLEL_COPIES) {
             thread::scope(|scope| {
                 let mut copies = Vec::new();
                 for pod in pods {
-                    copies.push(
-                        scope.spawn(|| agent::import(&kubectl.exec(&pod.name, &command, COPY_TIMEOUT)?, to)),
-                    );
+                    copies.push(scope.spawn(|| {
+                        agent::import(&kubectl.exec(&pod.name, &command, COPY_TIMEOUT, &is_canceled)?, to)
+                    }));
+                }
+                // A copy from a lost machine would take until its timeout.
+                while !copies.iter().all(|copy| copy.is_finished()) {
+                    if let Err(error) = check_machines(&self.pods, &mut self.sessions) {
+                        is_canceled.store(true, Ordering::Relaxed);
+                        return Err(error);
+                    }
+                    thread::park_timeout(CANCEL_CHECK_INTERVAL);
                 }
                 for copy in copies {
                     copy.join().expect("copying does not panic")?;
@@ -309,23 +337,61 @@ impl Cluster {
         Ok(())
     }
 
-    /// Replaces `error` with its cause, if the cluster has ended one of the pods, which were all running.
-    fn explain(&self, error: Error) -> Error {
+    /// Replaces `error` with its cause, if the cluster has ended one of the pods or has lost a machine.
+    fn explain(&mut self, error: Error) -> Error {
+        if let Some(cause) = self.pod_failure() {
+            return Error::other(cause);
+        }
+        if let Err(interrupted) = self.kubectl.check_interrupted() {
+            return interrupted;
+        }
+
+        let mut lost = BTreeSet::new();
+        for (pod, session) in self.pods.iter().zip(self.sessions.values_mut()) {
+            if session.is_silent() {
+                lost.insert(pod.machine.clone());
+            }
+        }
+        if lost.is_empty() { error } else { self.abandon(&lost) }
+    }
+
+    /// Returns why the cluster has ended one of the pods, which were all running.
+    fn pod_failure(&self) -> Option<String> {
         let job = self.job.as_ref().expect("the world is open");
         let deadline = wall_clock() + STATUS_DELAY;
-        while let Ok(list) = self.kubectl.list("pods", &job.selector()) {
+        loop {
+            let list = self.kubectl.list_promptly("pods", &job.selector()).ok()?;
             if let Some(cause) = pods::failure(&pods::parse(&list), job) {
-                return Error::other(cause);
+                return Some(cause);
             }
             if wall_clock() > deadline {
-                return if list.len() < job.pods { Error::other(pods::DISAPPEARED) } else { error };
+                return if list.len() < job.pods { Some(pods::DISAPPEARED.to_string()) } else { None };
             }
             thread::park_timeout(POLL_INTERVAL);
         }
-        match self.kubectl.check_interrupted() {
-            Ok(()) => error,
-            Err(interrupted) => interrupted,
+    }
+
+    /// Deletes what can be deleted without the `lost` machines, and returns the error that names the rest.
+    fn abandon(&mut self, lost: &BTreeSet<String>) -> Error {
+        let job = self.job.take().expect("the world is open");
+        let selector = job.selector();
+        if self.kubectl.delete_jobs_promptly(&selector).is_err() {
+            return Error::other(format!(
+                "lost the connection to the cluster, where the Job {} is left until its pods end by themselves; \
+                 next: once `kubectl get pods` works, run `kubectl delete jobs {selector}`",
+                job.name
+            ));
         }
+
+        let machines: Vec<&str> = lost.iter().map(String::as_str).collect();
+        let left = self.pods.iter().filter(|pod| lost.contains(&pod.machine));
+        let left: Vec<&str> = left.map(|pod| &*pod.name).collect();
+        Error::other(format!(
+            "lost the connection to the machine {}; the Job is deleted, but these pods are left until their machine \
+             responds: {}; next: remove them with `kubectl delete pods {selector} --force`, and run again",
+            machines.join(" and the machine "),
+            left.join(", ")
+        ))
     }
 
     /// Deletes the Job, and waits until its pods are gone.
@@ -340,6 +406,17 @@ impl Cluster {
             ))
         })
     }
+}
+
+/// Checks the session with one pod of each machine.
+fn check_machines(pods: &[Pod], sessions: &mut BTreeMap<usize, Session>) -> io::Result<()> {
+    let mut checked = BTreeSet::new();
+    for (pod, session) in pods.iter().zip(sessions.values_mut()) {
+        if checked.insert(&pod.machine) {
+            session.check()?;
+        }
+    }
+    Ok(())
 }
 
 /// Lets this process open more files, because it has five pipes per node, and macOS allows 256 files by default.

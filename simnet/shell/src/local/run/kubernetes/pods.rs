@@ -1,7 +1,7 @@
 //! Reads the status of a Job's pods, and explains why they are not running. This module does no I/O.
 
 use super::agent::DISCONNECTED;
-use super::job::{Job, MEMORY_LIMIT};
+use super::job::Job;
 use super::kubectl::MANUAL;
 use serde_json::Value;
 use std::net::IpAddr;
@@ -163,7 +163,8 @@ pub(super) fn failure(pods: &[Pod], job: &Job) -> Option<String> {
             return Some(format!("the image `{image}` has no program {program}; {}", rebuild(job)));
         } else if reason == "OOMKilled" {
             return Some(format!(
-                "the pod {name} needed more than {MEMORY_LIMIT} of memory; next: use a smaller workload"
+                "the pod {name} needed more than {} of memory; next: use a smaller workload, or raise limits.memory with --resources",
+                text(&job.container_resources()["limits"]["memory"])
             ));
         } else if reason != "Error" {
             return Some(format!(
@@ -188,7 +189,7 @@ pub(super) fn unschedulable(pods: &[Pod], job: &Job) -> Option<String> {
     }
     let message = messages.first()?;
     Some(format!(
-        "{} of {} pods cannot be scheduled ({message}); next: {FEWER_NODES}, or make more machines available",
+        "{} of {} pods cannot be scheduled ({message}); next: {FEWER_NODES}, request less with --resources, or make more machines available",
         messages.len(),
         job.pods
     ))
@@ -199,9 +200,16 @@ pub(super) fn refusal(events: &[Value], created: usize, job: &Job) -> Option<Str
     let message = text(&events.last()?["message"]);
     let cause = message.split_once("is forbidden: ").map_or(&*message, |(_, cause)| cause);
     let next = if cause.contains("exceeded quota") {
-        format!("{FEWER_NODES}, or delete other pods (`kubectl describe quota` shows the usage)")
-    } else if cause.contains("must specify") {
-        "ask the cluster's administrator for a LimitRange that sets a default".to_string()
+        format!(
+            "{FEWER_NODES}, ask for less with --resources, or delete other pods (`kubectl describe quota` shows the usage)"
+        )
+    } else if ["must specify", " per Container", " per Pod", "resources."]
+        .iter()
+        .any(|text| cause.contains(text))
+    {
+        "set values that the namespace allows, as in `--resources requests.cpu=100m,limits.memory=128Mi` \
+         (`kubectl describe limitrange,quota` shows its rules)"
+            .to_string()
     } else {
         format!("show the cluster's administrator this message, and what {MANUAL} says a run needs")
     };
@@ -215,7 +223,7 @@ pub(super) fn too_slow(pods: &[Pod], job: &Job, timeout: Duration) -> String {
     if let Some(pod) = pods.iter().find(|pod| !pod.is_running())
         && let State::Starting { reason, message } = &pod.state
     {
-        error += &format!(" ({}: {})", pod.name, format!("{reason} {message}").trim());
+        error += &format!(" ({} on {}: {})", pod.name, pod.machine, format!("{reason} {message}").trim());
     }
     error + "; next: look for the cause in `kubectl get events`"
 }
@@ -234,6 +242,7 @@ mod tests {
             pods: 2,
             deadline: Duration::ZERO,
             limits_cpu: false,
+            resources: Default::default(),
         }
     }
 

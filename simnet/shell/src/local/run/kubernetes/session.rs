@@ -12,8 +12,10 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread;
 use std::time::Duration;
 
-/// How long to wait for an agent's reply. The first reply also waits for the connection.
-const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long to wait for an agent's first reply, which also waits for the connection.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
+/// An agent that takes longer for a later reply counts as lost.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(20);
 /// The number of round trips with which a clock is estimated.
 const CLOCK_SAMPLES: usize = 8;
 
@@ -21,6 +23,11 @@ const CLOCK_SAMPLES: usize = 8;
 pub(super) struct Session {
     child: Child,
     replies: Receiver<Status>,
+    /// When the reply to the last request is overdue, or `None` if it has arrived.
+    deadline: Option<Duration>,
+    has_replied: bool,
+    /// Whether the agent has stopped replying, or the connection to it has broken.
+    is_lost: bool,
 }
 
 /// How a pod's clock relates to this machine's.
@@ -52,7 +59,7 @@ impl Session {
         let mut child = attach.spawn()?;
         let stdout = BufReader::new(child.stdout.take().expect("it is piped"));
         let (sender, replies) = mpsc::channel();
-        let mut session = Session { child, replies };
+        let mut session = Session { child, replies, deadline: None, has_replied: false, is_lost: false };
 
         thread::Builder::new().spawn(move || {
             for line in stdout.lines().map_while(Result::ok) {
@@ -61,7 +68,7 @@ impl Session {
                 }
             }
         })?;
-        session.send(Request::Status);
+        session.send(Request::Status, CONNECT_TIMEOUT);
         Ok(session)
     }
 
@@ -75,7 +82,7 @@ impl Session {
         let mut estimates = Vec::new();
         for _ in 0..CLOCK_SAMPLES {
             let sent_us = unix_us();
-            self.send(Request::Status);
+            self.send(Request::Status, REPLY_TIMEOUT);
             let remote_us = self.receive(kubectl)?.unix_us;
             estimates.push(ClockEstimate::of(sent_us, remote_us, unix_us()));
         }
@@ -84,11 +91,31 @@ impl Session {
 
     /// Kills the pod's node, and returns once it is dead.
     pub fn kill_node(&mut self, kubectl: &Kubectl) -> io::Result<()> {
-        self.send(Request::Kill);
+        if self.deadline.is_some() {
+            self.receive(kubectl)?;
+        }
+        self.send(Request::Kill, REPLY_TIMEOUT);
         self.receive(kubectl).map(drop)
     }
 
-    fn send(&mut self, request: Request) {
+    /// Fails if the last request has had no reply in time, and otherwise keeps one request pending. It does not wait.
+    pub fn check(&mut self) -> io::Result<()> {
+        self.poll(Duration::ZERO)?;
+        if self.deadline.is_none() {
+            self.send(Request::Status, REPLY_TIMEOUT);
+        }
+        Ok(())
+    }
+
+    /// Returns whether the agent is lost, or has owed a reply for so long that it probably is.
+    pub fn is_silent(&mut self) -> bool {
+        let is_slow = |deadline| wall_clock() + REPLY_TIMEOUT / 2 > deadline;
+        let is_open = self.poll(Duration::ZERO).is_ok();
+        self.is_lost || (is_open && self.deadline.is_some_and(is_slow))
+    }
+
+    fn send(&mut self, request: Request, timeout: Duration) {
+        self.deadline = Some(wall_clock() + timeout);
         let stdin = self.child.stdin.as_mut().expect("it is piped");
         // If `kubectl` has exited, `receive` reports why.
         let _ = stdin.write_all(line(&request).as_bytes());
@@ -96,21 +123,37 @@ impl Session {
 
     /// Waits for a reply, unless `kubectl` is interrupted first.
     fn receive(&mut self, kubectl: &Kubectl) -> io::Result<Status> {
-        let deadline = wall_clock() + REPLY_TIMEOUT;
-        while wall_clock() < deadline {
-            match self.replies.recv_timeout(external::CANCEL_CHECK_INTERVAL) {
-                Ok(status) => return Ok(status),
-                Err(RecvTimeoutError::Timeout) => kubectl.check_interrupted()?,
-                Err(RecvTimeoutError::Disconnected) => {
-                    let mut stderr = String::new();
-                    self.child.stderr.as_mut().expect("it is piped").read_to_string(&mut stderr)?;
-                    return Err(command_error(&stderr));
-                }
+        loop {
+            match self.poll(external::CANCEL_CHECK_INTERVAL)? {
+                Some(status) => return Ok(status),
+                None => kubectl.check_interrupted()?,
             }
         }
-        Err(Error::other(format!(
-            "a pod has not replied within {REPLY_TIMEOUT:?}; next: check the connection with `kubectl get pods`"
-        )))
+    }
+
+    /// Returns the reply to the last request, if it arrives within `wait`.
+    fn poll(&mut self, wait: Duration) -> io::Result<Option<Status>> {
+        match self.replies.recv_timeout(wait) {
+            Ok(status) => {
+                self.deadline = None;
+                self.has_replied = true;
+                Ok(Some(status))
+            }
+            Err(RecvTimeoutError::Timeout)
+                if self.deadline.is_some_and(|deadline| wall_clock() > deadline) =>
+            {
+                self.is_lost = true;
+                Err(Error::other("a pod has stopped replying"))
+            }
+            Err(RecvTimeoutError::Timeout) => Ok(None),
+            Err(RecvTimeoutError::Disconnected) => {
+                let mut stderr = String::new();
+                self.child.stderr.as_mut().expect("it is piped").read_to_string(&mut stderr)?;
+                // A session that never began may have been refused, unless the API server could not dial the machine.
+                self.is_lost |= self.has_replied || stderr.contains("dial");
+                Err(command_error(&stderr))
+            }
+        }
     }
 }
 

@@ -25,6 +25,11 @@ pub fn code(text: &str) -> Vec<(usize, char)> {
     found
 }
 
+/// Returns the trimmed lines of a Rust file, except those that are blank or have only a comment.
+pub fn code_lines(text: &str) -> impl Iterator<Item = &str> {
+    text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with("//"))
+}
+
 /// Returns a Rust file without its comments. All code stays on its line.
 pub fn without_comments(text: &str) -> String {
     let mut kept = String::new();

@@ -8,6 +8,7 @@ mod limits;
 mod manual;
 mod rules;
 mod standard;
+mod term;
 mod uploads;
 
 use crate::fixture;

@@ -11,7 +11,7 @@ pub struct Args {
     /// subdirectory, .zip or .tar.gz per student; omit it to apply only --manual, --roster or --accept to earlier results
     #[arg(required_unless_present_any = ["package", "manual", "roster", "accept"])]
     pub(super) submissions: Option<PathBuf>,
-    /// The directory for the results; earlier results of the same lab are kept, so you can resume or regrade some students
+    /// The directory for the assignment's results; earlier results are kept, so you can resume or regrade some students
     #[arg(long, value_name = "RESULTS")]
     pub(super) out: PathBuf,
     /// Instead of grading, write an autograder package for this lab to RESULTS
@@ -31,7 +31,8 @@ pub struct Args {
     /// A CSV file of manual points and comments, with columns such as `student,design/20,late,comment`
     #[arg(long, value_name = "FILE", conflicts_with = "package")]
     pub(super) manual: Option<PathBuf>,
-    /// Export a score even if the roster shows a grade that was entered in Canvas or Moodle
+    /// Export a score even if the roster shows a grade that was entered in Canvas or Moodle, or if it lowers the grade
+    /// of a student without test results
     #[arg(long, conflicts_with = "package")]
     pub(super) overwrite: bool,
     /// Export the score of this student's doubtful upload as it is, instead of holding it back (repeatable)

@@ -34,6 +34,8 @@ pub struct Batch<'a> {
     pub first_seed: Option<u64>,
     /// The standard that each new result records.
     pub standard: &'a Standard,
+    /// The commit of the course, if it is in a git repository.
+    pub commit: Option<String>,
     /// The directory for the results.
     pub out: &'a Path,
     /// A hash of the grading setup. It is part of every submission's cache key, so that changing the setup
@@ -127,6 +129,9 @@ impl Batch<'_> {
         };
         if !is_cached {
             score.datetime = timestamp::now();
+        }
+        if score.commit.as_ref().is_none_or(|commit| commit.ends_with("-dirty")) {
+            score.commit.clone_from(&self.commit);
         }
         score.format = FORMAT;
         score.design = design;

@@ -32,7 +32,7 @@ pub mod seeds;
 pub mod setup;
 pub mod slot;
 mod sources;
-mod standard;
+pub mod standard;
 pub mod submissions;
 mod submitters;
 mod time_limits;
@@ -50,7 +50,7 @@ use anyhow::{Context, Result, bail};
 pub use args::Args;
 use batch::Batch;
 use confine::Isolation;
-use gradebook::Gradebook;
+use gradebook::{Gradebook, replaced};
 use identify::KnownClass;
 pub use reference::solved_files;
 use roster::Roster;
@@ -58,6 +58,7 @@ use setup::Setup;
 use simnet::text::warn;
 use standard::Standard;
 use std::collections::BTreeMap;
+use std::fs::{File, TryLockError};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::Path;
 use std::process::ExitCode;
@@ -99,6 +100,8 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     if args.package.is_some() {
         return package::write(args, workspace);
     }
+    let _lock = lock_results(&args.out)?;
+    replaced::finish_move(&args.out)?;
     let Some(submissions) = &args.submissions else { return update_results(args, workspace) };
     if !cfg!(target_os = "linux") {
         bail!(
@@ -108,9 +111,12 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let clock = Clock::start();
 
     let roster = args.roster.as_deref().map(Roster::read).transpose()?;
-    let known = known_class(workspace)?.with_students(&args.out, roster.as_ref());
+    let earlier = match requested_selection(args, workspace)? {
+        Some(selection) => replaced::locate(&args.out, &selection),
+        None => args.out.clone(),
+    };
+    let known = known_class(workspace)?.with_students(&earlier, roster.as_ref());
     let mut download = uploads::all(submissions, &known)?;
-    gradebook::restore_accounts(&args.out, &mut download.uploads);
     let selection = choose_selection(args, workspace, &download.uploads)?;
     let first_seed = args.seeds.as_deref().map(seeds::read).transpose()?;
     let standard = Standard::current(workspace, &selection, args, first_seed)?;
@@ -137,6 +143,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         given: &setup.given,
         first_seed,
         standard: &standard,
+        commit: workspace.commit_variable().map(|(_, commit)| commit),
         out: &args.out,
         setup_digest: &digest(&(&setup_digest, &standard)),
     };
@@ -154,12 +161,46 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     finish(&args.out, &book, &summary)
 }
 
+/// Keeps other runs out of the existing results in `out`, until the returned file is closed.
+fn lock_results(out: &Path) -> Result<Option<File>> {
+    let Ok(dir) = File::open(out) else { return Ok(None) };
+    // A file system without locks must not prevent grading, so other errors are ignored.
+    if let Err(TryLockError::WouldBlock) = dir.try_lock() {
+        bail!(
+            "another `cargo course grade` is running in {}; next: wait for it to finish, then try again",
+            out.display()
+        );
+    }
+    Ok(Some(dir))
+}
+
+/// Returns the parts that `--lab` names, or else those that were graded for `--assignment`, or else those of the last run.
+fn requested_selection(args: &Args, workspace: &Workspace) -> Result<Option<String>> {
+    if let Some(lab) = &args.lab {
+        return Ok(Some(Selection::parse(workspace, lab)?.argument()));
+    }
+    if let Some(title) = &args.assignment
+        && let Some(selection) = replaced::selection_of_assignment(&args.out, title)
+    {
+        return Ok(Some(selection));
+    }
+    Ok(gradebook::stored_selection(&args.out))
+}
+
 /// Returns the parts to grade. Without `--lab`, these are the parts that earlier results of the submissions'
 /// lab already hold, or else the whole lab.
 fn choose_selection(args: &Args, workspace: &Workspace, class_uploads: &[Upload]) -> Result<Selection> {
-    let selection = choose_lab(workspace, args.lab.as_deref(), class_uploads)?;
+    let chosen = choose_lab(workspace, args.lab.as_deref(), class_uploads);
+    // Single files and whole workspaces do not show their lab.
+    if let (Err(_), None, Some(title)) = (&chosen, &args.lab, &args.assignment)
+        && let Some(stored) = replaced::selection_of_assignment(&args.out, title)
+    {
+        return Selection::parse(workspace, &stored);
+    }
+
+    let selection = chosen?;
     if args.lab.is_none()
-        && let Some(stored) = gradebook::stored_selection(&args.out)
+        && let Some(stored) = requested_selection(args, workspace)?
         && stored.split(':').next() == Some(&selection.lab.short())
     {
         return Selection::parse(workspace, &stored);
@@ -177,23 +218,19 @@ fn describe_isolation(isolation: Isolation) -> &'static str {
 
 /// Applies new manual points, a new roster or `--accept` to earlier results, without grading anything.
 fn update_results(args: &Args, workspace: &Workspace) -> Result<u8> {
-    let stored = gradebook::stored_selection(&args.out).with_context(|| {
-        format!("{} holds no results; next: name the submissions to grade", args.out.display())
-    })?;
-    let selection = Selection::parse(workspace, &stored)?;
-    if let Some(lab) = &args.lab
-        && Selection::parse(workspace, lab)?.argument() != selection.argument()
-    {
-        bail!("{} holds the results of lab {stored}, not {lab}; next: omit --lab", args.out.display());
+    let out = args.out.display();
+    let no_results = format!("{out} holds no results; next: name the submissions to grade");
+    let stored = requested_selection(args, workspace)?.with_context(|| no_results.clone())?;
+    if gradebook::stored_selection(&replaced::locate(&args.out, &stored)).is_none() {
+        let last = gradebook::stored_selection(&args.out).context(no_results)?;
+        bail!("{out} holds the results of lab {last}, not {stored}; next: omit --lab");
     }
+    let selection = Selection::parse(workspace, &stored)?;
 
     let roster = args.roster.as_deref().map(Roster::read).transpose()?;
-    let mut standard = Standard::current(workspace, &selection, args, None)?;
-    // This run adds no result, so only a change to the lab itself makes those of the last run outdated.
-    if let Some(last) = gradebook::stored_standard(&args.out) {
-        standard = Standard { lab: standard.lab, ..last };
-    }
+    let standard = Standard::current(workspace, &selection, args, None)?;
     let mut book = open_gradebook(args, &selection, &standard, Vec::new(), roster)?;
+    book.keep_last_standard();
     let accepted = book.uploads_of(&args.accept)?;
     book.prepare_results()?;
     book.accept(&accepted)?;
@@ -201,7 +238,7 @@ fn update_results(args: &Args, workspace: &Workspace) -> Result<u8> {
     finish(&args.out, &book, &format!("the results of lab {stored} were updated without grading"))
 }
 
-/// Opens the results with the settings in `args`. It writes nothing, so a wrong input changes no results.
+/// Opens the results with the settings in `args`. A wrong input changes no results.
 fn open_gradebook<'a>(
     args: &'a Args,
     selection: &'a Selection,

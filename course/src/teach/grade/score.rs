@@ -12,8 +12,9 @@ use crate::lab::{Part, Test};
 use serde::{Deserialize, Serialize};
 
 /// The version of the rules by which a score was produced. Results without a version may contain faults of the
-/// machine, those before version 3 have no standard, and those before version 4 are never doubtful.
-pub const FORMAT: u32 = 5;
+/// machine, those before version 3 have no standard, those before version 4 are never doubtful, and those before version 6
+/// have no commit.
+pub const FORMAT: u32 = 6;
 
 /// The first [`FORMAT`] that records [`SubmissionScore::attachment`].
 pub const FIRST_FORMAT_WITH_ATTACHMENT: u32 = 5;
@@ -57,6 +58,9 @@ pub struct SubmissionScore {
     /// The version of the lab and the settings that produced the score.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub standard: Option<Standard>,
+    /// A commit of the course that has this standard. It ends in `-dirty` if there were uncommitted changes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub commit: Option<String>,
     /// The text of the student's `DESIGN.md`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub design: Option<String>,

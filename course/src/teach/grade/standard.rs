@@ -5,6 +5,7 @@
 use super::{Args, setup};
 use crate::lab::{Folder, Lab};
 use crate::learn::selection::Selection;
+use crate::syntax::code_lines;
 use crate::teach::tree::{self, File, Tree};
 use crate::workspace::Workspace;
 use anyhow::Result;
@@ -12,6 +13,9 @@ use serde::{Deserialize, Serialize};
 use simnet::TraceHash;
 use std::hash::Hasher;
 use std::path::Path;
+
+/// The start of each [difference](Standard::difference) that is due to the course, and not to a flag.
+pub const OTHER_VERSION: &str = "another version of the lab";
 
 /// The versions and settings with which a submission was graded. It is stored in `marks.json`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -45,28 +49,11 @@ impl Standard {
         first_seed: Option<u64>,
     ) -> Result<Self> {
         let lab = &selection.lab;
-        let mut own = TraceHash::default();
-        for (part, test) in lab.tests() {
-            own.write(format!("{} {} {}\n", part.id, test.name, test.points).as_bytes());
-        }
-        own.write(lab.sheet.student_files.join("\n").as_bytes());
-        own.write_u64(lab.sheet.external_limit.unwrap_or(0));
-
-        let mut dependencies = TraceHash::default();
         let starter = setup::starter_with_solved_imports(workspace, lab)?;
-        let code = compiled_code(lab, &starter);
-        for (path, file) in &starter {
-            match path.strip_prefix(&lab.file("")) {
-                Some(in_lab) if affects_scores(lab, in_lab, &code) => hash_file(&mut own, path, file),
-                None if is_dependency(path) => hash_file(&mut dependencies, path, file),
-                _ => {}
-            }
-        }
-
         Ok(Standard {
             selection: selection.argument(),
-            lab: format!("{:016x}", own.finish()),
-            dependencies: format!("{:016x}", dependencies.finish()),
+            lab: lab_hash(lab, &starter),
+            dependencies: dependencies_hash(lab, starter.iter()),
             first_seed: first_seed.unwrap_or(0),
             limits: LimitFlags { limit: args.limit, total: args.total, memory: args.memory },
         })
@@ -76,7 +63,7 @@ impl Standard {
     /// Other limits invalidate it only if they `have_cost_points`.
     pub fn difference(&self, current: &Standard, have_cost_points: bool) -> Option<&'static str> {
         if self.lab != current.lab {
-            Some("another version of the lab")
+            Some(OTHER_VERSION)
         } else if self.dependencies != current.dependencies {
             Some("another version of the lab's dependencies")
         } else if self.first_seed != current.first_seed {
@@ -87,6 +74,37 @@ impl Standard {
             None
         }
     }
+}
+
+/// Returns the [`Standard::lab`] of the parts that `lab` has, with the files of `starter`.
+pub fn lab_hash(lab: &Lab, starter: &Tree) -> String {
+    let mut hash = TraceHash::default();
+    for (part, test) in lab.tests() {
+        hash.write(format!("{} {} {}\n", part.id, test.name, test.points).as_bytes());
+    }
+    hash.write(lab.sheet.student_files.join("\n").as_bytes());
+    hash.write_u64(lab.sheet.external_limit.unwrap_or(0));
+
+    let code = compiled_code(lab, starter);
+    for (path, file) in starter {
+        if let Some(in_lab) = path.strip_prefix(&lab.file(""))
+            && affects_scores(lab, in_lab, &code)
+        {
+            hash_file(&mut hash, path, file);
+        }
+    }
+    format!("{:016x}", hash.finish())
+}
+
+/// Returns the [`Standard::dependencies`] of `lab`, with these `files` of a starter.
+pub fn dependencies_hash<'a>(lab: &Lab, files: impl Iterator<Item = (&'a String, &'a File)>) -> String {
+    let mut hash = TraceHash::default();
+    for (path, file) in files {
+        if is_dependency(path) && !path.starts_with(&lab.file("")) {
+            hash_file(&mut hash, path, file);
+        }
+    }
+    format!("{:016x}", hash.finish())
 }
 
 /// Returns the lines of the Rust files that the selected tests of `lab` are built from.
@@ -117,11 +135,6 @@ fn affects_scores(lab: &Lab, file: &str, code: &str) -> bool {
         Some(("src" | "tests", _)) => true,
         Some((dir, _)) => code.contains(&format!("{dir}/")) || code.contains(&format!("\"{dir}\"")),
     }
-}
-
-/// Returns the trimmed lines of a Rust file, except those that are blank or have only a comment.
-fn code_lines(text: &str) -> impl Iterator<Item = &str> {
-    text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with("//"))
 }
 
 /// Whether `path` is a source file of simnet or of a lab.

@@ -65,3 +65,34 @@ fn gradescope_shows_the_secret_seed_only_after_the_grades_are_published() {
     assert!(withheld.to_string().contains("918273"), "{withheld}");
     assert!(!result.to_string().contains("918273"), "{result}");
 }
+
+#[test]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
+fn outdated_results_count_again_in_the_commit_that_graded_them() {
+    require_sandbox();
+    let class = Class::new();
+    let commit = class.course.commit();
+    class.submit("ada_1001_51_counter.rs", &class.course.read(FILE));
+    class.submit("ben_1002_52_counter.rs", &class.course.read(FILE));
+    class.grade(&["--lab", "1"]).expect(0, &[]);
+    fs::remove_file(class.path("class/ben_1002_52_counter.rs")).unwrap();
+    fs::write(class.path("manual.csv"), "student,late\nada,-1\n").unwrap();
+    let update = ["grade", "--manual", &class.path("manual.csv"), "--out", &class.path("results")];
+
+    class.course.write("NOTES.md", "A commit alone outdates nothing.");
+    class.course.commit();
+    assert!(class.grade(&["--lab", "1"]).expect(0, &[]).stderr.contains("Cached ada"));
+
+    class.course.replace("01-counter/lab.toml", "points = 3", "points = 4");
+    let errors = class.course.course(&update).expect(3, &[]).stderr.clone();
+    assert!(errors.contains("regrade") && errors.contains(&format!("(commit {commit})")), "{errors}");
+    assert!(class.result("students/ben_1002/index.html").contains("6 of 6 points"));
+
+    class.course.replace("01-counter/lab.toml", "points = 4", "points = 3");
+    class.course.write("simnet/src/lib.rs", "pub const NEW: u8 = 1;\n");
+    class.grade(&["--lab", "1"]).expect(3, &[]);
+    class.course.write("simnet/src/lib.rs", "");
+    class.course.course(&update).expect(3, &[]);
+    assert!(class.result("canvas.csv").ends_with("Possible,,,6\nben,1002,,6\n"));
+    assert!(class.result("students/ben_1002/classroom50.json").contains("\"score\": 6"));
+}

@@ -32,6 +32,8 @@ pub struct ExportedScore<'a> {
     pub points: Points,
     /// Since when the student has had this score. Moodle keeps a grade that was changed there after this time.
     pub since: String,
+    /// The higher grade that this score replaces, if there is one.
+    pub lowered_from: Option<Points>,
 }
 
 /// The reason why an import must not change a student's grade.
@@ -49,6 +51,8 @@ pub enum LeftOut {
     AbsentUnchecked,
     /// The student submitted nothing, but may belong to a group whose upload names another member.
     AbsentOrInGroup,
+    /// The student has no test results, but a higher score was exported, so the results may have been lost.
+    AbsentWithHigherExport,
     /// Moodle lists a submission that was not among the graded ones.
     NotDownloaded,
     /// The Moodle assignment is graded with a scale, and would take a number for one of its labels.
@@ -70,6 +74,9 @@ impl LeftOut {
             }
             LeftOut::AbsentOrInGroup => {
                 "nothing was submitted, but the student may belong to a group, and the roster has no groups"
+            }
+            LeftOut::AbsentWithHigherExport => {
+                "there are no test results, and the exported grade would fall (grade the student's submission again, or pass --overwrite if the lower grade is right)"
             }
             LeftOut::NotDownloaded => "the roster shows a submission that was not in the download",
             LeftOut::Scale => "the assignment is graded with a scale instead of points",
@@ -95,9 +102,15 @@ impl Gradebook<'_> {
             }
 
             let current = self.member(account).and_then(|member| member.cell(&column));
+            let shown = current.and_then(Points::parse_signed);
+            let exported = self.history.latest(account).map(|(points, _)| points);
             let since = match self.obstacle(row, account, current, points) {
                 None if has_unknown_groups && row.tests.is_empty() => {
                     export.left_out.push((row, LeftOut::AbsentOrInGroup));
+                    continue;
+                }
+                None if row.tests.is_empty() && shown.max(exported) > Some(points) && !self.overwrite => {
+                    export.left_out.push((row, LeftOut::AbsentWithHigherExport));
                     continue;
                 }
                 None => self.since(row, account, points, rows),
@@ -107,7 +120,11 @@ impl Gradebook<'_> {
                     continue;
                 }
             };
-            export.scores.push(ExportedScore { row, account, points, since });
+
+            // A saved roster may show a grade that an import has replaced since.
+            let previous = if self.has_new_grades || self.overwrite { shown.max(exported) } else { exported };
+            let lowered_from = previous.filter(|previous| *previous > points);
+            export.scores.push(ExportedScore { row, account, points, since, lowered_from });
         }
         Ok(export)
     }

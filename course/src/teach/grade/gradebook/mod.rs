@@ -4,6 +4,8 @@ mod export;
 pub mod feedback;
 mod held_back;
 pub mod history;
+mod recovered;
+pub mod replaced;
 mod saved;
 mod stored;
 pub mod warnings;
@@ -18,16 +20,14 @@ use super::standard::Standard;
 use super::uploads::{Upload, UploadedFile};
 use super::write;
 use crate::learn::selection::Selection;
-use crate::teach::tree;
 use crate::workspace::files;
 use anyhow::{Context, Result, bail};
 use history::History;
 use serde_json::Value;
 use simnet::text::warn;
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
-pub use stored::{restore_accounts, stored_selection, stored_standard};
+pub use stored::stored_selection;
 
 /// Why a submission has no score while it waits to be graded. It remains visible if the run is interrupted.
 const WAITING: &str = "the run ended before this submission was graded";
@@ -35,11 +35,20 @@ const WAITING: &str = "the run ended before this submission was graded";
 /// The start of the reason why a result of another standard has no score.
 const OUTDATED: &str = "outdated";
 
+/// What a result without a standard was graded with.
+const EARLIER_RELEASE: &str = "an earlier release of the course";
+
 /// The remark for a student on the roster who has no submission.
 const NOT_SUBMITTED: &str = "nothing was submitted";
 
 /// The remark for a submission that matches no student on the roster.
 const NOT_ON_ROSTER: &str = "not on the roster";
+
+/// The start of the remark that names the upload of a student's group.
+const SUBMITTED_AS: &str = "submitted as ";
+
+/// The start of the remark about a submission that a later one has replaced.
+const IGNORED_SUBMISSION: &str = "ignored another submission";
 
 /// The advice for a Canvas upload whose name is not its student's.
 const GROUP_HINT: &str = "if a group submitted it, use Canvas's group export as the roster";
@@ -53,9 +62,7 @@ pub struct Gradebook<'a> {
     pub roster: Option<Roster>,
     /// The title of the assignment in Canvas, if the instructor has given one.
     pub assignment: Option<String>,
-    /// The other lab or parts whose results the directory holds.
-    pub replaced: Option<String>,
-    /// The directory that has the [`saved`] files of this selection.
+    /// The directory that had the results of this selection when the run began.
     saved_dir: PathBuf,
     /// Whether the files for import replace the grades that the instructor has entered on the platform.
     pub overwrite: bool,
@@ -73,36 +80,29 @@ pub struct Gradebook<'a> {
 }
 
 impl<'a> Gradebook<'a> {
-    /// Reads the earlier results in `out`, without writing anything, and merges the uploads that the
+    /// Reads the earlier results in `out`, without changing any, and merges the uploads that the
     /// roster assigns to the same student. Fails if the roster does not fit the uploads or the assignment.
     pub fn open(
         out: &'a Path,
         selection: &'a Selection,
-        uploads: Vec<Upload>,
+        mut uploads: Vec<Upload>,
         roster: Option<Roster>,
         assignment: Option<String>,
     ) -> Result<Self> {
-        let earlier: Value = files::read_json(&out.join("results.json")).unwrap_or_default();
-        let earlier_lab = stored::selection_in(&earlier);
-        let replaced = earlier_lab.filter(|lab| *lab != selection.argument());
-        let mut saved_dir = out.to_owned();
-        let mut saved_assignment = earlier["assignment"].as_str().map(str::to_owned);
-        if let Some(lab) = replaced {
-            warn(format_args!(
-                "warning: replacing the results of lab {lab} in {}; its roster and manual points are kept in {}, and apply when you grade lab {lab} again",
-                out.display(),
-                saved::replaced_dir(out, lab).display()
-            ));
-            saved_dir = saved::replaced_dir(out, &selection.argument());
-            let results: Value = files::read_json(&saved_dir.join("results.json")).unwrap_or_default();
-            saved_assignment = results["assignment"].as_str().map(str::to_owned);
+        let saved_dir = replaced::locate(out, &selection.argument());
+        if saved_dir != out {
+            recovered::rebuild_students(out, &saved_dir, selection)?;
         }
+        let earlier: Value = files::read_json(&saved_dir.join("results.json")).unwrap_or_default();
+        let saved_assignment = earlier["assignment"].as_str();
+        let has_results = stored_selection(&saved_dir).is_some();
+        stored::restore_accounts(&saved_dir, &mut uploads);
 
         let is_new_roster = roster.is_some();
         let has_new_grades = roster
             .as_ref()
             .is_some_and(|roster| roster.worksheet.is_some() || !roster.assignments.is_empty());
-        let mut scores = stored::scores(out, selection, &earlier);
+        let mut scores = stored::scores(&saved_dir, selection, &earlier);
         let mut roster = saved::read_roster(&saved_dir, roster)?;
         if let Some(roster) = &mut roster {
             let keys = scores.keys().cloned().chain(uploads.iter().map(Upload::key));
@@ -129,12 +129,11 @@ impl<'a> Gradebook<'a> {
             out,
             selection,
             roster,
-            assignment: assignment.or(saved_assignment),
-            replaced: replaced.map(str::to_owned),
+            assignment: assignment.or(saved_assignment.map(str::to_owned)),
             overwrite: false,
             standard: Standard::default(),
             has_new_grades,
-            history: if earlier_lab.is_some() { History::read(&saved_dir) } else { History::default() },
+            history: if has_results { History::read(&saved_dir) } else { History::default() },
             saved_dir,
             manual: ManualPoints::default(),
             scores,
@@ -142,6 +141,7 @@ impl<'a> Gradebook<'a> {
         };
 
         book.check_canvas_column()?;
+        book.ensure_same_assignment(saved_assignment)?;
         if is_new_roster {
             book.ensure_roster_fits_uploads()?;
         }
@@ -159,6 +159,23 @@ impl<'a> Gradebook<'a> {
             warn(format_args!(
                 "warning: the roster does not give the points of `{title}`, so the scores in canvas.csv are not scaled"
             ));
+        }
+        Ok(())
+    }
+
+    /// Fails if the uploads are for another column of the roster than the results, which have the title `saved`.
+    fn ensure_same_assignment(&self, saved: Option<&str>) -> Result<()> {
+        let (Some(roster), Some(saved)) = (&self.roster, saved) else { return Ok(()) };
+        let (title, _) = self.canvas_column()?;
+        if let Ok(Some((earlier, _))) = roster.assignment(saved)
+            && *earlier != title
+            && !self.uploads.is_empty()
+        {
+            bail!(
+                "{} holds the results of lab {} for `{earlier}`, which those for `{title}` would replace; next: use another --out or, if the earlier title was wrong, first run this command with --roster and without the submissions",
+                self.out.display(),
+                self.selection.argument()
+            );
         }
         Ok(())
     }
@@ -204,16 +221,17 @@ impl<'a> Gradebook<'a> {
         Ok(())
     }
 
-    /// Saves the roster and the manual points, moves the earlier results of each student whose name has changed, and
-    /// records which students wait for their first score.
+    /// Sets aside the results of another selection, moves those of each student whose name has changed, records which
+    /// students wait for their first score, and saves the roster and the manual points.
     pub fn prepare_results(&self) -> Result<()> {
-        if let Some(replaced) = &self.replaced {
-            saved::set_aside(self.out, replaced)?;
-        }
-        saved::write_roster(self.out, self.roster.as_ref())?;
-        write::json_or_remove(&self.out.join(saved::MANUAL_POINTS), &self.manual, self.manual.is_empty())?;
-        if self.replaced.is_some() {
-            tree::remove(&self.saved_dir)?;
+        if self.saved_dir != self.out {
+            if let Some(other) = stored_selection(self.out) {
+                warn(format_args!(
+                    "warning: moving the results of lab {other} to {}; they return when you grade lab {other} again",
+                    replaced::dir(self.out, &other).display()
+                ));
+            }
+            replaced::switch_to(self.out, &self.selection.argument())?;
         }
 
         for upload in &self.uploads {
@@ -221,14 +239,16 @@ impl<'a> Gradebook<'a> {
             let from = write::student_dir(self.out, &earlier.student);
             let to = write::student_dir(self.out, &upload.student);
             if from.is_dir() && !to.exists() {
-                fs::rename(&from, &to).with_context(|| format!("cannot rename {}", from.display()))?;
+                replaced::rename(&from, &to)?;
             }
             if earlier.not_graded.is_some() {
                 let record = NotGraded::new(upload, self.selection, WAITING.to_owned());
                 write::json(&to.join(not_graded::FILE), &record)?;
             }
         }
-        Ok(())
+
+        saved::write_roster(self.out, self.roster.as_ref())?;
+        write::json_or_remove(&self.out.join(saved::MANUAL_POINTS), &self.manual, self.manual.is_empty())
     }
 
     /// Adds a score, which replaces the student's earlier one.
@@ -247,8 +267,30 @@ impl<'a> Gradebook<'a> {
         self.scores.values().find(|score| score.student == name)
     }
 
-    /// Returns the names of the uploads whose stored results are outdated.
-    pub fn outdated_uploads(&self) -> Vec<&str> {
+    /// Returns the stored scores that are not outdated.
+    pub fn current_scores(&self) -> impl Iterator<Item = &SubmissionScore> {
+        self.scores
+            .values()
+            .filter(|score| score.not_graded.is_none() && self.other_standard(score).is_none())
+    }
+
+    /// For a run that grades nothing, adopts the flags of the last run. It also adopts that run's version of the
+    /// dependencies, unless a result has the current one.
+    pub fn keep_last_standard(&mut self) {
+        let Some(mut last) = stored::stored_standard(&self.saved_dir) else { return };
+        let mut standards = self.scores.values().filter_map(|score| score.standard.as_ref());
+        if standards.any(|standard| standard.dependencies == self.standard.dependencies) {
+            last.dependencies.clone_from(&self.standard.dependencies);
+        }
+        last.lab.clone_from(&self.standard.lab);
+        self.standard = last;
+    }
+
+    /// Returns the names of the uploads whose stored results are outdated, unless all results are.
+    pub fn superseded_uploads(&self) -> Vec<&str> {
+        if self.current_scores().next().is_none() {
+            return Vec::new();
+        }
         let outdated = self.scores.values().filter(|score| self.other_standard(score).is_some());
         outdated.map(|score| &*score.student).collect()
     }
@@ -298,9 +340,7 @@ impl<'a> Gradebook<'a> {
             Some(standard) => {
                 standard.difference(&self.standard, row.has_exceeded_limit() || self.were_limits_exceeded())
             }
-            None if self.scores.values().any(|score| score.standard.is_some()) => {
-                Some("an earlier release of the course")
-            }
+            None if self.scores.values().any(|score| score.standard.is_some()) => Some(EARLIER_RELEASE),
             None => None,
         }
     }
@@ -393,9 +433,9 @@ impl<'a> Gradebook<'a> {
 /// Returns the remark about a submission that a later one of the same student has replaced.
 fn ignored_note(other: &SubmissionScore) -> String {
     if other.not_graded.is_some() {
-        return format!("ignored another submission, {}, which was not graded", other.student);
+        return format!("{IGNORED_SUBMISSION}, {}, which was not graded", other.student);
     }
-    format!("ignored another submission, {} with {} points", other.student, other.points)
+    format!("{IGNORED_SUBMISSION}, {} with {} points", other.student, other.points)
 }
 
 /// Whether a platform knows these accounts as two students.
@@ -458,7 +498,7 @@ fn row_of(member: &Member, score: &SubmissionScore, roster: &Roster) -> Submissi
     let is_group = submitters.len() > 1 || (!group.is_empty() && is_named_after_group);
     if is_group {
         row.student = member.account.label();
-        row.notes.insert(0, format!("submitted as {}", score.student));
+        row.notes.insert(0, format!("{SUBMITTED_AS}{}", score.student));
     } else if score.account.as_ref().is_some_and(|account| account.platform == Platform::Canvas)
         && member.account.platform == Platform::Canvas
         && !is_named_after(&name, &member.account.name)

@@ -1,15 +1,10 @@
-//! The files in the results from which later runs take the roster, the manual points and the exported scores.
-//!
-//! They belong to one selection of parts. When the results of another selection replace it, they are set aside, and
-//! they apply again when the first selection is graded again.
+//! The files in the results from which later runs take the roster and the manual points.
 
 use super::super::roster::Roster;
 use super::super::write;
-use super::history;
 use crate::workspace::files;
-use anyhow::{Context, Result};
-use std::fs;
-use std::path::{Path, PathBuf};
+use anyhow::Result;
+use std::path::Path;
 
 /// The manual points, which later runs use unless they are given others.
 pub const MANUAL_POINTS: &str = "saved-manual.json";
@@ -20,27 +15,8 @@ const ROSTER: &str = "saved-roster.csv";
 /// The copy of the earlier Canvas export that supplies the groups or the grades which the roster lacks.
 const SUPPLEMENT: &str = "saved-supplement.csv";
 
-/// The files that are set aside. `results.json` has the title of the assignment.
-const ALL_FILES: [&str; 5] = [MANUAL_POINTS, ROSTER, SUPPLEMENT, history::FILE, "results.json"];
-
-/// Returns the directory in the results `out` for the files of a selection that has been replaced.
-pub fn replaced_dir(out: &Path, selection: &str) -> PathBuf {
-    let name = selection.replace(|character: char| !character.is_ascii_alphanumeric(), "-");
-    out.join("replaced").join(name)
-}
-
-/// Copies the files of `selection`, whose results `out` holds, to its [`replaced_dir`].
-pub fn set_aside(out: &Path, selection: &str) -> Result<()> {
-    let dir = replaced_dir(out, selection);
-    files::create_dir(&dir)?;
-    for name in ALL_FILES {
-        let file = out.join(name);
-        if file.is_file() {
-            fs::copy(&file, dir.join(name)).with_context(|| format!("cannot copy {}", file.display()))?;
-        }
-    }
-    Ok(())
-}
+/// The names of all these files.
+pub const FILES: [&str; 3] = [MANUAL_POINTS, ROSTER, SUPPLEMENT];
 
 /// Returns the `given` roster, or else the one that is saved in `dir`. It is supplemented from an earlier roster in
 /// `dir`, if that has the groups or the grades that it lacks.

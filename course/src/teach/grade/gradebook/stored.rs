@@ -3,6 +3,7 @@
 use super::super::account::StudentKey;
 use super::super::identify::{KnownClass, platform_names};
 use super::super::not_graded::{self, NotGraded};
+use super::super::roster::has_title;
 use super::super::score::SubmissionScore;
 use super::super::standard::Standard;
 use super::super::uploads::{Upload, name_of};
@@ -17,7 +18,32 @@ use std::path::Path;
 
 /// Returns the lab or the parts that `out` holds the results of, in the form that `--lab` accepts.
 pub fn stored_selection(out: &Path) -> Option<String> {
-    selection_in(&files::read_json(&out.join("results.json"))?).map(str::to_owned)
+    let results = files::read_json(&out.join("results.json")).unwrap_or_default();
+    if let Some(selection) = selection_in(&results) {
+        return Some(selection.to_owned());
+    }
+
+    // If that file is missing or damaged, the latest result of a student decides.
+    let mut by_time = BTreeMap::new();
+    for entry in fs::read_dir(out.join(write::STUDENTS)).ok()?.flatten() {
+        if let Some(record) = files::read_json::<NotGraded>(&entry.path().join(not_graded::FILE)) {
+            by_time.insert(record.datetime, record.selection);
+        } else if let Some(score) = files::read_json::<SubmissionScore>(&entry.path().join("marks.json")) {
+            let selection = match &score.standard {
+                Some(standard) => standard.selection.clone(),
+                None => score.lab_number().to_owned(),
+            };
+            by_time.insert(score.datetime, selection);
+        }
+    }
+    by_time.into_values().next_back()
+}
+
+/// Whether the results in `out` were graded with this `--assignment`.
+pub fn has_assignment(out: &Path, title: &str) -> bool {
+    let results: Value = files::read_json(&out.join("results.json")).unwrap_or_default();
+    let Some(saved) = results["assignment"].as_str() else { return false };
+    has_title(saved, title) || has_title(title, saved)
 }
 
 /// Returns the standard of the last run that wrote to `out`, if it has recorded one.
@@ -50,7 +76,7 @@ pub fn restore_accounts(out: &Path, uploads: &mut [Upload]) {
 pub fn scores(out: &Path, selection: &Selection, results: &Value) -> BTreeMap<StudentKey, SubmissionScore> {
     let lab = &selection.lab;
     let parts: BTreeSet<&str> = lab.tests().map(|(part, _)| &*part.id).collect();
-    let Ok(entries) = fs::read_dir(out.join("students")) else { return BTreeMap::new() };
+    let Ok(entries) = fs::read_dir(out.join(write::STUDENTS)) else { return BTreeMap::new() };
     let folders: Vec<_> = entries.flatten().map(|entry| entry.path()).collect();
     let mut names = platform_names(&folders, &KnownClass::default());
 

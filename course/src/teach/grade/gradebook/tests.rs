@@ -4,11 +4,14 @@ mod exports;
 mod feedback;
 mod hosted;
 mod manual;
+mod replaced;
 
 use super::super::account;
 use super::super::score::{FORMAT, TestScore, Verdict};
 use super::*;
 use crate::lab::{self, Folder, Lab};
+use crate::teach::tree;
+use std::fs;
 
 const LAB: &str = "number = 1\ntopic = \"x\"\ntitle = \"X\"\nsummary = \"\"\nstudent_files = []\nworlds = []\n\
     [[part]]\nid = \"a\"\ntitle = \"\"\nhours = 1\nfiles = []\n\

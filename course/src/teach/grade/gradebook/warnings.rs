@@ -3,9 +3,10 @@
 use super::super::account::Platform;
 use super::super::manual::ManualScore;
 use super::super::score::{HELD_BACK, SubmissionScore};
+use super::super::standard::OTHER_VERSION;
 use super::export::LeftOut;
 use super::feedback::Feedback;
-use super::{GROUP_HINT, Gradebook, NOT_ON_ROSTER, OUTDATED, held_back};
+use super::{EARLIER_RELEASE, GROUP_HINT, Gradebook, NOT_ON_ROSTER, OUTDATED, held_back};
 use crate::show;
 use anyhow::Result;
 
@@ -61,6 +62,14 @@ impl Gradebook<'_> {
                 warnings.extend(about(rows.into_iter(), &problem));
             }
         }
+        for score in &export.scores {
+            if let Some(previous) = score.lowered_from {
+                warnings.push(format!(
+                    "{file} lowers the grade of {} from {previous} to {}",
+                    score.row.student, score.points
+                ));
+            }
+        }
         if !export.scores.is_empty() && !self.knows_current_grades(platform)? {
             warnings.push(match platform {
                 Platform::Moodle => format!(
@@ -100,7 +109,9 @@ pub fn missing_scores(rows: &[SubmissionScore]) -> Vec<String> {
     let mut errors = Vec::new();
     for row in rows {
         match &row.not_graded {
-            Some(reason) if reason.starts_with(OUTDATED) => outdated.push((reason, &*row.student)),
+            Some(reason) if reason.starts_with(OUTDATED) => {
+                outdated.push(((reason, way_back(row, reason)), &*row.student))
+            }
             Some(reason) if reason.starts_with(HELD_BACK) => errors.push(held_back::error(row, reason)),
             Some(_) => failed.push(&*row.student),
             None => {}
@@ -112,13 +123,25 @@ pub fn missing_scores(rows: &[SubmissionScore]) -> Vec<String> {
             "{problem}; next: remove the cause in the remark, and grade these submissions again"
         ));
     }
-    for (reason, students) in show::grouped(outdated.into_iter()) {
+    for ((reason, way_back), students) in show::grouped(outdated.into_iter()) {
         errors.push(format!(
-            "{reason}, and so not exported: {}; next: before you import, grade the whole class with one set of flags, which include any earlier --seeds, or delete students/NAME/ to drop a row",
+            "{reason}, and so not exported: {}; next: before you import, either regrade the whole class with one set of flags, which include any earlier --seeds, or {way_back}; to drop a row, delete students/NAME/",
             students.join(", ")
         ));
     }
     errors
+}
+
+/// Says how the result in `row`, which is outdated for this `reason`, counts again without a regrade.
+fn way_back(row: &SubmissionScore, reason: &str) -> String {
+    if !reason.contains(OTHER_VERSION) && !reason.contains(EARLIER_RELEASE) {
+        return "repeat the last grading with the flags that graded them".to_owned();
+    }
+    let commit = match &row.commit {
+        Some(commit) => format!(" (commit {})", commit.replace("-dirty", ", with uncommitted changes")),
+        None => String::new(),
+    };
+    format!("return to the version of the course that graded them{commit} and repeat this command there")
 }
 
 /// Describes a problem that `rows` have. Returns `None` if there are no such rows.

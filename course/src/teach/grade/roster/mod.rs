@@ -263,7 +263,7 @@ impl Roster {
 }
 
 /// Whether an assignment's `header`, such as `Lab 7 (4711)`, equals `title` with or without the ID.
-fn has_title(header: &str, title: &str) -> bool {
+pub fn has_title(header: &str, title: &str) -> bool {
     let without_id = match header.rsplit_once(" (") {
         Some((name, _id)) => name,
         None => header,

@@ -36,6 +36,13 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+/// The files with the scores of the whole class.
+pub const CLASS_FILES: [&str; 7] =
+    ["canvas.csv", "moodle.csv", "table.txt", "grades.csv", "tests.csv", "junit.xml", "results.json"];
+
+/// The directory that has a subdirectory for each student.
+pub const STUDENTS: &str = "students";
+
 /// The files in the directory of a graded student.
 const STUDENT_FILES: [&str; 5] =
     ["marks.json", "index.html", "gradescope.json", "classroom50.json", "github-output.txt"];
@@ -66,13 +73,8 @@ pub fn class(out: &Path, book: &Gradebook, rows: &[SubmissionScore]) -> Result<(
     for (file, text) in
         [("canvas.csv", platforms::canvas(book, rows)?), ("moodle.csv", platforms::moodle(book, rows)?)]
     {
-        match text {
-            Some(text) => write_atomically(&out.join(file), &text)?,
-            // Do not leave the scores of another lab where they could be imported by mistake.
-            None if book.replaced.is_some() => {
-                let _ = fs::remove_file(out.join(file));
-            }
-            None => {}
+        if let Some(text) = text {
+            write_atomically(&out.join(file), &text)?;
         }
     }
     write_atomically(&out.join("tests.csv"), csv::tests(&graded))?;
@@ -91,14 +93,23 @@ fn not_graded_row(row: &SubmissionScore) -> Value {
     json!({ "student": row.student, "account": row.account, "reason": row.not_graded, "datetime": row.datetime })
 }
 
-/// Rewrites the students' reports with their manual points, and removes the outdated ones.
+/// Rewrites the students' reports with their manual points, and removes the outdated ones once the class has a newer
+/// result.
 ///
 /// A member of a group and a student who submitted nothing have no upload of their own. They get a report only if the
 /// instructor has entered something for them.
 pub fn reports(out: &Path, book: &Gradebook, rows: &[SubmissionScore]) -> Result<()> {
-    for student in book.outdated_uploads() {
+    for student in book.superseded_uploads() {
         for file in STUDENT_FILES.into_iter().filter(|file| *file != "marks.json") {
             remove(&student_dir(out, student).join(file))?;
+        }
+    }
+
+    for score in book.current_scores() {
+        // The result was outdated, but the change has been undone.
+        let dir = student_dir(out, &score.student);
+        if dir.join("marks.json").exists() && !dir.join("index.html").exists() {
+            student(&dir, book.selection, score)?;
         }
     }
 
@@ -108,8 +119,7 @@ pub fn reports(out: &Path, book: &Gradebook, rows: &[SubmissionScore]) -> Result
             report(&student_dir(out, &row.student), book.selection, &score)?;
             continue;
         }
-        // The name comes from the roster, and so may contain any character.
-        let dir = student_dir(out, row.student.replace('/', "_").trim_start_matches('.'));
+        let dir = student_dir(out, &directory_name(&row.student));
         let had_report = dir.join("index.html").exists() && !dir.join("marks.json").exists();
         if had_report || row.manual.as_ref().is_some_and(|manual| !manual.is_empty()) {
             report(&dir, book.selection, row)?;
@@ -135,7 +145,12 @@ pub fn not_graded(dir: &Path, record: &NotGraded) -> Result<()> {
 /// Returns the directory for a student's results. `name` is a single file name, so the path cannot escape
 /// `out`.
 pub fn student_dir(out: &Path, name: &str) -> PathBuf {
-    out.join("students").join(name)
+    out.join(STUDENTS).join(name)
+}
+
+/// Turns a name from the roster, which may contain any character, into a single file name.
+pub fn directory_name(student: &str) -> String {
+    student.replace('/', "_").trim_start_matches('.').to_owned()
 }
 
 /// Writes one student's results. `marks.json` is written last, so that its presence shows that the other

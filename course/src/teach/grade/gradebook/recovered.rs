@@ -1,0 +1,109 @@
+//! Recovers the results that an earlier release has set aside. It kept their `results.json`, but not `students/`.
+
+use super::super::account::{Account, StudentKey};
+use super::super::not_graded::NotGraded;
+use super::super::roster::Roster;
+use super::super::score::SubmissionScore;
+use super::super::uploads::Upload;
+use super::super::write;
+use super::{GROUP_HINT, IGNORED_SUBMISSION, NOT_ON_ROSTER, SUBMITTED_AS, replaced, saved, stored};
+use crate::learn::selection::Selection;
+use crate::teach::tree;
+use crate::workspace::files;
+use anyhow::Result;
+use serde::Deserialize;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::path::Path;
+
+/// Why a submission that `results.json` lists without a valid score still has none.
+const NOT_KEPT: &str = "the result was not kept when another assignment was graded";
+
+/// Rebuilds `students/` in the set-aside results `dir`, if they lack it.
+pub fn rebuild_students(out: &Path, dir: &Path, selection: &Selection) -> Result<()> {
+    if dir.join(write::STUDENTS).exists() {
+        return Ok(());
+    }
+    let Some(results) = files::read_json::<Value>(&dir.join("results.json")) else { return Ok(()) };
+
+    // The directory appears only once it is complete.
+    let partial = dir.join("students.new");
+    tree::remove(&partial)?;
+    files::create_dir(&partial)?;
+    for score in scores(out, &results, selection, saved::read_roster(dir, None)?.as_ref()).into_values() {
+        let folder = partial.join(&score.student);
+        match score.not_graded {
+            None => write::student(&folder, selection, &score)?,
+            Some(reason) => {
+                let upload = Upload { student: score.student, account: score.account, files: Vec::new() };
+                let record =
+                    NotGraded { datetime: score.datetime, ..NotGraded::new(&upload, selection, reason) };
+                write::not_graded(&folder, &record)?;
+            }
+        }
+    }
+    replaced::rename(&partial, &dir.join(write::STUDENTS))
+}
+
+fn scores(
+    out: &Path,
+    results: &Value,
+    selection: &Selection,
+    roster: Option<&Roster>,
+) -> BTreeMap<StudentKey, SubmissionScore> {
+    // A student who has submitted no later assignment still has the original result.
+    let mut scores = stored::scores(out, selection, &Value::Null);
+    for row in ["students", "not_graded"].iter().filter_map(|key| results[key].as_array()).flatten() {
+        let row = match SubmissionScore::deserialize(row) {
+            Ok(absent) if absent.tests.is_empty() => continue,
+            Ok(row) => row,
+            Err(_) => SubmissionScore {
+                student: row["student"].as_str().unwrap_or_default().to_owned(),
+                account: Account::deserialize(&row["account"]).ok(),
+                datetime: row["datetime"].as_str().unwrap_or_default().to_owned(),
+                not_graded: Some(NOT_KEPT.to_owned()),
+                ..SubmissionScore::default()
+            },
+        };
+        let score = score_of_upload(row, roster);
+        if scores.values().all(|known| known.student != score.student) {
+            scores.entry(score.key()).or_insert(score);
+        }
+    }
+    scores
+}
+
+/// Removes from a student's `row` what the roster and the manual points have added to the upload's score.
+fn score_of_upload(mut row: SubmissionScore, roster: Option<&Roster>) -> SubmissionScore {
+    if let (Some(roster), Some(member)) = (roster, row.account.clone()) {
+        let group = row.notes.iter().find_map(|note| note.strip_prefix(SUBMITTED_AS));
+        let upload = group.unwrap_or(&row.student).to_owned();
+        for account in [account_in(&upload, &member), None] {
+            let owners = roster.owners(&upload, account.as_ref());
+            let is_plausible = account.is_some() || upload != member.label();
+            if is_plausible && owners.iter().any(|owner| owner.account.label() == member.label()) {
+                row.student = upload;
+                row.account = account;
+                break;
+            }
+        }
+    }
+
+    row.student = write::directory_name(&row.student);
+    row.manual = None;
+    row.notes.retain(|note| !is_from_roster(note));
+    row
+}
+
+/// Returns the account that has the [label](Account::label) `upload` on the platform of `member`.
+fn account_in(upload: &str, member: &Account) -> Option<Account> {
+    let (name, id) = upload.rsplit_once('_')?;
+    Some(Account { name: name.to_owned(), id: id.to_owned(), ..member.clone() })
+}
+
+fn is_from_roster(note: &str) -> bool {
+    note.starts_with(SUBMITTED_AS)
+        || note.starts_with(IGNORED_SUBMISSION)
+        || note.ends_with(NOT_ON_ROSTER)
+        || note.ends_with(GROUP_HINT)
+}

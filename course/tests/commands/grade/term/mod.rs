@@ -1,0 +1,305 @@
+//! Runs seeded sequences of what an instructor does in a term, and compares each export with a [`model`].
+//!
+//! Two assignments share one `--out`. `GRADING_TERMS` sets the number of sequences.
+
+mod model;
+
+use super::{Class, FILE, require_sandbox};
+use crate::fixture::{self, CommandOutput};
+use model::{Assignment, CANVAS_POINTS, ENTERED_GRADE, Expected, MANUAL_POINTS, Work};
+use simnet::random::{Purpose, Random};
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+
+/// The ID of the first student. The others follow.
+const FIRST_ID: u32 = 1001;
+
+const NAMES: [&str; 5] = ["ada", "ben", "cy", "dee", "eve"];
+
+#[derive(Clone, Copy, Debug)]
+enum Step {
+    GradeClass,
+    LateUpload,
+    ManualPoints,
+    /// A student joins, and the instructor enters a grade in Canvas.
+    NewRoster,
+    Accept,
+    /// Relaxes the test of Part B, or undoes that.
+    ChangeTest,
+    Interrupt,
+}
+
+const STEPS: [Step; 7] = [
+    Step::GradeClass,
+    Step::LateUpload,
+    Step::ManualPoints,
+    Step::NewRoster,
+    Step::Accept,
+    Step::ChangeTest,
+    Step::Interrupt,
+];
+
+struct Term {
+    class: Class,
+    random: Random,
+    students: Vec<u32>,
+    assignments: [Assignment; 2],
+    /// The index of the assignment that the instructor works on.
+    week: usize,
+}
+
+#[test]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
+fn every_export_of_a_term_matches_the_model() {
+    require_sandbox();
+    let terms = std::env::var("GRADING_TERMS").map_or(2, |terms| terms.parse().expect("a number of terms"));
+    for seed in 0..terms {
+        let mut term = Term::new(seed);
+        let mut steps = [STEPS, STEPS].concat();
+        term.random.shuffle(&mut steps);
+
+        for step in steps {
+            let week = *term.random.pick(&[0, 1]);
+            println!("seed {seed}: {step:?} in week {week}");
+            term.take_in_week(step, week);
+        }
+    }
+}
+
+impl Term {
+    fn new(seed: u64) -> Self {
+        Term {
+            class: Class::new(),
+            random: Random::new(seed, Purpose::Workload),
+            students: (FIRST_ID..FIRST_ID + 3).collect(),
+            assignments: ['a', 'b'].map(Assignment::new),
+            week: 0,
+        }
+    }
+
+    fn assignment(&mut self) -> &mut Assignment {
+        &mut self.assignments[self.week]
+    }
+
+    /// Takes a step, and asserts that the files of the other week stay as they were.
+    fn take_in_week(&mut self, step: Step, week: usize) {
+        let other = self.files_of(1 - week);
+        self.week = week;
+
+        if !self.assignment().has_results() {
+            self.take(Step::GradeClass);
+        }
+        self.take(step);
+
+        assert!(self.files_of(1 - week) == other, "the files of week {} have changed", 1 - week);
+    }
+
+    fn take(&mut self, step: Step) {
+        let mut students = self.students.clone();
+        self.random.shuffle(&mut students);
+
+        let (flags, needs_roster) = match step {
+            Step::GradeClass => (vec![self.download(&students[1..])], true),
+            Step::LateUpload => (vec![self.download(&students[..1])], false),
+            Step::ManualPoints => (vec!["--manual".to_owned(), self.manual_points(&students[..2])], true),
+            Step::Accept => match self.assignment().accept_one() {
+                Some(student) => (vec!["--accept".to_owned(), student.to_string()], false),
+                None => (Vec::new(), true),
+            },
+            Step::NewRoster => {
+                self.students.push(FIRST_ID + students.len() as u32);
+                self.assignment().canvas.insert(students[0], ENTERED_GRADE);
+                (Vec::new(), true)
+            }
+            Step::ChangeTest => {
+                self.change_test();
+                (Vec::new(), true)
+            }
+            Step::Interrupt => {
+                self.interrupt(students[0].min(students[1]), students[0].max(students[1]));
+                (Vec::new(), true)
+            }
+        };
+
+        let has_roster = needs_roster || *self.random.pick(&[true, false]);
+        let output = fixture::output_of(&mut self.command(flags, has_roster));
+        self.check_and_import(&output, has_roster);
+    }
+
+    /// Writes a download with random work of `students`, and returns its path.
+    fn download(&mut self, students: &[u32]) -> String {
+        let _ = fs::remove_dir_all(self.class.path("class"));
+        for &student in students {
+            let work = *self.random.pick(&[Work::Right, Work::Wrong, Work::Doubtful]);
+            self.upload(student, work);
+        }
+        self.class.path("class")
+    }
+
+    fn upload(&mut self, student: u32, work: Work) {
+        println!("  {student} uploads {work:?}");
+        let code = match work {
+            Work::Right => self.class.course.read(FILE),
+            Work::Doubtful => self.class.changed("self.steps += 1;", "self.steps += 3;"),
+            Work::Wrong => self.class.changed("self.steps += 1;", "self.steps += 2;"),
+            Work::Endless => self.class.solution_with_body("loop { std::thread::park(); }"),
+        };
+        let prefix = format!("{}_{student}", name(student));
+        self.class.submit(&format!("{prefix}_{student}1_counter.rs"), &code);
+        if work == Work::Doubtful {
+            self.class.submit(&format!("{prefix}_{student}2_scratch.rs"), "fn unused() {}");
+        }
+        self.assignment().submit(student, work);
+    }
+
+    /// Writes a file with random points for `students`, and returns its path.
+    fn manual_points(&mut self, students: &[u32]) -> String {
+        let mut text = format!("id,practical/{MANUAL_POINTS}\n");
+        self.assignment().manual.clear();
+        for &student in students {
+            let points = *self.random.pick(&[0, 1, MANUAL_POINTS]);
+            self.assignment().manual.insert(student, points);
+            text.push_str(&format!("{student},{points}\n"));
+        }
+        self.write("manual.csv", &text)
+    }
+
+    fn change_test(&mut self) {
+        let is_relaxed = &mut self.assignments[1].is_test_relaxed;
+        let (from, to) = if *is_relaxed { ("got <= 1", "got == 0") } else { ("got == 0", "got <= 1") };
+        self.class.course.replace("01-counter/tests/part_b_undo.rs", from, to);
+        *is_relaxed = !*is_relaxed;
+    }
+
+    /// Kills a run once it has graded the student `first`, and before it has graded `second`.
+    fn interrupt(&mut self, first: u32, second: u32) {
+        let download = self.download(&[first]);
+        self.upload(second, Work::Endless);
+        let mut command = self.command(vec![download, "--jobs=1".to_owned()], true);
+        let mut run = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+
+        let mut lines = BufReader::new(run.stderr.take().unwrap()).lines();
+        let has_graded_one = lines.any(|line| line.unwrap().ends_with("(1 of 2)"));
+        run.kill().unwrap();
+        run.wait().unwrap();
+        assert!(has_graded_one, "the run has ended by itself");
+    }
+
+    fn command(&mut self, flags: Vec<String>, has_roster: bool) -> std::process::Command {
+        let arguments = ["grade", "--limit=600", "--total=600", "--out", &self.class.path("results")];
+        let mut command = fixture::command(self.class.course.root(), &arguments);
+        command.args(flags);
+
+        // Either flag is enough to find an assignment's earlier results.
+        let is_new = !fs::exists(self.set_aside_dir(self.week)).unwrap() && !self.is_at_top(self.week);
+        let prefers_lab = *self.random.pick(&[true, false]);
+        if is_new || prefers_lab {
+            command.args(["--lab", &self.assignment().selection()]);
+        }
+        if is_new || !prefers_lab {
+            command.args(["--assignment", &self.assignment().title()]);
+        }
+        if has_roster {
+            command.args(["--roster", &self.roster()]);
+        }
+        command
+    }
+
+    /// Writes Canvas's grade export, and returns its path.
+    fn roster(&mut self) -> String {
+        let mut text = format!(
+            "Student,ID,Section,Week a (71),Week b (72)\nPoints Possible,,,{CANVAS_POINTS},{CANVAS_POINTS}\n"
+        );
+        for student in &self.students {
+            let grades = self
+                .assignments
+                .each_ref()
+                .map(|week| week.canvas.get(student).map(u32::to_string).unwrap_or_default());
+            text.push_str(&format!("{},{student},S,{}\n", name(*student), grades.join(",")));
+        }
+        self.assignment().roster = self.assignment().canvas.clone();
+        self.write("export.csv", &text)
+    }
+
+    fn write(&self, file: &str, text: &str) -> String {
+        fs::write(self.class.path(file), text).unwrap();
+        self.class.path(file)
+    }
+
+    fn check_and_import(&mut self, output: &CommandOutput, has_roster: bool) {
+        output.expect(if output.stderr.contains("error: ") { 3 } else { 0 }, &[]);
+        let file = self.class.result("canvas.csv");
+        let assignment = &mut self.assignments[self.week];
+        assert!(file.contains(&assignment.title()), "{file}");
+
+        for &student in &self.students {
+            let row = file.lines().find_map(|line| line.split_once(&format!(",{student},,")));
+            let exported: Option<u32> = row.map(|(_, grade)| grade.parse().unwrap());
+            let before = assignment.canvas.get(&student).copied();
+            let expected = assignment.expected(student);
+            let context = format!("{student} had {before:?}, expected {expected:?}\n{file}{}", output.stderr);
+
+            let is_right = match expected {
+                Expected::Grade(grade) => {
+                    let is_lowered = Some(grade) < before;
+                    exported == Some(grade) && (!is_lowered || is_named(output, student, "lowers the grade"))
+                }
+                Expected::Absent(grade) if exported.is_some() => {
+                    exported == Some(grade) && exported >= before
+                }
+                // A saved roster lacks the students who have joined since.
+                Expected::Absent(_) => {
+                    !has_roster || is_named(output, student, "left out of canvas.csv, because")
+                }
+                Expected::LeftOut(reason) => exported.is_none() && is_named(output, student, reason),
+            };
+            assert!(is_right, "{context}");
+            if let Some(grade) = exported {
+                assignment.canvas.insert(student, grade);
+            }
+        }
+    }
+
+    fn set_aside_dir(&self, week: usize) -> String {
+        self.class.path(&format!("results/replaced/{}", self.assignments[week].selection().replace(':', "-")))
+    }
+
+    fn is_at_top(&self, week: usize) -> bool {
+        let file = fs::read_to_string(self.class.path("results/canvas.csv")).unwrap_or_default();
+        file.contains(&self.assignments[week].title())
+    }
+
+    fn files_of(&self, week: usize) -> BTreeMap<PathBuf, Vec<u8>> {
+        let dir = if self.is_at_top(week) { self.class.path("results") } else { self.set_aside_dir(week) };
+        files_in(Path::new(&dir))
+    }
+}
+
+fn name(student: u32) -> &'static str {
+    NAMES[(student - FIRST_ID) as usize]
+}
+
+/// Whether a warning or an error has the `words` and names the student.
+fn is_named(output: &CommandOutput, student: u32, words: &str) -> bool {
+    output.stderr.lines().any(|line| line.contains(words) && line.contains(&format!("_{student}")))
+}
+
+/// Reads the files in `dir`, without the results of other assignments and the temporary files of an interrupted run.
+fn files_in(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut files = BTreeMap::new();
+    for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
+        let name = PathBuf::from(entry.file_name());
+        if name == Path::new("replaced") || name.extension().is_some_and(|extension| extension == "new") {
+            continue;
+        }
+        if entry.path().is_dir() {
+            files.extend(files_in(&entry.path()).into_iter().map(|(path, bytes)| (name.join(path), bytes)));
+        } else {
+            files.insert(name, fs::read(entry.path()).unwrap());
+        }
+    }
+    files
+}

@@ -1,0 +1,125 @@
+//! A model of one assignment's grades, without files, caches or a history.
+
+use std::collections::BTreeMap;
+
+/// The points of each of the two parts.
+const TEST_POINTS: u32 = 3;
+
+/// The maximum of the manual points.
+pub const MANUAL_POINTS: u32 = 2;
+
+/// The assignment's maximum in Canvas. Every scaled total is a multiple of 4.
+pub const CANVAS_POINTS: u32 = 60;
+
+/// The grade that the instructor enters in Canvas. No total equals it.
+pub const ENTERED_GRADE: u32 = 59;
+
+/// What a student hands in.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Work {
+    Right,
+    /// It loses 2 points of Part A, and fails the strict version of Part B's test.
+    Wrong,
+    /// Like `Wrong`, but it fails the relaxed test too, and comes with a stray file.
+    Doubtful,
+    /// Its tests never end, so the instructor interrupts the run.
+    Endless,
+}
+
+struct Submission {
+    work: Work,
+    was_test_relaxed: bool,
+    is_accepted: bool,
+}
+
+/// What `canvas.csv` must have for one student.
+#[derive(Debug)]
+pub enum Expected {
+    Grade(u32),
+    /// The student has submitted nothing, and either gets this grade or is left out.
+    Absent(u32),
+    /// The student is left out, with a message that has these words.
+    LeftOut(&'static str),
+}
+
+/// One assignment. The maps' keys are the students' IDs.
+#[derive(Default)]
+pub struct Assignment {
+    /// The letter of its only part.
+    part: char,
+    /// Whether the course has the relaxed version of its test now.
+    pub is_test_relaxed: bool,
+    pub manual: BTreeMap<u32, u32>,
+    /// The grades that Canvas has now.
+    pub canvas: BTreeMap<u32, u32>,
+    /// The grades on the last roster that was passed to `grade`.
+    pub roster: BTreeMap<u32, u32>,
+    submissions: BTreeMap<u32, Submission>,
+}
+
+impl Assignment {
+    pub fn new(part: char) -> Self {
+        Assignment { part, ..Assignment::default() }
+    }
+
+    pub fn selection(&self) -> String {
+        format!("01:{0}-{0}", self.part)
+    }
+
+    pub fn title(&self) -> String {
+        format!("Week {}", self.part)
+    }
+
+    pub fn has_results(&self) -> bool {
+        !self.submissions.is_empty()
+    }
+
+    pub fn submit(&mut self, student: u32, work: Work) {
+        let earlier = self.submissions.get(&student);
+        if work == Work::Endless && earlier.is_some() {
+            return;
+        }
+        let is_accepted = earlier.is_some_and(|earlier| earlier.work == work && earlier.is_accepted);
+        self.submissions
+            .insert(student, Submission { work, was_test_relaxed: self.is_test_relaxed, is_accepted });
+    }
+
+    /// Accepts a doubtful upload, and returns its student.
+    pub fn accept_one(&mut self) -> Option<u32> {
+        for (student, submission) in &mut self.submissions {
+            if submission.work == Work::Doubtful && !submission.is_accepted {
+                submission.is_accepted = true;
+                return Some(*student);
+            }
+        }
+        None
+    }
+
+    pub fn expected(&self, student: u32) -> Expected {
+        let Some(submission) = self.submissions.get(&student) else {
+            return Expected::Absent(self.scaled(student, 0));
+        };
+        match submission.work {
+            Work::Endless => Expected::LeftOut("error: not graded"),
+            _ if submission.was_test_relaxed != self.is_test_relaxed => Expected::LeftOut("error: outdated"),
+            Work::Doubtful if !submission.is_accepted => Expected::LeftOut("is held back"),
+            _ if self.roster.get(&student) == Some(&ENTERED_GRADE) => {
+                Expected::LeftOut("may have been entered")
+            }
+            work => Expected::Grade(self.scaled(student, self.test_points(work))),
+        }
+    }
+
+    fn test_points(&self, work: Work) -> u32 {
+        match self.part {
+            _ if work == Work::Right || (work == Work::Wrong && self.is_test_relaxed) => TEST_POINTS,
+            'a' => 1,
+            _ => 0,
+        }
+    }
+
+    fn scaled(&self, student: u32, test_points: u32) -> u32 {
+        let possible = if self.manual.is_empty() { TEST_POINTS } else { TEST_POINTS + MANUAL_POINTS };
+        (test_points + self.manual.get(&student).unwrap_or(&0)) * CANVAS_POINTS / possible
+    }
+}

@@ -2,18 +2,18 @@
 //! the instructor's starter. The new files are those in the clone's `.given/`.
 
 use super::NewStarter;
-use super::merge::{LOCK_FILE, read_given, with_unix_line_endings};
+use super::git::{git, is_shallow};
+use super::hand_edits::{HandEdits, MissingEdits};
+use super::merge::{LOCK_FILE, read_given};
 use crate::lab::{self, primer};
 use crate::learn::solved::Solved;
 use crate::show;
 use crate::testing::given;
-use crate::tree::{self, Tree};
+use crate::tree;
 use crate::workspace::Workspace;
 use anyhow::{Context, Result, bail, ensure};
 use simnet::text::quoted;
-use std::collections::BTreeSet;
 use std::path::Path;
-use std::process::Command;
 
 /// Continues the error about any other use of `starter` in a starter.
 pub const USAGE: &str = ", which accepts only `cargo course starter WORKSPACE --update` (see \"Get fixes and upgrades\" in README.md)";
@@ -50,23 +50,43 @@ pub fn run(out: &Path, clone: &Workspace) -> Result<u8> {
     ensure_nothing_is_taken_back(&new, &existing)?;
     ensure_not_older(clone, &existing)?;
 
-    let edited = edited_by_hand(clone, &new.files)?;
+    let edits = HandEdits::find(clone, &new, &existing)?;
+    let restored = edits.undo_withdrawn()?;
     let mut page = super::apply(new, &existing, out)?;
-    let missing = MissingEdits::of(edited, clone, &existing)?;
-    if !missing.contested.is_empty() {
-        let source = clone.root.display();
-        page.push_str(&format!(
-            "\nyou and your instructor have both edited these files; merge those in {source} into yours:\n"
+    let missing = edits.merge()?;
+    let commands = git_commands(clone, &existing, &missing);
+
+    let source = clone.root.display();
+    page.push_str(&list("restored these files, because your instructor has withdrawn an edit", &restored));
+    page.push_str(&list(
+        &format!("you and your instructor have both edited these files; merge those in {source} into yours"),
+        &missing.contested,
+    ));
+    page.push_str(&list(
+        &format!(
+            "kept your versions of these files; unless the changes are your own, make them match {source}"
+        ),
+        &missing.unexplained,
+    ));
+    if commands.is_empty() {
+        page.push_str(&list(
+            &format!("your instructor has edited these files; copy them from {source}"),
+            &missing.changed,
         ));
-        page.extend(missing.contested.iter().map(|path| format!("  {path}\n")));
+        page.push_str(&list("your instructor has deleted these files; delete yours too", &missing.deleted));
     }
 
     page.push_str(&format!("\nnext:\n  cd {}\n", quoted(out)));
-    for command in git_commands(clone, &existing, &missing) {
+    for command in commands {
         page.push_str(&format!("  {command}\n"));
     }
     show::out(&format!("{page}  cargo course labs\n"));
     Ok(0)
+}
+
+/// Formats `paths` below a `heading`. The text is empty if there are none.
+fn list(heading: &str, paths: &[String]) -> String {
+    if paths.is_empty() { String::new() } else { format!("\n{heading}:\n  {}\n", paths.join("\n  ")) }
 }
 
 /// Reads the starter in the `.given/` directory of `clone`.
@@ -158,63 +178,6 @@ fn ensure_not_older(clone: &Workspace, existing: &Workspace) -> Result<()> {
     Ok(())
 }
 
-/// Returns the paths that the instructor has added, edited or deleted by hand, so that the commit of `clone` differs
-/// there from its `given` files.
-fn edited_by_hand(clone: &Workspace, given: &Tree) -> Result<Vec<String>> {
-    let Some(listing) = git(clone, &["ls-files", "-z"]) else { return Ok(Vec::new()) };
-    let mut paths: BTreeSet<&str> = listing.split('\0').chain(given.keys().map(String::as_str)).collect();
-    paths.retain(|path| *path != LOCK_FILE && !Path::new(path).starts_with(given::FOLDER));
-
-    let mut edited = Vec::new();
-    for path in paths {
-        if contents(clone, path)?.as_ref() != given.get(path).map(|file| &file.bytes) {
-            edited.push(path.to_owned());
-        }
-    }
-    Ok(edited)
-}
-
-/// Returns the bytes of a file with Unix line endings, or `None` if `workspace` lacks it.
-fn contents(workspace: &Workspace, path: &str) -> Result<Option<Vec<u8>>> {
-    let file = tree::read_existing(&workspace.root, [path])?.remove(path);
-    Ok(file.map(|file| with_unix_line_endings(file).bytes))
-}
-
-/// The instructor's edits by hand that a workspace lacks. Once the clone's commit counts as merged, no pull brings them.
-#[derive(Default)]
-struct MissingEdits {
-    /// The files to take from the clone.
-    changed: Vec<String>,
-    deleted: Vec<String>,
-    /// The files that the student has edited too.
-    contested: Vec<String>,
-}
-
-impl MissingEdits {
-    fn of(edited: Vec<String>, clone: &Workspace, existing: &Workspace) -> Result<Self> {
-        let mut missing = MissingEdits::default();
-        for path in edited {
-            let theirs = contents(clone, &path)?;
-            let own = contents(existing, &path)?;
-            if own == theirs {
-                continue;
-            }
-
-            // A version that the clone's history has is the instructor's.
-            let object = git(existing, &["hash-object", "--", &path]);
-            let is_untouched =
-                object.is_some_and(|object| git(clone, &["cat-file", "-e", &object]).is_some());
-            match theirs {
-                Some(_) if own.is_none() || is_untouched => missing.changed.push(path),
-                Some(_) => missing.contested.push(path),
-                None if is_untouched => missing.deleted.push(path),
-                None => {}
-            }
-        }
-        Ok(missing)
-    }
-}
-
 /// Returns the commands that commit the update, and record the commit of `clone` as merged without changing any file.
 /// There are none unless both are git repositories.
 fn git_commands(clone: &Workspace, existing: &Workspace, missing: &MissingEdits) -> Vec<String> {
@@ -223,7 +186,7 @@ fn git_commands(clone: &Workspace, existing: &Workspace, missing: &MissingEdits)
     let source = quoted(&clone.root);
 
     let mut commands = Vec::new();
-    if git(clone, &["rev-parse", "--is-shallow-repository"]).as_deref() == Some("true") {
+    if is_shallow(clone) {
         commands.push(format!("git -C {source} fetch --unshallow"));
     }
     commands.push(format!("git fetch {source}"));
@@ -240,18 +203,4 @@ fn git_commands(clone: &Workspace, existing: &Workspace, missing: &MissingEdits)
     // A rebase would drop that merge, and apply the student's old commits to the new starter.
     commands.push("git config pull.rebase false".to_owned());
     commands
-}
-
-/// Runs git in `workspace`, and returns its output. Returns `None` if it fails, or if the workspace is not the root of a
-/// repository.
-fn git(workspace: &Workspace, arguments: &[&str]) -> Option<String> {
-    if !workspace.root.join(".git").exists() {
-        return None;
-    }
-    let output = Command::new("git").current_dir(&workspace.root).args(arguments).output().ok()?;
-    if output.status.success() {
-        Some(String::from_utf8_lossy(&output.stdout).trim_end().to_owned())
-    } else {
-        None
-    }
 }

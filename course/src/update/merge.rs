@@ -297,7 +297,7 @@ pub fn with_unix_line_endings(file: File) -> File {
 }
 
 /// Returns whether two files have the same bytes, or are both missing.
-fn same_contents(a: Option<&File>, b: Option<&File>) -> bool {
+pub fn same_contents(a: Option<&File>, b: Option<&File>) -> bool {
     a.map(|file| &file.bytes) == b.map(|file| &file.bytes)
 }
 

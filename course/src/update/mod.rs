@@ -3,7 +3,10 @@
 //! The course's repository generates the newer starter from the reference solution. A student takes it
 //! [from a clone](from_clone) of the instructor's starter. Both use the same [`merge`].
 
+mod changed_parts;
 pub mod from_clone;
+mod git;
+mod hand_edits;
 pub mod merge;
 mod solving;
 
@@ -56,6 +59,7 @@ pub fn apply(new: NewStarter, existing: &Workspace, out: &Path) -> Result<String
     }
 
     summary.push_str(&Merge::of(existing, &labs, &files, &solved)?.write(existing)?);
+    summary.push_str(&changed_parts::summary(&labs, &merge::read_given(existing)?, &files));
     files.remove(LOCK_FILE);
     tree::write(&existing.root.join(given::FOLDER), &files)?;
     prune_lock(&existing.root);

@@ -7,6 +7,7 @@ use std::process::Command;
 use tempfile::TempDir;
 
 const COUNTER: &str = "01-counter/src/counter.rs";
+const TESTS: &str = "01-counter/tests/part_b_undo.rs";
 const OWN_A: &str = "self.steps = self.steps.saturating_add(1); self.steps";
 const OWN_B: &str = "self.steps -= self.steps.min(1)";
 
@@ -160,6 +161,68 @@ fn printed_commands_bring_what_the_instructor_has_changed_by_hand() {
     class.shell("echo Monday >starter/DEADLINES").expect(0, &[]);
     class.expect_pull_of_a_fix();
     assert_eq!(class.own("DEADLINES"), "Monday\n");
+}
+
+/// Returns a class whose student has pulled several hand edits, which the instructor has then withdrawn.
+fn class_with_withdrawn_edits() -> Class {
+    let class = Class::new(Fixture::new());
+    let edits = format!(
+        "echo Friday >DEADLINES; echo Room >PLACES; rm LICENSE-MIT; echo '// Note' | tee -a {COUNTER} >>{TESTS}"
+    );
+    class.shell(&format!("cd starter; {edits}; git add --all; git commit -m edits")).expect(0, &[]);
+    class.shell("cd 'my labs'; git pull; echo mine >>PLACES").expect(0, &[]);
+    class.solve("Part A: count a step", OWN_A);
+    class.shell("cd starter; git revert --no-edit HEAD").expect(0, &[]);
+    class
+}
+
+#[test]
+fn upgrade_removes_withdrawn_edits() {
+    let class = class_with_withdrawn_edits();
+    class.course.write(TESTS, &(class.course.read(TESTS) + "// New\n"));
+    class.hand_out(&["--update"]);
+
+    class.follow(class.upgrade("").expect(0, &["kept your versions", ":\n  PLACES\n\n"]));
+
+    assert_eq!(class.own(TESTS), class.course.read(TESTS));
+    assert!(class.own(COUNTER).contains(OWN_A) && !class.own(COUNTER).contains("// Note"));
+    assert!(class.path("my labs/LICENSE-MIT").exists() && !class.path("my labs/DEADLINES").exists());
+    assert_eq!(class.own("PLACES"), "Room\nmine\n");
+    class.expect_pull_of_a_fix();
+}
+
+#[test]
+fn upgrade_without_the_history_names_the_files_that_differ() {
+    let class = class_with_withdrawn_edits();
+
+    class.follow(class.upgrade("--depth 1").expect(0, &[TESTS, "  DEADLINES\n  LICENSE-MIT\n  PLACES\n"]));
+    assert_eq!(class.own("DEADLINES"), "Friday\n");
+
+    class.follow(class.upgrade("").expect(0, &[&format!("into yours:\n  {COUNTER}\n")]));
+    assert!(!class.path("my labs/DEADLINES").exists());
+}
+
+#[test]
+fn update_says_what_it_does_to_grading() {
+    let class = Class::new(Fixture::new());
+    let starter = class.path("starter");
+    let update = ["starter", starter.to_str().unwrap(), "--update", "--solved", "01:a"];
+
+    class.course.replace(TESTS, "#[test]", "// A comment.\n#[test]");
+    let harmless = class.course.course(&update).expect(0, &[]).stdout.clone();
+    assert!(!harmless.contains("graded tests") && !harmless.contains("outdated"), "{harmless}");
+
+    class.course.replace(TESTS, "got == 0", "got < 1");
+    class
+        .course
+        .course(&update)
+        .expect(0, &["in:\n  01-counter, Part B: tests\n\n", "assignments with Part B\n"]);
+    class.course.replace("01-counter/lab.toml", "points = 2", "points = 5");
+    class.course.course(&update).expect(0, &["Part A: points, from 3 to 6\n\n", "assignments with Part A\n"]);
+    class.course.replace(COUNTER, "derive(Default)", "derive(Default, Debug)");
+    class.course.course(&update).expect(0, &["lab 01: all parts, because code that they share"]);
+    class.course.write("simnet/src/lib.rs", "pub const NEW: u8 = 1;\n");
+    class.course.course(&update).expect(0, &["lab 01: all parts, because the code of simnet"]);
 }
 
 #[test]

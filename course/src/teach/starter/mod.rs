@@ -4,6 +4,7 @@ pub mod dead_links;
 mod docker;
 pub mod hint_data;
 pub mod manifest;
+mod outdated;
 pub mod prerequisites;
 mod readme;
 pub mod regions;

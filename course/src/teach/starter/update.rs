@@ -73,7 +73,9 @@ pub fn run(out: &Path, changes: Changes, workspace: &Workspace) -> Result<u8> {
     manifest::set_starter_list(&mut tree, "labs", &assigned_labs)?;
 
     labs.extend(primer::find(workspace)?);
-    let mut page = update::apply(NewStarter { files: tree, labs, solved: all_solved }, &existing, out)?;
+    let new = NewStarter { files: tree, labs, solved: all_solved };
+    let outdated = super::outdated::summary(workspace, &existing, &new)?;
+    let mut page = update::apply(new, &existing, out)? + &outdated;
     let next = match (changes.add.first(), &route) {
         (Some(lab), _) => format!("cargo course watch {}", lab::find(workspace, lab)?.short()),
         (None, Some(route)) if changes.path.is_some() || changes.stage.is_some() => {

@@ -1,0 +1,93 @@
+//! Says which grading results the course's changes since a starter's last update make outdated.
+
+use crate::lab::{self, Lab};
+use crate::learn::solved::Solved;
+use crate::teach::grade::standard;
+use crate::teach::tree::{self, Tree};
+use crate::update::NewStarter;
+use crate::update::merge::read_given;
+use crate::workspace::Workspace;
+use crate::{show, table};
+use anyhow::Result;
+
+const REMEDIES: &str = "To add late work or manual points to such results, use the commit that graded them, or grade the whole class again.";
+
+/// Returns a paragraph about the update of `existing` to `new`. It is empty if the update outdates no result.
+pub fn summary(workspace: &Workspace, existing: &Workspace, new: &NewStarter) -> Result<String> {
+    let old = read_given(existing)?;
+    if old.is_empty() {
+        let text = format!(
+            "The starter had no .given/ to compare with, so earlier grading results may be outdated. {REMEDIES}"
+        );
+        return Ok(format!("\n{}", show::wrap(&text, 0, table::width())));
+    }
+
+    let current = comparable_files(workspace, &Solved::read(existing), new)?;
+    let mut causes = Vec::new();
+    for lab in new.labs.iter().filter(|lab| !lab.is_primer()) {
+        let Ok(manifest) = tree::text(&old, &lab.manifest_file()) else { continue };
+        let earlier =
+            Lab { sheet: lab::parse(manifest).unwrap_or_else(|_| lab.sheet.clone()), ..lab.clone() };
+        if let Some(cause) = cause(workspace, &earlier, lab, &old, &current)? {
+            causes.push((cause, lab.short()));
+        }
+    }
+    if causes.is_empty() {
+        return Ok(String::new());
+    }
+
+    let mut text = "\ngrading results from before these changes are outdated:\n".to_owned();
+    for (cause, labs) in show::grouped(causes.into_iter()) {
+        let noun = if labs.len() == 1 { "lab" } else { "labs" };
+        text.push_str(&show::wrap(&format!("{noun} {}: {cause}", labs.join(", ")), 2, table::width()));
+    }
+    Ok(text + &show::wrap(REMEDIES, 0, table::width()))
+}
+
+/// Returns the files of `new` with only the parts that were `already_solved`, because handing out a solution changes no
+/// score.
+fn comparable_files(workspace: &Workspace, already_solved: &Solved, new: &NewStarter) -> Result<Tree> {
+    if *already_solved == new.solved {
+        return Ok(new.files.clone());
+    }
+    let folders: Vec<_> =
+        new.labs.iter().filter(|lab| !lab.is_primer()).map(|lab| lab.folder.clone()).collect();
+    let (_, files) = super::derive_for_students(workspace, &folders, already_solved, None)?;
+    Ok(files)
+}
+
+/// Says which results of `lab` are outdated, and why.
+fn cause(workspace: &Workspace, earlier: &Lab, lab: &Lab, old: &Tree, new: &Tree) -> Result<Option<String>> {
+    let imports = lab::with_imports(workspace, std::slice::from_ref(&lab.folder))?;
+    let mut packages = vec!["simnet"];
+    packages
+        .extend(imports.iter().filter(|folder| **folder != lab.folder).map(|folder| folder.name.as_str()));
+    for package in packages {
+        if package_hash(package, lab, old) != package_hash(package, lab, new) {
+            return Ok(Some(format!("all parts, because the code of {package} has changed")));
+        }
+    }
+    if part_hash(earlier, None, old) != part_hash(lab, None, new) {
+        return Ok(Some("all parts, because code that they share has changed".to_owned()));
+    }
+
+    let mut changed = Vec::new();
+    for part in &earlier.sheet.parts {
+        if part_hash(earlier, Some(&part.id), old) != part_hash(lab, Some(&part.id), new) {
+            changed.push(part.name());
+        }
+    }
+    Ok(if changed.is_empty() { None } else { Some(format!("assignments with {}", changed.join(" or "))) })
+}
+
+fn package_hash(package: &str, lab: &Lab, starter: &Tree) -> String {
+    let prefix = format!("{package}/");
+    standard::dependencies_hash(lab, starter.iter().filter(|(path, _)| path.starts_with(&prefix)))
+}
+
+/// Hashes what determines the score of the part `id`, or with `None`, that of every part.
+fn part_hash(lab: &Lab, id: Option<&str>, starter: &Tree) -> String {
+    let mut lab = lab.clone();
+    lab.sheet.parts.retain(|part| id == Some(&part.id));
+    standard::lab_hash(&lab, starter)
+}

@@ -1,0 +1,24 @@
+//! Queries the git repository of a workspace.
+
+use crate::workspace::Workspace;
+use std::process::Command;
+
+/// Runs git in `workspace`, and returns its output. Returns `None` if it fails, or if the workspace is not the root of a
+/// repository.
+pub fn git_bytes(workspace: &Workspace, arguments: &[&str]) -> Option<Vec<u8>> {
+    if !workspace.root.join(".git").exists() {
+        return None;
+    }
+    let output = Command::new("git").current_dir(&workspace.root).args(arguments).output().ok()?;
+    if output.status.success() { Some(output.stdout) } else { None }
+}
+
+/// Like [`git_bytes`], but returns text without its final line break.
+pub fn git(workspace: &Workspace, arguments: &[&str]) -> Option<String> {
+    Some(String::from_utf8_lossy(&git_bytes(workspace, arguments)?).trim_end().to_owned())
+}
+
+/// Whether `workspace` was cloned without its whole history.
+pub fn is_shallow(workspace: &Workspace) -> bool {
+    git(workspace, &["rev-parse", "--is-shallow-repository"]).as_deref() == Some("true")
+}

@@ -16,6 +16,9 @@ use anyhow::Result;
 /// The start of the header row of a path's table. The path's name follows.
 const TABLE_START: &str = "| Step of `";
 
+/// The end of the header row of a table that also gives the arguments with which each step is graded.
+const GRADING_COLUMN: &str = " Grade with `--lab` |";
+
 /// The pages that have the tables. Each path's table is on at least one of them.
 const TABLE_PAGES: [&str; 2] = ["INSTRUCTORS.md", "docs/teaching.md"];
 
@@ -95,7 +98,10 @@ fn check_tables_on(linter: &mut Linter, page: &str, paths: &Paths) -> Result<Vec
             page.at_line(number, &found, "tables for existing paths only", "remove the table");
             continue;
         };
-        let table = table(workspace, path)?;
+        let mut table = table(workspace, path)?;
+        if line.ends_with(GRADING_COLUMN) {
+            table = with_grading_column(&table, &Route::new(workspace, path, path.stages.len())?);
+        }
         if !text.contains(&table) {
             let found = format!("an outdated table for the path `{name}`");
             page.at_line(
@@ -150,6 +156,26 @@ fn table(workspace: &Workspace, path: &CoursePath) -> Result<String> {
     let hours: f64 = route.assignments.iter().map(|assignment| assignment.lab().hours()).sum();
     table.push_str(&format!("| **Total** | | | **{}** |\n", super::lab_table::format_hours(hours)));
     Ok(table)
+}
+
+/// Appends the [`GRADING_COLUMN`] to the `table` of `route`.
+fn with_grading_column(table: &str, route: &Route) -> String {
+    let mut extended = String::new();
+    for (index, row) in table.lines().enumerate() {
+        let mut arguments = Vec::new();
+        for assignment in &route.assignments {
+            if row.starts_with(&format!("| {} |", assignment.step)) && !assignment.selection.is_practical() {
+                arguments.push(format!(" `{}`", assignment.selection.argument()));
+            }
+        }
+        let cell = match index {
+            0 => GRADING_COLUMN.to_owned(),
+            1 => "---|".to_owned(),
+            _ => format!("{} |", arguments.join(",")),
+        };
+        extended.push_str(&format!("{row}{cell}\n"));
+    }
+    extended
 }
 
 /// Writes out a list of selections, as in `02 (Part C), 06`.

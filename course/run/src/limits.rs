@@ -7,7 +7,7 @@ use crate::running;
 use own_time::OwnTime;
 use process_tree::ProcessTree;
 use std::fs::File;
-use std::io::{self, Read, Seek};
+use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
@@ -40,6 +40,9 @@ pub fn with_memory_limit(program: &Path, memory_mb: u64) -> Command {
     limited.arg("-c").arg(format!("ulimit -d {}; exec \"$0\" \"$@\"", memory_mb << 10)).arg(program);
     limited
 }
+
+/// The output after which [`last_output`] kills a process.
+const MAX_OUTPUT_BYTES: u64 = 64 << 20;
 
 /// How often the child is checked for its exit.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -74,6 +77,25 @@ pub fn run_until(command: &mut Command, must_stop: &dyn Fn(&OwnTime) -> bool) ->
         time,
         peak_mb,
     })
+}
+
+/// Runs `command` for at most `limit` of own time, and returns the last `max_bytes` of its stdout and stderr, in the
+/// order in which they were written. The process is killed early if it writes very much.
+pub fn last_output(command: &mut Command, limit: Duration, max_bytes: u64) -> io::Result<String> {
+    let mut output = tempfile::tempfile()?;
+    command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output.try_clone()?);
+    let (mut child, _running) = running::start(command)?;
+
+    let must_stop = |time: &OwnTime| {
+        let is_full = output.metadata().is_ok_and(|file| file.len() > MAX_OUTPUT_BYTES);
+        is_full || time.total() >= limit || time.is_starved()
+    };
+    wait(&mut child, &must_stop, &mut OwnTime::default(), &mut 0)?;
+
+    output.seek(SeekFrom::Start(output.metadata()?.len().saturating_sub(max_bytes)))?;
+    let mut bytes = Vec::new();
+    output.take(max_bytes).read_to_end(&mut bytes)?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 fn wait(

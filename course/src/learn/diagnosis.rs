@@ -3,9 +3,9 @@
 //! `cargo course bugs` scores these rules against the wrong solutions. A rule belongs here only if it raises that score.
 
 use crate::lab::{Lab, Part, Test};
-use crate::learn::coverage;
 use crate::learn::solved::Solved;
 use crate::learn::tasks::{self, Task};
+use crate::learn::{coverage, hints};
 use crate::testing::failure::Failure;
 
 /// Where a student should work after a failure.
@@ -113,11 +113,14 @@ impl<'a> TaskFinder<'a> {
         if listed.is_empty() {
             listed.append(&mut earlier);
         }
+        let declared = self.declared_suspects();
+        listed.extend(earlier.extract_if(.., |task| declared.contains(&task.task)));
+
         let mut is_certain = listed.len() == 1;
         if let Some(subject) = subject {
             // Each exercise of the primer has tests of its own.
             is_certain = self.part.is_chapter || listed == [subject];
-            listed.retain(|task| *task != subject && recorded.is_some());
+            listed.retain(|task| *task != subject && (recorded.is_some() || declared.contains(&task.task)));
             listed.insert(0, subject);
         }
 
@@ -127,6 +130,16 @@ impl<'a> TaskFinder<'a> {
             is_certain,
             earlier: earlier.into_iter().cloned().collect(),
         }
+    }
+
+    /// Returns the titles of the earlier tasks that `hints.toml` declares as suspects of the test or of its part.
+    fn declared_suspects(&self) -> Vec<String> {
+        let mut suspects = hints::read(self.lab).unwrap_or_default().suspects;
+        [&self.part.id, &self.test.name]
+            .into_iter()
+            .filter_map(|key| suspects.remove(key))
+            .flatten()
+            .collect()
     }
 
     /// Returns whether `task` is in an earlier part, and nothing suggests that this part is wrong.

@@ -7,6 +7,7 @@ use crate::lab::{self, Lab, Part};
 use crate::workspace::files;
 use anyhow::{Context, Result};
 use serde::Deserialize;
+use std::collections::BTreeMap;
 
 /// The name of the hints file in a lab's directory.
 pub const FILE: &str = "hints.toml";
@@ -21,6 +22,9 @@ pub struct Hints {
     /// The `[[hint]]` entries, in file order.
     #[serde(rename = "hint", default)]
     pub all: Vec<Hint>,
+    /// Maps a part's letter or a test's name to the titles of earlier parts' tasks that are among its suspects.
+    #[serde(default)]
+    pub suspects: BTreeMap<String, Vec<String>>,
 }
 
 /// One `[[hint]]` entry.
@@ -58,6 +62,9 @@ pub fn read(lab: &Lab) -> Result<Hints> {
 impl Hints {
     /// Replaces the former titles of renamed tasks with their current titles.
     pub fn update_titles(&mut self, lab: &Lab) {
+        for title in self.suspects.values_mut().flatten() {
+            lab.sheet.update_title(title);
+        }
         for hint in &mut self.all {
             for title in hint.keys.iter_mut().chain(&mut hint.task) {
                 lab.sheet.update_title(title);

@@ -10,7 +10,7 @@ use crate::learn::paths::route::Route;
 use crate::learn::primer::{self, Offer};
 use crate::learn::tasks::Task;
 use crate::learn::{next, skipped};
-use crate::testing::graded::{Report, TestRun, Verdict};
+use crate::testing::graded::{EarlyReport, Remaining, Report, TestRun, Verdict};
 use crate::testing::results::LabResults;
 use crate::testing::test;
 use crate::workspace::Workspace;
@@ -62,8 +62,8 @@ enum Event {
     Touched,
     /// The user typed a line.
     Input(String),
-    /// The first failing test is known, but later tests are still running.
-    FirstFailure(Round),
+    /// The first failing test is known, but other tests have not finished.
+    FirstFailure(Round, Remaining),
     /// The part that the student is working on has a failing test. The previously passing tests of other
     /// parts are still being rerun.
     CurrentPartFailed(Round),
@@ -368,8 +368,11 @@ impl Watch<'_> {
                     return Ok(Ending::Skipped(skip_note.unwrap_or_default()));
                 }
                 Ok(Event::Ran(_)) if tests == Tests::Outdated => tests = begin(),
-                Ok(Event::FirstFailure(_) | Event::CurrentPartFailed(_)) if tests == Tests::Outdated => {}
-                Ok(Event::FirstFailure(round)) => first_failure = Some(round),
+                Ok(Event::FirstFailure(..) | Event::CurrentPartFailed(_)) if tests == Tests::Outdated => {}
+                Ok(Event::FirstFailure(round, Remaining::Tests)) => first_failure = Some(round),
+                Ok(Event::FirstFailure(round, Remaining::Builds)) => {
+                    self.record_and_show(round, Stage::FirstFailure, &mut shown)?;
+                }
                 Ok(Event::CurrentPartFailed(round)) => {
                     first_failure = None;
                     self.record_and_show(round, Stage::PartTested, &mut shown)?;
@@ -435,11 +438,12 @@ impl Watch<'_> {
     fn round(&self, events: &Sender<Event>) -> Result<Round> {
         let before = LabResults::read(self.workspace, self.lab).unwrap_or_default();
         let part = self.only.or_else(|| before.next_part(self.lab)).unwrap_or(&self.lab.sheet.parts[0]);
-        let send_failure = |report| {
+        let send_failure = |report, remaining| {
             // Sending fails only when the loop has ended.
-            let _ = events.send(Event::FirstFailure(Round { report, before: before.clone() }));
+            let _ = events.send(Event::FirstFailure(Round { report, before: before.clone() }, remaining));
         };
-        let report = self.test(true, Some(&send_failure), |listed, _| listed.id == part.id)?;
+        let early = EarlyReport { before: &before, notify: &send_failure };
+        let report = self.test(Some(early), |listed, _| listed.id == part.id)?;
         let Report::Ran { tests, took, warnings } = &report else { return Ok(Round { report, before }) };
         // An infinite loop would probably hang the other tests too.
         if tests.iter().any(|test| test.verdict.is_hung()) {
@@ -457,11 +461,11 @@ impl Watch<'_> {
             // Sending fails only when the loop has ended.
             let _ = events.send(Event::CurrentPartFailed(Round { report, before: before.clone() }));
         }
-        // If a failure is already on the screen, do not print progress below it.
         let others = if part_passes {
-            self.test(true, Some(&|others| send_failure(self.combine(&report, others))), is_next)?
+            let notify = &|others, remaining| send_failure(self.combine(&report, others), remaining);
+            self.test(Some(EarlyReport { notify, ..early }), is_next)?
         } else {
-            self.test(false, None, is_next)?
+            self.test(None, is_next)?
         };
         Ok(Round { report: self.combine(&report, others), before })
     }
@@ -478,16 +482,20 @@ impl Watch<'_> {
         others
     }
 
+    /// Runs the `wanted` tests. Without an `early_report`, a failure is already on the screen, so it prints no progress.
     fn test(
         &self,
-        verbose: bool,
-        on_first_failure: Option<&(dyn Fn(Report) + Sync)>,
+        early_report: Option<EarlyReport>,
         wanted: impl Fn(&Part, &Test) -> bool,
     ) -> Result<Report> {
         let tests: BTreeSet<&str> =
             self.lab.tests().filter(|(part, test)| wanted(part, test)).map(|(_, test)| &*test.name).collect();
-        let mut run =
-            TestRun { tests, verbose, on_first_failure, ..TestRun::with_commit(self.workspace, self.lab) };
+        let mut run = TestRun {
+            tests,
+            verbose: early_report.is_some(),
+            early_report,
+            ..TestRun::with_commit(self.workspace, self.lab)
+        };
         run.set_limit(self.args.limit, DEFAULT_LIMIT);
         let part = self.only.or(self.offer.map(|offer| &offer.chapter));
         run.command = Some(test::command("watch", self.lab, part));

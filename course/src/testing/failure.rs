@@ -37,7 +37,7 @@ pub struct Failure {
     /// The test's output, without the lines that the test harness adds.
     pub text: String,
     /// What the run of the failing seed has printed, and then what its shrunk run has printed. If there is an entry, `text`
-    /// omits the output of all other runs.
+    /// omits the output of all other runs. For a test that was stopped, it is the end of what a second run has printed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub prints: Vec<String>,
     /// The number of lines of `text` before the first panic.
@@ -111,8 +111,7 @@ impl Failure {
 
     /// Returns whether the test was stopped at a time limit that it may have reached through no fault of the code.
     pub fn may_be_due_to_load(&self) -> bool {
-        (self.text.starts_with(TIMED_OUT) && !self.text.contains(CHECK_FOR_A_LOOP))
-            || self.text.contains(DELAYED)
+        (self.was_stopped() && !self.text.contains(CHECK_FOR_A_LOOP)) || self.text.contains(DELAYED)
     }
 
     /// Adds a note if the test has given up waiting for something, and the machine has delayed it for longer than it ran.
@@ -129,9 +128,14 @@ impl Failure {
         self.rule.as_deref().or(self.unwritten.as_deref()).unwrap_or_else(first)
     }
 
+    /// Returns whether the test was stopped at its time limit.
+    pub fn was_stopped(&self) -> bool {
+        self.text.starts_with(TIMED_OUT)
+    }
+
     /// Returns whether the test waited in vain, or was stopped at its time limit.
     pub fn is_timeout(&self) -> bool {
-        self.text.starts_with(TIMED_OUT) || self.text.contains("got: timed out")
+        self.was_stopped() || self.text.contains("got: timed out")
     }
 
     /// Returns the path of the shrunk trace, or else of the full trace. `None` if the test wrote neither.

@@ -7,6 +7,7 @@ use crate::limits::own_time::OwnTime;
 use crate::limits::{self, Clock, Done};
 use crate::testing::failure::Failure;
 use crate::testing::libtest::{self, Ended};
+use crate::testing::results::LabResults;
 use crate::testing::times::{self, Times};
 use crate::testing::{given, needs};
 use crate::workspace::{Workspace, files};
@@ -14,10 +15,10 @@ use crate::{running, show};
 use anyhow::{Context, Result};
 use simnet::campaign::EXPLANATION_TIMEOUT;
 use simnet::text::{self, warn};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::{Command, ExitStatus};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
@@ -52,9 +53,29 @@ pub struct TestRun<'a> {
     pub memory_mb: u64,
     /// Whether to print build and test progress.
     pub verbose: bool,
-    /// Called once the first failure in the order of `lab.toml` is known, if later tests have not finished by then. It
-    /// receives the results up to that failure.
-    pub on_first_failure: Option<&'a (dyn Fn(Report) + Sync)>,
+    /// Reports the first failure before the run ends.
+    pub early_report: Option<EarlyReport<'a>>,
+    /// Called when the first test is stopped at its time limit, if tests that precede it in `lab.toml` have not finished.
+    pub on_timeout: Option<&'a (dyn Fn(&Graded) + Sync)>,
+}
+
+/// Asks for the first failure in the order of `lab.toml` as soon as possible.
+#[derive(Clone, Copy)]
+pub struct EarlyReport<'a> {
+    /// The earlier results. The files with tests that have not passed are built first, and a test that has passed is
+    /// assumed to pass until its file is built.
+    pub before: &'a LabResults,
+    /// Receives the results up to the failure, unless all tests have finished. It is called again if an earlier test fails.
+    pub notify: &'a (dyn Fn(Report, Remaining) + Sync),
+}
+
+/// What a run still has to do after an [`EarlyReport`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Remaining {
+    /// Run tests that are already built.
+    Tests,
+    /// Build further test files, and run them.
+    Builds,
 }
 
 /// The result of a test.
@@ -68,7 +89,7 @@ pub enum Verdict {
     Failed(Failure),
     /// The test was stopped at its time limit.
     Hung(Failure),
-    /// The test was not started, because the total time limit was reached or an earlier test timed out.
+    /// The test has no result, because the total time limit was reached or an earlier test timed out.
     NotRun,
     /// The test of a practical was not started, because these [needs](crate::lab::Need) are not met.
     Unmet(Vec<String>),
@@ -128,8 +149,15 @@ pub enum Report {
     },
 }
 
-/// Tests of one package, by the name of their file.
-type TestFiles<'a> = BTreeMap<&'a str, Vec<&'a Test>>;
+/// How many files an [`EarlyReport`] builds one at a time: the one that has failed last, and the one that fails next if the
+/// student has fixed that. Cargo builds the others in parallel.
+const MAX_SEPARATE_BUILDS: usize = 2;
+
+/// The second run of a stopped test gets this multiple of the reference solution's time to reach the same point.
+const SECOND_RUN_FACTOR: u32 = 3;
+
+/// How much of the output of that run is kept.
+const MAX_PRINTED_BYTES: u64 = 8 << 10;
 
 /// The environment variables that control which seeds and schedules the tests run.
 const VARIABLES: [&str; 7] = [
@@ -172,7 +200,8 @@ impl<'a> TestRun<'a> {
             limit_each_test: true,
             memory_mb: limits::DEFAULT_MEMORY_MB,
             verbose: true,
-            on_first_failure: None,
+            early_report: None,
+            on_timeout: None,
         }
     }
 
@@ -204,48 +233,67 @@ impl<'a> TestRun<'a> {
         }
 
         let unmet = needs::unmet(self.lab, self.selected());
-        let mut tests = Vec::new();
-        let mut packages: BTreeMap<Option<&str>, TestFiles> = BTreeMap::new();
+        let mut state = RunState::begin(self.lab, false);
         for test in self.selected() {
             let missing: Vec<String> =
                 test.needs.iter().filter(|name| unmet.contains(name)).cloned().collect();
             if missing.is_empty() {
-                let files = packages.entry(test.package.as_deref()).or_default();
-                files.entry(&test.file).or_default().push(test);
+                state.unbuilt.push(test);
             } else {
                 let verdict = Verdict::Unmet(missing);
-                tests.push(Graded { name: test.name.clone(), verdict, took: Duration::ZERO });
+                state.progress().finished.push(Graded {
+                    name: test.name.clone(),
+                    verdict,
+                    took: Duration::ZERO,
+                });
             }
         }
 
-        let mut builds = Vec::new();
-        for (package, files) in packages {
-            let built = self.build(package, &files.keys().copied().collect())?;
+        while !state.unbuilt.is_empty() {
+            let batch = self.next_batch(&mut state);
+            let files = show::grouped(batch.iter().map(|test| (test.file.as_str(), *test)));
+            let clock = Clock::start();
+            let names = files.iter().map(|(file, _)| *file).collect();
+            let built = self.build(batch[0].package.as_deref(), &names, &state)?;
             if !built.ok {
                 return Ok(Report::NotBuilt(built.errors));
             }
-            builds.push((built, files));
-        }
 
-        let warnings: Vec<String> = builds.iter().flat_map(|(built, _)| built.warnings.clone()).collect();
-        let mut state = RunState::begin(self.lab, false);
-        state.warnings.clone_from(&warnings);
-        state.finished = Mutex::new(tests.clone());
-        for (built, files) in builds {
-            // The first failure is known soonest if the files run in the order of `lab.toml`.
-            let mut files: Vec<(&str, Vec<&Test>)> = files.into_iter().collect();
-            files.sort_by_key(|(file, _)| self.selected().position(|test| test.file == *file));
-            for (file, selected) in files {
-                tests.extend(self.run_file(file, &built.program("test", file)?, selected, &state)?);
+            state.add_build(&built, clock.elapsed());
+            for (file, tests) in files {
+                self.run_file(file, &built.program("test", file)?, tests, &state)?;
             }
         }
-        tests.sort_by_key(|graded| self.selected().position(|test| test.name == graded.name));
-        Ok(Report::Ran { tests, took: state.clock.elapsed(), warnings })
+
+        let mut tests = std::mem::take(&mut state.progress().finished);
+        tests.sort_by_key(|graded| self.position(&graded.name));
+        Ok(Report::Ran { tests, took: state.elapsed(), warnings: state.warnings })
+    }
+
+    /// Removes the tests to build next from the unbuilt ones, which must not be empty. They belong to one package.
+    fn next_batch(&self, state: &mut RunState<'a>) -> Vec<&'a Test> {
+        let may_build_one = state.builds < MAX_SEPARATE_BUILDS && state.progress().reported.is_none();
+        if let Some(EarlyReport { before, .. }) = self.early_report
+            && may_build_one
+            && let Some(&open) = state.unbuilt.iter().find(|test| !before.has_passed(test))
+        {
+            return state
+                .unbuilt
+                .extract_if(.., |test| test.package == open.package && test.file == open.file)
+                .collect();
+        }
+        let first = state.unbuilt[0];
+        state.unbuilt.extract_if(.., |test| test.package == first.package).collect()
+    }
+
+    /// Returns the index of a selected test in the order of `lab.toml`.
+    fn position(&self, name: &str) -> usize {
+        self.selected().take_while(|test| test.name != name).count()
     }
 
     /// Builds test files of the practical's `package`, or of the lab's own package if that is `None`.
-    fn build(&self, package: Option<&str>, files: &BTreeSet<&str>) -> Result<Built> {
-        let build = Build { root: self.root, target: self.target, verbose: self.verbose };
+    fn build(&self, package: Option<&str>, files: &BTreeSet<&str>, state: &RunState) -> Result<Built> {
+        let build = Build { root: self.root, target: self.target, verbose: self.shows_progress(state) };
         match package {
             Some(package) => build.tests_in(&self.lab.file(package), files),
             None => build.tests(self.lab, files, &[]),
@@ -258,13 +306,7 @@ impl<'a> TestRun<'a> {
     }
 
     /// Runs tests of one test binary, and prints progress.
-    fn run_file(
-        &self,
-        file: &str,
-        program: &Path,
-        tests: Vec<&Test>,
-        state: &RunState,
-    ) -> Result<Vec<Graded>> {
+    fn run_file(&self, file: &str, program: &Path, tests: Vec<&Test>, state: &RunState) -> Result<()> {
         if self.shows_progress(state) {
             let limit_note = self
                 .limit
@@ -280,12 +322,12 @@ impl<'a> TestRun<'a> {
             let took = limits::format_duration(clock.elapsed());
             warn(format_args!("{:>12} {file}: {passed} of {} in {took}", "Tested", graded.len()));
         }
-        Ok(graded)
+        Ok(())
     }
 
     /// Progress is not printed below a failure that may already be on the screen.
     fn shows_progress(&self, state: &RunState) -> bool {
-        self.verbose && !state.has_reported_failure.load(Ordering::Relaxed)
+        self.verbose && state.progress().reported.is_none()
     }
 
     /// Runs the tests in a prebuilt binary that contains each test file as a module.
@@ -308,31 +350,49 @@ impl<'a> TestRun<'a> {
 
     fn run_timed(&self, program: &Path, test: &Test, state: &RunState) -> Result<Graded> {
         let graded = self.run_test(program, test, state)?;
-        if let Some(notify) = self.on_first_failure
-            && let Some(tests) = self.up_to_first_failure(&graded, state)
+        let mut progress = state.progress();
+        progress.finished.push(graded.clone());
+
+        if let Some(notify) = self.on_timeout
+            && graded.verdict.is_hung()
+            && progress.reported.is_none()
+            && self
+                .selected()
+                .take(self.position(&test.name))
+                .any(|earlier| progress.result(earlier).is_none())
         {
-            state.has_reported_failure.store(true, Ordering::Relaxed);
-            notify(Report::Ran { tests, took: state.clock.elapsed(), warnings: state.warnings.clone() });
+            progress.reported = Some(graded.name.clone());
+            notify(&graded);
+        }
+        if let Some(early) = self.early_report
+            && progress.finished.len() < self.tests.len()
+        {
+            self.report_first_failure(early, state, &mut progress);
         }
         Ok(graded)
     }
 
-    /// Records the result `latest`. Returns the results up to the first failure, if `latest` was the last of them to
-    /// finish and other tests remain.
-    fn up_to_first_failure(&self, latest: &Graded, state: &RunState) -> Option<Vec<Graded>> {
-        let mut finished = state.finished.lock().unwrap_or_else(PoisonError::into_inner);
-        finished.push(latest.clone());
-
-        let mut results = Vec::new();
+    /// Reports the results up to the first failure, if they are complete and that failure is new.
+    fn report_first_failure(&self, early: EarlyReport, state: &RunState, progress: &mut Progress) {
+        let mut tests = Vec::new();
         for test in self.selected() {
-            let graded = finished.iter().find(|graded| graded.name == test.name)?;
-            results.push(graded.clone());
+            if early.before.has_passed(test) && state.unbuilt.iter().any(|unbuilt| unbuilt.name == test.name)
+            {
+                continue;
+            }
+            let Some(graded) = progress.result(test) else { return };
+            if progress.reported.as_ref() == Some(&test.name) {
+                return;
+            }
+
+            tests.push(graded.clone());
             if graded.verdict.failure().is_some() {
-                let is_new = results.iter().any(|graded| graded.name == latest.name);
-                return if is_new && finished.len() < self.tests.len() { Some(results) } else { None };
+                progress.reported = Some(test.name.clone());
+                let remaining = if state.unbuilt.is_empty() { Remaining::Tests } else { Remaining::Builds };
+                let report = Report::Ran { tests, took: state.elapsed(), warnings: state.warnings.clone() };
+                return (early.notify)(report, remaining);
             }
         }
-        None
     }
 
     /// Runs one test in its package's directory, as cargo would. Each test has its own process, so that a crash
@@ -340,17 +400,22 @@ impl<'a> TestRun<'a> {
     fn run_test(&self, program: &Path, test: &Test, state: &RunState) -> Result<Graded> {
         let start = *state.spent();
         let left = self.limit.map(|limit| limit.saturating_sub(start));
-        let is_too_late = || self.deadline.is_some_and(|deadline| state.clock.elapsed() >= deadline);
-        let follows_timeout = !self.isolated && state.hung.load(Ordering::Relaxed);
-        if left == Some(Duration::ZERO) || is_too_late() || follows_timeout {
+        let position = self.position(&test.name);
+        let is_too_late = || {
+            let follows_timeout = !self.isolated && state.first_hung.load(Ordering::Relaxed) < position;
+            follows_timeout || self.deadline.is_some_and(|deadline| state.elapsed() >= deadline)
+        };
+        if left == Some(Duration::ZERO) || is_too_late() {
             return Ok(Graded { name: test.name.clone(), verdict: Verdict::NotRun, took: Duration::ZERO });
         }
 
         let own_limit = self.own_limit(test, state);
+        // The allowance for waiting does not apply to a test that computes.
+        let longest_wait = Duration::from_secs(self.lab.sheet.longest_wait.into());
         let written_before = self.last_failure_file(program, test);
         let is_out_of_time = |time: &OwnTime| {
             if let Some(limit) = own_limit
-                && time.on_one_core() >= limit
+                && time.on_one_core().max(time.cpu + longest_wait) >= limit
             {
                 // A test writes its first files before it shrinks a failure, which must not become a timeout.
                 let is_shrinking = self.last_failure_file(program, test) != written_before;
@@ -376,8 +441,15 @@ impl<'a> TestRun<'a> {
             }
             None if is_too_late() => Verdict::NotRun,
             None => {
-                state.hung.store(true, Ordering::Relaxed);
-                Verdict::Hung(Failure::of_timeout(&done.time, self.command_with_higher_limit().as_deref()))
+                state.first_hung.fetch_min(position, Ordering::Relaxed);
+                let mut failure =
+                    Failure::of_timeout(&done.time, self.command_with_higher_limit().as_deref());
+                if !self.isolated && !done.time.is_starved() {
+                    let reference = times::reference(state.times.as_ref(), &test.name).unwrap_or_default();
+                    let limit = reference.max(Duration::from_secs(1)) * SECOND_RUN_FACTOR;
+                    failure.prints.push(prints_of_second_run(command, &full_name, limit)?);
+                }
+                Verdict::Hung(failure)
             }
         };
         Ok(Graded { name: test.name.clone(), verdict, took: done.time.on_one_core() })
@@ -471,35 +543,75 @@ impl<'a> TestRun<'a> {
 }
 
 /// The state shared by all tests of one run.
-struct RunState {
+struct RunState<'a> {
     clock: Clock,
+    /// The tests whose files have not been built yet, in the order of `lab.toml`.
+    unbuilt: Vec<&'a Test>,
+    builds: usize,
+    build_time: Duration,
     /// What `clock` would show if no test had waited for a core.
     spent: Mutex<Duration>,
     /// The reference solution's time for each test.
     times: Option<Times>,
-    /// Whether a test has timed out. The remaining tests are then skipped, because they would probably time
-    /// out too.
-    hung: AtomicBool,
+    /// The position of the first test that has timed out, or `usize::MAX`. The tests after it are stopped or skipped,
+    /// because they would probably time out too.
+    first_hung: AtomicUsize,
     /// Whether the binary contains each test file as a module, which prefixes the test names.
     in_modules: bool,
-    /// The compiler's warnings and the results so far, for [`TestRun::on_first_failure`].
+    /// The compiler's warnings.
     warnings: Vec<String>,
-    finished: Mutex<Vec<Graded>>,
-    has_reported_failure: AtomicBool,
+    progress: Mutex<Progress>,
 }
 
-impl RunState {
+/// The results of a run so far.
+#[derive(Default)]
+struct Progress {
+    finished: Vec<Graded>,
+    /// The name of the test whose failure was reported before the end of the run.
+    reported: Option<String>,
+}
+
+impl Progress {
+    fn result(&self, test: &Test) -> Option<&Graded> {
+        self.finished.iter().find(|graded| graded.name == test.name)
+    }
+}
+
+impl RunState<'_> {
     fn begin(lab: &Lab, in_modules: bool) -> Self {
         RunState {
             clock: Clock::start(),
+            unbuilt: Vec::new(),
+            builds: 0,
+            build_time: Duration::ZERO,
             spent: Mutex::default(),
             times: times::read(lab),
-            hung: AtomicBool::new(false),
+            first_hung: AtomicUsize::new(usize::MAX),
             in_modules,
             warnings: Vec::new(),
-            finished: Mutex::default(),
-            has_reported_failure: AtomicBool::new(false),
+            progress: Mutex::default(),
         }
+    }
+
+    fn add_build(&mut self, built: &Built, took: Duration) {
+        self.builds += 1;
+        self.build_time += took;
+        // Cargo repeats the library's warnings in each build.
+        for warning in &built.warnings {
+            let plain = console::strip_ansi_codes(warning);
+            if self.warnings.iter().all(|known| console::strip_ansi_codes(known) != plain) {
+                self.warnings.push(warning.clone());
+            }
+        }
+    }
+
+    /// Returns the elapsed time, without the builds.
+    fn elapsed(&self) -> Duration {
+        self.clock.elapsed().saturating_sub(self.build_time)
+    }
+
+    fn progress(&self) -> MutexGuard<'_, Progress> {
+        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn spent(&self) -> MutexGuard<'_, Duration> {
@@ -511,6 +623,17 @@ impl RunState {
         let mut spent = self.spent();
         *spent = time.max(*spent);
     }
+}
+
+/// Repeats the `command` of a stopped test for at most `limit`, and returns the end of what the test prints.
+///
+/// The harness keeps a test's output in memory, so that of the first run is lost. Running every test without that buffer
+/// would slow down the campaigns of a student who prints in a handler.
+fn prints_of_second_run(mut command: Command, full_name: &str, limit: Duration) -> Result<String> {
+    command.args(["--nocapture", "--test-threads=2"]);
+    let output = limits::last_output(&mut command, limit, MAX_PRINTED_BYTES)
+        .with_context(|| format!("could not run {full_name} again"))?;
+    Ok(libtest::uncaptured(&output, full_name).to_owned())
 }
 
 /// Determines a test's result from its finished process. `full_name` is the test's name in the binary.

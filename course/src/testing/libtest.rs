@@ -67,6 +67,13 @@ fn test_of_heading(line: &str) -> Option<&str> {
     rest.strip_suffix(" stdout ----").or_else(|| rest.strip_suffix(" stderr ----"))
 }
 
+/// Returns what `test` itself has printed, given the `output` of running only it with `--nocapture` on several threads.
+pub fn uncaptured<'a>(output: &'a str, test: &str) -> &'a str {
+    let printed = output.strip_prefix("\nrunning 1 test\n").unwrap_or(output);
+    let end = printed.rfind(&format!("test {test} ")).unwrap_or(printed.len());
+    printed[..end].trim_matches('\n')
+}
+
 /// Returns whether the harness ran to completion, which it shows by printing its summary line.
 pub fn is_complete(output: &str) -> bool {
     output.lines().rev().find(|line| !line.is_empty()).is_some_and(|line| line.starts_with("test result: "))

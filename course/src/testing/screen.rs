@@ -184,10 +184,17 @@ fn format_prints(printed: &[String], failure: &Failure, height: usize, width: us
     if shown == 0 {
         return String::new();
     }
-    let is_other_run = !failure.drawn && failure.text.contains("  not reproducible: ");
-    let mut heading =
-        format!("printed in {}", if is_other_run { "another run of this seed" } else { "this run" });
-    if shown < printed.len() {
+    let run = if failure.was_stopped() {
+        "a second, shorter run"
+    } else if !failure.drawn && failure.text.contains("  not reproducible: ") {
+        "another run of this seed"
+    } else {
+        "this run"
+    };
+    let mut heading = format!("printed in {run}");
+    if shown < printed.len() && failure.was_stopped() {
+        heading.push_str(&format!(", last {shown} lines"));
+    } else if shown < printed.len() {
         heading.push_str(&format!(", last {shown} of {} lines", printed.len()));
     }
     if failure.drawn {

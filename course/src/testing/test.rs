@@ -2,9 +2,10 @@
 
 use crate::debug::replay;
 use crate::lab::{Lab, Part, Test};
+use crate::learn::next_failure::View;
 use crate::learn::paths::route::Route;
 use crate::learn::solved::Solved;
-use crate::learn::{leftovers, practical, primer, skipped, tasks};
+use crate::learn::{hint, leftovers, practical, primer, skipped, tasks};
 use crate::limits;
 use crate::testing::failure::Failure;
 use crate::testing::graded::{Graded, Report, TestRun, Verdict};
@@ -55,6 +56,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     if args.given {
         given::restore(workspace, &lab)?;
     }
+    let show_timeout = |test: &Graded| show::out(&format_failure(tested, test, None));
     let mut test_run = TestRun::with_commit(workspace, tested);
     if let Some(part) = part {
         test_run.tests = part.tests.iter().map(|test| test.name.as_str()).collect();
@@ -70,6 +72,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     }
     let seeds = args.seeds.map(|seeds| format!(" --seeds {seeds}")).unwrap_or_default();
     test_run.command = Some(command("test", &lab, part) + &seeds);
+    test_run.on_timeout = Some(&show_timeout);
     if test_run.tests.is_empty() {
         show::out(&format!("lab {} has no graded tests to run\n", lab.folder.name));
         return Ok(0);
@@ -89,6 +92,11 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     };
 
     let results = LabResults::update(workspace, &lab, &tests)?;
+    let solved = Solved::read(workspace);
+    let failed = failed_tests(tested, &tests, &untouched_parts(tested, &solved));
+    // A test before the first of those may have reached a `todo!`.
+    let is_fix_next =
+        results.red.as_ref().is_some_and(|red| failed.first().is_some_and(|first| first.name == red.test));
     let next = match route {
         _ if lab.is_primer() => primer::next_step(&lab, part, &results),
         _ if part.is_some_and(|part| {
@@ -96,6 +104,10 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         }) =>
         {
             format!("next: cargo course watch {} --part {} --hint", lab.short(), lab::Practical::ID)
+        }
+        _ if is_fix_next => {
+            let part = tested.tests().find(|(_, test)| test.name == failed[0].name).map(|(part, _)| part);
+            format!("next: fix this failure; then: {}{seeds}", command("test", &lab, part))
         }
         Some(route) => next_on_route(workspace, &route, &lab, &results),
         None => next(workspace, &lab, &results),
@@ -106,9 +118,15 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     footer.push_str(&compiler::first_warning(&warnings));
     footer.push_str(&discarded::warning(workspace, &lab));
 
-    let solved = Solved::read(workspace);
     show::out(&page(tested, part, &solved, &tests, took));
-    show::out(&failures(tested, &tests, &untouched_parts(tested, &solved), &footer));
+    // The first failure is printed last, so that it stays on the screen.
+    if let [first, others @ ..] = &failed[..] {
+        for test in others {
+            show::out(&format_failure(tested, test, None));
+        }
+        footer.insert_str(0, &advice(workspace, tested, first, &results));
+        show::out(&format_failure(tested, first, Some(&footer)));
+    }
     show::out(&footer);
     Ok(exit_status(&tests))
 }
@@ -328,53 +346,53 @@ fn todo_location(lab: &Lab, task: &str) -> Option<String> {
     })
 }
 
-/// Formats the failures of the parts that the student has started. The last one fills the screen above `footer`.
-fn failures(lab: &Lab, tests: &[Graded], untouched: &BTreeSet<&str>, footer: &str) -> String {
-    let is_started = |test: &&Graded| {
-        lab.tests().any(|(part, listed)| listed.name == test.name && !untouched.contains(&*part.id))
+/// Returns the tests that have failed in the parts that the student has started, except at a `todo!`.
+fn failed_tests<'a>(lab: &Lab, tests: &'a [Graded], untouched: &BTreeSet<&str>) -> Vec<&'a Graded> {
+    let mut failed = Vec::new();
+    for test in tests {
+        let is_started =
+            lab.tests().any(|(part, listed)| listed.name == test.name && !untouched.contains(&*part.id));
+        if is_started && matches!(test.verdict.failure(), Some(Failure { unwritten: None, .. })) {
+            failed.push(test);
+        }
+    }
+    failed
+}
+
+/// Formats the failure of `test`. It fills the screen above `footer`, and is short without one.
+fn format_failure(lab: &Lab, test: &Graded, footer: Option<&str>) -> String {
+    let (Ok(listed), Some(failure)) = (lab.test(&test.name), test.verdict.failure()) else {
+        return String::new();
     };
-    let mut started: Vec<&Graded> = tests.iter().filter(is_started).collect();
-    let detailed = failure_to_detail(&started);
-    started.sort_by_key(|test| detailed == Some(test.name.as_str()));
+    let heading = failure_heading(lab, listed);
+    let mut room = Room::besides(&format!("{heading}{}", footer.unwrap_or_default()));
+    room.width = room.width.saturating_sub(INDENT.len());
+    if footer.is_none() {
+        room.height = screen::MIN_HEIGHT;
+    }
 
-    let mut out = String::new();
-    for test in started {
-        let Ok(graded) = lab.test(&test.name) else { continue };
-        let Some(failure @ Failure { unwritten: None, .. }) = test.verdict.failure() else { continue };
-        let heading = failure_heading(lab, graded);
-        let is_detailed = detailed == Some(test.name.as_str());
-        let causes = if is_detailed { hang::usual_causes(lab, graded, &failure) } else { String::new() };
-        let mut room = Room::besides(&format!("{heading}{causes}{footer}"));
-        room.width = room.width.saturating_sub(INDENT.len());
-        if !is_detailed {
-            room.height = screen::MIN_HEIGHT;
-        }
-
-        out.push_str(&format!("\n{heading}"));
-        for line in screen::render(&failure, Some(&replay::command(lab, graded)), room).lines() {
-            out.push_str(format!("{INDENT}{line}").trim_end());
-            out.push('\n');
-        }
-        out.push_str(&causes);
+    let mut out = format!("\n{heading}");
+    for line in screen::render(&failure, Some(&replay::command(lab, listed)), room).lines() {
+        out.push_str(format!("{INDENT}{line}").trim_end());
+        out.push('\n');
     }
     out
 }
 
-/// Returns the name of the test whose failure is shown in detail: the first with a diagram, or else the first.
-/// Tests that stopped at a `todo!` do not count.
-fn failure_to_detail<'a>(tests: &[&'a Graded]) -> Option<&'a str> {
-    let mut first = None;
-    for &test in tests {
-        if let Some(failure) = test.verdict.failure()
-            && failure.unwritten.is_none()
-        {
-            if failure.drawn {
-                return Some(&test.name);
-            }
-            first.get_or_insert(test.name.as_str());
-        }
-    }
-    first
+/// Formats the suspects of a failed `test` as `watch` does, and the command for a hint.
+fn advice(workspace: &Workspace, lab: &Lab, test: &Graded, results: &LabResults) -> String {
+    let Some(failure) = test.verdict.failure() else { return String::new() };
+    let view = match View::of(workspace, lab, &test.name, Some(&failure), results) {
+        Ok(view) => view,
+        // Damaged hints must not hide the results.
+        Err(error) => return format!("\ncannot list the suspects: {error:#}\n"),
+    };
+    let hint = match view.diagnosis.tasks.first() {
+        Some(task) => hint::command(lab, task),
+        None => command("hint", lab, None),
+    };
+    let choice = if view.has_choice() { " for no. 1" } else { "" };
+    format!("{}\n{}hint{choice}: {hint}\n", hang::usual_causes(lab, view.test, &failure), view.locations())
 }
 
 /// Suggests the next part that the student's path assigns in `lab`, or else the path's next step.

@@ -257,3 +257,47 @@ fn bugs_scores_the_screen_of_the_first_failing_test() {
     let score = ["in 2 of 3 screens", "is wrong in 1 of 2 screens", miss];
     course.course(&["bugs", "01", "--named"]).expect(0, &score).expect_narrow();
 }
+
+#[test]
+fn test_shows_the_suspects_with_the_declared_ones() {
+    let course = course();
+    let hints = "01-counter/hints.toml";
+    course.write(hints, &(course.read(hints) + "\n[suspects]\nb = [\"Part A: count a step\"]\n"));
+    let starter = Starter::of(&course, &["--solved", "01"]);
+    starter.replace(COUNTER, "self.steps > 0", "self.steps > 1");
+
+    let test = starter.course(&["test", "01"]);
+
+    test.expect(1, &["  2. check for a step: ", "  3. count a step: ", "no. 1: cargo course hint 01 undo\n"]);
+    let suspects = test.stdout.find("the mistake is").unwrap()..test.stdout.find("hint for").unwrap();
+    starter.course(&["next", "01"]).expect(0, &[&test.stdout[suspects]]);
+    assert_lacks(&test.stdout, &["less likely", ", open "]);
+}
+
+#[test]
+fn declared_suspects_must_be_earlier_tasks() {
+    let course = course();
+    let hints = "01-counter/hints.toml";
+    course.write(hints, &(course.read(hints) + "\n[suspects]\na = [\"Part B: start again\"]\nz = []\n"));
+
+    course.course(&["check"]).expect(1, &["a task before Part A", "suspects for `z`"]);
+}
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
+fn loop_is_stopped_without_the_wait_and_shows_its_last_prints() {
+    let course = course();
+    course.replace("01-counter/lab.toml", "worlds =", "longest_wait = 500\nworlds =");
+    course.write("01-counter/times.json", r#"{"part_b_undo_is_exact": 0}"#);
+    let starter = Starter::of(&course, &["--solved", "01"]);
+    let prints = r#"for line in 0..9999 { println!("line {line}"); } eprintln!("before the loop"); loop {}"#;
+    starter.replace(COUNTER, "self.steps > 0", prints);
+    // The later test has no limit of its own.
+    starter.replace(COUNTER, "self.steps = 0;", "loop { std::thread::park(); }");
+
+    let test = starter.course(&["test", "01"]);
+
+    test.expect(1, &["line 9998\n    before the loop\n", "1 test was not run", "in `can_undo`"]);
+    assert_lacks(&test.stdout, &["line 1\n", " min "]);
+    starter.course(&["next", "01"]).expect(0, &["before the loop"]);
+}

@@ -340,7 +340,7 @@ fn failure_shows_the_invariant_first_and_can_be_replayed() {
             "FAIL Each step counts once, whatever the seed.\n  part_a_counts_every_step (01-counter/tests/part_a_counting.rs)\n  \
              rule broken: a step counts once\n    expected: 1\n    got: 2\n    seed: 1 (tried 2 of 20)\n",
             "1/6",
-            "next: Part A (Counting)",
+            "next: fix this failure; then: cargo course test 01 --part a\n",
         ],
     );
     assert!(!result.stdout.contains("RUST_BACKTRACE"), "{}", result.stdout);
@@ -362,18 +362,12 @@ fn failure_shows_the_invariant_first_and_can_be_replayed() {
 }
 
 #[test]
-fn the_first_failure_with_a_diagram_fills_the_last_screen() {
+fn the_first_failure_fills_the_last_screen() {
     let course = Fixture::new();
     let long = |rule: &str, page: &str, lines: u32, of: &str| {
         let picture: String = (1..=lines).map(|line| format!("{of} {line}\\n")).collect();
         format!("panic!(\"rule broken: {rule}\\n  expected: e\\n  got: g\\n    more\\n{page}\\n{picture}\");")
     };
-    // The first failure is long but has no diagram. The other two have diagrams.
-    course.replace(
-        "01-counter/tests/part_a_counting.rs",
-        "assert_eq!(Counter::default().steps(), 0);",
-        &long("wordy", "", 30, "word"),
-    );
     let page = "  page: target/failures/x.html\\n";
     course.replace(
         "01-counter/tests/part_a_counting.rs",
@@ -386,7 +380,7 @@ fn the_first_failure_with_a_diagram_fills_the_last_screen() {
         &format!("if true {{ {} }}\n    let got", long("also drawn", page, 60, "second picture")),
     );
     let result = course.course(&["test", "01"]);
-    result.expect(1, &["rule broken: wordy", "  word 30\n", "  second picture 60\n"]);
+    result.expect(1, &["  second picture 60\n"]);
     assert!(!result.stdout.contains("second picture 50"), "{}", result.stdout);
     let lines: Vec<&str> = result.stdout.lines().collect();
     let screen = lines[lines.len() - 39..].join("\n");
@@ -395,6 +389,7 @@ fn the_first_failure_with_a_diagram_fills_the_last_screen() {
         "rule broken: drawn",
         "more: cargo course replay 01",
         "first picture 50\n",
+        "look at: count a step",
         "next: ",
     ] {
         assert!(screen.contains(text), "no {text:?} in:\n{screen}");

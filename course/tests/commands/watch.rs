@@ -43,7 +43,7 @@ impl Student {
     fn screen(&self) -> String {
         loop {
             let screen = self.wait_for("h: hint");
-            if !screen.contains("the later tests are still running") {
+            if !screen.contains("other tests are still running") {
                 return screen;
             }
         }
@@ -206,7 +206,7 @@ fn first_failure_is_shown_while_a_later_test_hangs() {
     );
     let mut student = Student::of(&course, &[], &["01"], None);
     let screen = student.wait_for("h: hint");
-    assert!(screen.contains("the later tests are still running") && screen.contains("right: 7"), "{screen}");
+    assert!(screen.contains("other tests are still running") && screen.contains("right: 7"), "{screen}");
     student.type_line("q");
     assert_eq!(student.wait_for_exit(), Some(0));
 }
@@ -486,4 +486,24 @@ fn one_chapter_can_be_watched_by_name() {
 
     student.edit("primer/src/doubling.rs", DOUBLE, "number + number");
     student.wait_for("Chapter doubling is done; next: cargo course next");
+}
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
+fn file_of_the_last_failure_runs_before_the_others_are_built() {
+    let course = Fixture::new();
+    let second_part = "[[part]]\nid = \"b\"\ntitle = \"Undoing\"\nhours = 1\nfiles = [\"src/counter.rs\"]\n";
+    course.replace("01-counter/lab.toml", second_part, "");
+    course.replace("01-counter/src/counter.rs", "Part B", "Part A");
+    course.replace("01-counter/src/counter.rs", "self.steps = secret_of_the_solution;", "self.steps = 7;");
+    let student = Student::of(&course, &["--solved", "01"], &["01"], None);
+    assert!(student.screen().contains("part_b_undo_is_exact (Part A"));
+
+    student.edit_source("self.steps += 1;", "self.steps += 2;");
+    assert!(student.wait_for("h: hint").contains("part_b_undo_is_exact (Part A"));
+    assert!(student.screen().contains("part_a_counts_every_step (Part A"));
+
+    student.edit("01-counter/tests/part_b_undo.rs", "counter.undo()", "counter.unknown()");
+    assert!(student.wait_for("h: hint").contains("part_a_counts_every_step (Part A"));
+    assert!(student.screen().contains("does not build"));
 }

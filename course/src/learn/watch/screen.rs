@@ -160,7 +160,7 @@ impl Watch<'_> {
     fn head(&self, tested: &Tested) -> String {
         let mut head = progress::head(self.lab, &tested.results);
         if tested.stage == Stage::FirstFailure {
-            head.push_str("  the later tests are still running\n");
+            head.push_str("  other tests are still running\n");
         } else if !tested.old.is_empty() {
             let next = if tested.stage == Stage::PartTested { "; rerunning now" } else { "" };
             head.push_str(&format!("  from an earlier run: {}{next}\n", tested.old.join(", ")));

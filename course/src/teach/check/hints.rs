@@ -56,7 +56,25 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
         }
         check_steps(&mut file, hint, &tasks);
     }
+    check_suspects(&mut file, lab, &hints);
     Ok(())
+}
+
+fn check_suspects(file: &mut Checked, lab: &Lab, hints: &Hints) {
+    let tasks = tasks::all(lab);
+    for (key, titles) in &hints.suspects {
+        let Some((part, _)) = lab.tests().find(|(part, test)| part.id == *key || test.name == *key) else {
+            let expected = "a part's lowercase letter, or a graded test of this lab";
+            file.at("[suspects]", &format!("suspects for `{key}`"), expected, "correct it");
+            continue;
+        };
+        for title in titles {
+            if !tasks.iter().any(|task| task.task == *title && task.part < part.id) {
+                let expected = format!("the title of a task before {}", part.name());
+                file.at(title, &format!("the suspect \"{title}\""), &expected, "correct it");
+            }
+        }
+    }
 }
 
 fn check_steps(file: &mut Checked, hint: &Hint, tasks: &BTreeSet<String>) {

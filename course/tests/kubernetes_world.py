@@ -127,6 +127,8 @@ class Experiments(Case):
         print(f"{time.monotonic() - started:.1f} s from the command to the report", end=" ", file=sys.stderr)
         self.assertTrue(report["outcome"]["decided"])
         self.assertEqual(report["faults"], {"crash": 1, "partition": 1})
+        # A busy machine may send nothing during its 50 ms, so `Effects` tests a longer partition.
+        print(f"idle faults: {report['idle_faults']}", end=" ", file=sys.stderr)
         self.assertEqual(set(report["machines"]), set(report["nodes"]))
         self.assertEqual(set(report["machines"].values()), set(MACHINES))
 

@@ -408,8 +408,11 @@ impl<'a> Driver<'a> {
         }
 
         self.notes.add_all(self.lateness.notes());
-        self.notes.idle_faults =
-            self.idle_faults.iter().map(|fault| self.faults[*fault].scheduled.to_string()).collect();
+        for &fault in &self.idle_faults {
+            let planned = &self.faults[fault];
+            self.notes.add(format!("{planned} affected no message"));
+            self.notes.idle_faults.push(planned.scheduled.to_string());
+        }
     }
 
     /// Adds a note for each fault or link cut among `actions`, which the end of the run has prevented.

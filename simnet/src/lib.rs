@@ -136,11 +136,11 @@ pub use simnet_core::{
     experiment, fault, history, hub, linearizability, monitor, page, parts, random, report, rule, sim, solo,
     storage, swarm, text, this_test, topology, trace, transactions,
 };
+#[doc(hidden)]
+pub use simnet_core::{WorldKind, determinism, explorer, nearest, scenario, shard, shrink};
 #[cfg(feature = "checked")]
 #[doc(inline)]
 pub use simnet_core::{checked, renamed};
-#[doc(hidden)]
-pub use simnet_core::{determinism, explorer, nearest, scenario, shard, shrink};
 #[doc(inline)]
 pub use simnet_shell::ChildGuard;
 #[cfg(feature = "handout")]

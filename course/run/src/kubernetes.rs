@@ -5,12 +5,12 @@ use crate::run::Args;
 use crate::subject::Subject;
 use crate::workspace::Workspace;
 use anyhow::{Context, Result, ensure};
+use simnet::WorldKind;
 use simnet::local::kubernetes::Target;
 use simnet::text::warn;
 use std::process::Command;
 
-/// The name of the world.
-pub const WORLD: &str = "kubernetes";
+const WORLD: WorldKind = WorldKind::Kubernetes;
 /// The script that prints the checksum of a lab's sources.
 const SOURCES_SCRIPT: &str = "docker/sources";
 
@@ -20,9 +20,9 @@ pub fn prepare(
     args: &Args,
     workspace: &Workspace,
     subject: &dyn Subject,
-    worlds: &[&str],
+    worlds: &[&WorldKind],
 ) -> Result<Vec<String>> {
-    if !worlds.contains(&WORLD) {
+    if !worlds.contains(&&WORLD) {
         ensure!(args.image.is_none(), "--image applies only to the {WORLD} world; next: add --on {WORLD}");
         ensure!(
             args.resources.is_none(),

@@ -11,6 +11,7 @@ use crate::workspace::{Workspace, files};
 use anyhow::{Context, Result, anyhow, bail};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use simnet::WorldKind;
 use simnet::{handout, nearest, text};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -34,7 +35,7 @@ pub struct Manifest {
     pub student_files: Vec<String>,
     /// The worlds (places to run nodes, such as `sim` or `docker`) that the lab's binary supports. The first
     /// is the default.
-    pub worlds: Vec<String>,
+    pub worlds: Vec<WorldKind>,
     /// The experiment that is rendered as the handout's diagram, `run.svg`.
     pub picture: Option<String>,
     /// The events of that experiment that are rendered as the handout's first figure, `overview.svg`.

@@ -1,7 +1,6 @@
 //! Builds a lab's binary and runs one experiment with it.
 
 use crate::cargo::Build;
-use crate::kubernetes;
 use crate::lab::Lab;
 use crate::outcome;
 use crate::run;
@@ -10,6 +9,7 @@ use crate::show;
 use crate::subject::Subject;
 use crate::workspace::{Workspace, files};
 use anyhow::{Context, Result, bail};
+use simnet::WorldKind;
 use simnet::lab::experiment;
 use simnet::text::warn;
 use std::io::Write;
@@ -32,7 +32,7 @@ pub enum Profile {
 #[derive(Clone, Copy)]
 pub struct Run<'a> {
     /// Where the nodes run, such as `sim` for the simulation. It is passed to the binary as `--on`.
-    pub world: &'a str,
+    pub world: &'a WorldKind,
     /// The value for `--transport`, or `None` for the protocol's default.
     pub transport: Option<&'a str>,
     /// The value for `--seed`, which overrides the seed in the experiment file.
@@ -41,7 +41,7 @@ pub struct Run<'a> {
     pub experiment: Option<&'a Path>,
     /// The values for `--exec`: commands that run on Mininet's hosts.
     pub exec: &'a [String],
-    /// The flags from [`kubernetes::prepare`], which are passed only in that world.
+    /// The flags from [`crate::kubernetes::prepare`], which are passed only in that world.
     pub kubernetes: &'a [String],
     /// Where to write the trace, relative to the workspace root, or `None` to skip tracing.
     pub trace: Option<&'a Path>,
@@ -88,7 +88,7 @@ impl Run<'_> {
     /// Runs `program` and waits for it to exit.
     pub fn of(self, workspace: &Workspace, subject: &dyn Subject, program: &Path) -> Result<Ended> {
         let mut command = subject.command(program);
-        command.current_dir(&workspace.root).args(["run", "--on", self.world, "--json"]);
+        command.current_dir(&workspace.root).args(["run", "--on", self.world.name(), "--json"]);
         command.arg("--seed").arg(self.seed.to_string());
         // The reservation must last until the run has ended.
         let logs;
@@ -102,7 +102,7 @@ impl Run<'_> {
         }
         // Pass this process's ID, so that the lab's binary can exit when `cargo course` dies.
         command.env("COURSE_TOOL", std::process::id().to_string());
-        if self.world == "sim" && std::env::var_os(GLIBC_TUNABLES).is_none() {
+        if *self.world == WorldKind::Sim && std::env::var_os(GLIBC_TUNABLES).is_none() {
             // Huge pages make a simulation with thousands of nodes about 10% faster.
             command.env(GLIBC_TUNABLES, "glibc.malloc.hugetlb=1");
         }
@@ -120,7 +120,7 @@ impl Run<'_> {
             command.args(["--exec", line]);
         }
 
-        if self.world == kubernetes::WORLD {
+        if *self.world == WorldKind::Kubernetes {
             command.args(self.kubernetes);
         }
 
@@ -146,7 +146,7 @@ impl Run<'_> {
             }
             Ok(done)
         };
-        let done = if self.world == kubernetes::WORLD || subject.system_file().is_some() {
+        let done = if *self.world == WorldKind::Kubernetes || subject.system_file().is_some() {
             // After Ctrl-C, the prompt must not return before the pods or programs are gone.
             running::with_cleanup(&mut command, wait)
         } else {

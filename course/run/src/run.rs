@@ -7,6 +7,7 @@ use crate::subject::{self, Subject};
 use crate::workspace::{Workspace, files};
 use crate::{kubernetes, links, measures, network, picture, seed, show, study};
 use anyhow::{Context, Result, bail};
+use simnet::WorldKind;
 use simnet::lab::experiment::{self, Claims};
 use simnet::lab::links::LinkCounts;
 use simnet::lab::result::{self, timeline};
@@ -22,7 +23,7 @@ pub struct Args {
     pub lab: String,
     /// Where to run: `sim`, `local`, … [default: the first world in `lab.toml`, and `local` for a system]
     #[arg(long, value_name = "WORLD")]
-    pub on: Option<String>,
+    pub on: Option<WorldKind>,
     /// Run the experiment in two worlds, such as `sim,local`, and compare the first world's predictions with
     /// the second's measurements
     #[arg(long, value_name = "WORLD,WORLD", value_parser = study::worlds, conflicts_with_all = ["on", "page", "svg", "links", "operations", "no_diagram"])]
@@ -243,15 +244,15 @@ fn check_operations_path(path: &Path) -> Result<()> {
 }
 
 /// Returns the world selected with `--on`, or else the lab's first world.
-pub fn world<'a>(args: &'a Args, subject: &'a dyn Subject) -> &'a str {
-    args.on.as_deref().or(subject.worlds().first().copied()).unwrap_or("sim")
+pub fn world<'a>(args: &'a Args, subject: &'a dyn Subject) -> &'a WorldKind {
+    args.on.as_ref().or(subject.worlds().first()).unwrap_or(&WorldKind::Sim)
 }
 
 /// Returns the path of a run's output file, such as its trace, relative to the workspace root. The name
 /// includes the world, so that runs with the same seed in different worlds do not overwrite each other.
 pub fn path(
     subject: &dyn Subject,
-    world: &str,
+    world: &WorldKind,
     transport: Option<&str>,
     seed: u64,
     extension: &str,
@@ -261,7 +262,7 @@ pub fn path(
         |text: &str| -> String { text.chars().map(|c| if c.is_alphanumeric() { c } else { '_' }).collect() };
     let transport = transport.map(|transport| format!("-{}", part(transport))).unwrap_or_default();
     let name = Path::new(subject.name()).file_stem().unwrap_or_default().display();
-    format!("target/course/runs/{name}-{}{transport}-{seed}.{extension}", part(world)).into()
+    format!("target/course/runs/{name}-{}{transport}-{seed}.{extension}", part(world.name())).into()
 }
 
 /// Formats the diagram and the timeline of the run, and the `--links` tables if requested.
@@ -287,7 +288,7 @@ fn next_steps(request: &Request, outcome: &Outcome, status: u8, trace: Option<&P
     let Some(path) = trace else { return "\nno trace was written\n".to_owned() };
     let mut text = format!("\ntrace: {}\n", workspace.shown(path));
     text += &format!("replay: cargo course replay {}\n", workspace.quoted_path(path));
-    if status != 0 || outcome.world != "sim" {
+    if status != 0 || WorldKind::from(&*outcome.world) != WorldKind::Sim {
         return text;
     }
 
@@ -297,7 +298,7 @@ fn next_steps(request: &Request, outcome: &Outcome, status: u8, trace: Option<&P
     }
     text += &format!("try another seed: {run} --seed {}\n", outcome.seed.wrapping_add(1));
     let is_small = outcome.nodes.len() <= MAX_SUGGESTED_PROCESSES && outcome.virtual_us <= MAX_SUGGESTED_US;
-    if is_small && subject.worlds().contains(&"local") {
+    if is_small && subject.worlds().contains(&WorldKind::Local) {
         text += &format!("try real processes: {run} --on local\n");
     }
     text

@@ -4,6 +4,7 @@ use crate::lab::{self, Lab};
 use crate::program::{self, Profile};
 use crate::workspace::Workspace;
 use anyhow::{Context, Result, ensure};
+use simnet::WorldKind;
 use simnet::text::quoted;
 use std::env;
 use std::ffi::OsString;
@@ -21,7 +22,7 @@ pub trait Subject {
     /// Returns the heading of a report.
     fn heading(&self) -> String;
     /// Returns the supported worlds, the default first.
-    fn worlds(&self) -> Vec<&str>;
+    fn worlds(&self) -> &[WorldKind];
     /// Returns the `requested` experiment file, or else the default one, if there is one.
     fn experiment_file(&self, requested: Option<&Path>) -> Option<PathBuf>;
     /// Returns the program that performs the runs, after building it if necessary.
@@ -81,8 +82,8 @@ impl Subject for Lab {
         self.title()
     }
 
-    fn worlds(&self) -> Vec<&str> {
-        self.sheet.worlds.iter().map(String::as_str).collect()
+    fn worlds(&self) -> &[WorldKind] {
+        &self.sheet.worlds
     }
 
     fn experiment_file(&self, requested: Option<&Path>) -> Option<PathBuf> {
@@ -130,8 +131,8 @@ impl Subject for System {
         self.label()
     }
 
-    fn worlds(&self) -> Vec<&str> {
-        vec!["local", "mininet"]
+    fn worlds(&self) -> &[WorldKind] {
+        &[WorldKind::Local, WorldKind::Mininet]
     }
 
     fn experiment_file(&self, requested: Option<&Path>) -> Option<PathBuf> {

@@ -201,7 +201,8 @@ fn show_table_and_chart(
     }
     show::out(&format!("\n{title}\n\n{}{bounds_report}", table::text(&table)));
 
-    let picture = workspace.root.join(run::path(subject, predicts, Some(measures), seed, "svg"));
+    let picture =
+        workspace.root.join(run::path(subject, &predicts.as_str().into(), Some(measures), seed, "svg"));
     let mut caption = omitted::sentences(points, rows.iter().map(|row| &*row.name));
     caption.extend(overload::caption(points));
     caption.extend(notes::caption(&notes::of(points)));

@@ -67,9 +67,12 @@ pub fn run(args: &Args) -> Result<u8> {
         command.arg("--json");
     }
     let seed = args.seed.map(|seed| seed.to_string());
-    for (flag, value) in
-        [("--on", &args.on), ("--transport", &args.transport), ("--seed", &seed), ("--image", &args.image)]
-    {
+    for (flag, value) in [
+        ("--on", &args.on.as_ref().map(ToString::to_string)),
+        ("--transport", &args.transport),
+        ("--seed", &seed),
+        ("--image", &args.image),
+    ] {
         if let Some(value) = value {
             command.arg(flag).arg(value);
         }

@@ -8,6 +8,7 @@ use crate::workspace::{Workspace, files};
 use crate::{picture, run, show};
 use anyhow::{Context, Result, bail};
 use course_run::spacetime;
+use simnet::WorldKind;
 use simnet::lab::experiment;
 use simnet::trace::Trace;
 use std::path::PathBuf;
@@ -81,7 +82,7 @@ pub fn recorded(workspace: &Workspace, lab: &Lab) -> Result<(Trace, Option<Strin
     let trace = PathBuf::from(format!("target/course/runs/{}-picture.jsonl", lab.folder.name));
     let trace = files::reserve(&workspace.root, &trace)?;
     let run = Run {
-        world: "sim",
+        world: &WorldKind::Sim,
         transport: None,
         seed,
         experiment: Some(&file),

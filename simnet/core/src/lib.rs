@@ -27,9 +27,9 @@ pub use campaign::{explorer, shard, shrink};
 pub use cluster::Cluster;
 pub use context::{Context, Effect, EffectOf};
 pub use delay::Delay;
-#[doc(hidden)]
-pub use explain::record;
 pub use explain::{diagram, page, trace};
+#[doc(hidden)]
+pub use explain::{record, world_kind::WorldKind};
 pub use fault::{Fault, Plan};
 pub use hash::TraceHash;
 #[doc(hidden)]

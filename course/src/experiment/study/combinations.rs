@@ -9,6 +9,7 @@ use crate::run::{self, Args};
 use anyhow::{Result, bail};
 use course_run::subject::Subject;
 use serde_json::{Map, Value};
+use simnet::WorldKind;
 use simnet::lab::measure::Measure;
 use simnet::lab::{MEASURED, NodeList, experiment, measured_sync};
 use simnet::text::quoted;
@@ -30,7 +31,7 @@ pub struct Combination {
     /// The lab, the world, the transport and every experiment key, as recorded in the CSV file.
     pub parameters: Vec<(String, String)>,
     /// The world to run in, such as `sim`.
-    pub world: String,
+    pub world: WorldKind,
     /// The transport, or `None` for the lab's default.
     pub transport: Option<String>,
     /// The path of the generated experiment file.
@@ -74,7 +75,7 @@ pub fn all(
     let mut effective_roles = Vec::new();
     for values in sweep::combinations(sweeps) {
         let value_of = |name: &str| values.iter().find(|(key, _)| *key == name).map(|(_, value)| *value);
-        let world = value_of(WORLD).unwrap_or(run::world(args, subject)).to_owned();
+        let world = WorldKind::from(value_of(WORLD).unwrap_or(run::world(args, subject).name()));
         let transport = value_of(TRANSPORT).or(args.transport.as_deref()).map(str::to_owned);
         let swept: Vec<_> = values.iter().map(|&(key, value)| (key.to_owned(), value.to_owned())).collect();
 
@@ -87,7 +88,7 @@ pub fn all(
             }
         };
 
-        let mut parameters = csv_parameters(subject, &world, transport.as_deref(), &contents);
+        let mut parameters = csv_parameters(subject, world.name(), transport.as_deref(), &contents);
         name_links(&mut parameters, contents, &keys)?;
         if !args.exec.is_empty() {
             parameters.push(("exec".to_owned(), args.exec.join("; ")));

@@ -27,6 +27,7 @@ use course_run::links;
 use course_run::study::MAX_RUNS;
 use course_run::subject::Subject;
 use course_run::sweep::{self, Sweep, WORLD};
+use simnet::WorldKind;
 use simnet::delay::Micros;
 use simnet::lab::experiment::Claims;
 use simnet::lab::measure::{Measure, Unit};
@@ -116,7 +117,7 @@ pub fn run(request: &Request) -> Result<u8> {
             warn(format_args!("warning: {note}"));
         }
     }
-    let worlds: Vec<&str> = combinations.iter().map(|combination| &*combination.world).collect();
+    let worlds: Vec<&WorldKind> = combinations.iter().map(|combination| &combination.world).collect();
     let kubernetes = kubernetes::prepare(args, workspace, subject, &worlds)?;
     let commit = workspace.commit_variable().map(|(_, commit)| commit).unwrap_or_default();
     let study = Study {
@@ -166,7 +167,7 @@ pub fn run(request: &Request) -> Result<u8> {
 /// Returns whether all runs are simulated. Other studies take long, so they print each note at once, and not only
 /// with their results.
 fn is_simulated(combinations: &[Combination]) -> bool {
-    combinations.iter().all(|combination| combination.world == "sim")
+    combinations.iter().all(|combination| combination.world == WorldKind::Sim)
 }
 
 /// Checks that `measure.expected` holds values, and that it is clear which measure they belong to.
@@ -355,7 +356,10 @@ impl Study<'_> {
             return false;
         }
         let has_counters = row.measures.iter().any(|measured| measures::is_counter(&measured.name));
-        let has_links = !["local", "docker", kubernetes::WORLD].contains(&row.parameter("world"));
+        let has_links = !matches!(
+            row.parameter(WORLD).into(),
+            WorldKind::Local | WorldKind::Docker | WorldKind::Kubernetes
+        );
         if has_links && !has_counters && named.any(|name| measures::is_counter(name)) {
             return false;
         }
@@ -511,12 +515,12 @@ impl Study<'_> {
             replay.push_str(&format!(" --transport {transport}"));
         }
         if let Some(image) = &self.args.image
-            && combination.world == kubernetes::WORLD
+            && combination.world == WorldKind::Kubernetes
         {
             replay.push_str(&format!(" --image {}", simnet::text::quoted(image)));
         }
         if let Some(resources) = &self.args.resources
-            && combination.world == kubernetes::WORLD
+            && combination.world == WorldKind::Kubernetes
         {
             replay.push_str(&format!(" --resources {resources}"));
         }

@@ -29,7 +29,7 @@ pub fn prepare(combinations: &[Combination], other_nodes: &[Name]) -> Result<Vec
         let Ok(Some(placed)) = experiment::place(topology, placement, &combination.nodes, 0) else {
             continue;
         };
-        if !["sim", "mininet"].contains(&combination.world.as_str()) {
+        if !combination.world.has_links() {
             continue;
         }
         if let Some(warning) = ineffective_sweep(combination, &settings) {

@@ -16,6 +16,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 use course_run::network::{self, Place, places};
 use middleware::Middleware;
 use shape::Shape;
+use simnet::WorldKind;
 use simnet::delay::parse_us;
 use simnet::lab::{NodeList, experiment};
 use simnet::text::warn;
@@ -158,8 +159,8 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     write("commands", &commands)?;
 
     // Labs that read real clocks have no simulation.
-    let has_simulation = lab.as_ref().is_none_or(|lab| lab.sheet.worlds.iter().any(|world| world == "sim"));
-    let world = if has_simulation { "sim" } else { "mininet" };
+    let has_simulation = lab.as_ref().is_none_or(|lab| lab.sheet.worlds.contains(&WorldKind::Sim));
+    let world = if has_simulation { WorldKind::Sim } else { WorldKind::Mininet };
     let lab = match &lab {
         Some(lab) => lab.short(),
         None if places.is_empty() => "LAB".to_owned(),

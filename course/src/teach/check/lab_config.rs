@@ -2,9 +2,11 @@
 
 use super::{Checked, Linter};
 use crate::lab::{Lab, StarterResult, Test};
+use simnet::WorldKind;
 use std::collections::BTreeSet;
 
-const WORLDS: [&str; 6] = ["sim", "checked", "local", "docker", "mininet", "kubernetes"];
+/// The entry of `worlds` for a lab that can be model checked.
+const CHECKED: &str = "checked";
 
 /// The topology for trying a lab at Mininet's prompt (`mn --custom`), relative to the lab's directory.
 const MININET_TOPOLOGY: &str = "mininet/topo.py";
@@ -46,7 +48,9 @@ fn check_metadata(file: &mut Checked, lab: &Lab) {
 /// Checks that the worlds are known, and that Mininet has a topology.
 fn check_worlds(file: &mut Checked, lab: &Lab) {
     let Lab { sheet, folder } = lab;
-    let worlds = WORLDS.join(", ");
+    let mut known = WorldKind::BUILT_IN.map(|world| world.to_string()).to_vec();
+    known.insert(1, CHECKED.to_owned());
+    let worlds = known.join(", ");
     if sheet.worlds.is_empty() {
         file.at(
             "worlds",
@@ -55,10 +59,10 @@ fn check_worlds(file: &mut Checked, lab: &Lab) {
             "list the worlds that the lab's program supports",
         );
     }
-    for world in sheet.worlds.iter().filter(|world| !WORLDS.contains(&world.as_str())) {
+    for world in sheet.worlds.iter().filter(|world| !known.contains(&world.to_string())) {
         file.at("worlds", &format!("the world \"{world}\""), &format!("one of: {worlds}"), "correct it");
     }
-    if sheet.worlds.iter().any(|world| world == "mininet") && !folder.path.join(MININET_TOPOLOGY).is_file() {
+    if sheet.worlds.contains(&WorldKind::Mininet) && !folder.path.join(MININET_TOPOLOGY).is_file() {
         let expected = format!("a Mininet topology in {}", lab.file(MININET_TOPOLOGY));
         let next = "create the topology, or remove \"mininet\" from `worlds`";
         file.at("worlds", "the world \"mininet\" without a topology", &expected, next);

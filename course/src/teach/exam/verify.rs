@@ -8,6 +8,7 @@ use crate::program::{self, Ended, Profile, Run};
 use crate::show;
 use crate::workspace::Workspace;
 use anyhow::Result;
+use simnet::WorldKind;
 use simnet::diagram::{self, Options};
 use simnet::lab::experiment;
 use std::path::PathBuf;
@@ -35,7 +36,7 @@ pub fn run(workspace: &Workspace, labs: &[(Lab, Vec<Question>)]) -> Result<u8> {
             let trace = PathBuf::from(format!("target/course/runs/{}-exam.jsonl", lab.folder.name));
             let trace = crate::workspace::files::reserve(&workspace.root, &trace)?;
             let run = Run {
-                world: "sim",
+                world: &WorldKind::Sim,
                 transport: None,
                 seed,
                 experiment: Some(&file),

@@ -4,3 +4,4 @@ pub mod diagram;
 pub mod page;
 pub mod record;
 pub mod trace;
+pub(crate) mod world_kind;

@@ -5,6 +5,7 @@ use super::faults::FaultState;
 use super::scenario::{End, Script, Step};
 use super::script::Playback;
 use super::{Sim, Size};
+use crate::WorldKind;
 use crate::fault::{Fault, Scheduled};
 use crate::hash::TraceHash;
 use crate::monitor::{Coverage, Violation};
@@ -145,7 +146,7 @@ impl<'a> Results<'a> {
 
     /// Builds the trace from the recorded events.
     pub(super) fn trace(&self, recorder: &Recorder, lab: &str, description: &str) -> Trace {
-        let mut header = Header::of("sim", lab, self.seed, self.names, description);
+        let mut header = Header::of(WorldKind::Sim.name(), lab, self.seed, self.names, description);
         if recorder.discarded > 0 {
             header.run.push_str(&format!(" (the first {} events are omitted)", recorder.discarded));
         }
@@ -174,7 +175,7 @@ impl<'a> Results<'a> {
     pub fn report(&self, lab: &'a str, waits: Vec<String>) -> RunReport<'a> {
         RunReport {
             lab,
-            world: "sim",
+            world: WorldKind::Sim.name(),
             seed: self.seed,
             nodes: self.names.to_vec(),
             outcome: Map::new(),

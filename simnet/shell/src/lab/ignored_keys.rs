@@ -3,12 +3,8 @@
 
 use super::experiment;
 use serde_json::{Map, Value};
+use simnet_core::WorldKind;
 use std::path::Path;
-
-/// Returns whether `world` applies an experiment's `[topology]` and `[placement]`.
-pub(super) fn has_links(world: &str) -> bool {
-    ["sim", "mininet"].contains(&world)
-}
 
 /// The keys that an experiment file sets.
 pub(super) struct Keys(Map<String, Value>);
@@ -19,16 +15,16 @@ impl Keys {
     }
 
     /// Returns a note for each reason for which `world` ignores some of the keys.
-    pub fn ignored_in(&self, world: &str) -> Vec<String> {
+    pub fn ignored_in(&self, world: &WorldKind) -> Vec<String> {
         let mut notes = Vec::new();
-        if world == "sim" {
+        if *world == WorldKind::Sim {
             if self.has("topology") || self.has("placement") {
                 notes.extend(self.note(&["network.delay"], "the topology's links determine the delay"));
             }
             return notes;
         }
 
-        if !has_links(world) {
+        if !world.has_links() {
             let reason = format!("the {world} world does not emulate links");
             notes.extend(self.note(&["topology", "placement"], &reason));
         }
@@ -70,18 +66,18 @@ mod tests {
         let file = "sync = '1ms'\nweather = { delay = '5ms', loss = '1%' }\ntopology = { kind = 'linear' }";
         let keys = Keys(toml::from_str(file).unwrap());
         assert_eq!(
-            keys.ignored_in("sim"),
+            keys.ignored_in(&WorldKind::Sim),
             ["ignoring network.delay, because the topology's links determine the delay"]
         );
         assert_eq!(
-            keys.ignored_in("local"),
+            keys.ignored_in(&WorldKind::Local),
             [
                 "ignoring topology, because the local world does not emulate links",
                 "ignoring network.delay, because the local world uses a real network",
                 "ignoring sync, because the local world uses real disks",
             ]
         );
-        assert_eq!(keys.ignored_in("mininet").len(), 2);
-        assert_eq!(Keys(Map::new()).ignored_in("local"), [""; 0]);
+        assert_eq!(keys.ignored_in(&WorldKind::Mininet).len(), 2);
+        assert_eq!(Keys(Map::new()).ignored_in(&WorldKind::Local), [""; 0]);
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::local::transport::TransportKind;
 use serde_json::{Map, Value, json};
+use simnet_core::WorldKind;
 use simnet_core::topology::{Graph, LinkCount};
 use std::collections::BTreeMap;
 
@@ -14,8 +15,8 @@ const MAX_COUNTED_LINKS: usize = 1_000;
 pub type LinkCounts = BTreeMap<String, LinkCount>;
 
 /// Checks that `world`, which has links, can honour all settings of `graph` when nodes use `transport`.
-pub(super) fn check(graph: &Graph, world: &str, transport: TransportKind) -> Result<(), String> {
-    if world == "sim" && !graph.traffic.is_empty() {
+pub(super) fn check(graph: &Graph, world: &WorldKind, transport: TransportKind) -> Result<(), String> {
+    if *world == WorldKind::Sim && !graph.traffic.is_empty() {
         return Err(
             "topology.traffic needs the mininet world, because the simulator does not model competing flows; next: pass --on mininet, or remove the key"
                 .into(),

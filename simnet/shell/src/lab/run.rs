@@ -2,7 +2,7 @@
 
 use super::experiment::{self, read};
 use super::faults;
-use super::ignored_keys::{self, Keys};
+use super::ignored_keys::Keys;
 use super::links;
 use super::live;
 use super::long_run;
@@ -20,6 +20,7 @@ use crate::local::transport::TransportKind;
 use crate::local::world::{ThisMachine, World};
 use anyhow::{Context, anyhow, bail};
 use serde::Deserialize;
+use simnet_core::WorldKind;
 use simnet_core::campaign::{Trial, parse_seed, write_trace};
 use simnet_core::delay::Delay;
 use simnet_core::report::{RunReport, real_us_since, wall_clock};
@@ -34,14 +35,12 @@ use std::time::Duration;
 
 /// The seed to use if neither the command line nor the experiment gives one.
 pub(super) const DEFAULT_SEED: u64 = 7;
-/// The worlds in which nodes are processes on this machine, with real sockets.
-pub(super) const REAL_WORLDS: [&str; 3] = ["local", "docker", "mininet"];
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
     /// Where to run: sim, local, docker, mininet or kubernetes
     #[arg(long, value_name = "WORLD", default_value = "sim")]
-    on: String,
+    pub on: WorldKind,
     /// The protocol [default: the experiment's, or else the lab's first]
     #[arg(long)]
     protocol: Option<String>,
@@ -175,7 +174,7 @@ pub(super) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
     for (flag, is_given) in
         [("--image", arguments.image.is_some()), ("--resources", arguments.resources.is_some())]
     {
-        if is_given && arguments.on != "kubernetes" {
+        if is_given && arguments.on != WorldKind::Kubernetes {
             bail!(
                 "{flag} applies only to the kubernetes world, got the world {}; next: remove it",
                 arguments.on
@@ -194,7 +193,7 @@ pub(super) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
 
     let invalid = |error| anyhow!("{}: {error}", shown(path));
     roles.check().map_err(invalid)?;
-    if arguments.on == "sim" {
+    if arguments.on == WorldKind::Sim {
         roles.check_simulated().map_err(invalid)?;
     }
     let roster = roles.roster();
@@ -203,7 +202,7 @@ pub(super) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
 
     let storm = experiment.storm();
     let locations = NodeLocations::new(&roster.names, placed.as_ref());
-    let has_links = ignored_keys::has_links(&arguments.on);
+    let has_links = arguments.on.has_links();
 
     // The links of a simulated or emulated topology can drop and delay messages, so a run that uses them has
     // no maximum message delay.
@@ -215,7 +214,7 @@ pub(super) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
         links::check(placed.graph(), &arguments.on, transport).map_err(invalid)?;
     }
     // Without a topology, Mininet connects all hosts to one switch.
-    let counts_bytes = (placed.is_some() && has_links) || arguments.on == "mininet";
+    let counts_bytes = (placed.is_some() && has_links) || arguments.on == WorldKind::Mininet;
     let mut known_notes = notes_on_keys(path, &arguments.on, roles)?;
     if counts_bytes && roles.multicasts() && !mentions_multicast {
         known_notes.push(links::MISSING_MULTICAST.to_string());
@@ -236,15 +235,15 @@ pub(super) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
         shares_clock: true,
     };
 
-    match arguments.on.as_str() {
-        "sim" => {
+    match &arguments.on {
+        WorldKind::Sim => {
             // A report for people follows at once, and it lists the notes.
             let is_quiet = is_run_by_tool() || result::is_interactive(arguments);
             let mut notes = Notes { is_quiet, ..Notes::default() };
             notes.add_all(known_notes);
             simulated(shell, arguments, roles, conditions, seed, notes)
         }
-        world if REAL_WORLDS.contains(&world) => {
+        world @ (WorldKind::Local | WorldKind::Docker | WorldKind::Mininet) => {
             in_real_world(world, conditions.placed.clone(), &roster.names, seed, &arguments.exec, |world| {
                 // On Mininet, two copies of this program run the code above, but only one gets here.
                 let mut notes = Notes::default();
@@ -252,7 +251,7 @@ pub(super) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
                 live::run(shell, arguments, world, (protocol.name, roles), conditions, seed, &notes)
             })
         }
-        "kubernetes" => {
+        WorldKind::Kubernetes => {
             let mut world = kubernetes(shell, arguments, limit)?;
             let mut notes = Notes::default();
             notes.add_all(known_notes);
@@ -276,15 +275,15 @@ fn kubernetes(shell: &Shell, arguments: &Arguments, limit: Duration) -> anyhow::
 }
 
 /// Checks that `world` has hosts for the `commands` of `--exec`.
-pub(super) fn check_exec(commands: &[String], world: &str) -> anyhow::Result<()> {
-    if !commands.is_empty() && world != "mininet" {
+pub(super) fn check_exec(commands: &[String], world: &WorldKind) -> anyhow::Result<()> {
+    if !commands.is_empty() && *world != WorldKind::Mininet {
         bail!("--exec needs the hosts of the mininet world, got the world {world}; next: pass --on mininet");
     }
     Ok(())
 }
 
 /// Returns the notes on the keys of the experiment at `path` that have no effect in `world` or with `roles`.
-fn notes_on_keys(path: Option<&Path>, world: &str, roles: &dyn Roles) -> anyhow::Result<Vec<String>> {
+fn notes_on_keys(path: Option<&Path>, world: &WorldKind, roles: &dyn Roles) -> anyhow::Result<Vec<String>> {
     let keys = Keys::read(path)?;
     let mut notes = keys.ignored_in(world);
     if let Some((overriding, overridden)) = roles.overridden_keys() {
@@ -294,22 +293,22 @@ fn notes_on_keys(path: Option<&Path>, world: &str, roles: &dyn Roles) -> anyhow:
     Ok(notes)
 }
 
-/// Calls `run` with the world `name`, which is one of [`REAL_WORLDS`]. On Mininet, a copy of this program
+/// Calls `run` with `world`, whose nodes are on this machine. On Mininet, a copy of this program
 /// makes that call inside the network of `placed`, or else of one switch, beside the `commands` of `--exec`.
 #[cfg_attr(not(unix), allow(unused_variables))]
 pub(super) fn in_real_world(
-    name: &str,
+    world: &WorldKind,
     placed: Option<Placed>,
     nodes: &[Name],
     seed: u64,
     commands: &[String],
     run: impl FnOnce(&mut dyn World) -> anyhow::Result<ExitCode>,
 ) -> anyhow::Result<ExitCode> {
-    match name {
-        "local" => run(&mut ThisMachine),
-        "docker" => run(&mut Docker::new()),
+    match world {
+        WorldKind::Local => run(&mut ThisMachine),
+        WorldKind::Docker => run(&mut Docker::new()),
         #[cfg(unix)]
-        "mininet" => {
+        WorldKind::Mininet => {
             let placed = match placed {
                 Some(placed) => placed,
                 None => Topology::default()

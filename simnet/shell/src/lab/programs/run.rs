@@ -4,13 +4,11 @@ use super::node::Finished;
 use super::{Client, Programs, TRANSPORT, arrivals, names, print_json, read_checked};
 use crate::lab::experiment::{self, Claims, File};
 use crate::lab::faults;
-use crate::lab::ignored_keys::{Keys, has_links};
+use crate::lab::ignored_keys::Keys;
 use crate::lab::links;
 use crate::lab::measure::Measure;
 use crate::lab::operations::{NodeLocations, Recording, Times};
-use crate::lab::run::{
-    DEFAULT_SEED, REAL_WORLDS, check_exec, exit_when_tool_dies, in_real_world, is_run_by_tool, shown,
-};
+use crate::lab::run::{DEFAULT_SEED, check_exec, exit_when_tool_dies, in_real_world, is_run_by_tool, shown};
 use crate::local::fault_injector::WireFaults;
 use crate::local::host_load::LoadMeter;
 use crate::local::live_run::{Description, RunEvent, play};
@@ -22,6 +20,7 @@ use anyhow::{Context, Result, anyhow, bail};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use simnet_core::NodeId;
+use simnet_core::WorldKind;
 use simnet_core::campaign::parse_seed;
 use simnet_core::cluster::Roster;
 use simnet_core::delay::{Delay, Micros};
@@ -40,7 +39,7 @@ const TIMEOUT_MARGIN_US: u64 = 60_000_000;
 pub struct Arguments {
     /// Where to run: local, docker or mininet
     #[arg(long, value_name = "WORLD", default_value = "local")]
-    on: String,
+    on: WorldKind,
     /// The experiment file, which sets roles, topology, faults and limit (TOML or JSON)
     #[arg(long, value_name = "FILE")]
     experiment: Option<PathBuf>,
@@ -88,7 +87,7 @@ pub(super) fn run<P: Programs>(arguments: &Arguments) -> Result<ExitCode> {
 }
 
 fn check_flags(arguments: &Arguments) -> Result<()> {
-    if !REAL_WORLDS.contains(&&*arguments.on) {
+    if !matches!(arguments.on, WorldKind::Local | WorldKind::Docker | WorldKind::Mininet) {
         bail!(
             "unsupported world `{}`: this lab measures real clocks on real sockets; next: pass --on local, docker or mininet",
             arguments.on
@@ -109,7 +108,7 @@ fn ignored_settings(arguments: &Arguments) -> Result<Notes> {
     }
 
     let keys = Keys::read(arguments.experiment.as_deref())?;
-    if !has_links(&arguments.on) {
+    if !arguments.on.has_links() {
         let reason = format!("the {} world does not emulate links", arguments.on);
         notes.add_all(keys.note(&["topology", "placement"], &reason));
     }
@@ -135,7 +134,7 @@ impl<P: Programs> Run<P> {
 
         let placed = experiment::place(file.topology.clone(), file.placement.clone(), &roster.names, seed);
         let mut placed = placed.map_err(invalid)?;
-        if !has_links(&arguments.on) {
+        if !arguments.on.has_links() {
             placed = None;
         }
         if let Some(placed) = &placed {

@@ -11,6 +11,7 @@ use super::run::Arguments;
 use super::shell::Shell;
 use outcome::Outcome;
 use serde_json::Value;
+use simnet_core::WorldKind;
 use simnet_core::delay::format_us;
 use simnet_core::diagram::{self, Options};
 use simnet_core::report::{INVARIANT_VIOLATED, RunReport, UNDECIDED, print_error};
@@ -182,8 +183,8 @@ fn facts_table(outcome: &Outcome) -> String {
 
     let real = format!("{} real", micros(outcome.real_us));
     // Only the simulator has virtual time.
-    let times = match &*outcome.world {
-        "sim" => format!("{} virtual, {real}", micros(outcome.virtual_us)),
+    let times = match WorldKind::from(&*outcome.world) {
+        WorldKind::Sim => format!("{} virtual, {real}", micros(outcome.virtual_us)),
         _ => real,
     };
     facts.add_row(["time".to_owned(), times]);

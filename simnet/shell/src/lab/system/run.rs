@@ -6,7 +6,7 @@ use super::observer::{Observer, log_path};
 use super::protocol::Spec;
 use crate::lab::experiment::{self, Claims, File};
 use crate::lab::faults;
-use crate::lab::ignored_keys::{Keys, has_links};
+use crate::lab::ignored_keys::Keys;
 use crate::lab::links;
 use crate::lab::operations::{NodeLocations, Recording, Times};
 use crate::lab::run::{check_exec, exit_when_tool_dies, in_real_world, shown};
@@ -21,6 +21,7 @@ use crate::local::world::World;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
+use simnet_core::WorldKind;
 use simnet_core::cluster::Roster;
 use simnet_core::delay::Delay;
 use simnet_core::report::{INTERRUPTED, UNDECIDED, print_line, real_us_since, wall_clock};
@@ -41,7 +42,7 @@ const FIRST_EMULATED_PORT: u16 = 20_000;
 #[derive(clap::Args)]
 pub(super) struct Arguments {
     #[arg(long)]
-    on: String,
+    on: WorldKind,
     #[arg(long)]
     experiment: Option<PathBuf>,
     #[arg(long)]
@@ -72,7 +73,7 @@ struct Run<'a> {
 pub(super) fn run(path: &Path, arguments: &Arguments) -> Result<ExitCode> {
     let Arguments { on, seed, exec, .. } = arguments;
     ensure!(
-        ["local", "mininet"].contains(&&**on),
+        matches!(on, WorldKind::Local | WorldKind::Mininet),
         "a system file runs only in the worlds local and mininet, got `{on}`"
     );
     check_exec(exec, on)?;
@@ -92,7 +93,7 @@ pub(super) fn run(path: &Path, arguments: &Arguments) -> Result<ExitCode> {
 
     let placed = experiment::place(file.topology.clone(), file.placement.clone(), &roster.names, *seed)
         .map_err(invalid)?;
-    let placed = if has_links(on) { placed } else { None };
+    let placed = if on.has_links() { placed } else { None };
     if placed.as_ref().is_some_and(|placed| placed.graph().multicast) {
         return Err(invalid(
             "topology.multicast applies only to a lab's nodes; next: remove the key".to_string(),
@@ -180,7 +181,7 @@ impl Run<'_> {
     fn ignored_keys(&self) -> Result<Notes> {
         let keys = Keys::read(self.arguments.experiment.as_deref())?;
         let mut notes = Notes::default();
-        if !has_links(&self.arguments.on) {
+        if !self.arguments.on.has_links() {
             notes.add_all(keys.note(&["topology", "placement"], "the local world does not emulate links"));
         }
         notes.add_all(
@@ -195,7 +196,7 @@ impl Run<'_> {
     /// Returns the first port of each node.
     fn ports(&self) -> Result<Vec<u16>> {
         let nodes = 0..self.system.nodes.len() as u16;
-        if has_links(&self.arguments.on) {
+        if self.arguments.on.has_links() {
             return Ok(nodes.map(|node| FIRST_EMULATED_PORT + node * PORTS_PER_NODE).collect());
         }
         nodes.map(|_| ports::reserve(PORTS_PER_NODE).context("this machine has too few free ports")).collect()

@@ -10,6 +10,7 @@ use super::timers::TimerQueue;
 use crate::local::frame::Envelope;
 use crate::local::transport::{Identity, TransportKind};
 use serde_json::{Value, json};
+use simnet_core::WorldKind;
 use simnet_core::context::{Context, Effect, EffectOf, React};
 use simnet_core::monitor::Violation;
 use simnet_core::process::{FITS, Message, Observe, Process, too_long};
@@ -449,5 +450,5 @@ impl<P: Process> Engine<P> {
 
 /// Returns the header for the trace file of one incarnation of a node.
 pub fn header(lab: &str, seed: u64, names: &[Name], run: &str) -> trace::Header {
-    trace::Header::of("local", lab, seed, names, run)
+    trace::Header::of(WorldKind::Local.name(), lab, seed, names, run)
 }

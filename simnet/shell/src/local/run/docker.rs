@@ -19,6 +19,7 @@ use super::run_folder::is_abandoned;
 use super::world::{Cuts, Host, Run, World};
 use serde_json::Value;
 use simnet_core::NodeId;
+use simnet_core::WorldKind;
 use simnet_core::fault::Fault;
 use std::ffi::{OsStr, OsString};
 use std::fs;
@@ -182,7 +183,7 @@ impl Default for Docker {
 
 impl World for Docker {
     fn name(&self) -> &str {
-        "docker"
+        WorldKind::Docker.name()
     }
 
     fn can(&self, fault: &Fault) -> bool {

@@ -11,6 +11,7 @@ use super::world::{Change, Cuts, Host, PacketLoss, Run, World};
 use crate::local::child::Signals;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use simnet_core::WorldKind;
 use simnet_core::fault::Fault;
 use simnet_core::nearest::hint;
 use simnet_core::topology::{CUT, LinkCount, Placed};
@@ -255,7 +256,7 @@ fn read<T: for<'de> Deserialize<'de>>(driver: &mut impl BufRead) -> io::Result<T
 
 impl World for Mininet {
     fn name(&self) -> &str {
-        "mininet"
+        WorldKind::Mininet.name()
     }
 
     fn can(&self, fault: &Fault) -> bool {

@@ -11,6 +11,7 @@
 //! even after an error or Ctrl-C.
 
 use simnet_core::NodeId;
+use simnet_core::WorldKind;
 use simnet_core::fault::Fault;
 use simnet_core::random::Chance;
 use simnet_core::topology::LinkCount;
@@ -320,7 +321,7 @@ pub struct ThisMachine;
 
 impl World for ThisMachine {
     fn name(&self) -> &str {
-        "local"
+        WorldKind::Local.name()
     }
 
     fn can(&self, fault: &Fault) -> bool {

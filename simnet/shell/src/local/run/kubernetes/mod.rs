@@ -27,6 +27,7 @@ use kubectl::Kubectl;
 use pods::Pod;
 use session::{ClockEstimate, Session};
 use simnet_core::NodeId;
+use simnet_core::WorldKind;
 use simnet_core::delay::format_us;
 use simnet_core::fault::Fault;
 use simnet_core::report::wall_clock;
@@ -112,7 +113,7 @@ impl Kubernetes {
 
 impl World for Kubernetes {
     fn name(&self) -> &str {
-        "kubernetes"
+        WorldKind::Kubernetes.name()
     }
 
     fn can(&self, _fault: &Fault) -> bool {

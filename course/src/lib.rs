@@ -18,17 +18,14 @@ mod update;
 
 use autograde::submit;
 use clap::{Parser, Subcommand};
-use course_run::{
-    cargo, ended, kubernetes, lab, limits, measures, picture, program, run, running, seed, show, workspace,
-};
+use course_run::workspace::{self, Workspace};
+use course_run::{ended, run};
 use debug::{explore, merge, replay, search};
 use experiment::{deploy, installed, study, topo};
 use learn::{hint, labs, next, progress, reset, watch};
-use simnet::lab::result::{outcome, table, terminal};
 use simnet::text::warn;
 use std::process::ExitCode;
 use testing::{score, test};
-use workspace::Workspace;
 
 /// Test, run and debug the labs of the course. LAB is a number, directory or topic: `7`, `07-paxos`, `paxos`.
 #[derive(Parser)]

@@ -1,6 +1,6 @@
 //! Seeds a new target directory with the crates that the workspace has already built.
 
-use crate::workspace::{Workspace, files};
+use course_run::workspace::{Workspace, files};
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;

@@ -1,8 +1,8 @@
 //! An in-memory directory tree, which can be read from disk, edited, and written elsewhere.
 
-use crate::lab::Lab;
-use crate::workspace::files;
 use anyhow::{Context, Result};
+use course_run::lab::Lab;
+use course_run::workspace::files;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{Cursor, Write};

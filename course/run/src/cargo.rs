@@ -1,9 +1,10 @@
 //! Invokes Cargo, and collects the executables and diagnostics that it produces.
 
 use crate::lab::Lab;
-use crate::{limits, running, terminal};
+use crate::{limits, running};
 use anyhow::{Context, Result, bail, ensure};
 use serde::Deserialize;
+use simnet::lab::result::terminal;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::io::{BufRead, BufReader, stderr};

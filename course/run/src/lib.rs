@@ -20,7 +20,6 @@ pub mod subject;
 pub mod sweep;
 pub mod workspace;
 
-use simnet::lab::result::{outcome, table, terminal};
 use simnet::text::warn;
 use std::process::ExitCode;
 

@@ -1,10 +1,10 @@
 //! The traffic of a run: the messages between each pair of nodes, and the counters of a topology's links.
 
-use crate::outcome::Outcome;
-use crate::table;
 use anyhow::{Context, Result};
 use serde_json::Value;
 use simnet::lab::links::{COUNTERS_KEY, LinkCounts};
+use simnet::lab::result::outcome::Outcome;
+use simnet::lab::result::table;
 
 /// Returns the link counters in the JSON report `line`, which has none if the run had no links.
 pub fn counts(line: &str) -> Result<LinkCounts> {

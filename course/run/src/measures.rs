@@ -1,7 +1,6 @@
 //! Extracts metrics from the report of a run, and checks them against the bounds in the experiment file's
 //! `[hold]` table.
 
-use crate::outcome::{MEASURES, Outcome};
 use anyhow::{Result, bail};
 use serde_json::{Map, Value};
 use simnet::delay::Micros;
@@ -9,6 +8,7 @@ use simnet::lab::links::LinkCounts;
 use simnet::lab::measure::{Bound, Hold, Unit};
 use simnet::lab::operations::FAILOVER;
 use simnet::lab::result::is_partial;
+use simnet::lab::result::outcome::{MEASURES, Outcome};
 use simnet::lab::{Throughput, Times};
 use simnet::nearest::hint;
 
@@ -359,7 +359,7 @@ pub fn find(measures: &[Measured], table: &str, name: &str) -> Result<Measured> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::outcome;
+    use simnet::lab::result::outcome;
 
     const LINE: &str = r#"{"world":"sim","seed":3,"nodes":["c1"],"violations":[],"messages":{},"faults":{},"trace_hash":"","virtual_us":60,"real_us":6,
 "outcome":{"steps":2,"wind":{"count":4,"p50_ns":7100.5},"latency_p99_us":9,"measures":{"hops":2.25},"mean":"3.2","decided":true,"value":"7"},

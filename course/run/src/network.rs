@@ -1,8 +1,8 @@
 //! Renders a network topology as text for a terminal, as SVG, and in the Graphviz DOT language.
 
-use crate::outcome::Outcome;
 use anyhow::{Result, anyhow};
 use simnet::lab::experiment;
+use simnet::lab::result::outcome::Outcome;
 use simnet::text::plural;
 use simnet::topology::{Graph, Link, Placed, Placement, Topology};
 use simnet::trace::Name;

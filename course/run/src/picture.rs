@@ -1,10 +1,11 @@
 //! Renders a trace as a terminal diagram, an HTML page or an SVG image.
 
+use crate::spacetime;
 use crate::workspace::Workspace;
-use crate::{spacetime, terminal};
 use anyhow::{Context, Result};
 use simnet::diagram::{self, Options};
 use simnet::lab::experiment;
+use simnet::lab::result::terminal;
 use simnet::page::{self, Explained};
 use simnet::text;
 use simnet::trace::Trace;

@@ -2,15 +2,13 @@
 
 use crate::cargo::Build;
 use crate::lab::Lab;
-use crate::outcome;
-use crate::run;
-use crate::running;
-use crate::show;
 use crate::subject::Subject;
 use crate::workspace::{Workspace, files};
+use crate::{run, running, show};
 use anyhow::{Context, Result, bail};
 use simnet::WorldKind;
 use simnet::lab::experiment;
+use simnet::lab::result::outcome;
 use simnet::text::warn;
 use std::io::Write;
 use std::path::{Path, PathBuf};

@@ -1,15 +1,15 @@
 //! `cargo course run`, which runs a lab's binary in one world and displays the run.
 
-use crate::outcome::{self, Outcome};
-use crate::picture::Size;
+use crate::picture::{self, Size};
 use crate::program::{Ended, Profile, Run};
 use crate::subject::{self, Subject};
 use crate::workspace::{Workspace, files};
-use crate::{kubernetes, links, measures, network, picture, seed, show, study};
+use crate::{kubernetes, links, measures, network, seed, show, study};
 use anyhow::{Context, Result, bail};
 use simnet::WorldKind;
 use simnet::lab::experiment::{self, Claims};
 use simnet::lab::links::LinkCounts;
+use simnet::lab::result::outcome::{self, Outcome};
 use simnet::lab::result::{self, timeline};
 use simnet::local::kubernetes::Resources;
 use simnet::page::Explained;

@@ -2,10 +2,10 @@
 
 use super::modules::{self, ModuleTree};
 use super::partial_build::Files;
-use crate::lab::Lab;
 use crate::testing::{external, given};
-use crate::workspace::files;
 use anyhow::{Context, Result};
+use course_run::lab::Lab;
+use course_run::workspace::files;
 use std::fs;
 use std::path::Path;
 

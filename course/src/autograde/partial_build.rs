@@ -3,9 +3,9 @@
 //! `cargo course grade` and the hosted autograders share this module, and so award the same points.
 
 use super::{stub_function, unsafe_code};
-use crate::lab::Lab;
 use crate::testing::compiler::is_error_summary;
 use anyhow::{Result, bail};
+use course_run::lab::Lab;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

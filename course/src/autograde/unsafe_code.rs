@@ -1,10 +1,10 @@
 //! Rejects a student's unsafe code in a lab whose compiler settings allow it, because its generated code is unsafe.
 
-use crate::lab::Lab;
 use crate::syntax::exact;
 use crate::testing::given;
-use crate::workspace::{Workspace, files};
 use anyhow::Result;
+use course_run::lab::Lab;
+use course_run::workspace::{Workspace, files};
 use std::path::Path;
 
 /// Returns the 1-based line of the first `unsafe` keyword. Comments, strings and longer names do not count, unless the

@@ -1,7 +1,7 @@
 //! Decides which files of the course a book may show.
 
-use crate::lab::Folder;
 use crate::teach;
+use course_run::lab::Folder;
 use std::path::Path;
 
 /// The readers of a book.

@@ -2,10 +2,10 @@
 
 use super::audience::Audience;
 use super::render;
-use crate::lab::{self, Folder, primer};
 use crate::learn::paths;
-use crate::workspace::{Workspace, files};
 use anyhow::Result;
+use course_run::lab::{self, Folder, primer};
+use course_run::workspace::{Workspace, files};
 use simnet::{handout, text};
 
 /// One Markdown file of the course, which becomes one page of the book.

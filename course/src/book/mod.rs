@@ -15,11 +15,12 @@ pub mod links;
 mod page;
 pub mod render;
 
-use crate::workspace::{Workspace, files};
-use crate::{show, teach};
+use crate::teach;
 use anyhow::{Context, Result, bail};
 use audience::Audience;
 use chapters::Chapter;
+use course_run::show;
+use course_run::workspace::{Workspace, files};
 use finding::Finding;
 use links::LinkResolver;
 use render::Layout;

@@ -1,9 +1,10 @@
 //! `cargo course merge`: combines the results of a campaign (one test over many seeds) that was split into
 //! shards and run on several machines.
 
-use crate::{outcome, show};
 use anyhow::{Context, Result, anyhow};
+use course_run::show;
 use simnet::campaign::TestId;
+use simnet::lab::result::outcome;
 use simnet::shard::Summary;
 use simnet::text;
 use std::path::PathBuf;

@@ -3,14 +3,14 @@
 //! Replaying a schedule after a code change has three possible outcomes: the invariant is still violated, it
 //! now holds, or the schedule no longer applies because the nodes behave differently.
 
-use crate::lab::{Lab, Test};
-use crate::picture::Size;
 use crate::testing::failure::{Failure, Sections};
 use crate::testing::graded::{Report, TestRun, Verdict};
 use crate::testing::screen::{self, Room};
-use crate::workspace::{Workspace, files};
-use crate::{lab, picture, seed, show};
 use anyhow::{Context, Result, bail};
+use course_run::lab::{self, Lab, Test};
+use course_run::picture::{self, Size};
+use course_run::workspace::{Workspace, files};
+use course_run::{seed, show};
 use simnet::page::Explained;
 use simnet::text;
 use simnet::trace::{Kind, Trace};

@@ -1,10 +1,9 @@
 //! `cargo course search`: runs a lab's adversarial search for longer than its tests do.
 
-use crate::lab;
-use crate::program::{self, Profile};
-use crate::workspace::Workspace;
-use crate::{running, seed};
 use anyhow::{Context, Result, bail, ensure};
+use course_run::program::{self, Profile};
+use course_run::workspace::Workspace;
+use course_run::{lab, running, seed};
 use std::path::Path;
 use std::process::{Command, Stdio};
 

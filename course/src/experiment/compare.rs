@@ -2,13 +2,14 @@
 //! predictions with the second world's measurements.
 
 use crate::experiment::study::{Point, Points, Quartiles, Study, notes, omitted, overload, style};
-use crate::measures::{self, Measured, UNREACHED};
-use crate::workspace::files;
-use crate::{run, show, table};
 use anyhow::Result;
+use course_run::measures::{self, Measured, UNREACHED};
+use course_run::workspace::files;
+use course_run::{run, show};
 use serde_json::{Value, json};
 use simnet::lab::measure::Unit;
 use simnet::lab::result::is_partial;
+use simnet::lab::result::table;
 use simnet::page::escape_html;
 
 /// The number of rows that fit on a page.

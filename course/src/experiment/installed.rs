@@ -1,7 +1,7 @@
 //! `course run` outside a checkout: delegates to the lab's installed binary, which prints its own report.
 
-use crate::run::Args;
 use anyhow::{Context, Result, bail};
+use course_run::run::Args;
 use simnet::lab::experiment::{self, Claims};
 use simnet::nearest;
 use simnet::report::USAGE_ERROR;

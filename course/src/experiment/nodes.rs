@@ -1,11 +1,11 @@
 //! Queries a lab's binary for the nodes of an experiment.
 
-use crate::lab::Lab;
-use crate::outcome;
-use crate::program::{self, Profile};
-use crate::workspace::Workspace;
 use anyhow::{Context, Result, bail};
+use course_run::lab::Lab;
+use course_run::program::{self, Profile};
+use course_run::workspace::Workspace;
 use simnet::lab::NodeList;
+use simnet::lab::result::outcome;
 use std::path::Path;
 use std::process::{Command, Stdio};
 

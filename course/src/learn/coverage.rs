@@ -3,9 +3,9 @@
 //! `cargo course check --parts --times` records it. The file holds only test names and task titles, so starters
 //! include it.
 
-use crate::lab::{Lab, Practical, Test};
 use crate::learn::tasks::Task;
-use crate::workspace::files;
+use course_run::lab::{Lab, Practical, Test};
+use course_run::workspace::files;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The name of the file in a lab's directory.

@@ -2,11 +2,11 @@
 //!
 //! `cargo course bugs` scores these rules against the wrong solutions. A rule belongs here only if it raises that score.
 
-use crate::lab::{Lab, Part, Test};
 use crate::learn::solved::Solved;
 use crate::learn::tasks::{self, Task};
 use crate::learn::{coverage, hints};
 use crate::testing::failure::Failure;
+use course_run::lab::{Lab, Part, Test};
 
 /// Where a student should work after a failure.
 #[derive(Default)]

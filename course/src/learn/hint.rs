@@ -1,14 +1,15 @@
 //! `cargo course hint`: shows the hints of the current task, or of a task that the student names.
 
-use crate::lab::{self, Lab, primer};
 use crate::learn::hints::{self, STEPS};
 use crate::learn::next;
 use crate::learn::next_failure::View;
 use crate::learn::tasks::{self, Task};
 use crate::testing::results::LabResults;
-use crate::workspace::Workspace;
-use crate::{show, table};
 use anyhow::{Result, bail};
+use course_run::lab::{self, Lab, primer};
+use course_run::show;
+use course_run::workspace::Workspace;
+use simnet::lab::result::table;
 use std::io::{IsTerminal, stdin, stdout};
 use std::path::Path;
 

@@ -3,9 +3,9 @@
 //!
 //! A lab stores its hints in `hints.toml`, keyed by the tasks, tests and invariants that they apply to.
 
-use crate::lab::{self, Lab, Part};
-use crate::workspace::files;
 use anyhow::{Context, Result};
+use course_run::lab::{self, Lab, Part};
+use course_run::workspace::files;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 

@@ -1,13 +1,14 @@
 //! `cargo course labs`: lists all labs with their size and the student's score.
 
-use crate::lab::Lab;
 use crate::learn::paths::route::Route;
 use crate::learn::solved::Solved;
 use crate::learn::{practical, progress};
 use crate::testing::results::LabResults;
-use crate::workspace::Workspace;
-use crate::{lab, show, table};
 use anyhow::Result;
+use course_run::lab::{self, Lab};
+use course_run::show;
+use course_run::workspace::Workspace;
+use simnet::lab::result::table;
 
 /// The arguments of `labs`.
 #[derive(clap::Args)]

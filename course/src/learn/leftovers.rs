@@ -1,7 +1,7 @@
 //! Finds the lines that silence the warnings of an unimplemented task, but remain after it was implemented.
 
-use crate::lab::Lab;
 use crate::learn::tasks;
+use course_run::lab::Lab;
 
 /// The comment that ends each of those lines in a starter.
 pub const NOTE: &str = "// Delete this line when you write the task.";

@@ -3,9 +3,9 @@
 //! The descriptions come from the headers of a lab's wrong solutions. A starter contains only the
 //! descriptions, encoded with ROT13 so that students do not read them by accident.
 
-use crate::lab::Lab;
 use crate::teach;
 use crate::testing::failure::Failure;
+use course_run::lab::Lab;
 use serde::{Deserialize, Serialize};
 
 /// The name of the encoded list in a starter's lab directory.

@@ -1,6 +1,5 @@
 //! `cargo course next`: shows the next step, based on saved test results. It does not build or run anything.
 
-use crate::lab::{self, Lab, Part};
 use crate::learn::hints::{self, STEPS};
 use crate::learn::next_failure::View;
 use crate::learn::paths::route::Route;
@@ -8,9 +7,11 @@ use crate::learn::primer::{self, Offer};
 use crate::learn::{hint, practical, progress, skipped, tasks};
 use crate::testing::results::{self, LabResults};
 use crate::testing::{discarded, test};
-use crate::workspace::Workspace;
-use crate::{show, table};
 use anyhow::{Result, bail};
+use course_run::lab::{self, Lab, Part};
+use course_run::show;
+use course_run::workspace::Workspace;
+use simnet::lab::result::table;
 
 /// The arguments of `next`.
 #[derive(clap::Args)]

@@ -1,23 +1,23 @@
 //! Shows the next failing test on one screen, with its diagram, the suspects, and hints.
 
 use crate::debug::replay;
-use crate::lab::{Lab, Part, Test};
 use crate::learn::diagnosis::{Diagnosis, TaskFinder};
-use crate::learn::hint;
 use crate::learn::hints::{self, Hint, Hints, STEPS, Section};
 use crate::learn::mistakes::{self, Mistake};
-use crate::learn::skipped;
 use crate::learn::solved::Solved;
 use crate::learn::tasks::{self, Task};
+use crate::learn::{hint, skipped};
 use crate::testing::failure::Failure;
 use crate::testing::graded::Graded;
 use crate::testing::hang;
 use crate::testing::results::LabResults;
 use crate::testing::screen::{self, Room};
-use crate::workspace::Workspace;
-use crate::{show, table};
 use anyhow::{Context, Result};
+use course_run::lab::{Lab, Part, Test};
+use course_run::show;
+use course_run::workspace::Workspace;
 use serde::{Deserialize, Serialize};
+use simnet::lab::result::table;
 use std::collections::BTreeSet;
 
 /// If the test executes more functions of earlier parts, the screen names only those parts.

@@ -5,9 +5,9 @@
 
 pub mod route;
 
-use crate::lab;
-use crate::workspace::{Workspace, files};
 use anyhow::{Context, Result, bail, ensure};
+use course_run::lab;
+use course_run::workspace::{Workspace, files};
 use serde::Deserialize;
 use simnet::nearest;
 use std::collections::{BTreeMap, BTreeSet};

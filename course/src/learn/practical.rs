@@ -1,11 +1,12 @@
 //! What `labs`, `next`, `watch` and `test` print about a lab's [practical](crate::lab::Practical).
 
-use crate::lab::{Lab, Practical};
 use crate::learn::hints::Section;
 use crate::testing::needs;
 use crate::testing::results::LabResults;
-use crate::workspace::Workspace;
-use crate::{show, table};
+use course_run::lab::{Lab, Practical};
+use course_run::show;
+use course_run::workspace::Workspace;
+use simnet::lab::result::table;
 
 /// Formats the table of the practicals of `labs`. It is empty if none has one.
 pub fn table(workspace: &Workspace, labs: &[Lab]) -> String {

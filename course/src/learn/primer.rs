@@ -1,10 +1,11 @@
 //! Offers the chapters of the [Rust primer](crate::lab::primer).
 
-use crate::lab::{Lab, Part, primer};
 use crate::learn::{skipped, tasks};
 use crate::testing::results::{self, LabResults};
-use crate::workspace::Workspace;
-use crate::{show, table};
+use course_run::lab::{Lab, Part, primer};
+use course_run::show;
+use course_run::workspace::Workspace;
+use simnet::lab::result::table;
 
 /// A chapter that a part needs, and that the student has neither finished nor skipped.
 pub(crate) struct Offer {

@@ -1,13 +1,14 @@
 //! `cargo course progress`, and the progress summaries that other commands print.
 
-use crate::lab::{self, Lab};
 use crate::learn::paths::route::Route;
 use crate::learn::solved::Solved;
 use crate::learn::{practical, skipped};
 use crate::testing::results::{self, LabResults};
-use crate::workspace::Workspace;
-use crate::{show, table};
 use anyhow::Result;
+use course_run::lab::{self, Lab};
+use course_run::show;
+use course_run::workspace::Workspace;
+use simnet::lab::result::table;
 
 /// The arguments of `progress`.
 #[derive(clap::Args)]

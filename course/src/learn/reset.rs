@@ -1,9 +1,9 @@
 //! `cargo course reset`: restores a file as it was handed out, and keeps the student's version.
 
-use crate::show;
 use crate::testing::given;
-use crate::workspace::{Workspace, files};
 use anyhow::{Context, Result, bail, ensure};
+use course_run::show;
+use course_run::workspace::{Workspace, files};
 use std::fs;
 use std::path::{Path, PathBuf};
 

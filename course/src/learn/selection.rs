@@ -3,9 +3,9 @@
 //! `07` selects the whole lab, `07:c` its parts up to C, and `07:d-e` its parts D to E. A path can also assign
 //! `07:practical`, which no other selection includes.
 
-use crate::lab::{self, Lab, Part, Practical};
-use crate::workspace::Workspace;
 use anyhow::{Context, Result, ensure};
+use course_run::lab::{self, Lab, Part, Practical};
+use course_run::workspace::Workspace;
 
 /// Consecutive parts of one lab.
 #[derive(Clone, Debug)]

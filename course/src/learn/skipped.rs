@@ -2,11 +2,12 @@
 //!
 //! The list is in the workspace's root and not under `target/`, so that git takes it to the student's other computers.
 
-use crate::lab::{self, Lab, Part, primer};
 use crate::testing::test;
-use crate::workspace::{Workspace, files};
-use crate::{show, table};
 use anyhow::{Context, Result};
+use course_run::lab::{self, Lab, Part, primer};
+use course_run::show;
+use course_run::workspace::{Workspace, files};
+use simnet::lab::result::table;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;

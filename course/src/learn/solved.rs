@@ -1,7 +1,7 @@
 //! The parts that a starter includes with their solutions.
 
-use crate::lab::Lab;
-use crate::workspace::Workspace;
+use course_run::lab::Lab;
+use course_run::workspace::Workspace;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The key of a starter's manifest for the first parts of labs. `07-paxos:c` stands for Parts A to C.

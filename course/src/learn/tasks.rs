@@ -4,10 +4,10 @@
 //! disappears once the student implements it, so `cargo course starter` also writes a list of all tasks to
 //! `NN-topic/tasks.json`.
 
-use crate::lab::{Lab, Part};
 use crate::teach;
 use crate::testing::given;
-use crate::workspace::files;
+use course_run::lab::{Lab, Part};
+use course_run::workspace::files;
 use serde::{Deserialize, Serialize};
 use std::iter;
 

@@ -13,13 +13,13 @@ mod similar;
 mod slides;
 mod starter;
 
-use crate::lab::{self, Lab};
 use crate::learn::selection::Selection;
-use crate::tree;
-use crate::workspace::Workspace;
+pub use crate::learn::tasks;
 use anyhow::Result;
+use course_run::lab::{self, Lab};
+use course_run::workspace::Workspace;
 pub use grade::called;
-pub use starter::hint_data::{mistakes, tasks};
+pub use starter::hint_data::mistakes;
 pub use starter::unfinished::silence_warnings;
 pub use starter::{is_for_instructors, without_solutions};
 

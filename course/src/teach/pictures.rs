@@ -2,12 +2,11 @@
 //! program.
 
 use crate::book::finding::Finding;
-use crate::lab::Lab;
-use crate::program::{self, Ended, Profile, Run};
-use crate::workspace::{Workspace, files};
-use crate::{picture, run, show};
 use anyhow::{Context, Result, bail};
-use course_run::spacetime;
+use course_run::lab::Lab;
+use course_run::program::{self, Ended, Profile, Run};
+use course_run::workspace::{Workspace, files};
+use course_run::{picture, run, show, spacetime};
 use simnet::WorldKind;
 use simnet::lab::experiment;
 use simnet::trace::Trace;

@@ -1,10 +1,10 @@
 //! A stub for the instructor commands. In a starter, this file replaces the `teach` module.
 
-use crate::lab::Lab;
+use course_run::lab::Lab;
 use crate::learn::mistakes::Mistake;
 use crate::learn::tasks::Task;
 use crate::update::from_clone;
-use crate::workspace::Workspace;
+use course_run::workspace::Workspace;
 use anyhow::Result;
 use std::path::PathBuf;
 use std::process::ExitCode;

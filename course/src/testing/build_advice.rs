@@ -1,12 +1,13 @@
 //! Advice on a failed build, for the cases in which the course knows more than the compiler: a missing file, a
 //! changed signature, and an error in another lab or in a skipped chapter of the primer.
 
-use crate::lab::{self, Folder, Lab, Part};
 use crate::learn::{skipped, tasks};
 use crate::syntax::{functions, tokens};
 use crate::testing::{compiler, given};
-use crate::workspace::{Workspace, files};
-use crate::{show, table};
+use course_run::lab::{self, Folder, Lab, Part};
+use course_run::show;
+use course_run::workspace::{Workspace, files};
+use simnet::lab::result::table;
 
 /// What the compiler or Cargo prints about a file that does not exist.
 const MISSING_FILE_ERRORS: [&str; 5] =

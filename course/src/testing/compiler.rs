@@ -1,6 +1,6 @@
 //! Extracts the first error or warning from the compiler's output.
 
-use crate::show;
+use course_run::show;
 
 /// Returns the first error and a count of the others, which are often caused by the first.
 pub fn first_error(output: &str) -> String {

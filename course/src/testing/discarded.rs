@@ -1,10 +1,11 @@
 //! Finds the changes in a student's workspace that grading would discard, and says what to do about each.
 
-use crate::lab::{self, Lab};
 use crate::syntax::tokens::{self, Token};
 use crate::testing::given::{self, FOLDER, additions};
-use crate::workspace::{Workspace, files};
-use crate::{show, table};
+use course_run::lab::{self, Lab};
+use course_run::show;
+use course_run::workspace::{Workspace, files};
+use simnet::lab::result::table;
 use std::collections::BTreeSet;
 
 /// The maximum number of changes that a warning lists.

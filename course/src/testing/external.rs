@@ -3,7 +3,7 @@
 //! A lab accepts them if its `lab.toml` has `external_limit`. A student puts the programs into the lab's
 //! `external/` directory, and selects them in `external/commands.toml`, which the lab's tests read.
 
-use crate::lab::Lab;
+use course_run::lab::Lab;
 
 /// The directory of the programs, relative to the lab's directory.
 pub const DIR: &str = "external";

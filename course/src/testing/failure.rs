@@ -10,9 +10,9 @@
 //!   page: target/failures/….html
 //! ```
 
-use crate::limits::format_duration;
-use crate::limits::own_time::OwnTime;
-use crate::seed;
+use course_run::limits::format_duration;
+use course_run::limits::own_time::OwnTime;
+use course_run::seed;
 use serde::{Deserialize, Serialize};
 use simnet::campaign::prints;
 use std::process::ExitStatus;
@@ -187,7 +187,7 @@ impl Failure {
         let more = lines.len().saturating_sub(max_lines.max(self.rule_lines().len()));
         if more > 0 {
             lines.truncate(lines.len() - more);
-            lines.push(format!("… and {}", crate::show::count(more, "more line")));
+            lines.push(format!("… and {}", course_run::show::count(more, "more line")));
         }
         lines
     }

@@ -7,10 +7,10 @@
 pub mod additions;
 
 use crate::autograde::modules::{module_dir, other_path};
-use crate::lab::Lab;
 use crate::learn::tasks;
-use crate::workspace::{Workspace, files};
 use anyhow::{Result, bail};
+use course_run::lab::Lab;
+use course_run::workspace::{Workspace, files};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::Path;

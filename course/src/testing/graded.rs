@@ -1,18 +1,18 @@
 //! Runs the graded tests of a lab, and reports the result of each.
 
 use crate::autograde::{MEMORY_LIMIT_MB, unsafe_code};
-use crate::cargo::{Build, Built};
-use crate::lab::{Lab, Test};
-use crate::limits::own_time::OwnTime;
-use crate::limits::{self, Clock, Done};
 use crate::testing::failure::Failure;
 use crate::testing::libtest::{self, Ended};
 use crate::testing::results::LabResults;
 use crate::testing::times::{self, Times};
 use crate::testing::{given, needs};
-use crate::workspace::{Workspace, files};
-use crate::{running, show};
 use anyhow::{Context, Result};
+use course_run::cargo::{Build, Built};
+use course_run::lab::{Lab, Test};
+use course_run::limits::own_time::OwnTime;
+use course_run::limits::{self, Clock, Done};
+use course_run::workspace::{Workspace, files};
+use course_run::{running, show};
 use simnet::campaign::EXPLANATION_TIMEOUT;
 use simnet::text::{self, warn};
 use std::collections::BTreeSet;

@@ -1,10 +1,11 @@
 //! Explains why async code may wait forever.
 
-use crate::lab::{Lab, Test};
 use crate::learn::tasks;
 use crate::syntax::{self, functions};
 use crate::testing::failure::Failure;
-use crate::{show, table};
+use course_run::lab::{Lab, Test};
+use course_run::show;
+use simnet::lab::result::table;
 
 const USUAL_CAUSES: &str = "\
 The side that waits is often correct, so check the other side too. The usual causes are a send without `.await`, \

@@ -1,7 +1,8 @@
 //! Checks whether the software that a practical's tests need is available, and says how to install it.
 
-use crate::lab::{Lab, Need, Test};
-use crate::{limits, show, table};
+use course_run::lab::{Lab, Need, Test};
+use course_run::{limits, show};
+use simnet::lab::result::table;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;

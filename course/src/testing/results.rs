@@ -1,13 +1,13 @@
 //! Stores the most recent result of each graded test under `target/course/`.
 
-use crate::lab::{Lab, Part, Test};
 use crate::learn::next_failure::FailedTest;
 use crate::learn::skipped;
 use crate::learn::solved::Solved;
 use crate::testing::failure::Failure;
 use crate::testing::graded::{Graded, Verdict};
-use crate::workspace::{Workspace, files};
 use anyhow::{Context, Result};
+use course_run::lab::{Lab, Part, Test};
+use course_run::workspace::{Workspace, files};
 use serde::{Deserialize, Serialize};
 use simnet::TraceHash;
 use std::collections::{BTreeMap, BTreeSet};

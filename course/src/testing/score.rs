@@ -4,15 +4,16 @@
 
 mod transcript;
 
-use crate::lab::{self, Lab, Test};
 use crate::learn::selection::Selection;
 use crate::testing::discarded;
 use crate::testing::graded::TestRun;
 use crate::testing::libtest::Ended;
 use crate::testing::test::table_cell;
-use crate::workspace::Workspace;
-use crate::{show, table};
 use anyhow::{Context, Result, bail};
+use course_run::lab::{self, Lab, Test};
+use course_run::show;
+use course_run::workspace::Workspace;
+use simnet::lab::result::table;
 use simnet::text;
 use std::collections::BTreeMap;
 use std::io::{self, IsTerminal, Read};

@@ -2,8 +2,9 @@
 
 use crate::testing::failure::{Failure, Sections};
 use crate::testing::notation;
-use crate::{picture, show, terminal};
+use course_run::{picture, show};
 use simnet::diagram::{self, Options};
+use simnet::lab::result::terminal;
 use simnet::text;
 use std::io::stdout;
 use std::path::Path;

@@ -1,21 +1,21 @@
 //! `cargo course test`: runs the graded tests, and prints the score and each failure.
 
 use crate::debug::replay;
-use crate::lab::{Lab, Part, Test};
 use crate::learn::next_failure::View;
 use crate::learn::paths::route::Route;
 use crate::learn::solved::Solved;
 use crate::learn::{hint, leftovers, practical, primer, skipped, tasks};
-use crate::limits;
 use crate::testing::failure::Failure;
 use crate::testing::graded::{Graded, Report, TestRun, Verdict};
 use crate::testing::results::LabResults;
 use crate::testing::screen::{self, Room};
 use crate::testing::{build_advice, compiler, discarded, given, hang, needs};
-use crate::workspace::Workspace;
-use crate::{lab, show, table};
 use anyhow::Result;
 use comfy_table::{ColumnConstraint, Width};
+use course_run::lab::{self, Lab, Part, Test};
+use course_run::workspace::Workspace;
+use course_run::{limits, show};
+use simnet::lab::result::table;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -452,7 +452,7 @@ fn is_untested(lab: &Lab, part: &Part, results: &LabResults) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lab::Folder;
+    use course_run::lab::Folder;
 
     #[test]
     fn unimplemented_tasks_are_listed_in_test_order() {

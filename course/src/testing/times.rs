@@ -4,9 +4,9 @@
 //! `cargo course check --parts --times` measures the reference solution, and writes `times.json` into the
 //! lab's directory.
 
-use crate::lab::Lab;
 use crate::testing::external;
-use crate::workspace::files;
+use course_run::lab::Lab;
+use course_run::workspace::files;
 use std::collections::BTreeMap;
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
 //! Names the parts whose graded tests or points an update changes.
 
-use crate::lab::{self, Lab, Manifest, Part};
 use crate::syntax::code_lines;
 use crate::tree::{self, Tree};
+use course_run::lab::{self, Lab, Manifest, Part};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Returns a paragraph about the `labs` of the starter `new` that `old` has too. It is empty if no part has changed.

@@ -5,13 +5,13 @@ use super::NewStarter;
 use super::git::{git, is_shallow};
 use super::hand_edits::{HandEdits, MissingEdits};
 use super::merge::{LOCK_FILE, read_given};
-use crate::lab::{self, primer};
 use crate::learn::solved::Solved;
-use crate::show;
 use crate::testing::given;
 use crate::tree;
-use crate::workspace::Workspace;
 use anyhow::{Context, Result, bail, ensure};
+use course_run::lab::{self, primer};
+use course_run::show;
+use course_run::workspace::Workspace;
 use simnet::text::quoted;
 use std::path::Path;
 

@@ -1,6 +1,6 @@
 //! Queries the git repository of a workspace.
 
-use crate::workspace::Workspace;
+use course_run::workspace::Workspace;
 use std::process::Command;
 
 /// Runs git in `workspace`, and returns its output. Returns `None` if it fails, or if the workspace is not the root of a

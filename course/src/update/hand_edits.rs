@@ -8,8 +8,8 @@ use super::git::{git, git_bytes, is_shallow};
 use super::merge::{LOCK_FILE, merge_file, same_contents, with_unix_line_endings};
 use crate::testing::given;
 use crate::tree::{self, File, Tree};
-use crate::workspace::{Workspace, files};
 use anyhow::Result;
+use course_run::workspace::{Workspace, files};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 

@@ -1,17 +1,17 @@
 //! The three-way merge of the files as they were handed out, the student's files, and the course's current files.
 
 use super::solving;
-use crate::lab::Lab;
 use crate::learn::leftovers::NOTE;
 use crate::learn::solved::Solved;
 use crate::learn::tasks::{self, Task};
-use crate::show;
 use crate::syntax::todo_with_title;
 use crate::teach;
 use crate::testing::given;
 use crate::tree::{self, File, Tree};
-use crate::workspace::{Workspace, files};
 use anyhow::{Context, Result};
+use course_run::lab::Lab;
+use course_run::show;
+use course_run::workspace::{Workspace, files};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;

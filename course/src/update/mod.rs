@@ -10,13 +10,13 @@ mod hand_edits;
 pub mod merge;
 mod solving;
 
-use crate::cargo;
-use crate::lab::Lab;
 use crate::learn::solved::Solved;
 use crate::testing::given;
 use crate::tree::{self, Tree};
-use crate::workspace::Workspace;
 use anyhow::{Result, bail};
+use course_run::cargo;
+use course_run::lab::Lab;
+use course_run::workspace::Workspace;
 use merge::{LOCK_FILE, Merge};
 use std::path::Path;
 use std::process::Command;

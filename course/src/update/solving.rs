@@ -4,10 +4,10 @@
 //! do for any other change, such as a new signature.
 
 use super::merge::{tasks_in, with_current_titles};
-use crate::lab::Lab;
 use crate::learn::tasks::{self, Task};
 use crate::syntax::functions;
 use crate::tree::{File, Tree};
+use course_run::lab::Lab;
 use std::collections::BTreeMap;
 use std::ops::Range;
 

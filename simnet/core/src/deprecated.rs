@@ -7,25 +7,25 @@
 pub mod storage {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `DiskOutcome`")]
-    pub use crate::storage::DiskOutcome as DiskFate;
+    pub use crate::node::storage::DiskOutcome as DiskFate;
 }
 
 pub mod swarm {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `NetworkConditions`")]
-    pub type Weather = crate::swarm::NetworkConditions;
+    pub type Weather = crate::network::swarm::NetworkConditions;
 }
 
 pub mod hub {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `Envelope`")]
-    pub type Letter<'a, M> = crate::hub::Envelope<'a, M>;
+    pub type Letter<'a, M> = crate::network::hub::Envelope<'a, M>;
 }
 
 pub mod parts {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `MAX_MESSAGE_BYTES`")]
-    pub const LONGEST: u64 = crate::parts::MAX_MESSAGE_BYTES;
+    pub const LONGEST: u64 = crate::node::parts::MAX_MESSAGE_BYTES;
 }
 
 pub mod text {
@@ -54,28 +54,28 @@ pub mod text {
     }
 }
 
-impl crate::Delay {
+impl crate::network::delay::Delay {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `sample`")]
-    pub fn draw(self, random: &mut crate::Random) -> std::time::Duration {
+    pub fn draw(self, random: &mut crate::node::random::Random) -> std::time::Duration {
         self.sample(random)
     }
     #[doc(hidden)]
     #[deprecated(note = "renamed to `sample_us`")]
-    pub fn draw_us(self, random: &mut crate::Random) -> u64 {
+    pub fn draw_us(self, random: &mut crate::node::random::Random) -> u64 {
         self.sample_us(random)
     }
 }
 
-impl crate::Swarm {
+impl crate::network::swarm::Swarm {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `generate`")]
-    pub fn draw(&self, random: &mut crate::Random) -> crate::Storm {
+    pub fn draw(&self, random: &mut crate::node::random::Random) -> crate::network::swarm::Storm {
         self.generate(random)
     }
 }
 
-impl crate::Storm {
+impl crate::network::swarm::Storm {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `fault_free`")]
     pub fn calm() -> Self {
@@ -83,18 +83,21 @@ impl crate::Storm {
     }
 }
 
-impl crate::Plan {
+impl crate::network::fault::Plan {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `check_node_names`")]
-    pub fn names_nodes_of(&self, roster: &crate::cluster::Roster) -> Result<(), String> {
+    pub fn names_nodes_of(&self, roster: &crate::node::cluster::Roster) -> Result<(), String> {
         self.check_node_names(roster)
     }
 }
 
-impl<R: Default> crate::experiment::Experiment<R> {
+impl<R: Default> crate::network::experiment::Experiment<R> {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `check_node_names`")]
-    pub fn names_nodes_of<P: crate::Process>(&self, cluster: &crate::Cluster<P>) -> Result<(), String> {
+    pub fn names_nodes_of<P: crate::node::process::Process>(
+        &self,
+        cluster: &crate::node::cluster::Cluster<P>,
+    ) -> Result<(), String> {
         self.check_node_names(cluster)
     }
 }
@@ -110,15 +113,19 @@ impl crate::topology::Graph {
 impl crate::topology::Placed {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `check_cuts_took_effect`")]
-    pub fn every_cut_must_have_lost(&self, now: crate::Time, tally: &crate::Tally) -> crate::Judgement {
+    pub fn every_cut_must_have_lost(
+        &self,
+        now: crate::node::time::Time,
+        tally: &crate::judge::tally::Tally,
+    ) -> crate::judge::monitor::Judgement {
         self.check_cuts_took_effect(now, tally)
     }
     #[doc(hidden)]
     #[deprecated(note = "renamed to `stream_hub`")]
-    pub fn hub_of_streams<M: crate::Message>(
+    pub fn hub_of_streams<M: crate::node::process::Message>(
         &self,
-        conditions: &crate::NetworkConditions,
-    ) -> Box<dyn crate::hub::Hub<M>> {
+        conditions: &crate::network::swarm::NetworkConditions,
+    ) -> Box<dyn crate::network::hub::Hub<M>> {
         self.stream_hub(conditions)
     }
 }
@@ -132,18 +139,18 @@ pub mod campaign {
 pub mod shrink {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `MAX_RUNS`")]
-    pub const MOST_RUNS: u32 = crate::shrink::MAX_RUNS;
+    pub const MOST_RUNS: u32 = crate::campaign::shrink::MAX_RUNS;
     #[doc(hidden)]
     #[deprecated(note = "renamed to `MAX_EVENTS`")]
-    pub const MOST_STEPS: u64 = crate::shrink::MAX_EVENTS;
+    pub const MOST_STEPS: u64 = crate::campaign::shrink::MAX_EVENTS;
 }
 
 pub mod scenario {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `DEVIATION_HEADER`")]
-    pub const NO_LONGER: &str = crate::scenario::DEVIATION_HEADER;
+    pub const NO_LONGER: &str = crate::sim::scenario::DEVIATION_HEADER;
 
-    impl<P: crate::Process> crate::scenario::Played<P> {
+    impl<P: crate::node::process::Process> crate::sim::scenario::Played<P> {
         #[doc(hidden)]
         #[deprecated(note = "renamed to `diagram`")]
         pub fn picture(&self) -> String {
@@ -153,8 +160,11 @@ pub mod scenario {
 }
 
 pub mod sim {
-    use crate::hub::Hub;
-    use crate::{Coverage, NodeId, Observe, Process, Sim};
+    use crate::judge::monitor::Coverage;
+    use crate::network::hub::Hub;
+    use crate::node::id::NodeId;
+    use crate::node::process::{Observe, Process};
+    use crate::sim::Sim;
 
     #[doc(hidden)]
     #[deprecated(note = "renamed to `NodeStatus`")]
@@ -167,7 +177,7 @@ pub mod sim {
     pub type InForce = crate::sim::ActiveFault;
     #[doc(hidden)]
     #[deprecated(note = "renamed to `TimedOutput`")]
-    pub use crate::sim::TimedOutput as Told;
+    pub use crate::judge::calls::TimedOutput as Told;
 
     impl<P: Process> Sim<P> {
         #[doc(hidden)]
@@ -219,12 +229,12 @@ pub mod sim {
 pub mod diagram {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `MessageOutcome`")]
-    pub use crate::diagram::MessageOutcome as Fate;
+    pub use crate::explain::diagram::MessageOutcome as Fate;
     #[doc(hidden)]
     #[deprecated(note = "renamed to `NodeStatus`")]
-    pub use crate::diagram::NodeStatus as Life;
+    pub use crate::explain::diagram::NodeStatus as Life;
 
-    impl crate::diagram::Entry {
+    impl crate::explain::diagram::Entry {
         #[doc(hidden)]
         #[deprecated(note = "renamed to `text_lines`")]
         #[must_use]
@@ -237,16 +247,16 @@ pub mod diagram {
 pub mod linearizability {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `Linearized`")]
-    pub type Linearised<Ret> = crate::linearizability::Linearized<Ret>;
+    pub type Linearised<Ret> = crate::judge::linearizability::Linearized<Ret>;
 }
 
 pub mod monitor {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `Coverage`")]
-    pub type Marks = crate::monitor::Coverage;
+    pub type Marks = crate::judge::monitor::Coverage;
     #[doc(hidden)]
     #[deprecated(note = "renamed to `MonitorEvent`")]
-    pub use crate::monitor::MonitorEvent as Happening;
+    pub use crate::judge::monitor::MonitorEvent as Happening;
 }
 
 pub mod report {
@@ -254,36 +264,36 @@ pub mod report {
 
     #[doc(hidden)]
     #[deprecated(note = "renamed to `USAGE_ERROR`")]
-    pub const WRONG_USE: u8 = crate::report::USAGE_ERROR;
+    pub const WRONG_USE: u8 = crate::judge::report::USAGE_ERROR;
     #[doc(hidden)]
     #[deprecated(note = "renamed to `INVARIANT_VIOLATED`")]
-    pub const BROKEN: u8 = crate::report::INVARIANT_VIOLATED;
+    pub const BROKEN: u8 = crate::judge::report::INVARIANT_VIOLATED;
 
     #[doc(hidden)]
     #[deprecated(note = "renamed to `print_line`")]
     pub fn say(line: impl Display) -> std::io::Result<()> {
-        crate::report::print_line(line)
+        crate::judge::report::print_line(line)
     }
 
     #[doc(hidden)]
     #[deprecated(note = "renamed to `print_error`")]
     pub fn complain(error: impl Display) {
-        crate::report::print_error(error);
+        crate::judge::report::print_error(error);
     }
 }
 
-impl<'a> crate::page::Explained<'a> {
+impl<'a> crate::explain::page::Explained<'a> {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `shrunk_to`")]
-    pub fn shortened_to(self, trace: &'a crate::trace::Trace, removed: &'a [String]) -> Self {
+    pub fn shortened_to(self, trace: &'a crate::explain::trace::Trace, removed: &'a [String]) -> Self {
         self.shrunk_to(trace, removed)
     }
 }
 
-impl<P: crate::Process> crate::Solo<P> {
+impl<P: crate::node::process::Process> crate::judge::solo::Solo<P> {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `fire_next_timer`")]
-    pub fn next_alarm(&mut self) -> Option<crate::solo::Reaction<P>> {
+    pub fn next_alarm(&mut self) -> Option<crate::judge::solo::Reaction<P>> {
         self.fire_next_timer()
     }
 
@@ -297,11 +307,11 @@ impl<P: crate::Process> crate::Solo<P> {
 #[cfg(feature = "checked")]
 impl<P, M> crate::checked::Question<P, M>
 where
-    P: crate::Observe + Send + Sync,
+    P: crate::node::process::Observe + Send + Sync,
     P::Message: Send + Sync,
     P::Timer: Send + Sync,
     P::Output: Send + Sync,
-    M: crate::Monitor<P> + Clone + Eq + std::hash::Hash + Send + Sync + 'static,
+    M: crate::judge::monitor::Monitor<P> + Clone + Eq + std::hash::Hash + Send + Sync + 'static,
 {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `with_max_states`")]
@@ -319,7 +329,7 @@ where
 impl crate::program::Programs {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `stop_faults`")]
-    pub fn calm(&self, sim: &mut crate::Sim<crate::program::Program>) {
+    pub fn calm(&self, sim: &mut crate::sim::Sim<crate::program::Program>) {
         self.stop_faults(sim);
     }
 }

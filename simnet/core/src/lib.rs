@@ -24,47 +24,45 @@ pub mod topology;
 pub use campaign::{Campaign, Trial};
 #[doc(hidden)]
 pub use campaign::{explorer, shard, shrink};
-pub use cluster::Cluster;
-pub use context::{Context, Effect, EffectOf};
-pub use delay::Delay;
 pub use explain::{diagram, page, trace};
 #[doc(hidden)]
 pub use explain::{record, world_kind::WorldKind};
-pub use fault::{Fault, Plan};
-pub use hash::TraceHash;
+pub use judge::monitor::{Coverage, Judgement, Monitor, MonitorEvent, Nodes, Violation};
 #[doc(hidden)]
 pub use judge::panics;
-#[cfg(feature = "async")]
-use judge::warnings;
+pub use judge::solo::Solo;
+pub use judge::tally::{Count, Tally};
 pub use judge::{history, linearizability, monitor, report, rule, solo, transactions};
-pub(crate) use judge::{tally, work_limit};
-pub use monitor::{Coverage, Judgement, Monitor, MonitorEvent, Nodes, Violation};
+pub use network::delay::Delay;
+pub use network::fault::{Fault, Plan};
+pub use network::swarm::{NetworkConditions, Storm, Swarm};
 pub use network::{buffer, delay, experiment, fault, hub, swarm};
-pub use node::log_row::{LogCell, LogRow};
+pub use node::cluster::Cluster;
+pub use node::context::{Context, Effect, EffectOf};
+pub use node::hash::TraceHash;
 #[doc(hidden)]
-pub use node::{Name, checksum, cluster, context, process, time};
-pub use node::{Names, NodeId};
+pub use node::id::Name;
+pub use node::id::{Names, NodeId};
+pub use node::log_row::{LogCell, LogRow};
+pub use node::process::{Message, Observe, Process};
+pub use node::random::{Chance, Random, RandomSource};
+pub use node::state_machine::StateMachine;
+pub use node::storage::{DiskOutcome, Storage};
+pub use node::time::Time;
 pub use node::{admission, parts, random, storage};
-pub(crate) use node::{hash, pairs, state_machine};
-pub use process::{Message, Observe, Process};
+#[doc(hidden)]
+pub use node::{checksum, cluster, context, process, time};
 #[cfg(feature = "async")]
 #[doc(no_inline)]
 pub use program::tokio;
-pub use random::{Chance, Random, RandomSource};
-#[doc(inline)]
-pub use scenario::Scenario;
 #[doc(inline)]
 pub use sim::Sim;
+#[doc(inline)]
+pub use sim::scenario::Scenario;
 #[doc(hidden)]
 pub use sim::{determinism, scenario};
-pub use solo::Solo;
-pub use state_machine::StateMachine;
-pub use storage::{DiskOutcome, Storage};
-pub use swarm::{NetworkConditions, Storm, Swarm};
-pub use tally::{Count, Tally};
 #[doc(hidden)]
 pub use text::nearest;
-pub use time::Time;
 
 #[doc(hidden)]
 #[allow(deprecated)]

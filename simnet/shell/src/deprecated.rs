@@ -11,22 +11,24 @@ pub mod local {
     pub mod alone {
         #[doc(hidden)]
         #[deprecated(note = "renamed to `Standalone`")]
-        pub type Alone = crate::local::standalone::Standalone;
+        pub type Alone = crate::local::process::standalone::Standalone;
         #[doc(hidden)]
         #[deprecated(note = "renamed to `run_standalone`")]
-        pub use crate::local::standalone::run_standalone as run_alone;
+        pub use crate::local::process::standalone::run_standalone as run_alone;
     }
 
     #[doc(hidden)]
     #[deprecated(note = "renamed to `fault_injector`")]
     pub mod mischief {
-        pub use crate::local::fault_injector::{BadWire, FaultInjector as Mischief, InjectedFaults as Done};
+        pub use crate::local::wire::fault_injector::{
+            BadWire, FaultInjector as Mischief, InjectedFaults as Done,
+        };
     }
 
     #[doc(hidden)]
     #[deprecated(note = "renamed to `live_run`")]
     pub mod stage {
-        pub use crate::local::live_run::{
+        pub use crate::local::run::live_run::{
             Ambush, LiveRun as Stage, LiveRunError as StageError, News, Played,
         };
     }
@@ -52,11 +54,11 @@ pub mod local_clients {
 
 #[cfg(feature = "local")]
 pub mod local_fault_injector {
-    use crate::local::fault_injector::{FaultInjector, InjectedFaults};
+    use crate::local::wire::fault_injector::{FaultInjector, InjectedFaults};
 
     #[doc(hidden)]
     #[deprecated(note = "renamed to `WireFaults`")]
-    pub type BadWire = crate::local::fault_injector::WireFaults;
+    pub type BadWire = crate::local::wire::fault_injector::WireFaults;
 
     impl FaultInjector {
         #[doc(hidden)]
@@ -71,41 +73,41 @@ pub mod local_fault_injector {
 pub mod local_frame {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `Envelope`")]
-    pub type Letter = crate::local::frame::Envelope;
+    pub type Letter = crate::local::wire::frame::Envelope;
 }
 
 #[cfg(feature = "local")]
 pub mod local_launch {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `NodeEvent`")]
-    pub use crate::local::launch::NodeEvent as Told;
+    pub use crate::local::run::launch::NodeEvent as Told;
 }
 
 #[cfg(feature = "local")]
 pub mod local_live_run {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `KillTrigger`")]
-    pub type Ambush = crate::local::live_run::KillTrigger;
+    pub type Ambush = crate::local::run::live_run::KillTrigger;
     #[doc(hidden)]
     #[deprecated(note = "renamed to `LiveRunResult`")]
-    pub type Played = crate::local::live_run::LiveRunResult;
+    pub type Played = crate::local::run::live_run::LiveRunResult;
     #[doc(hidden)]
     #[deprecated(note = "renamed to `RunEvent`")]
-    pub use crate::local::live_run::RunEvent as News;
+    pub use crate::local::run::live_run::RunEvent as News;
 }
 
 #[cfg(feature = "local")]
 pub mod local_node {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `Notification`")]
-    pub use crate::local::node::Notification as News;
+    pub use crate::local::process::node::Notification as News;
 }
 
 #[cfg(feature = "local")]
 pub mod local_packet {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `Route`")]
-    pub type Envelope = crate::local::packet::Route;
+    pub type Envelope = crate::local::wire::packet::Route;
 }
 
 #[cfg(feature = "local")]
@@ -114,7 +116,7 @@ mod local_replay {
     use simnet_core::monitor::Coverage;
     use simnet_core::{NodeId, Process};
 
-    impl<P: Process<Output: DeserializeOwned>> crate::local::replay::Replay<'_, P> {
+    impl<P: Process<Output: DeserializeOwned>> crate::local::record::replay::Replay<'_, P> {
         #[doc(hidden)]
         #[deprecated(note = "renamed to `coverage`")]
         pub fn marks(&self) -> &Coverage {
@@ -131,7 +133,7 @@ mod local_replay {
 
 #[cfg(feature = "local")]
 mod local_stop {
-    impl crate::local::stop::Stop {
+    impl crate::local::process::stop::Stop {
         #[doc(hidden)]
         #[deprecated(note = "renamed to `requested`")]
         pub async fn asked(&mut self) {
@@ -148,13 +150,13 @@ mod local_stop {
 
 #[cfg(feature = "local")]
 pub mod local_transport {
-    use crate::local::fault_injector::InjectedFaults;
+    use crate::local::wire::fault_injector::InjectedFaults;
 
     #[doc(hidden)]
     #[deprecated(note = "renamed to `Identity`")]
-    pub type Place = crate::local::transport::Identity;
+    pub type Place = crate::local::wire::transport::Identity;
 
-    impl crate::local::transport::WireCounts {
+    impl crate::local::wire::transport::WireCounts {
         #[doc(hidden)]
         #[deprecated(note = "renamed to `injected_faults`")]
         pub fn mischief_done(&self) -> InjectedFaults {
@@ -166,7 +168,7 @@ pub mod local_transport {
 #[cfg(feature = "lab")]
 pub mod lab {
     use crate::lab::{NodeArgs, Progress, Setup, TestCase};
-    use crate::local::peers::Host;
+    use crate::local::process::peers::Host;
     use simnet_core::campaign::Trial;
     use simnet_core::sim::{Sim, TimedOutput};
     use simnet_core::swarm::{NetworkConditions, Storm};
@@ -180,13 +182,13 @@ pub mod lab {
     pub type ByHand = NodeArgs;
     #[doc(hidden)]
     #[deprecated(note = "renamed to `Leadership`")]
-    pub type Led = crate::lab::Leadership;
+    pub type Led = crate::lab::operations::Leadership;
     #[doc(hidden)]
     #[deprecated(note = "renamed to `LeaderFn`")]
-    pub type Leads<P> = crate::lab::LeaderFn<P>;
+    pub type Leads<P> = crate::lab::operations::LeaderFn<P>;
     #[doc(hidden)]
     #[deprecated(note = "renamed to `LatencySummary`")]
-    pub type Span = crate::lab::LatencySummary;
+    pub type Span = crate::lab::operations::LatencySummary;
     #[doc(hidden)]
     #[deprecated(note = "renamed to `NodeInfo`")]
     pub type Listed = crate::lab::NodeInfo;

@@ -13,10 +13,10 @@ mod terminal;
 mod tree;
 
 use crate::experiment::nodes;
-use crate::lab::{self, Lab};
-use crate::seed;
-use crate::workspace::Workspace;
 use anyhow::{Context, Result, bail, ensure};
+use course_run::lab::{self, Lab};
+use course_run::seed;
+use course_run::workspace::Workspace;
 use session::Session;
 use simnet::lab::experiment;
 use simnet::text::{self, warn};

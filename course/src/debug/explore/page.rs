@@ -3,8 +3,8 @@
 use super::http::{Request, Server};
 use super::session::Session;
 use super::stale;
-use crate::show;
 use anyhow::{Context, Result};
+use course_run::show;
 use serde_json::json;
 use simnet::page::{self, Explained};
 use simnet::trace::Trace;

@@ -3,9 +3,9 @@
 use super::stale;
 use super::subject::Subject;
 use super::tree::Tree;
-use crate::lab::Lab;
-use crate::workspace::{Workspace, files};
 use anyhow::{Context, Result, anyhow, bail, ensure};
+use course_run::lab::Lab;
+use course_run::workspace::{Workspace, files};
 use simnet::explorer::{Advance, InFlight, PendingTimer, Position, Request, Response};
 use simnet::text::{self, plural};
 use simnet::{Scenario, nearest, scenario};

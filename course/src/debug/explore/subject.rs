@@ -1,12 +1,12 @@
 //! The program that is being explored. Each step replays the scenario in a new process, so that an endless or
 //! aborting handler cannot end the explorer.
 
-use crate::cargo::Build;
-use crate::lab::Lab;
-use crate::program::{self, Profile};
-use crate::workspace::Workspace;
-use crate::{limits, show};
 use anyhow::{Context, Result, bail, ensure};
+use course_run::cargo::Build;
+use course_run::lab::Lab;
+use course_run::program::{self, Profile};
+use course_run::workspace::Workspace;
+use course_run::{limits, show};
 use simnet::explorer::{REQUEST_VARIABLE, Request, Response};
 use std::path::PathBuf;
 use std::process::Command;

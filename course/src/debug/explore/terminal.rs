@@ -2,12 +2,13 @@
 
 use super::session::{COMMANDS, Session};
 use super::{log_table, stale};
-use crate::picture::{self, Size};
-use crate::{show, terminal};
 use anyhow::{Context, Result, ensure};
 use console::Style;
+use course_run::picture::{self, Size};
+use course_run::show;
 use serde_json::json;
 use simnet::explorer::{InFlight, NodeSummary, Position};
+use simnet::lab::result::terminal;
 use simnet::report::{INVARIANT_VIOLATED, UNDECIDED};
 use simnet::text::{self, plural, sanitize, warn};
 use simnet::trace::{Kind, Trace};

@@ -5,9 +5,9 @@ mod kubernetes;
 mod yaml;
 
 use crate::experiment::nodes;
-use crate::workspace::{Workspace, files};
-use crate::{lab, show};
 use anyhow::{Result, bail};
+use course_run::workspace::{Workspace, files};
+use course_run::{lab, show};
 use serde_json::{Map, Value};
 use simnet::lab::{NodeInfo, NodeList, experiment};
 use simnet::local::kubernetes::Resources;

@@ -9,8 +9,8 @@
 use super::points::{Point, Points};
 use super::table::Row;
 use super::{omitted, style};
-use crate::measures::{UNREACHED, latency_of};
 use anyhow::{Result, ensure};
+use course_run::measures::{UNREACHED, latency_of};
 use course_run::study::Flags;
 use simnet::lab::Times;
 use simnet::lab::measure::Scale;
@@ -67,7 +67,7 @@ pub fn lacks_distribution(row: &Row, selected: Option<&str>) -> bool {
 
 /// Returns a run's quantiles of `latency`, each with the number of samples that it represents.
 fn samples(row: &Row, latency: &str) -> Vec<(u64, f64)> {
-    let cell = super::sweep::value(&row.others, &format!("{latency}{COLUMN_SUFFIX}"));
+    let cell = course_run::sweep::value(&row.others, &format!("{latency}{COLUMN_SUFFIX}"));
     let numbers: Vec<u64> =
         cell.trim_start_matches("n=").split(' ').map_while(|number| number.parse().ok()).collect();
     let Some((count, quantiles)) = numbers.split_first() else { return Vec::new() };
@@ -142,8 +142,10 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
     let lines = style::with_predictions(measured, predicted, latency, &study.measure);
 
     let pooled = if latency == "failover" { "failovers" } else { "completed requests" };
-    let mut notes =
-        vec![format!("Each line pools the {pooled} of {}.", crate::show::count(study.runs as usize, "run"))];
+    let mut notes = vec![format!(
+        "Each line pools the {pooled} of {}.",
+        course_run::show::count(study.runs as usize, "run")
+    )];
     let unfinished: usize = points.all.iter().map(|point| point.runs() - point.finished()).sum();
     if unfinished > 0 {
         notes.push(format!("Unfinished runs: {unfinished}."));

@@ -2,12 +2,12 @@
 //! each.
 
 use super::placement;
-use super::sweep::{self, Sweep, TRANSPORT, WORLD};
 use super::table::Row;
 use crate::experiment::nodes;
-use crate::run::{self, Args};
 use anyhow::{Result, bail};
+use course_run::run::{self, Args};
 use course_run::subject::Subject;
+use course_run::sweep::{self, Sweep, TRANSPORT, WORLD};
 use serde_json::{Map, Value};
 use simnet::WorldKind;
 use simnet::lab::measure::Measure;

@@ -2,9 +2,9 @@
 //! for. Each run reports its own, and the study adds those that concern its sweeps.
 
 use super::points::{Point, Points};
-use super::sweep::{self, Sweep};
 use super::table::Row;
-use crate::show;
+use course_run::show;
+use course_run::sweep::{self, Sweep};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 

@@ -1,8 +1,8 @@
 //! Says how many operations the latencies of a table or figure omit, because they never completed.
 
 use super::points::Points;
-use crate::measures::{OMITTED, latency_of};
-use crate::show;
+use course_run::measures::{OMITTED, latency_of};
+use course_run::show;
 use simnet::lab::operations::FAILOVER;
 use std::collections::BTreeSet;
 

@@ -1,8 +1,8 @@
 //! Records in a study's rows whether the host was overloaded, and reports the runs in which it was.
 
 use super::points::Points;
-use super::sweep;
 use super::table::Row;
+use course_run::sweep;
 use simnet::lab::result::OVERLOAD_REMEDY;
 use simnet::local::host_load::HostLoad;
 

@@ -10,11 +10,11 @@
 use super::omitted;
 use super::points::{Point, Points, Quartiles};
 use super::style::{self, unit_of};
-use super::sweep::{Sweep, canonical_key};
-use crate::measures::{THROUGHPUT, UNREACHED};
-use crate::run::Args;
-use crate::show;
 use anyhow::{Context, Result, bail, ensure};
+use course_run::measures::{THROUGHPUT, UNREACHED};
+use course_run::run::Args;
+use course_run::show;
+use course_run::sweep::{Sweep, canonical_key};
 use simnet::delay::parse_us;
 use simnet::lab::measure::{Measure, Scale, Unit};
 use simnet::nearest::hint;

@@ -1,14 +1,15 @@
 //! Summarizes the runs of each parameter combination as medians and quartiles.
 
 use super::table::{FINISHED, HELD, Row, units};
-use super::{Study, notes, omitted, overload, sweep};
-use crate::measures::{self, Measured, UNREACHED, rank};
-use crate::{show, table};
+use super::{Study, notes, omitted, overload};
 use anyhow::{Context, Result, ensure};
+use course_run::measures::{self, Measured, UNREACHED, rank};
+use course_run::{show, sweep};
 use serde_json::{Map, Value, json};
 use simnet::lab::measure::Unit;
 use simnet::lab::quotient;
 use simnet::lab::result::rounded_decimal;
+use simnet::lab::result::table;
 use simnet::lab::result::timeline::rounded;
 use simnet::report::{INVARIANT_VIOLATED, UNDECIDED};
 use simnet::text::warn;
@@ -230,7 +231,7 @@ impl<'a> Points<'a> {
     /// verdict (3).
     pub fn status(&self) -> u8 {
         let results = || self.all.iter().flat_map(|point| &point.rows).map(|row| &*row.result);
-        if results().any(|result| result == crate::outcome::status(INVARIANT_VIOLATED)) {
+        if results().any(|result| result == simnet::lab::result::outcome::status(INVARIANT_VIOLATED)) {
             INVARIANT_VIOLATED
         } else if results().any(|result| result != HELD && result != FINISHED) {
             UNDECIDED

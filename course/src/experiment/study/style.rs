@@ -3,12 +3,12 @@
 #![allow(clippy::float_arithmetic, reason = "floats only position the plot; they cannot affect a run")]
 
 use super::points::EXPECTED;
-use super::sweep::WORLD;
 use super::{Points, Study, notes, overload};
-use crate::run::Args;
-use crate::{measures, picture, run, show};
 use anyhow::{Context, Result, bail, ensure};
+use course_run::run::{self, Args};
 use course_run::subject::Subject;
+use course_run::sweep::WORLD;
+use course_run::{measures, picture, show};
 use simnet::lab::measure::{Measure, Scale};
 use simnet::text;
 use simnet_chart::{Axis, Chart, Line, MAX_LINES};

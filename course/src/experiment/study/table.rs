@@ -4,8 +4,8 @@
 
 use super::overload;
 use crate::experiment::spreadsheet;
-use crate::measures::{self, Measured};
 use anyhow::{Context, Result, bail};
+use course_run::measures::{self, Measured};
 use simnet::lab::measure::Unit;
 use simnet::report::wall_clock;
 use simnet::text;
@@ -58,7 +58,7 @@ impl Row {
 
     /// Returns the value of a parameter, or an empty string if the experiment does not set it.
     pub fn parameter(&self, key: &str) -> &str {
-        super::sweep::value(&self.parameters, key)
+        course_run::sweep::value(&self.parameters, key)
     }
 }
 
@@ -275,7 +275,7 @@ impl<'a> Columns<'a> {
         cells.extend([row.seed.to_string(), row.commit.clone(), row.result.clone()]);
         for &(name, unit) in &self.measures {
             // Text that the user has written in this column is kept as it is.
-            let text = super::sweep::value(&row.others, name);
+            let text = course_run::sweep::value(&row.others, name);
             cells.push(match row.measures.iter().find(|measured| measured.name == name) {
                 Some(measured) if unit == Unit::Time && measured.number == measures::UNREACHED => {
                     String::new()
@@ -286,7 +286,7 @@ impl<'a> Columns<'a> {
             });
         }
         for column in &self.others {
-            cells.push(super::sweep::value(&row.others, column).to_owned());
+            cells.push(course_run::sweep::value(&row.others, column).to_owned());
         }
         cells
     }

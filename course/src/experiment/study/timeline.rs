@@ -7,15 +7,15 @@
 )]
 
 use super::{notes, style};
-use crate::outcome::Outcome;
-use crate::run::{self, Request};
-use crate::show;
 use anyhow::{Context, Result, ensure};
+use course_run::run::{self, Request};
+use course_run::show;
 use course_run::study::Flags;
 use simnet::delay::format_us;
 use simnet::lab::measure::Scale;
 use simnet::lab::operations::Rate;
 use simnet::lab::operations::time_series::{FaultSpan, TimeSeries};
+use simnet::lab::result::outcome::Outcome;
 use simnet::lab::result::timeline::rounded;
 use simnet_chart::timeline::{Mark, Run, Timeline};
 use simnet_chart::{Axis, abbreviate};

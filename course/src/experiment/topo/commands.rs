@@ -1,6 +1,6 @@
 //! Generates a script for the Mininet CLI: `source commands` starts each node on its host.
 
-use super::Place;
+use course_run::network::Place;
 use simnet::lab::NodeList;
 use simnet::text::quoted;
 use simnet::topology::Graph;

@@ -1,7 +1,7 @@
 //! Places lab 01's publish/subscribe middleware on a topology, both as experiment roles and as Mininet CLI
 //! commands.
 
-use super::Place;
+use course_run::network::Place;
 use simnet::random::{Purpose, Random, RandomSource};
 use simnet::text::quoted;
 use simnet::topology::Graph;

@@ -10,10 +10,10 @@ mod shape;
 mod sites;
 
 use crate::experiment::nodes;
-use crate::workspace::{Workspace, files};
-use crate::{lab, seed, show};
 use anyhow::{Context, Result, anyhow, ensure};
 use course_run::network::{self, Place, places};
+use course_run::workspace::{Workspace, files};
+use course_run::{lab, seed, show};
 use middleware::Middleware;
 use shape::Shape;
 use simnet::WorldKind;
@@ -109,7 +109,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let lab = args.lab.as_deref().map(|name| lab::find(workspace, name)).transpose()?;
     let given = lab.as_ref().and_then(|lab| lab.experiment(args.experiment.as_deref()));
     let mut experiment: Table = given.as_deref().map(experiment::read).transpose()?.unwrap_or_default();
-    let seed = args.seed.or(experiment.get("seed").and_then(seed_of)).unwrap_or(crate::run::SEED);
+    let seed = args.seed.or(experiment.get("seed").and_then(seed_of)).unwrap_or(course_run::run::SEED);
     experiment.insert("seed".into(), seed_value(seed));
     override_roles(args, &mut experiment)?;
     let Network { topology, mut placement, renamed_hosts } = network(args, workspace, &mut experiment)?;

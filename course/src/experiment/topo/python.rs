@@ -1,7 +1,7 @@
 //! Converts a Mininet `Topo` class into a `[topology]` table, by running `mininet/convert.py`.
 
-use crate::workspace::Workspace;
 use anyhow::{Context, Result, ensure};
+use course_run::workspace::Workspace;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -1,14 +1,15 @@
 //! The steps of a path that a workspace contains, and the student's position among them.
 
 use super::{CoursePath, FILE, Paths};
-use crate::lab::{Lab, StarterResult};
 use crate::learn::hints::Section;
 use crate::learn::selection::Selection;
 use crate::learn::{practical, skipped, tasks};
 use crate::testing::results::{self, LabResults};
-use crate::workspace::Workspace;
-use crate::{show, table};
 use anyhow::{Context, Result, ensure};
+use course_run::lab::{Lab, StarterResult};
+use course_run::show;
+use course_run::workspace::Workspace;
+use simnet::lab::result::table;
 
 /// A path, up to one of its stages.
 pub struct Route {

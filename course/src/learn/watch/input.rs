@@ -1,10 +1,10 @@
 //! The inputs of `watch`: changes to files, and typed lines.
 
 use super::Event;
-use crate::lab::{self, Lab};
 use crate::testing::external;
-use crate::workspace::{Workspace, files};
 use anyhow::{Context, Result};
+use course_run::lab::{self, Lab};
+use course_run::workspace::{Workspace, files};
 use notify::event::{AccessKind, AccessMode, EventKind};
 use notify::{RecommendedWatcher, RecursiveMode, Watcher};
 use std::collections::BTreeMap;

@@ -2,15 +2,16 @@
 
 use super::{OpenHint, Round, Shown, Watch};
 use crate::autograde::submit;
-use crate::lab::{Lab, Part, Test};
 use crate::learn::hints::STEPS;
 use crate::learn::next_failure::View;
 use crate::learn::{leftovers, practical, primer, progress, skipped};
 use crate::testing::graded::{Graded, Report, Verdict};
 use crate::testing::results::LabResults;
 use crate::testing::{build_advice, compiler, discarded, hang};
-use crate::{show, table, terminal};
 use anyhow::Result;
+use course_run::lab::{Lab, Part, Test};
+use course_run::show;
+use simnet::lab::result::{table, terminal};
 use simnet::text;
 use std::io::stdout;
 

@@ -1,11 +1,11 @@
 //! Parses and applies wrong solutions: patches that plant a typical bug in the reference solution, which the
 //! graded tests must catch. Each is a file `bugs/<name>.patch` with a header and a diff.
 
-use crate::lab::Lab;
 use crate::teach::bugs::patch::{self, Header};
 use crate::teach::starter::regions::SyntaxError;
-use crate::teach::tree;
+use crate::tree;
 use anyhow::Result;
+use course_run::lab::Lab;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 

@@ -3,14 +3,14 @@
 //! Within the bounds in a patch's header, the model checker must find a violation in the wrong solution and
 //! none in the reference solution.
 
-use crate::lab::Lab;
-use crate::limits::{self, Clock};
-use crate::running::parallel_map;
-use crate::show;
 use crate::teach::bugs::ScratchCopy;
 use crate::teach::bugs::bug::{Bug, Check};
-use crate::teach::tree;
+use crate::tree;
 use anyhow::{Result, bail};
+use course_run::lab::Lab;
+use course_run::limits::{self, Clock};
+use course_run::running::parallel_map;
+use course_run::show;
 use serde::Serialize;
 use simnet::text::warn;
 use std::path::Path;

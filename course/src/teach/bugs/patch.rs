@@ -2,9 +2,9 @@
 //! `git diff`. Wrong solutions and correct variants are stored in this format.
 
 use crate::teach::starter::regions::SyntaxError;
-use crate::teach::tree;
-use crate::workspace::files;
+use crate::tree;
 use anyhow::{Context, Result, bail, ensure};
+use course_run::workspace::files;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;

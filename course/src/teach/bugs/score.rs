@@ -1,14 +1,15 @@
 //! Scores the [diagnosis](crate::learn::diagnosis) against wrong solutions, whose faulty tasks are known.
 
 use super::bug::Bug;
-use crate::lab::Lab;
 use crate::learn::diagnosis::TaskFinder;
 use crate::learn::solved::Solved;
 use crate::learn::tasks::{self, Task};
 use crate::teach::starter::{hint_data, whole_file};
 use crate::testing::graded::Graded;
-use crate::{show, table};
+use course_run::lab::Lab;
+use course_run::show;
 use serde::Serialize;
+use simnet::lab::result::table;
 
 /// What a student with one wrong solution would see.
 #[derive(Serialize)]

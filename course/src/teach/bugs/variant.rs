@@ -2,11 +2,11 @@
 //! tests must accept. Each is a file `variants/<name>.patch`.
 
 use crate::autograde::partial_build::Files;
-use crate::lab::Lab;
 use crate::teach::bugs::patch::{self, Header};
 use crate::teach::starter::regions::SyntaxError;
-use crate::workspace::Workspace;
 use anyhow::Result;
+use course_run::lab::Lab;
+use course_run::workspace::Workspace;
 use std::path::{Path, PathBuf};
 
 /// The directory in a lab that holds its variants.

@@ -2,18 +2,18 @@
 //! and still apply, and every task must have one. Also checks the correct variants and the equivalent mutants.
 
 use super::{Checked, Linter};
-use crate::lab::{Lab, Practical};
 use crate::learn::tasks::Task;
 use crate::teach::bugs::bug::{self, Bug};
 use crate::teach::bugs::patch;
 use crate::teach::bugs::variant::{self, Variant};
 use crate::teach::generated::{self, equivalent};
-use crate::teach::starter::hint_data;
 use crate::teach::starter::regions::SyntaxError;
-use crate::teach::starter::whole_file;
-use crate::teach::tree;
-use crate::{show, table};
+use crate::teach::starter::{hint_data, whole_file};
+use crate::tree;
 use anyhow::Result;
+use course_run::lab::{Lab, Practical};
+use course_run::show;
+use simnet::lab::result::table;
 use simnet::nearest;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

@@ -1,8 +1,8 @@
 //! Checks that each exam question of a lab can be printed, and shows a run or a piece of code.
 
 use super::Linter;
-use crate::lab::Lab;
 use crate::teach::exam::{self, FILE, Material, Question};
+use course_run::lab::Lab;
 use std::collections::BTreeSet;
 
 /// Checks the questions of `lab`, and returns their number.

@@ -2,7 +2,7 @@
 
 use super::lab_table::format_hours;
 use super::{Checked, Linter, pages};
-use crate::lab::{Lab, Part, StarterResult};
+use course_run::lab::{Lab, Part, StarterResult};
 
 /// The text before the number of tests in a sentence of a part's page.
 const TEST_COUNT_PREFIXES: [&str; 2] = ["The part has ", "The "];

@@ -1,11 +1,11 @@
 //! Checks that the graded tests in `lab.toml` match the test functions in `tests/part_*.rs`.
 
 use super::Linter;
-use crate::lab::{Lab, Test};
 use crate::learn::tasks;
-use crate::teach::tree;
-use crate::workspace::files;
+use crate::tree;
 use anyhow::Result;
+use course_run::lab::{Lab, Test};
+use course_run::workspace::files;
 use std::collections::BTreeMap;
 use std::path::Path;
 

@@ -2,9 +2,9 @@
 
 use super::{Checked, Linter};
 use crate::book::render;
-use crate::lab::Folder;
-use crate::teach::tree;
+use crate::tree;
 use anyhow::Result;
+use course_run::lab::Folder;
 use simnet::lab::experiment;
 use simnet::{handout, text};
 

@@ -1,12 +1,12 @@
 //! Checks that every task has a hint, and that every hint refers to an existing task, test or invariant.
 
 use super::{Checked, Linter, practical};
-use crate::lab::Lab;
 use crate::learn::hints::{self, Hint, Hints};
 use crate::learn::tasks;
 use crate::teach::starter::regions;
-use crate::teach::tree;
+use crate::tree;
 use anyhow::Result;
+use course_run::lab::Lab;
 use simnet::nearest;
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
 //! Checks that a lab's `lab.toml` is consistent with itself and with the lab's directory.
 
 use super::{Checked, Linter};
-use crate::lab::{Lab, StarterResult, Test};
+use course_run::lab::{Lab, StarterResult, Test};
 use simnet::WorldKind;
 use std::collections::BTreeSet;
 

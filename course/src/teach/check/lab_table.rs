@@ -3,7 +3,7 @@
 //! A README without such a table passes.
 
 use super::Linter;
-use crate::lab::{Folder, Lab};
+use course_run::lab::{Folder, Lab};
 use std::path::Path;
 
 /// A row of the table, such as `| [07-paxos](07-paxos/README.md) | … | 5 | 42 | 13 |`.

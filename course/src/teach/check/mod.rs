@@ -22,12 +22,13 @@ mod starter;
 mod student_pages;
 
 use crate::book::finding::Finding;
-use crate::lab::{self, Folder, Lab};
-use crate::show;
+use crate::learn::solved::Solved;
+use crate::teach::starter::derive_for_students;
 use crate::teach::starter::manifest::line_of;
-use crate::teach::starter::{Solved, derive_for_students};
-use crate::workspace::Workspace;
 use anyhow::{Result, bail};
+use course_run::lab::{self, Folder, Lab};
+use course_run::show;
+use course_run::workspace::Workspace;
 use std::fs;
 
 /// Arguments of `cargo course check`.

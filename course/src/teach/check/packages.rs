@@ -5,11 +5,11 @@
 
 use super::Linter;
 use crate::experiment::installed::PROGRAMS;
-use crate::lab::{self, Folder};
 use crate::prebuilt::WORKSPACE_HACK;
 use crate::teach::starter::manifest;
-use crate::workspace::files;
 use anyhow::Result;
+use course_run::lab::{self, Folder};
+use course_run::workspace::files;
 use std::collections::BTreeSet;
 use std::path::Path;
 use toml::{Table, Value};

@@ -3,10 +3,10 @@
 
 use super::Linter;
 use crate::book::chapters;
-use crate::lab::{Lab, Part};
 use crate::learn::hints::Section;
-use crate::teach::tree::{self, Tree};
+use crate::tree::{self, Tree};
 use anyhow::Result;
+use course_run::lab::{Lab, Part};
 use pulldown_cmark::{Event, Parser, Tag};
 use std::collections::BTreeSet;
 

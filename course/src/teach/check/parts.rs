@@ -5,19 +5,18 @@
 //! time and [coverage].
 
 use super::{Checked, Linter};
-use crate::cargo::{Build, Built};
-use crate::lab::{Folder, Lab, Part};
 use crate::learn::coverage::{self, Coverage};
 use crate::prebuilt;
 use crate::teach::bugs;
-use crate::teach::starter::manifest;
-use crate::teach::starter::{regions, subset};
-use crate::teach::tree::{self, Tree};
+use crate::teach::starter::{manifest, regions, subset};
 use crate::testing::graded::{Graded, TestRun, Verdict};
 use crate::testing::times::{self, Times};
-use crate::workspace::files;
-use crate::{limits, show};
+use crate::tree::{self, Tree};
 use anyhow::{Result, anyhow};
+use course_run::cargo::{Build, Built};
+use course_run::lab::{Folder, Lab, Part};
+use course_run::workspace::files;
+use course_run::{limits, show};
 use simnet::text::warn;
 use std::collections::BTreeSet;
 use std::fs;

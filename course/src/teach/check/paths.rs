@@ -4,14 +4,14 @@
 //! A course without the file passes, and so does a page without a map or tables.
 
 use super::Linter;
-use crate::lab::Lab;
 use crate::learn::paths::route::Route;
 use crate::learn::paths::{CoursePath, FILE, Paths};
 use crate::learn::selection::Selection;
-use crate::teach::starter::Solved;
+use crate::learn::solved::Solved;
 use crate::teach::starter::prerequisites::{Edge, Graph, Relation};
-use crate::workspace::Workspace;
 use anyhow::Result;
+use course_run::lab::Lab;
+use course_run::workspace::Workspace;
 
 /// The start of the header row of a path's table. The path's name follows.
 const TABLE_START: &str = "| Step of `";

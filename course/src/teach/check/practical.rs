@@ -4,10 +4,10 @@
 
 use super::graded::{self, Function};
 use super::{Checked, Linter};
-use crate::lab::{Lab, Part, Practical};
 use crate::learn::hints::Section;
 use crate::learn::tasks;
 use anyhow::Result;
+use course_run::lab::{Lab, Part, Practical};
 use std::collections::BTreeSet;
 use std::path::Path;
 

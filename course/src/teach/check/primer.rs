@@ -1,11 +1,11 @@
 //! Checks the Rust primer, and the chapters that the labs' parts name.
 
 use super::{Linter, graded, hints, solution, sources};
-use crate::lab::{Lab, Part, primer};
 use crate::learn::hints::Section;
 use crate::learn::primer::page;
 use crate::learn::tasks;
 use anyhow::Result;
+use course_run::lab::{Lab, Part, primer};
 use simnet::nearest;
 
 /// Checks the primer and the `primer` keys of `labs`. Returns the primer, if the course has a valid one.

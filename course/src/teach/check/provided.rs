@@ -1,10 +1,10 @@
 //! Checks that the source files which students do not edit say so.
 
 use super::Linter;
-use crate::lab::Lab;
 use crate::teach::starter::regions;
-use crate::teach::tree;
+use crate::tree;
 use anyhow::Result;
+use course_run::lab::Lab;
 
 /// The sentence that marks a provided file.
 const MARK: &str = "Provided code.";

@@ -3,10 +3,10 @@
 //! A lab without those files passes.
 
 use super::Linter;
-use crate::lab::Lab;
 use crate::learn::coverage::{self, Coverage};
 use crate::learn::tasks;
 use crate::testing::times::{self, Times};
+use course_run::lab::Lab;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 

@@ -2,11 +2,11 @@
 //! to existing parts. Tasks that `lab.toml` refers to must exist.
 
 use super::{Checked, Linter};
-use crate::lab::{Lab, Part, Test};
 use crate::teach::starter::regions::{self, Region, SyntaxError};
 use crate::teach::starter::whole_file;
-use crate::teach::tree;
+use crate::tree;
 use anyhow::Result;
+use course_run::lab::{Lab, Part, Test};
 use simnet::nearest;
 use std::collections::BTreeSet;
 

@@ -2,7 +2,7 @@
 
 use super::Linter;
 use crate::teach::starter::regions;
-use crate::teach::tree;
+use crate::tree;
 use anyhow::Result;
 
 /// File and directory names that reveal nothing about the contents.

@@ -2,12 +2,13 @@
 //! or fails in it as `lab.toml` declares.
 
 use super::{Checked, Linter};
-use crate::cargo::Build;
-use crate::lab::{Folder, Lab, StarterResult};
-use crate::show;
-use crate::teach::{starter, tree};
+use crate::teach::starter;
 use crate::testing::graded::{Report, TestRun, Verdict};
+use crate::tree;
 use anyhow::Result;
+use course_run::cargo::Build;
+use course_run::lab::{Folder, Lab, StarterResult};
+use course_run::show;
 use simnet::text::warn;
 use std::path::Path;
 use std::time::Duration;

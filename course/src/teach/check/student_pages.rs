@@ -1,11 +1,11 @@
 //! Checks that a page for students needs nothing that a starter lacks, except where it addresses instructors.
 
 use super::Linter;
-use crate::lab::Folder;
-use crate::teach::tree::Tree;
-use crate::workspace::files;
+use crate::tree::Tree;
 use anyhow::Result;
 use clap::Subcommand;
+use course_run::lab::Folder;
+use course_run::workspace::files;
 use pulldown_cmark::{Event, Options, Parser, Tag};
 use std::collections::BTreeSet;
 use std::ops::Range;

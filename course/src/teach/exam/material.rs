@@ -2,12 +2,12 @@
 //! solution or a wrong solution.
 
 use super::Question;
-use crate::lab::Lab;
 use crate::syntax::functions::{self, Function};
 use crate::teach::bugs::bug::{self, Bug};
 use crate::testing::given;
-use crate::workspace::{Workspace, files};
 use anyhow::{Context, Result, bail};
+use course_run::lab::Lab;
+use course_run::workspace::{Workspace, files};
 
 /// The beginnings of lines with which a patch disables code, or avoids a warning about it.
 const FILLERS: [&str; 6] = ["let _", "_ = ", "drop(", "if true", "if false", "#[allow("];

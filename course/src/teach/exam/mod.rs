@@ -8,10 +8,10 @@ mod material;
 mod page;
 mod verify;
 
-use crate::lab::Lab;
-use crate::show;
-use crate::workspace::{Workspace, files};
 use anyhow::{Result, anyhow, bail};
+use course_run::lab::Lab;
+use course_run::show;
+use course_run::workspace::{Workspace, files};
 pub use material::Material;
 use page::PrintedQuestion;
 pub use page::STYLE;
@@ -33,7 +33,7 @@ pub struct Args {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     number: Option<u32>,
     /// The seed for selecting questions; the same seed gives the same exam
-    #[arg(long, value_name = "SEED", default_value = "0", value_parser = crate::seed::parse)]
+    #[arg(long, value_name = "SEED", default_value = "0", value_parser = course_run::seed::parse)]
     seed: u64,
     /// Include the solutions
     #[arg(long)]
@@ -261,8 +261,8 @@ fn markdown(header: String, questions: &[PrintedQuestion]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lab;
-    use crate::lab::Folder;
+    use course_run::lab;
+    use course_run::lab::Folder;
     use std::path::Path;
 
     #[test]

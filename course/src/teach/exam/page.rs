@@ -5,7 +5,7 @@ use crate::book::audience::Audience;
 use crate::book::chapters::Chapter;
 use crate::book::links::LinkResolver;
 use crate::book::render::{self, Layout};
-use crate::workspace::Workspace;
+use course_run::workspace::Workspace;
 use simnet::page::escape_html;
 
 /// The style sheet for printed questions.

@@ -2,12 +2,11 @@
 
 use super::{FILE, Question};
 use crate::book::finding::Finding;
-use crate::lab::Lab;
-use crate::picture;
-use crate::program::{self, Ended, Profile, Run};
-use crate::show;
-use crate::workspace::Workspace;
 use anyhow::Result;
+use course_run::lab::Lab;
+use course_run::program::{self, Ended, Profile, Run};
+use course_run::workspace::Workspace;
+use course_run::{picture, show};
 use simnet::WorldKind;
 use simnet::diagram::{self, Options};
 use simnet::lab::experiment;
@@ -32,9 +31,9 @@ pub fn run(workspace: &Workspace, labs: &[(Lab, Vec<Question>)]) -> Result<u8> {
             };
 
             let file = lab.folder.path.join(experiment_path);
-            let seed = question.seed.or(experiment::seed(&file)?).unwrap_or(crate::run::SEED);
+            let seed = question.seed.or(experiment::seed(&file)?).unwrap_or(course_run::run::SEED);
             let trace = PathBuf::from(format!("target/course/runs/{}-exam.jsonl", lab.folder.name));
-            let trace = crate::workspace::files::reserve(&workspace.root, &trace)?;
+            let trace = course_run::workspace::files::reserve(&workspace.root, &trace)?;
             let run = Run {
                 world: &WorldKind::Sim,
                 transport: None,

@@ -2,15 +2,15 @@
 
 use super::mutant::Mutant;
 use super::switch;
-use crate::cargo::{Build, Built};
-use crate::lab::Lab;
-use crate::prebuilt;
-use crate::show;
+use crate::teach::bugs;
 use crate::teach::starter::{manifest, subset};
-use crate::teach::{bugs, tree};
 use crate::testing::compiler;
-use crate::workspace::Workspace;
+use crate::{prebuilt, tree};
 use anyhow::{Result, ensure};
+use course_run::cargo::{Build, Built};
+use course_run::lab::Lab;
+use course_run::show;
+use course_run::workspace::Workspace;
 use simnet::text::warn;
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -1,7 +1,7 @@
 //! Reads `bugs/equivalent.toml`, which lists the mutants that no test can or should catch, with reasons.
 
-use crate::lab::{self, Lab};
 use anyhow::{Context, Result, ensure};
+use course_run::lab::{self, Lab};
 use serde::Deserialize;
 use simnet::text;
 use std::collections::BTreeMap;

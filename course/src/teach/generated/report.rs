@@ -1,8 +1,8 @@
 //! The results of testing generated mutants, as text and as JSON.
 
 use super::equivalent;
-use crate::lab::Lab;
-use crate::show;
+use course_run::lab::Lab;
+use course_run::show;
 use serde::Serialize;
 
 /// What the graded tests did with a mutant.

@@ -4,9 +4,9 @@
 //! mutant. A compiler error therefore lies inside the mutant that causes it.
 
 use super::mutant::Mutant;
-use crate::lab::Lab;
-use crate::teach::tree::{self, Tree};
+use crate::tree::{self, Tree};
 use anyhow::Result;
+use course_run::lab::Lab;
 use std::collections::BTreeSet;
 use std::ops::Range;
 

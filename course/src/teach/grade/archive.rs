@@ -6,9 +6,9 @@
 use super::design;
 use super::sources::{is_external, is_misnamed_source, is_os_metadata};
 use crate::autograde::own_files;
-use crate::teach::tree::Tree;
-use crate::workspace::files;
+use crate::tree::Tree;
 use anyhow::{Context, Result, bail, ensure};
+use course_run::workspace::files;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -293,7 +293,7 @@ pub fn top_level_names(path: &Path) -> BTreeSet<String> {
 pub fn extract(path: &Path) -> Result<TempDir> {
     let mut archive = open_zip(File::open(path)?)?;
     let folder = tempfile::tempdir()?;
-    crate::teach::tree::set_mode(folder.path(), 0o700)?;
+    crate::tree::set_mode(folder.path(), 0o700)?;
     let mut bytes_left = MAX_DOWNLOAD_BYTES;
     for index in 0..archive.len() {
         let entry = archive.by_index(index)?;

@@ -6,14 +6,13 @@
 //! malicious programs use only bounded resources, or are stopped by the grader's timeout.
 
 use super::archive;
-use crate::lab::{self, Lab, StarterResult};
-use crate::show;
 use crate::teach::bugs::bug::{self, Bug};
-use crate::teach::starter::whole_file;
-use crate::teach::starter::{self, regions};
-use crate::teach::tree::{self, Tree};
-use crate::workspace::Workspace;
+use crate::teach::starter::{self, regions, whole_file};
+use crate::tree::{self, Tree};
 use anyhow::{Context, Result, bail};
+use course_run::lab::{self, Lab, StarterResult};
+use course_run::show;
+use course_run::workspace::Workspace;
 use std::collections::BTreeMap;
 use std::fs;
 use std::ops::RangeInclusive;

@@ -8,8 +8,8 @@ use super::fault;
 use super::plan::{Call, Plan};
 use super::slot::{INCREMENTAL_CACHE, Slot};
 use crate::autograde::partial_build::{CompileError, compile_errors, ensure_no_machine_fault};
-use crate::show;
 use anyhow::{Context, Result, bail};
+use course_run::show;
 use std::fs;
 use std::path::{Path, PathBuf};
 

@@ -6,10 +6,10 @@
 //! without namespaces.
 
 use super::fault;
-use crate::limits::Clock;
-use crate::show;
-use crate::workspace::files;
 use anyhow::{Context, Result, bail};
+use course_run::limits::Clock;
+use course_run::show;
+use course_run::workspace::files;
 use serde::{Deserialize, Serialize};
 use std::fs;
 use std::io::{self, Read, Write};

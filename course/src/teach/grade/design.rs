@@ -5,8 +5,8 @@
 use super::uploads::numbered;
 use crate::autograde::partial_build::truncated;
 use crate::book::chapters;
-use crate::lab::{Folder, Lab};
 use crate::testing::given;
+use course_run::lab::{Folder, Lab};
 use pulldown_cmark::{Options, Parser};
 use simnet::text;
 use std::io::Read;

@@ -13,9 +13,9 @@ use super::submissions::{self, Merge, Version};
 use crate::autograde::modules::{ModuleTree, other_path};
 use crate::autograde::own_files;
 use crate::autograde::partial_build::Files;
-use crate::lab::Folder;
 use crate::learn::selection::Selection;
 use crate::testing::external;
+use course_run::lab::Folder;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 

@@ -3,10 +3,10 @@
 //! The earlier versions come from the course's git history.
 
 use crate::autograde::own_files::is_same_text;
-use crate::lab::Lab;
-use crate::teach::tree::File;
 use crate::testing::given::additions;
+use crate::tree::File;
 use crate::update::merge::merge_file;
+use course_run::lab::Lab;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::Command;

@@ -111,7 +111,7 @@ fn free_mb(_: &Path) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::workspace::files;
+    use course_run::workspace::files;
 
     #[test]
     fn kills_are_counted_in_the_innermost_cgroup_that_has_a_count() {

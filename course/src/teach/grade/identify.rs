@@ -4,11 +4,10 @@
 //! two students would lose a score, so a doubtful name counts as a student of its own.
 
 use super::account::{self, Account, DownloadName, Platform, StudentKey};
-use super::archive;
 use super::roster::{Roster, is_named_after, simplified};
-use super::sources;
 use super::uploads::{Upload, UploadedFile, name_of, numbered};
-use crate::workspace::files;
+use super::{archive, sources};
+use course_run::workspace::files;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

@@ -5,9 +5,9 @@ use super::uploads::repeated;
 use crate::autograde::modules::module_dir;
 use crate::autograde::own_files::is_same_text;
 use crate::autograde::partial_build::Files;
-use crate::lab::Lab;
 use crate::syntax::tokens;
-use crate::teach::tree::{self, Tree};
+use crate::tree::{self, Tree};
+use course_run::lab::Lab;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most module names that are considered. A submission is read outside the sandbox, so its memory must be bounded.

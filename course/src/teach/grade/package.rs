@@ -1,13 +1,13 @@
 //! `cargo course grade --package`: writes everything that a hosted autograder needs to grade one lab.
 
 use super::{Args, seeds};
-use crate::lab::Lab;
 use crate::learn::selection::Selection;
-use crate::show;
 use crate::teach::starter::{self, subset};
-use crate::teach::tree::{self, File, Tree};
-use crate::workspace::Workspace;
+use crate::tree::{self, File, Tree};
 use anyhow::{Context, Result, bail};
+use course_run::lab::Lab;
+use course_run::show;
+use course_run::workspace::Workspace;
 use std::collections::BTreeSet;
 
 /// The supported autograder services.

@@ -4,9 +4,9 @@
 //! this user can. Only root may therefore read the directories with solutions, seeds, other submissions and
 //! results.
 
-use crate::teach::tree::{mode, set_mode};
-use crate::workspace::files;
+use crate::tree::{mode, set_mode};
 use anyhow::{Context, Result, bail};
+use course_run::workspace::files;
 use std::path::{Path, PathBuf};
 
 /// Removes all group and other permissions from `paths`.

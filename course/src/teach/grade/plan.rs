@@ -5,10 +5,10 @@
 //! only the lab's own sources. To record the invocations, the tool acts as Cargo's `RUSTC_WORKSPACE_WRAPPER`.
 
 use super::harness;
-use crate::cargo::{self, Build};
-use crate::lab::Lab;
-use crate::workspace::files;
 use anyhow::{Context, Result, bail};
+use course_run::cargo::{self, Build};
+use course_run::lab::Lab;
+use course_run::workspace::files;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -13,12 +13,12 @@
 use super::confine::{
     Confined, INNER, Isolation, Limits, Mount, OUTER, Observed, PROBE, Report, Termination, report_path,
 };
-use crate::limits::Clock;
-use crate::limits::own_time::OwnTime;
-use crate::limits::process_tree::{Activity, ProcessTree, TICK_MS};
-use crate::teach::tree;
-use crate::workspace::files;
+use crate::tree;
 use anyhow::{Context, Result, bail};
+use course_run::limits::Clock;
+use course_run::limits::own_time::OwnTime;
+use course_run::limits::process_tree::{Activity, ProcessTree, TICK_MS};
+use course_run::workspace::files;
 use rustix::fs::{CWD, FileType, Mode, makedev, mknodat};
 use rustix::io::Errno;
 use rustix::mount::{

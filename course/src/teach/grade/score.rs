@@ -8,7 +8,7 @@ use super::points::Points;
 use super::standard::Standard;
 use crate::autograde::partial_build::BrokenFile;
 use crate::experiment::spreadsheet;
-use crate::lab::{Part, Test};
+use course_run::lab::{Part, Test};
 use serde::{Deserialize, Serialize};
 
 /// The version of the rules by which a score was produced. Results without a version may contain faults of the
@@ -288,7 +288,7 @@ impl SubmissionScore {
         }
         let stopped = self.tests.iter().filter(|test| test.verdict == Verdict::Stopped).count();
         if stopped > 0 {
-            remarks.push(format!("{} exceeded a limit", crate::show::count(stopped, "test")));
+            remarks.push(format!("{} exceeded a limit", course_run::show::count(stopped, "test")));
         }
         let not_run = self.tests.iter().filter(|test| test.verdict == Verdict::NotRun).count();
         if not_run > 0 {

@@ -1,8 +1,8 @@
 //! Reads the instructor's secret seed file. It holds one number: the first seed of every graded test that
 //! runs many seeds.
 
-use crate::seed;
 use anyhow::{Context, Result, bail};
+use course_run::seed;
 use std::fs;
 use std::path::Path;
 

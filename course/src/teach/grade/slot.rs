@@ -3,11 +3,11 @@
 use super::confine::{Isolation, Mount};
 use super::grader::secret;
 use super::harness;
-use crate::lab::Lab;
 use crate::prebuilt;
-use crate::teach::tree::{self, Tree, set_mode};
-use crate::workspace::files;
+use crate::tree::{self, Tree, set_mode};
 use anyhow::Result;
+use course_run::lab::Lab;
+use course_run::workspace::files;
 use std::fs;
 use std::path::{Path, PathBuf};
 

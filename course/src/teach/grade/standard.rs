@@ -3,12 +3,12 @@
 //! Two scores are comparable only if they have the same standard, so the gradebook exports no others together.
 
 use super::{Args, setup};
-use crate::lab::{Folder, Lab};
 use crate::learn::selection::Selection;
 use crate::syntax::code_lines;
-use crate::teach::tree::{self, File, Tree};
-use crate::workspace::Workspace;
+use crate::tree::{self, File, Tree};
 use anyhow::Result;
+use course_run::lab::{Folder, Lab};
+use course_run::workspace::Workspace;
 use serde::{Deserialize, Serialize};
 use simnet::TraceHash;
 use std::hash::Hasher;

@@ -8,11 +8,11 @@ use super::{design, earlier_starters};
 use crate::autograde::modules::{ModuleTree, module_dir, other_path};
 use crate::autograde::own_files::is_same_text;
 use crate::autograde::partial_build::Files;
-use crate::lab::{Folder, Lab};
 use crate::learn::selection::Selection;
-use crate::teach::tree::{self, Tree};
 use crate::testing::{external, given};
+use crate::tree::{self, Tree};
 use anyhow::{Result, bail};
+use course_run::lab::{Folder, Lab};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -527,7 +527,7 @@ mod tests {
     use super::super::identify::KnownClass;
     use super::super::{archive, uploads};
     use super::*;
-    use crate::workspace::files;
+    use course_run::workspace::files;
 
     const MOODLE: &str = "Ada_11_assignsubmission_file/";
 
@@ -559,7 +559,7 @@ mod tests {
         let sheet = "number = 1\ntopic = \"x\"\ntitle = \"\"\nsummary = \"\"\nstudent_files = [\"src/a.rs\", \"src/b.rs\"]\nworlds = []\nexternal_limit = 9\n[[part]]\nid = \"a\"\ntitle = \"\"\nhours = 1\nfiles = [\"src/a.rs\", \"src/b.rs\"]\n";
         let lab = Lab {
             folder: Folder::read(Path::new("01-x")).unwrap(),
-            sheet: crate::lab::parse(sheet).unwrap(),
+            sheet: course_run::lab::parse(sheet).unwrap(),
         };
         let mut starter: Tree = lab.student_paths().map(|path| (path, "todo".to_owned().into())).collect();
         for file in ["src/a/given.rs", "src/provided/b.rs"] {

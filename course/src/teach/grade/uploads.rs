@@ -2,12 +2,11 @@
 //! platform's download, or with one directory or archive per student.
 
 use super::account::{self, Account, Attachment, DownloadName, Platform, StudentKey};
-use super::archive;
 use super::identify::{KnownClass, platform_names};
 use super::sources::is_os_metadata;
-use super::submitters;
-use crate::lab::Folder;
+use super::{archive, submitters};
 use anyhow::{Context, Result, bail};
+use course_run::lab::Folder;
 use simnet::text::warn;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -390,7 +389,7 @@ pub fn name_of(path: &Path) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::teach::tree::{self, File, Tree};
+    use crate::tree::{self, File, Tree};
 
     const CANVAS: [&str; 6] = [
         "ada_LATE_1001_50001_code.zip",

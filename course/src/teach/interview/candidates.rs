@@ -5,7 +5,7 @@ use crate::learn::selection::Selection;
 use crate::syntax::{self, tokens};
 use crate::teach::generated::mutant::{self, Kind, Mutant};
 use crate::teach::starter::whole_file;
-use crate::teach::tree::Tree;
+use crate::tree::Tree;
 use anyhow::{Result, anyhow};
 use simnet::random::Random;
 use std::collections::{BTreeMap, BTreeSet};

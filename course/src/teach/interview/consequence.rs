@@ -5,8 +5,8 @@
 
 use super::search::{Ending, Mode, Runner};
 use super::violation::Violation;
-use crate::lab::Test;
 use anyhow::Result;
+use course_run::lab::Test;
 use std::time::Duration;
 
 /// The number of times that a test is restarted after a seed that ends in another way, such as a failed assertion.

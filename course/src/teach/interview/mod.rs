@@ -20,7 +20,6 @@ mod violation;
 
 use crate::autograde::MEMORY_LIMIT_MB;
 use crate::autograde::partial_build::Files;
-use crate::lab::Lab;
 use crate::learn::selection::Selection;
 use crate::teach::exam;
 use crate::teach::grade::grader::Grader;
@@ -29,13 +28,15 @@ use crate::teach::grade::slot::{self, Slot};
 use crate::teach::grade::submissions::{self, Submission};
 use crate::teach::grade::uploads::{self, Upload};
 use crate::teach::grade::{NOT_GRADED_STATUS, choose_lab, digest, fault, known_class};
-use crate::teach::tree::Tree;
 use crate::testing::external;
-use crate::workspace::{Workspace, files};
-use crate::{running, show, table};
+use crate::tree::Tree;
 use anyhow::{Result, ensure};
+use course_run::lab::Lab;
+use course_run::workspace::{Workspace, files};
+use course_run::{running, show};
 use search::{MAX_QUESTIONS, MIN_QUESTIONS, Search};
 use sheet::{FailingTest, Question, Sheet};
+use simnet::lab::result::table;
 use simnet::random::{Purpose, Random};
 use simnet::text::warn;
 use std::path::{Path, PathBuf};
@@ -58,7 +59,7 @@ pub struct Args {
     #[arg(long, value_name = "LAB[:PARTS]")]
     lab: Option<String>,
     /// The seed that, together with a student's name, selects the lines to try
-    #[arg(long, value_name = "SEED", default_value = "0", value_parser = crate::seed::parse)]
+    #[arg(long, value_name = "SEED", default_value = "0", value_parser = course_run::seed::parse)]
     seed: u64,
     /// The CPU time for running tests, per submission
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=86_400))]

@@ -6,8 +6,8 @@ use super::sheet::{self, FailingTest, Question, Sheet};
 use super::violation::Violation;
 use crate::learn::selection::Selection;
 use crate::teach::exam;
-use crate::workspace::files;
 use anyhow::Result;
+use course_run::workspace::files;
 use simnet::page::escape_html;
 use std::path::Path;
 

@@ -7,9 +7,9 @@
 use super::consequence;
 use super::variety::Classmates;
 use super::violation::Violation;
-use crate::lab::Test;
 use crate::teach::generated::mutant::Mutant;
 use anyhow::Result;
+use course_run::lab::Test;
 use simnet::random::Random;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

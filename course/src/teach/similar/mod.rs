@@ -6,16 +6,17 @@ mod fingerprints;
 mod languages;
 mod pairs;
 
-use crate::lab::Lab;
 use crate::teach::bugs::variant;
 use crate::teach::grade::submissions::{self, Submission};
 use crate::teach::grade::{choose_lab, known_class, solved_files, uploads};
 use crate::teach::starter::{self, unfinished, whole_file};
-use crate::workspace::Workspace;
-use crate::{show, table};
 use anyhow::Result;
+use course_run::lab::Lab;
+use course_run::show;
+use course_run::workspace::Workspace;
 use fingerprints::{Fingerprint, Provided};
 use pairs::{Class, Pair};
+use simnet::lab::result::table;
 use simnet::text::warn;
 use std::path::PathBuf;
 

@@ -1,7 +1,7 @@
 //! Removes the Markdown links that would be broken in a starter, such as links to labs that it omits.
 
 use crate::book::render;
-use crate::teach::tree::{File, Tree, resolve};
+use crate::tree::{File, Tree, resolve};
 use pulldown_cmark::{Event, LinkType, Options, Parser, Tag};
 use std::ops::Range;
 

@@ -1,9 +1,9 @@
 //! Selects the files of `docker/` that the labs of a starter can use.
 
-use crate::lab::Lab;
-use crate::teach::tree::{self, Tree};
-use crate::workspace::Workspace;
+use crate::tree::{self, Tree};
 use anyhow::Result;
+use course_run::lab::Lab;
+use course_run::workspace::Workspace;
 
 const README: &str = "docker/README.md";
 
@@ -64,7 +64,7 @@ fn without_section(page: &str, heading: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lab;
+    use course_run::lab;
     use std::path::Path;
 
     /// Returns the real course's `docker/`, as a starter with only the lab `number` has it.

@@ -1,12 +1,12 @@
 //! Extracts the data behind a starter's hints: the tasks, from the solution regions, and the known mistakes,
 //! from the headers of the wrong solutions.
 
-use crate::lab::Lab;
 use crate::learn::mistakes::Mistake;
 use crate::learn::tasks::{self, Task};
 use crate::teach::bugs::bug;
 use crate::teach::starter::regions::{self, Region};
 use crate::teach::starter::whole_file;
+use course_run::lab::Lab;
 use std::collections::BTreeMap;
 
 /// Returns the tasks of `lab` and its practical, in the order of the student files.

@@ -2,10 +2,10 @@
 //!
 //! Edits use `toml_edit`, which preserves comments and layout. A removed key takes its comments with it.
 
-use crate::lab::Folder;
-use crate::teach::tree::{self, Tree};
+use crate::tree::{self, Tree};
 use crate::update::STARTER_VERSION;
 use anyhow::{Context, Result, ensure};
+use course_run::lab::Folder;
 use std::path::Path;
 use toml_edit::{Array, DocumentMut, InlineTable, Item, Table, TableLike, value};
 

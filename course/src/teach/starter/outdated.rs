@@ -1,14 +1,15 @@
 //! Says which grading results the course's changes since a starter's last update make outdated.
 
-use crate::lab::{self, Lab};
 use crate::learn::solved::Solved;
 use crate::teach::grade::standard;
-use crate::teach::tree::{self, Tree};
+use crate::tree::{self, Tree};
 use crate::update::NewStarter;
 use crate::update::merge::read_given;
-use crate::workspace::Workspace;
-use crate::{show, table};
 use anyhow::Result;
+use course_run::lab::{self, Lab};
+use course_run::show;
+use course_run::workspace::Workspace;
+use simnet::lab::result::table;
 
 const REMEDIES: &str = "To add late work or manual points to such results, use the commit that graded them, or grade the whole class again.";
 

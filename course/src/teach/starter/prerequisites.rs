@@ -1,12 +1,13 @@
 //! Checks a path against the prerequisites in `paths.toml`.
 
-use crate::lab::{self, Lab, Part, Practical};
 use crate::learn::paths::route::Route;
 use crate::learn::paths::{CoursePath, FILE, Paths, Stage};
 use crate::learn::selection::Selection;
-use crate::teach::starter::{self, Solved, whole_file};
-use crate::workspace::Workspace;
+use crate::learn::solved::Solved;
+use crate::teach::starter::{self, whole_file};
 use anyhow::{Context, Result};
+use course_run::lab::{self, Lab, Part, Practical};
+use course_run::workspace::Workspace;
 use std::collections::BTreeSet;
 use std::fmt;
 

@@ -1,9 +1,9 @@
 //! Writes the README of a starter.
 
 use super::STUDENT_DOCS;
-use crate::lab::Lab;
 use crate::learn::paths::route::Route;
-use crate::teach::tree::Tree;
+use crate::tree::Tree;
+use course_run::lab::Lab;
 
 const INTRODUCTION: &str = "\
 # Distributed systems, by building them

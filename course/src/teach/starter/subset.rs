@@ -1,11 +1,11 @@
 //! Copies the subset of the workspace that is needed to build some labs.
 
-use crate::lab::{self, Folder};
 use crate::prebuilt::WORKSPACE_HACK;
 use crate::teach::starter::manifest;
-use crate::teach::tree::{self, Tree};
-use crate::workspace::Workspace;
+use crate::tree::{self, Tree};
 use anyhow::Result;
+use course_run::lab::{self, Folder};
+use course_run::workspace::Workspace;
 
 /// The top-level files that every copy of the workspace includes, if they exist.
 const ROOT_FILES: [&str; 10] = [

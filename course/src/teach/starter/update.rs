@@ -1,13 +1,14 @@
 //! `cargo course starter --update` in the course's repository: generates the current version of an existing starter,
 //! which [`crate::update`] then merges into it.
 
-use crate::lab::{self, Folder, primer};
 use crate::learn::paths::route;
-use crate::show;
-use crate::teach::starter::{self, PathHandout, Solved, manifest};
+use crate::learn::solved::Solved;
+use crate::teach::starter::{self, PathHandout, manifest};
 use crate::update::{self, NewStarter};
-use crate::workspace::Workspace;
 use anyhow::{Context, Result, bail};
+use course_run::lab::{self, Folder, primer};
+use course_run::show;
+use course_run::workspace::Workspace;
 use simnet::text::quoted;
 use std::path::Path;
 

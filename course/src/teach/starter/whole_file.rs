@@ -7,11 +7,11 @@
 //! not have a function for it.
 
 use crate::autograde::modules::module_dir;
-use crate::lab::Lab;
 use crate::learn::selection::Selection;
 use crate::teach::starter::regions::{self, Region};
-use crate::teach::tree::{self, Tree};
+use crate::tree::{self, Tree};
 use anyhow::{Context, Result, anyhow};
+use course_run::lab::Lab;
 use std::collections::BTreeMap;
 
 /// The directory of a lab that holds the stubs, each at the path of the file that it replaces.

@@ -4,8 +4,8 @@ use super::node_set::NodeSet;
 use super::run::Run;
 use super::scheduler::{Chances, Cut, Delays, Scheduler, pick_percent};
 use super::world::Packet;
-use crate::node::NodeId;
-use crate::random::{Chance, Random};
+use crate::node::id::NodeId;
+use crate::node::random::{Chance, Random};
 
 /// The probability that a fault strikes the node that has just taken a step, instead of a random server.
 const STRIKE_ACTIVE_NODE: Chance = Chance::percent(70);

@@ -82,13 +82,13 @@ pub use world::AnyTarget;
 
 use crate::campaign::shrink::{Budget, shrink};
 use crate::campaign::{Campaign, EXPLANATION_TIMEOUT, RunMode, TestId, Trial};
-use crate::monitor::{Judgement, Violation};
-use crate::process::Observe;
-use crate::random::{Purpose, Random};
-use crate::scenario::Scenario;
+use crate::explain::trace::Trace;
+use crate::judge::monitor::{Judgement, Violation};
+use crate::judge::{panics, work_limit};
+use crate::node::process::Observe;
+use crate::node::random::{Purpose, Random};
 use crate::sim::Run;
-use crate::trace::Trace;
-use crate::{panics, work_limit};
+use crate::sim::scenario::Scenario;
 use std::fmt;
 
 /// The number of events that the search spends on each seed. An event is a delivery, a timer, a sync, a crash

@@ -1,7 +1,7 @@
 //! A set of nodes that is cheap to copy.
 
-use crate::node::NodeId;
-use crate::random::Random;
+use crate::node::id::NodeId;
+use crate::node::random::Random;
 
 /// The maximum number of nodes in a searched cluster.
 pub(super) const MAX_NODES: usize = 64;

@@ -7,8 +7,8 @@ use super::STEPS_PER_RUN;
 use super::faults::FaultyScheduler;
 use super::run::Run;
 use super::scheduler::Delays;
-use crate::hash::TraceHash;
-use crate::random::{Chance, Random};
+use crate::node::hash::TraceHash;
+use crate::node::random::{Chance, Random};
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hash;
 

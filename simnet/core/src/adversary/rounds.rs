@@ -15,8 +15,8 @@ use super::probes::{Stage, probe};
 use super::run::Run;
 use super::scheduler::{Chances, Cut, Delays, Scheduler, pick_percent};
 use super::target::NodeRoles;
-use crate::node::NodeId;
-use crate::random::{Chance, Random};
+use crate::node::id::NodeId;
+use crate::node::random::{Chance, Random};
 
 /// The possible numbers of rounds in a run.
 const ROUNDS_PER_RUN: [usize; 3] = [3, 5, 8];

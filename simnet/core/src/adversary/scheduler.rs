@@ -3,8 +3,8 @@
 use super::node_set::NodeSet;
 use super::run::Run;
 use super::world::{Outcome, Packet};
-use crate::node::NodeId;
-use crate::random::{Chance, Random};
+use crate::node::id::NodeId;
+use crate::node::random::{Chance, Random};
 
 /// Random messages are lost while more than this many are in flight, so that a backlog cannot stall the run.
 const MAX_IN_FLIGHT: usize = 64;

@@ -1,11 +1,11 @@
 //! The description of a cluster to search.
 
 use super::node_set::{MAX_NODES, NodeSet};
-use crate::cluster::Cluster;
-use crate::monitor::{Judgement, Monitor, Nodes};
-use crate::node::NodeId;
-use crate::process::{Observe, Process};
-use crate::sim::TimedOutput;
+use crate::judge::calls::TimedOutput;
+use crate::judge::monitor::{Judgement, Monitor, Nodes};
+use crate::node::cluster::Cluster;
+use crate::node::id::NodeId;
+use crate::node::process::{Observe, Process};
 use std::fmt;
 
 /// A monitor that can be copied together with a run.

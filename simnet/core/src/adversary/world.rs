@@ -2,13 +2,13 @@
 
 use super::target::{CloneMonitor, NodeRoles, Target};
 use crate::campaign::{RunMode, Trial};
-use crate::monitor::{Coverage, Judgement, Monitor, MonitorEvent, Nodes, Violation};
+use crate::judge::monitor::{Coverage, Judgement, Monitor, MonitorEvent, Nodes, Violation};
 use crate::network::StoredMessage;
-use crate::node::NodeId;
-use crate::process::{Message, Observe, Process};
-use crate::scenario::{Script, Syncs};
+use crate::node::id::NodeId;
+use crate::node::process::{Message, Observe, Process};
+use crate::node::time::Time;
+use crate::sim::scenario::{Script, Syncs};
 use crate::sim::{Input, Run, Sim};
-use crate::time::Time;
 use std::any::Any;
 use std::cell::RefCell;
 use std::rc::Rc;

@@ -3,12 +3,15 @@
 
 use super::repeat::{Outcome, Repetition, attempt_quietly};
 use super::shrink::{Budget, Limit, ShrinkResult, shrink};
-use super::{Attempt, Campaign, Test, Trial, attempt, failures_dir, prints, write_trace};
-use crate::monitor::Violation;
-use crate::page::{self, Explained};
-use crate::scenario::Scenario;
-use crate::trace::Trace;
-use crate::{diagram, panics, text, work_limit};
+use super::trial::{Attempt, Test, attempt};
+use super::{Campaign, Trial, failures_dir, prints, write_trace};
+use crate::explain::diagram;
+use crate::explain::page::{self, Explained};
+use crate::explain::trace::Trace;
+use crate::judge::monitor::Violation;
+use crate::judge::{panics, work_limit};
+use crate::sim::scenario::Scenario;
+use crate::text;
 use std::path::Path;
 
 /// The height of the diagram in a report.

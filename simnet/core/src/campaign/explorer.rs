@@ -4,10 +4,11 @@
 //! replaces the file's contents with a [`Response`]. A handler that loops forever or aborts therefore cannot end
 //! the explorer.
 
-use super::{Attempt, RunMode, Test, Trial, attempt};
-use crate::scenario::{Deviation, End, Scenario};
+use super::trial::{Attempt, Test, attempt};
+use super::{RunMode, Trial};
 pub use crate::sim::position::{Advance, InFlight, NodeSummary, PendingTimer, Position};
 use crate::sim::position::{PROBE, Probe};
+use crate::sim::scenario::{Deviation, End, Scenario};
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::path::Path;

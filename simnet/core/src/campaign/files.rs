@@ -1,10 +1,11 @@
 //! The files in `target/failures`: traces, and the seeds that failed in earlier invocations of a test.
 
 use super::repeat::Outcome;
-use super::{Campaign, Test, Trial, attempt};
-use crate::random::parse_seed;
+use super::trial::{Test, attempt};
+use super::{Campaign, Trial};
+use crate::explain::trace::Trace;
+use crate::node::random::parse_seed;
 use crate::text;
-use crate::trace::Trace;
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::{Path, PathBuf};

@@ -25,7 +25,7 @@ mod test_id;
 mod trial;
 
 pub use crate::deprecated::campaign::*;
-pub use crate::random::parse_seed;
+pub use crate::node::random::parse_seed;
 pub use files::{failures_dir, write_trace};
 pub use report::{Failure, Report};
 pub use requirements::coverage_is_required;
@@ -33,9 +33,9 @@ pub use test_id::TestId;
 pub(crate) use trial::RunMode;
 pub use trial::Trial;
 
-use crate::process::Process;
+use crate::explain::trace::Trace;
+use crate::node::process::Process;
 use crate::sim::{Run, Sim};
-use crate::trace::Trace;
 use report::Runs;
 use settings::Settings;
 use shard::Shard;

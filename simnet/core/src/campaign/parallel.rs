@@ -1,6 +1,8 @@
 //! Runs the seeds of a campaign on several threads.
 
-use super::{Campaign, Runs, Test, Trial, attempt};
+use super::report::Runs;
+use super::trial::{Test, attempt};
+use super::{Campaign, Trial};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 

@@ -1,9 +1,10 @@
 //! Checks that a seed repeats its run, before a failure report offers the command that replays it.
 
-use super::{Attempt, EXPLANATION_TIMEOUT, Test, Trial, attempt};
-use crate::hash::TraceHash;
-use crate::monitor::Violation;
-use crate::{panics, work_limit};
+use super::trial::{Attempt, Test, attempt};
+use super::{EXPLANATION_TIMEOUT, Trial};
+use crate::judge::monitor::Violation;
+use crate::judge::{panics, work_limit};
+use crate::node::hash::TraceHash;
 
 /// The remedies for an async program whose dependencies do not repeat.
 const ASYNC_ADVICE: &str = if cfg!(feature = "intercept") {

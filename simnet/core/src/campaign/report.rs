@@ -1,10 +1,10 @@
 //! The combined results of a campaign's runs.
 
-use super::Attempt;
 use super::repeat::Outcome;
 use super::shard::Summary;
-use crate::monitor::{Coverage, Violation};
-use crate::tally::Count;
+use super::trial::Attempt;
+use crate::judge::monitor::{Coverage, Violation};
+use crate::judge::tally::Count;
 use std::collections::BTreeMap;
 use std::fmt;
 

@@ -1,6 +1,8 @@
 //! What a campaign requires besides its invariants: a verdict on every run, and its coverage goals.
 
-use super::{Campaign, Report, Runs, Test};
+use super::report::Runs;
+use super::trial::Test;
+use super::{Campaign, Report};
 use crate::text::plural;
 
 impl Campaign<'_> {

@@ -1,12 +1,14 @@
 //! The scenarios of a test: the one that `SIMNET_SCENARIO` names, those that the user keeps in
 //! `tests/scenarios`, and the one that is being explored.
 
-use super::explorer::{self, Position, Request};
-use super::{Campaign, Report, RunMode, Test, Trial, attempt};
-use crate::diagram;
-use crate::scenario::{End, Scenario};
+use super::explorer::{self, Request};
+use super::trial::{Test, attempt};
+use super::{Campaign, Report, RunMode, Trial};
+use crate::explain::diagram;
+use crate::explain::trace::Trace;
+use crate::sim::position::Position;
+use crate::sim::scenario::{End, Scenario};
 use crate::text;
-use crate::trace::Trace;
 use std::path::Path;
 use std::sync::Arc;
 

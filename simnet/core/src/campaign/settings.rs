@@ -1,6 +1,6 @@
 //! The environment variables that control a campaign.
 
-use crate::random::parse_seed;
+use crate::node::random::parse_seed;
 use std::path::PathBuf;
 
 /// The settings that a campaign reads from environment variables.

@@ -2,8 +2,8 @@
 //! merged.
 
 use crate::campaign::{Report, TestId};
-use crate::fault::Fault;
-use crate::tally::Count;
+use crate::judge::tally::Count;
+use crate::network::fault::Fault;
 use crate::text::plural;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -21,13 +21,13 @@
 
 use crate::campaign::{RunMode, Trial};
 pub use crate::deprecated::shrink::*;
+use crate::judge::work_limit;
+use crate::node::id::{Name, NodeId};
 use crate::node::operations::Operation;
-use crate::node::{Name, NodeId};
-use crate::scenario::{Action, Script, Step, Syncs, Verb, split_rank};
+use crate::node::storage::DiskOutcome;
+use crate::sim::scenario::{Action, Script, Step, Syncs, Verb, split_rank};
 use crate::sim::{Item, Results, Run, Size};
-use crate::storage::DiskOutcome;
 use crate::text::plural;
-use crate::work_limit;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
@@ -666,7 +666,11 @@ impl FailingSchedule {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Cluster, Context, Message, Process, Sim, Violation};
+    use crate::judge::monitor::Violation;
+    use crate::node::cluster::Cluster;
+    use crate::node::context::Context;
+    use crate::node::process::{Message, Process};
+    use crate::sim::Sim;
     use serde::{Deserialize, Serialize};
     use std::panic::catch_unwind;
     use std::time::Duration;
@@ -701,7 +705,7 @@ mod tests {
         }
     }
 
-    impl crate::process::Observe for Counter {
+    impl crate::node::process::Observe for Counter {
         type View = u64;
 
         fn view(&self) -> u64 {
@@ -769,7 +773,7 @@ mod tests {
         }
     }
 
-    impl crate::process::Observe for Ticker {
+    impl crate::node::process::Observe for Ticker {
         type View = ();
 
         fn view(&self) {}

@@ -1,11 +1,11 @@
 //! A single run of a campaign.
 
-use crate::cluster::Cluster;
-use crate::monitor::Violation;
-use crate::process::Observe;
-use crate::scenario::Script;
+use crate::judge::monitor::Violation;
+use crate::judge::{panics, work_limit};
+use crate::node::cluster::Cluster;
+use crate::node::process::Observe;
+use crate::sim::scenario::Script;
 use crate::sim::{IN_CAMPAIGN, Item, Run, Sim};
-use crate::{panics, work_limit};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};

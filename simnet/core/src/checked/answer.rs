@@ -1,10 +1,10 @@
 //! The result of model checking, and the report that a program's `check` command prints.
 
 use crate::campaign::write_trace;
-use crate::diagram;
-use crate::monitor::Violation;
-use crate::report::{INVARIANT_VIOLATED, UNDECIDED, print_line};
-use crate::trace::Trace;
+use crate::explain::diagram;
+use crate::explain::trace::Trace;
+use crate::judge::monitor::Violation;
+use crate::judge::report::{INVARIANT_VIOLATED, UNDECIDED, print_line};
 use std::io;
 use std::path::Path;
 use std::time::Duration;

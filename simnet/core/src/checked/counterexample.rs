@@ -1,9 +1,9 @@
 //! Builds the trace of a counterexample.
 
 use super::reaction::{Envelope, Event, NodeModel, Reaction};
-use crate::monitor::Violation;
-use crate::record::{Detail, Recorder};
-use crate::trace::{self, Kind};
+use crate::explain::record::{Detail, Recorder};
+use crate::explain::trace::{self, Kind};
+use crate::judge::monitor::Violation;
 
 /// The model has no time, so its traces show each step as 1 ms.
 const STEP_US: u64 = 1_000;

@@ -59,10 +59,10 @@ mod state;
 mod symmetry;
 mod table;
 
-use crate::cluster::Cluster;
-use crate::monitor::Monitor;
-use crate::node::{Name, NodeId};
-use crate::process::{Observe, Process};
+use crate::judge::monitor::Monitor;
+use crate::node::cluster::Cluster;
+use crate::node::id::{Name, NodeId};
+use crate::node::process::{Observe, Process};
 pub use answer::Answer;
 use model::{ClusterModel, PROPERTY_NAME};
 use protocol::{Protocol, Typed, Value};

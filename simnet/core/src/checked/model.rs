@@ -1,18 +1,17 @@
 //! The transition system of the cluster: the steps that each state enables, and their successor states.
 
-use super::counterexample;
 use super::obsolete_messages::{self, ObsoleteMessages};
 use super::protocol::Value;
 use super::reaction::{Cause, Envelope, InternedEnvelope, NodeModel, Reaction};
 use super::state::{MonitorState, PackedState, State, View};
 use super::symmetry::Renaming;
 use super::table::{NOT_POISONED, hash_of};
-use super::{Duplicates, Order, Search};
-use crate::hash::TraceHash;
-use crate::monitor::Violation;
-use crate::node::NodeId;
-use crate::random::mix;
-use crate::trace::{Header, Trace};
+use super::{Duplicates, Order, Search, counterexample};
+use crate::explain::trace::{Header, Trace};
+use crate::judge::monitor::Violation;
+use crate::node::hash::TraceHash;
+use crate::node::id::NodeId;
+use crate::node::random::mix;
 use stateright::{Model, Path, Property};
 use std::cell::Cell;
 use std::hash::BuildHasherDefault;

@@ -1,6 +1,6 @@
 //! Turns random choices into branches of the search, by running a handler once for every outcome.
 
-use crate::random::RandomSource;
+use crate::node::random::RandomSource;
 use std::ops::Range;
 use std::time::Duration;
 

@@ -3,9 +3,9 @@
 use super::protocol::Value;
 use super::reaction::NodeState;
 use super::table::Interned;
-use crate::monitor::{Nodes, Violation};
-use crate::node::NodeId;
-use crate::trace::Name;
+use crate::explain::trace::Name;
+use crate::judge::monitor::{Nodes, Violation};
+use crate::node::id::NodeId;
 use std::cell::Cell;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;

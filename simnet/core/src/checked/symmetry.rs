@@ -2,8 +2,8 @@
 
 use super::protocol::Value;
 use super::reaction::{Envelope, NodeState};
-use crate::node::NodeId;
-use crate::time::Time;
+use crate::node::id::NodeId;
+use crate::node::time::Time;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::Hash;
 use std::rc::Rc;

@@ -2,8 +2,8 @@
 //!
 //! A cluster has millions of states but each node has few, so a cluster state can be a short list of numbers.
 
-use crate::hash::TraceHash;
-use crate::random::mix;
+use crate::node::hash::TraceHash;
+use crate::node::random::mix;
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 use std::sync::{Arc, RwLock, RwLockReadGuard};

@@ -1,10 +1,10 @@
 //! Records a run as a trace. Recording is optional, and costs nothing when it is off.
 
-use crate::monitor::Violation;
-use crate::node::NodeId;
-use crate::process::Process;
-use crate::storage::Write;
-use crate::trace::{Event, Kind, Name};
+use crate::explain::trace::{Event, Kind, Name};
+use crate::judge::monitor::Violation;
+use crate::node::id::NodeId;
+use crate::node::process::Process;
+use crate::node::storage::Write;
 use serde::Serialize;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};

@@ -6,7 +6,7 @@ pub(crate) mod json;
 mod real_tokio;
 mod self_test;
 
-use crate::random::{Purpose, Random};
+use crate::node::random::{Purpose, Random};
 use simnet_intercept::{Handler, set_handler};
 use std::cell::RefCell;
 use std::panic::resume_unwind;
@@ -81,7 +81,7 @@ fn find_setup_error() -> Option<String> {
     self_test::warn_unless_in_effect();
     // The parent of a fresh process has already read the lock file.
     #[cfg(feature = "stand-in")]
-    if !crate::warnings::is_forwarding() {
+    if !crate::judge::warnings::is_forwarding() {
         return real_tokio::check().err();
     }
     None

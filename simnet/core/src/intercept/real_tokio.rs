@@ -2,8 +2,8 @@
 //! real one without a warning if the stand-in does not meet a crate's requirement, or if the lock file is older than
 //! the patch.
 
+use crate::judge::warnings;
 use crate::text::{self, quoted};
-use crate::warnings;
 use semver::{Version, VersionReq};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};

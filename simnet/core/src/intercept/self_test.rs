@@ -3,7 +3,7 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "these are the calls under test")]
 
-use crate::warnings;
+use crate::judge::warnings;
 use simnet_intercept::{Clock, Handler, set_handler};
 use std::env::consts::{ARCH, OS};
 use std::hash::RandomState;

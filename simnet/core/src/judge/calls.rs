@@ -1,8 +1,8 @@
 //! Builds a client history from the outputs of a run.
 
-use crate::history::History;
-use crate::node::NodeId;
-use crate::time::Time;
+use crate::judge::history::History;
+use crate::node::id::NodeId;
+use crate::node::time::Time;
 use serde::Serialize;
 
 /// A value that a process passed to `Context::output`, with when and where it did so.

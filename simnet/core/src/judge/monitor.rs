@@ -1,9 +1,9 @@
 //! Monitors check global invariants after every event, with access to the state of all nodes.
 
 pub use crate::deprecated::monitor::*;
-use crate::node::NodeId;
-use crate::process::Process;
-use crate::time::Time;
+use crate::node::id::NodeId;
+use crate::node::process::Process;
+use crate::node::time::Time;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;

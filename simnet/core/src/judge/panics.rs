@@ -1,6 +1,6 @@
 //! Converts a panic in a handler into a violation.
 
-use crate::monitor::Violation;
+use crate::judge::monitor::Violation;
 use std::any::Any;
 use std::cell::{Cell, RefCell};
 use std::panic;

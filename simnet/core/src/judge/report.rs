@@ -1,9 +1,9 @@
 //! The JSON report of a run, which a program prints as its last line for other tools to parse.
 
 pub use crate::deprecated::report::*;
-use crate::monitor::Violation;
-use crate::node::Name;
-use crate::tally::Tally;
+use crate::judge::monitor::Violation;
+use crate::judge::tally::Tally;
+use crate::node::id::Name;
 use crate::text;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;

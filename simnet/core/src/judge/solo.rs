@@ -1,12 +1,12 @@
 //! Unit testing of a single process: the test delivers messages, fires timers and inspects what is sent.
 
-use crate::context::{Context, Effect, EffectOf};
-use crate::node::NodeId;
-use crate::panics;
-use crate::process::Process;
-use crate::random::{Purpose, Random};
-use crate::storage::{Disk, DiskOutcome};
-use crate::time::Time;
+use crate::judge::panics;
+use crate::node::context::{Context, Effect, EffectOf};
+use crate::node::id::NodeId;
+use crate::node::process::Process;
+use crate::node::random::{Purpose, Random};
+use crate::node::storage::{Disk, DiskOutcome};
+use crate::node::time::Time;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 

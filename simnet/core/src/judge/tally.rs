@@ -1,8 +1,8 @@
 //! Counters for a run: messages and bytes by name and by pair of nodes, and faults by kind.
 
 use super::pair_counts::PairCounts;
-use crate::node::NodeId;
-use crate::pairs::{MAX_DENSE_NODES, Pairs};
+use crate::node::id::NodeId;
+use crate::node::pairs::{MAX_DENSE_NODES, Pairs};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::AddAssign;

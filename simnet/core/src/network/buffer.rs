@@ -22,13 +22,13 @@
 //! assert_eq!([(); 5].map(|()| buffer.recv(p)), [None, Some("a"), Some("b"), None, None]);
 //! ```
 
-use crate::cluster::Cluster;
-use crate::hub::{Copies, Envelope, Hub};
-use crate::node::NodeId;
-use crate::process::Process;
-use crate::random::{Purpose, Random, RandomSource};
-use crate::solo::{Sent, Solo};
-use crate::time::Time;
+use crate::judge::solo::{Sent, Solo};
+use crate::network::hub::{Copies, Envelope, Hub};
+use crate::node::cluster::Cluster;
+use crate::node::id::NodeId;
+use crate::node::process::Process;
+use crate::node::random::{Purpose, Random, RandomSource};
+use crate::node::time::Time;
 use std::collections::BTreeMap;
 
 /// A message buffer for each process.

@@ -1,7 +1,7 @@
 //! Delay distributions and durations, with their text forms: `2ms`, `1ms..10ms` and `exp(5ms)`.
 
-use crate::random::{Random, RandomSource};
-use crate::time::micros;
+use crate::node::random::{Random, RandomSource};
+use crate::node::time::micros;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
@@ -263,12 +263,12 @@ macro_rules! serde_as_text {
         }
     )*};
 }
-serde_as_text!(Delay, Micros, crate::random::Chance, crate::network::rate::Rate);
+serde_as_text!(Delay, Micros, crate::node::random::Chance, crate::network::rate::Rate);
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::random::Purpose;
+    use crate::node::random::Purpose;
 
     #[test]
     fn durations_round_trip_through_text() {

@@ -1,11 +1,11 @@
 //! The nodes, network conditions and faults of an experiment, as the `course` tool reads them from an
 //! experiment file.
 
-use crate::cluster::{Cluster, Roster};
-use crate::delay::{Delay, Micros};
-use crate::fault::Plan;
-use crate::process::Process;
-use crate::swarm::{NetworkConditions, Storm};
+use crate::network::delay::{Delay, Micros};
+use crate::network::fault::Plan;
+use crate::network::swarm::{NetworkConditions, Storm};
+use crate::node::cluster::{Cluster, Roster};
+use crate::node::process::Process;
 use serde::{Deserialize, Serialize};
 
 /// An experiment for a protocol whose roles are described by `R`. Missing fields take their default values.

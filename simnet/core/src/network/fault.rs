@@ -9,10 +9,10 @@
 //!
 #![doc = include_str!("faults.md")]
 
-use crate::delay::Micros;
-use crate::node::Name;
-use crate::random::Chance;
-use crate::storage::DiskOutcome;
+use crate::network::delay::Micros;
+use crate::node::id::Name;
+use crate::node::random::Chance;
+use crate::node::storage::DiskOutcome;
 use crate::text::plural;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};

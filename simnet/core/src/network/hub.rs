@@ -24,12 +24,12 @@
 //! }
 //! ```
 
-use crate::delay::Delay;
 pub use crate::deprecated::hub::*;
-use crate::node::NodeId;
-use crate::pairs::Pairs;
-use crate::random::{Chance, Random};
-use crate::time::{Time, micros};
+use crate::network::delay::Delay;
+use crate::node::id::NodeId;
+use crate::node::pairs::Pairs;
+use crate::node::random::{Chance, Random};
+use crate::node::time::{Time, micros};
 use std::time::Duration;
 
 /// A message that is entering the network, with its addressing information.

@@ -1,10 +1,10 @@
 //! The network faults that are currently active, and the messages that they have dropped.
 
-use crate::fault::{Fault, Late};
-use crate::hub::Envelope;
-use crate::node::{Name, NodeId};
-use crate::random::{Chance, Random};
-use crate::time::Time;
+use crate::network::fault::{Fault, Late};
+use crate::network::hub::Envelope;
+use crate::node::id::{Name, NodeId};
+use crate::node::random::{Chance, Random};
+use crate::node::time::Time;
 use std::collections::BTreeMap;
 use std::slice;
 

@@ -3,14 +3,14 @@
 //! This finds more bugs than a fixed mix of all faults, because faults can mask each other, and many bugs
 //! need one kind of fault to be frequent and the others to be absent (Groce et al., *Swarm Testing*, 2012).
 
-use crate::delay::{Delay, Micros};
 pub use crate::deprecated::swarm::*;
-use crate::fault::{Fault, Late, Plan, Scheduled};
-use crate::hub::{Duplicate, Fifo, Hub, Lossy, Reorder, Straggle};
-use crate::node::Name;
-use crate::random::{Chance, Random, RandomSource};
-use crate::storage::DiskOutcome;
-use crate::time::micros;
+use crate::network::delay::{Delay, Micros};
+use crate::network::fault::{Fault, Late, Plan, Scheduled};
+use crate::network::hub::{Duplicate, Fifo, Hub, Lossy, Reorder, Straggle};
+use crate::node::id::Name;
+use crate::node::random::{Chance, Random, RandomSource};
+use crate::node::storage::DiskOutcome;
+use crate::node::time::micros;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;

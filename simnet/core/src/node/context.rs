@@ -1,11 +1,11 @@
 //! The [`Context`] through which a process acts, and the [`Effect`]s that it records.
 
-use crate::node::NodeId;
+use crate::node::id::NodeId;
 use crate::node::operations::Operations;
-use crate::process::Process;
-use crate::random::RandomSource;
-use crate::storage::{Contents, Storage, Write};
-use crate::time::{Time, micros};
+use crate::node::process::Process;
+use crate::node::random::RandomSource;
+use crate::node::storage::{Contents, Storage, Write};
+use crate::node::time::{Time, micros};
 use std::ops::Range;
 use std::time::Duration;
 

@@ -1,10 +1,10 @@
 //! The interface between the simulator and the operating system that async programs run on.
 
-use crate::cluster::Roster;
-use crate::node::NodeId;
-use crate::process::Process;
-use crate::storage::DiskOutcome;
-use crate::time::Time;
+use crate::node::cluster::Roster;
+use crate::node::id::NodeId;
+use crate::node::process::Process;
+use crate::node::storage::DiskOutcome;
+use crate::node::time::Time;
 use std::sync::Arc;
 
 /// Builds the kernel of one run from the run's seed and its nodes.

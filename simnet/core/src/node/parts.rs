@@ -66,9 +66,9 @@
 //! ```
 
 pub use crate::deprecated::parts::*;
-use crate::hash::TraceHash;
-use crate::node::NodeId;
-use crate::process::Message;
+use crate::node::hash::TraceHash;
+use crate::node::id::NodeId;
+use crate::node::process::Message;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::hash::Hasher;

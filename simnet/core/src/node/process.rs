@@ -1,9 +1,9 @@
 //! The [`Process`] trait, and the system model that every world (the simulator, the model checker and the
 //! real runtimes) implements.
 
-use crate::context::Context;
+use crate::node::context::Context;
+use crate::node::id::{Name, Names, NodeId};
 use crate::node::log_row::LogRow;
-use crate::node::{Name, Names, NodeId};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fmt::Debug;

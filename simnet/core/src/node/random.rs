@@ -1,7 +1,7 @@
 //! Seeded random numbers. Each purpose has its own stream, and the generator never changes, so seeds stay
 //! reproducible.
 
-use crate::time::micros;
+use crate::node::time::micros;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
 use std::fmt;

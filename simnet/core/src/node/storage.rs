@@ -4,10 +4,10 @@
 #[doc(hidden)]
 pub use super::background_checkpoint::BackgroundCheckpoint;
 use super::background_checkpoint::Handoff;
-use crate::context::{Effect, EffectOf};
 pub use crate::deprecated::storage::*;
-use crate::process::Process;
-use crate::random::{Random, RandomSource};
+use crate::node::context::{Effect, EffectOf};
+use crate::node::process::Process;
+use crate::node::random::{Random, RandomSource};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;

@@ -1,9 +1,8 @@
 //! Records the requests and responses of client programs as a history, for linearizability checking.
 
-use super::current_node;
-use super::{Output, Program};
-use crate::history::{Call, History};
-use crate::node::NodeId;
+use super::{Output, Program, current_node};
+use crate::judge::history::{Call, History};
+use crate::node::id::NodeId;
 use crate::sim::Sim;
 use serde::Serialize;
 use std::any::type_name;

@@ -1,11 +1,11 @@
 //! The faults that only async programs can observe, and how a run chooses and injects them.
 
 use super::kernel::RunState;
-use crate::delay::Delay;
-use crate::fault::Fault;
-use crate::random::{Purpose, Random, RandomSource};
-use crate::storage::DiskOutcome;
-use crate::swarm::Storm;
+use crate::network::delay::Delay;
+use crate::network::fault::Fault;
+use crate::network::swarm::Storm;
+use crate::node::random::{Purpose, Random, RandomSource};
+use crate::node::storage::DiskOutcome;
 use std::fmt;
 use std::rc::Rc;
 

@@ -1,8 +1,8 @@
 //! The simulated `tokio::time::Instant`.
 
 use super::current_node;
+use crate::node::time::Time;
 use crate::sim::IN_CAMPAIGN;
-use crate::time::Time;
 use std::fmt;
 use std::ops::{Add, AddAssign, Sub, SubAssign};
 use std::sync::OnceLock;

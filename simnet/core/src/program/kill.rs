@@ -3,9 +3,9 @@
 use super::current_node::NodeState;
 use super::packet::{Kind, Packet};
 use super::stack::Stack;
-use crate::node::NodeId;
+use crate::node::id::NodeId;
 use crate::node::kernel::Actions;
-use crate::time::Time;
+use crate::node::time::Time;
 
 /// The connections of one node whose process is gone. As on Linux, they keep retransmitting their data and their
 /// `Fin`, also after the program has restarted. Otherwise a peer that only reads could wait forever.

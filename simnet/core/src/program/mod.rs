@@ -79,12 +79,12 @@ pub use tokio_test::run_tokio_test;
 pub use crate::deprecated::program::*;
 
 use crate::campaign::Trial;
-use crate::cluster::Cluster;
-use crate::node::{Name, NodeId};
-use crate::random::{Purpose, Random, RandomSource};
+use crate::network::swarm::{NetworkConditions, Storm, Swarm};
+use crate::node::cluster::Cluster;
+use crate::node::id::{Name, NodeId};
+use crate::node::random::{Purpose, Random, RandomSource};
+use crate::node::time::Time;
 use crate::sim::Sim;
-use crate::swarm::{NetworkConditions, Storm, Swarm};
-use crate::time::Time;
 use faults::FaultSet;
 use host::{Main, Settings};
 use kernel::OperatingSystem;
@@ -326,7 +326,7 @@ pub fn send_signal(sim: &mut Sim<Program>, node: NodeId, signal: impl Into<i32>)
 pub fn must_repeat(seeds: u64, run: impl Fn(&Trial) -> Sim<Program> + Sync) {
     for seed in 0..seeds {
         if let Err(difference) =
-            crate::determinism::check_seed(seed, "program", || run(&Trial::new(seed, true)))
+            crate::sim::determinism::check_seed(seed, "program", || run(&Trial::new(seed, true)))
         {
             panic!(
                 "{difference}\n  seed: {seed}\n  \

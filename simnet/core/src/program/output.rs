@@ -21,7 +21,7 @@ trait Reported: Any + fmt::Debug {
 
 impl<T: Serialize + fmt::Debug + 'static> Reported for T {
     fn json(&self) -> Value {
-        crate::record::to_value(self).unwrap_or_else(|_| Value::String(format!("{self:?}")))
+        crate::explain::record::to_value(self).unwrap_or_else(|_| Value::String(format!("{self:?}")))
     }
 
     fn type_name(&self) -> &'static str {

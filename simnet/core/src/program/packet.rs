@@ -1,8 +1,8 @@
 //! The packets that programs exchange. They are ordinary messages of the simulation, so every network fault
 //! applies to them.
 
-use crate::determinism::CHECKING_DETERMINISM;
-use crate::process::Message;
+use crate::node::process::Message;
+use crate::sim::determinism::CHECKING_DETERMINISM;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt::{self, Write};

@@ -4,9 +4,10 @@
 use super::current_node::{self, NodeState};
 use super::fs::disk;
 use super::thread_clock::{Reading, ThreadClock};
-use crate::random::{Purpose, Random};
-use crate::time::micros;
-use crate::{intercept, warnings};
+use crate::intercept;
+use crate::judge::warnings;
+use crate::node::random::{Purpose, Random};
+use crate::node::time::micros;
 use simnet_intercept::{Clock, Handler, Resolution, Resource, set_handler};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};

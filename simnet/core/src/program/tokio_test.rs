@@ -3,9 +3,9 @@
 use super::faults::{FaultSet, ProgramFault};
 use super::{Ends, Program, Programs, current_node, locked, output, system_calls, with_kernel};
 use crate::campaign::{Campaign, TestId, Trial};
-use crate::monitor::Violation;
-use crate::panics;
-use crate::report::wall_clock;
+use crate::judge::monitor::Violation;
+use crate::judge::panics;
+use crate::judge::report::wall_clock;
 use crate::sim::Sim;
 use serde::Serialize;
 use std::future::poll_fn;

@@ -1,11 +1,11 @@
 //! Names the seed of a run that hangs. A task that never returns control cannot be interrupted, so a separate
 //! thread watches all runs, and ends the test process. It never affects a run that makes progress.
 
-use crate::cluster::Roster;
-use crate::node::NodeId;
-use crate::time::Time;
-use crate::warnings;
-use crate::work_limit::HANG_TIMEOUT_VARIABLE as TIMEOUT_VARIABLE;
+use crate::judge::warnings;
+use crate::judge::work_limit::HANG_TIMEOUT_VARIABLE as TIMEOUT_VARIABLE;
+use crate::node::cluster::Roster;
+use crate::node::id::NodeId;
+use crate::node::time::Time;
 use std::fmt;
 use std::io::Write;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};

@@ -1,10 +1,10 @@
 //! Checks that a simulation is deterministic, by running one seed twice on the current thread and once on a
 //! new thread.
 
-use crate::process::Process;
+use crate::explain::trace::{Event, Trace};
+use crate::judge::work_limit::ScopedSetting;
+use crate::node::process::Process;
 use crate::sim::Sim;
-use crate::trace::{Event, Trace};
-use crate::work_limit::ScopedSetting;
 use std::cell::Cell;
 use std::fmt;
 

@@ -1,12 +1,12 @@
 //! The durable state of a crashed node, as the explorer shows it.
 
 use super::node::Node;
-use crate::context::Context;
-use crate::node::{Name, NodeId};
-use crate::process::Process;
-use crate::storage::Write;
+use crate::node::context::Context;
+use crate::node::id::{Name, NodeId};
+use crate::node::process::Process;
+use crate::node::storage::Write;
+use crate::node::time::Time;
 use crate::text::plural;
-use crate::time::Time;
 
 impl<P: Process> Node<P> {
     /// Returns the process as it would be if the node restarted at `now`, or `None` if it cannot start.
@@ -23,7 +23,7 @@ impl<P: Process> Node<P> {
         let mut random = self.random.clone();
         let mut effects = Vec::new();
         // A panic becomes a violation only when the node really restarts.
-        let started = crate::panics::quietly(|| {
+        let started = crate::judge::panics::quietly(|| {
             let mut process = make();
             process.start(&mut Context::new(id, now, &mut random, &mut contents, &mut effects));
             process

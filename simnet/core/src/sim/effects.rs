@@ -3,19 +3,20 @@
 use super::node::{Alarm, Deferred, Held, PendingCrash};
 use super::queue::Slot;
 use super::scenario::Syncs;
-use super::{Event, Item, NodeStatus, REPLAY_BUFFER_LEN, Sim, TimedOutput, event_word};
-use crate::context::Effect;
-use crate::hub::Envelope;
-use crate::monitor::{MonitorEvent, Violation};
+use super::{Event, Item, NodeStatus, REPLAY_BUFFER_LEN, Sim, event_word};
+use crate::explain::record::{Detail, body_of};
+use crate::explain::trace::Kind;
+use crate::judge::calls::TimedOutput;
+use crate::judge::monitor::{MonitorEvent, Violation};
+use crate::network::hub::Envelope;
 use crate::network::{LinkEnd, StoredMessage, Verdict, apply_link_faults};
-use crate::node::NodeId;
+use crate::node::context::Effect;
+use crate::node::id::NodeId;
 use crate::node::kernel::Recorded;
-use crate::process::{FITS, Message, Process, encoded_len, too_long};
-use crate::random::RandomSource;
-use crate::record::{Detail, body_of};
-use crate::storage::{DiskOutcome, SyncPoint};
-use crate::time::Time;
-use crate::trace::Kind;
+use crate::node::process::{FITS, Message, Process, encoded_len, too_long};
+use crate::node::random::RandomSource;
+use crate::node::storage::{DiskOutcome, SyncPoint};
+use crate::node::time::Time;
 use std::hash::Hash;
 
 /// The queue is not purged until it contains more than this many canceled timer events.
@@ -312,7 +313,7 @@ impl<P: Process> Sim<P> {
         let fault = self.faults.rules[rule].fault;
         let why = self.faults.all[fault].scheduled.fault.kind();
         self.lose(from, to, id, &message, dropped_at, why);
-        if self.faults.rules[rule].late != crate::fault::Late::Never {
+        if self.faults.rules[rule].late != crate::network::fault::Late::Never {
             self.recording.tally.enqueued(from, to);
             let kept = self.store_message(from, to, id, message);
             self.faults.rules[rule].lost.push(kept);
@@ -393,7 +394,7 @@ impl<P: Process> Sim<P> {
         }
     }
 
-    fn write(&mut self, id: NodeId, write: crate::storage::Write) {
+    fn write(&mut self, id: NodeId, write: crate::node::storage::Write) {
         let node = &mut self.nodes[id];
         if node.disk.full && !self.kernel.as_ref().is_some_and(|kernel| kernel.reports_full_disk()) {
             let fault = node.disk.full_by;
@@ -535,8 +536,8 @@ impl<P: Process> Sim<P> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::Cluster;
-    use crate::context::Context;
+    use crate::node::cluster::Cluster;
+    use crate::node::context::Context;
     use std::time::Duration;
 
     /// Sends messages to itself forever, and resets a one-hour timer on each.

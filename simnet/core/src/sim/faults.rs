@@ -4,15 +4,15 @@ use super::node::{Deferred, PendingCrash};
 use super::queue::Rank;
 use super::scenario::Action;
 use super::{Event, Item, NodeStatus, Sim};
-use crate::fault::{Fault, Late, Scheduled};
-use crate::monitor::{MonitorEvent, Violation};
+use crate::explain::record::Detail;
+use crate::explain::trace::Kind;
+use crate::judge::monitor::{MonitorEvent, Violation};
+use crate::network::fault::{Fault, Late, Scheduled};
 use crate::network::{LinkFault, StoredMessage};
-use crate::node::NodeId;
-use crate::process::{Message, Process};
-use crate::random::{Random, RandomSource};
-use crate::record::Detail;
-use crate::storage::DiskOutcome;
-use crate::trace::Kind;
+use crate::node::id::NodeId;
+use crate::node::process::{Message, Process};
+use crate::node::random::{Random, RandomSource};
+use crate::node::storage::DiskOutcome;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -68,7 +68,12 @@ impl<P: Process> Sim<P> {
     /// Panics if the fault names a node that is not in the cluster.
     pub fn begin_late(&mut self, fault: Fault, late: Late) -> FaultId {
         self.start_initial_nodes();
-        let id = self.add_fault(Scheduled { at: crate::delay::Micros(self.now.0), lasts: None, late, fault });
+        let id = self.add_fault(Scheduled {
+            at: crate::network::delay::Micros(self.now.0),
+            lasts: None,
+            late,
+            fault,
+        });
         self.fault_begins(id.0);
         id
     }

@@ -3,12 +3,12 @@
 use super::faults::FaultState;
 use super::scenario::{End, Step};
 use super::{Results, Run};
-use crate::hash::TraceHash;
-use crate::monitor::{Coverage, Violation};
+use crate::explain::trace::{Event, Header, Name, Trace};
+use crate::judge::monitor::{Coverage, Violation};
+use crate::judge::tally::{Count, Tally};
+use crate::node::hash::TraceHash;
 use crate::node::operations::Operation;
-use crate::tally::{Count, Tally};
-use crate::time::Time;
-use crate::trace::{Event, Header, Name, Trace};
+use crate::node::time::Time;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};

@@ -1,13 +1,13 @@
 //! Calls the [`Kernel`] of a cluster of async programs.
 
 use super::{Event, Sim};
-use crate::context::Effect;
-use crate::node::NodeId;
+use crate::explain::record::Detail;
+use crate::explain::trace::{INTERNAL, Kind};
+use crate::node::context::Effect;
+use crate::node::id::NodeId;
 use crate::node::kernel::{Actions, Kernel, Meaning, Recorded};
-use crate::process::Process;
-use crate::record::Detail;
-use crate::storage::DiskOutcome;
-use crate::trace::{INTERNAL, Kind};
+use crate::node::process::Process;
+use crate::node::storage::DiskOutcome;
 
 /// Returns the kernel, if there is one. Without the feature `async` there never is, so the compiler removes
 /// these checks from the event loop.

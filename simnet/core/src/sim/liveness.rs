@@ -3,14 +3,14 @@
 
 use super::node::Node;
 use super::{Event, LARGE_CLUSTER, NO_FAULT, Network, NodeStatus, Sim};
-use crate::delay::format_us;
-use crate::hub::Hub;
-use crate::monitor::{Nodes, Violation};
-use crate::node::{Names, NodeId};
-use crate::process::{Observe, Process};
-use crate::storage::DiskOutcome;
+use crate::judge::monitor::{Nodes, Violation};
+use crate::network::delay::format_us;
+use crate::network::hub::Hub;
+use crate::node::id::{Names, NodeId};
+use crate::node::process::{Observe, Process};
+use crate::node::storage::DiskOutcome;
+use crate::node::time::Time;
 use crate::text::plural;
-use crate::time::Time;
 use std::time::Duration;
 
 /// The maximum number of nodes in the stall report of a large cluster.
@@ -92,7 +92,7 @@ impl<P: Observe> Sim<P> {
         // because the script may never deliver the messages that are needed.
         if !reached && self.checks.violation.is_none() && self.script.playback.is_none() {
             self.checks.liveness_failed = true;
-            let within = format_us(crate::time::micros(within));
+            let within = format_us(crate::node::time::micros(within));
             let expected = format!("the goal is reached within {within} of virtual time");
             self.violate(Violation::new(rule, expected, self.stall_report()));
         }

@@ -3,9 +3,9 @@
 use super::scenario::{Action, Step, Verb};
 use super::script::words_of;
 use super::{Sim, hash_of};
-use crate::node::NodeId;
-use crate::process::Process;
-use crate::storage::DiskOutcome;
+use crate::node::id::NodeId;
+use crate::node::process::Process;
+use crate::node::storage::DiskOutcome;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The steps of a run so far.

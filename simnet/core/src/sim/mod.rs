@@ -28,22 +28,22 @@ mod state;
 mod stepping;
 mod unread;
 
-use crate::cluster::Cluster;
-use crate::context::Context;
-use crate::delay::Delay;
-use crate::fault::Plan;
-use crate::hash::TraceHash;
-use crate::hub::Hub;
-use crate::monitor::{Coverage, Judgement, Monitor, MonitorEvent, Nodes, Violation};
+use crate::explain::record::{Detail, Recorder};
+use crate::explain::trace::{Kind, Trace};
+use crate::judge::monitor::{Coverage, Judgement, Monitor, MonitorEvent, Nodes, Violation};
+use crate::judge::tally::Tally;
 use crate::network::StoredMessage;
-use crate::node::NodeId;
+use crate::network::delay::Delay;
+use crate::network::fault::Plan;
+use crate::network::hub::Hub;
+use crate::node::cluster::Cluster;
+use crate::node::context::Context;
+use crate::node::hash::TraceHash;
+use crate::node::id::NodeId;
 use crate::node::kernel::{Kernel, Recorded};
-use crate::process::{Message, Observe, Process};
-use crate::random::{Purpose, Random};
-use crate::record::{Detail, Recorder};
-use crate::tally::Tally;
-use crate::time::Time;
-use crate::trace::{Kind, Trace};
+use crate::node::process::{Message, Observe, Process};
+use crate::node::random::{Purpose, Random};
+use crate::node::time::Time;
 #[cfg(feature = "async")]
 pub(crate) use finished::{Finished, static_keys};
 pub use liveness::waits;
@@ -186,7 +186,7 @@ impl<P: Process> Sim<P> {
     /// Creates a simulation of `cluster` with the given seed. By default, messages take 1 to 10 ms, there are
     /// no faults, and syncs are instant.
     pub fn new(seed: u64, cluster: &Cluster<P>) -> Self {
-        crate::panics::install_hook();
+        crate::judge::panics::install_hook();
         let count = cluster.names().len();
         let mut queue = Queue::new();
         let mut initial_nodes = 0;
@@ -575,7 +575,7 @@ impl<P: Process> Sim<P> {
         };
         let Some(node) = self.handler.node else { resume_unwind(panic) };
 
-        let violation = crate::panics::violation(self.name(node), &*panic);
+        let violation = crate::judge::panics::violation(self.name(node), &*panic);
         self.stop_with(violation);
         self.handler.node = None;
         false
@@ -621,7 +621,7 @@ impl<P: Process> Sim<P> {
     fn step(&mut self) {
         let Some((at_us, event)) = self.queue.pop() else { return };
         assert!(at_us >= self.now.0, "an event was scheduled in the past");
-        crate::work_limit::check(self.events);
+        crate::judge::work_limit::check(self.events);
         self.now = Time(at_us);
         self.events += 1;
 

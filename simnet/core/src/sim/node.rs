@@ -2,15 +2,15 @@
 
 use super::queue::Slot;
 use super::snapshot::{ClockSkew, NodeStatus};
-use crate::cluster::{Factory, Roster};
-use crate::fault::Fault;
-use crate::monitor::Nodes;
-use crate::node::NodeId;
-use crate::process::Process;
-use crate::random::Random;
-use crate::storage::{Disk, DiskOutcome, SyncPoint};
-use crate::time::Time;
-use crate::trace::Name;
+use crate::explain::trace::Name;
+use crate::judge::monitor::Nodes;
+use crate::network::fault::Fault;
+use crate::node::cluster::{Factory, Roster};
+use crate::node::id::NodeId;
+use crate::node::process::Process;
+use crate::node::random::Random;
+use crate::node::storage::{Disk, DiskOutcome, SyncPoint};
+use crate::node::time::Time;
 use std::collections::VecDeque;
 use std::ops::{Index, IndexMut};
 use std::sync::Arc;

@@ -150,7 +150,7 @@ impl Order {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::random::{Purpose, Random, RandomSource};
+    use crate::node::random::{Purpose, Random, RandomSource};
     use std::collections::BTreeSet;
 
     /// Compares the queue with a `BTreeSet` while its size varies between 0 and 100,000 entries.

@@ -1,11 +1,11 @@
 //! The `partition` and `heal` steps of a script.
 
 use super::Sim;
-use crate::fault::Fault;
+use crate::explain::trace::Kind;
 use crate::network::StoredMessage;
-use crate::node::{Name, NodeId};
-use crate::process::Process;
-use crate::trace::Kind;
+use crate::network::fault::Fault;
+use crate::node::id::{Name, NodeId};
+use crate::node::process::Process;
 
 /// The cause that a trace gives for a message that a partition has dropped.
 pub(super) const PARTITION: &str = "partition";

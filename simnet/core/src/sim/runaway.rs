@@ -1,8 +1,8 @@
 //! Limits that turn a runaway simulation into a violation before it hangs or exhausts memory.
 
 use super::{Event, Sim};
-use crate::monitor::Violation;
-use crate::process::{Message, Process, encoded_len};
+use crate::judge::monitor::Violation;
+use crate::node::process::{Message, Process, encoded_len};
 use std::cell::Cell;
 
 /// The name of the invariant that is reported as violated when too many messages are in flight, typically

@@ -4,16 +4,16 @@ use super::node::PendingCrash;
 use super::partition::PARTITION;
 use super::scenario::{Action, Deviation, End, STEP_US, Script, Step, Verb, matches_pattern, split_rank};
 use super::{NO_FAULT, NodeStatus, Sim, hash_of};
-use crate::cluster::Roster;
-use crate::diagram::describe_message;
-use crate::fault::Fault;
+use crate::explain::diagram::describe_message;
+use crate::explain::record::{Detail, body_of};
+use crate::explain::trace::{Kind, Name};
 use crate::network::StoredMessage;
-use crate::node::NodeId;
+use crate::network::fault::Fault;
+use crate::node::cluster::Roster;
+use crate::node::id::NodeId;
 use crate::node::operations::Operations;
-use crate::process::{Message, Process};
-use crate::record::{Detail, body_of};
-use crate::time::Time;
-use crate::trace::{Kind, Name};
+use crate::node::process::{Message, Process};
+use crate::node::time::Time;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -395,7 +395,7 @@ impl<P: Process> Sim<P> {
         let adjusted = self.adjust(index, step);
         let step = adjusted.as_ref().unwrap_or(step);
         self.now = self.now.max(Time(step.at_us));
-        crate::work_limit::check(self.events);
+        crate::judge::work_limit::check(self.events);
         self.events += 1;
 
         // The step must count as taken if a handler panics while it is executed.

@@ -3,15 +3,14 @@
 use super::faults::FaultState;
 use super::node::{Deferred, Node};
 use super::{Event, Sim};
-use crate::delay::format_us;
-use crate::fault::{Fault, Late};
+use crate::explain::trace::Name;
+use crate::network::delay::format_us;
+use crate::network::fault::{Fault, Late};
 use crate::network::{LinkFault, StoredMessage};
-use crate::node::NodeId;
-
-use crate::process::Process;
+use crate::node::id::NodeId;
+use crate::node::process::Process;
+use crate::node::time::Time;
 use crate::text::plural;
-use crate::time::Time;
-use crate::trace::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;

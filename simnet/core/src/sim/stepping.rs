@@ -5,12 +5,12 @@
 use super::scenario::{Script, Syncs};
 use super::state::{Checks, FaultInjector, HandlerState, NetworkState, Recording, ScriptState};
 use super::{NO_FAULT, NodeStatus, Sim};
+use crate::explain::trace::Kind;
 use crate::network::StoredMessage;
-use crate::node::NodeId;
-use crate::process::Process;
-use crate::storage::{DiskOutcome, SyncPoint};
-use crate::time::Time;
-use crate::trace::Kind;
+use crate::node::id::NodeId;
+use crate::node::process::Process;
+use crate::node::storage::{DiskOutcome, SyncPoint};
+use crate::node::time::Time;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
@@ -133,7 +133,7 @@ impl<P: Process> Sim<P> {
     }
 
     /// Returns the processes, as monitors see them.
-    pub(crate) fn processes(&self) -> &dyn crate::monitor::Nodes<P> {
+    pub(crate) fn processes(&self) -> &dyn crate::judge::monitor::Nodes<P> {
         &self.nodes
     }
 

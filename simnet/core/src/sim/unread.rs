@@ -3,7 +3,7 @@
 //! A violation stops the simulation, but does not fail the test by itself. A test that never calls
 //! [`Sim::violation`](super::Sim::violation) would therefore pass although a handler has panicked.
 
-use crate::monitor::Violation;
+use crate::judge::monitor::Violation;
 use std::cell::Cell;
 use std::io::Write;
 

@@ -14,10 +14,10 @@
 
 mod file;
 pub mod nearest;
-mod plural;
+pub(crate) mod plural;
 mod shell;
 mod terminal;
-mod write;
+pub(crate) mod write;
 
 pub use crate::deprecated::text::*;
 pub use file::{MAX_FILE_BYTES, NotText, TextError, decode, open, read, stdin_lines};

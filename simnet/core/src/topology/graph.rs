@@ -1,11 +1,12 @@
 //! Expands a topology into its hosts, switches and links, and finds the path between two hosts.
 
 use super::networks::{Subnet, SubnetAllocator};
-use super::{Cut, Flow, Kind, LinkEntry, Quality, Rate, Routing, Topology};
-use crate::delay::Micros;
-use crate::nearest::hint;
-use crate::node::Name;
-use crate::random::Chance;
+use super::{Cut, Flow, Kind, LinkEntry, Quality, Routing, Topology};
+use crate::network::delay::Micros;
+use crate::network::rate::Rate;
+use crate::node::id::Name;
+use crate::node::random::Chance;
+use crate::text::nearest::hint;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;

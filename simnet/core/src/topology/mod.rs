@@ -146,9 +146,9 @@ mod routing;
 mod stream;
 mod traffic;
 
-use crate::delay::Micros;
-use crate::node::Name;
-use crate::random::Chance;
+use crate::network::delay::Micros;
+use crate::node::id::Name;
+use crate::node::random::Chance;
 use crate::text::plural;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -3,9 +3,9 @@
 //! A process sends to one node at a time. With `topology.multicast`, equal messages that it sends in a row, at one
 //! instant and to different nodes, are one packet, which crosses each link once.
 
-use crate::hub::Envelope;
-use crate::node::NodeId;
-use crate::process::Message;
+use crate::network::hub::Envelope;
+use crate::node::id::NodeId;
+use crate::node::process::Message;
 use std::collections::BTreeMap;
 
 /// The latest packet of a network with multicast.

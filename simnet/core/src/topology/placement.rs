@@ -1,16 +1,16 @@
 //! Assigns the nodes of a cluster to the hosts of a topology.
 
 use super::{CUT, Graph, Link, LinkCounters, Routed, Streamed, Topology};
-use crate::hub::Hub;
-use crate::monitor::{Judgement, Violation};
-use crate::nearest::hint;
-use crate::node::{Name, NodeId};
-use crate::process::Message;
-use crate::random::{Chance, Purpose, Random};
-use crate::swarm::NetworkConditions;
-use crate::tally::Tally;
+use crate::judge::monitor::{Judgement, Violation};
+use crate::judge::tally::Tally;
+use crate::network::hub::Hub;
+use crate::network::swarm::NetworkConditions;
+use crate::node::id::{Name, NodeId};
+use crate::node::process::Message;
+use crate::node::random::{Chance, Purpose, Random};
+use crate::node::time::Time;
+use crate::text::nearest::hint;
 use crate::text::plural;
-use crate::time::Time;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;

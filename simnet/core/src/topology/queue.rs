@@ -157,7 +157,7 @@ impl Backlog {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::random::{Purpose, Random, RandomSource};
+    use crate::node::random::{Purpose, Random, RandomSource};
 
     fn pass(queue: &mut Queue, sent_us: u64, enters_us: u64, takes_us: u64, delay_us: u64) -> u64 {
         queue.pass(Transmission { sent_us, enters_us, takes_us, delay_us, packets: 1 })

@@ -3,11 +3,12 @@
 
 use super::multicast::Packet;
 use super::queue::{Queue, Transmission};
-use super::{Graph, Link, LinkCounters, Rate};
-use crate::hub::{Copies, Envelope, Hub};
-use crate::node::NodeId;
-use crate::process::{Message, encoded_len};
-use crate::random::{Chance, Random, RandomSource};
+use super::{Graph, Link, LinkCounters};
+use crate::network::hub::{Copies, Envelope, Hub};
+use crate::network::rate::Rate;
+use crate::node::id::NodeId;
+use crate::node::process::{Message, encoded_len};
+use crate::node::random::{Chance, Random, RandomSource};
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -261,9 +262,13 @@ impl<M: Message> Hub<M> for Routed {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::delay::Micros;
+    use crate::network::delay::Micros;
+    use crate::network::swarm::NetworkConditions;
+    use crate::node::cluster::Cluster;
+    use crate::node::context::Context;
+    use crate::node::process::Process;
+    use crate::sim::Sim;
     use crate::topology::{LinkCount, Placed, Placement, Quality, Topology};
-    use crate::{Cluster, Context, NetworkConditions, Process, Sim};
     use serde::{Deserialize, Serialize};
 
     const MS: u64 = 1_000;

@@ -1,10 +1,10 @@
 //! A model of TCP over a topology: slow start, per-packet loss, and retransmission.
 
 use super::route::{CUT, MAX_SEGMENT_BYTES, Routed};
-use crate::hub::{Copies, Envelope, Hub};
-use crate::node::NodeId;
-use crate::process::{Message, encoded_len};
-use crate::random::Random;
+use crate::network::hub::{Copies, Envelope, Hub};
+use crate::node::id::NodeId;
+use crate::node::process::{Message, encoded_len};
+use crate::node::random::Random;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, VecDeque};
 use std::time::Duration;

@@ -1,8 +1,9 @@
 //! The keys that load a network, or change how it carries packets: `queues`, `traffic` and `multicast`.
 
 use super::placement::find_host;
-use super::{Graph, Rate, Topology};
-use crate::node::Name;
+use super::{Graph, Topology};
+use crate::network::rate::Rate;
+use crate::node::id::Name;
 use serde::{Deserialize, Serialize};
 
 /// The largest queue limit, in packets.

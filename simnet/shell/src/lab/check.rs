@@ -120,7 +120,7 @@ pub(super) fn check(shell: &Shell, arguments: &Arguments, flags: &ArgMatches) ->
     let answer = question.check(shell.lab, &described);
     let took = wall_clock().saturating_sub(started);
     if let Some((violation, _)) = &answer.broken {
-        crate::local::todo::exit_if_todo(violation);
+        crate::local::process::todo::exit_if_todo(violation);
     }
     Ok(ExitCode::from(answer.print(took, arguments.trace.as_deref())?))
 }

@@ -1,7 +1,7 @@
 //! The notes on what the faults of a simulated run mean. A study merges equal notes, so they name a fault by its index,
 //! and not by the values that a sweep may change.
 
-use crate::local::targets::Planned;
+use crate::local::run::targets::Planned;
 use simnet_core::fault::{Fault, Late, Scheduled};
 use simnet_core::monitor::Judgement;
 use simnet_core::sim::Results;

@@ -2,8 +2,8 @@
 //! lists the ones that a run has had.
 
 use super::operations::time_series::FaultSpan;
-use crate::local::notes::Notes;
-use crate::local::targets::{LEADER, Planned, expand};
+use crate::local::run::notes::Notes;
+use crate::local::run::targets::{LEADER, Planned, expand};
 use simnet_core::Process;
 use simnet_core::cluster::Roster;
 use simnet_core::delay::Micros;
@@ -170,8 +170,8 @@ fn fault_of(event: &Event) -> Option<(String, Option<Name>)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::local::engine::header;
-    use crate::local::merge::event;
+    use crate::local::process::engine::header;
+    use crate::local::record::merge::event;
 
     #[test]
     fn recorded_faults_end_with_their_own_events() {

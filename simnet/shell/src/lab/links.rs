@@ -1,6 +1,6 @@
 //! What a run needs to know about an experiment's links: whether its world can honour them, and their counters.
 
-use crate::local::transport::TransportKind;
+use crate::local::wire::transport::TransportKind;
 use serde_json::{Map, Value, json};
 use simnet_core::WorldKind;
 use simnet_core::topology::{Graph, LinkCount};

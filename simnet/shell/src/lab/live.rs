@@ -1,21 +1,19 @@
 //! `run` in the worlds with real sockets. Each node runs as an OS process, and the recorded trace is then
 //! replayed against the same invariants as in the simulator.
 
-use super::clocks;
-use super::links;
 use super::node::delay;
-use super::result;
 use super::roles::{Conditions, Roles, RunSummary};
 use super::run::Arguments;
 use super::shell::Shell;
-use crate::local::fault_injector::WireFaults;
-use crate::local::host_load::LoadMeter;
-use crate::local::interrupt::Interrupt;
-use crate::local::live_run::{Description, KillTrigger, play};
-use crate::local::node::Options;
-use crate::local::notes::Notes;
-use crate::local::transport::TransportKind;
-use crate::local::world::World;
+use super::{clocks, links, result};
+use crate::local::process::node::Options;
+use crate::local::run::host_load::LoadMeter;
+use crate::local::run::interrupt::Interrupt;
+use crate::local::run::live_run::{Description, KillTrigger, play};
+use crate::local::run::notes::Notes;
+use crate::local::run::world::World;
+use crate::local::wire::fault_injector::WireFaults;
+use crate::local::wire::transport::TransportKind;
 use anyhow::{Context, bail};
 use simnet_core::campaign::write_trace;
 use simnet_core::monitor::Judgement;

@@ -6,11 +6,11 @@ use super::roles::{Roles, erased};
 use super::setup::Setup;
 use super::shell::Shell;
 use super::startup::Startup;
-use crate::local::child::Ended;
-use crate::local::fault_injector::WireFaults;
-use crate::local::node::{NodeError, Options};
-use crate::local::peers::{Host, PeerList};
-use crate::local::transport::TransportKind;
+use crate::local::process::child::Ended;
+use crate::local::process::node::{NodeError, Options};
+use crate::local::process::peers::{Host, PeerList};
+use crate::local::wire::fault_injector::WireFaults;
+use crate::local::wire::transport::TransportKind;
 use anyhow::{Context, bail};
 use simnet_core::campaign::parse_seed;
 use simnet_core::delay::Delay;
@@ -91,7 +91,7 @@ pub(super) fn node(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitC
     let protocol =
         super::run::protocol_of(shell, arguments.protocol.as_deref(), arguments.experiment.as_deref())?;
     if let (Some(options), Some(roles)) = (&arguments.options, &arguments.roles) {
-        crate::local::todo::report_to_parent();
+        crate::local::process::todo::report_to_parent();
         let setup = serde_json::from_str(roles).and_then(|json| (protocol.from_json)(&json));
         let played = setup.context("the roles are malformed")?.play(options);
         return status(&options.names[options.me.index()], played.map(|()| Ended::Told), false);

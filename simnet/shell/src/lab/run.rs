@@ -1,23 +1,19 @@
 //! The `run` command, which runs one experiment in one world. The `course` tool depends on its JSON report.
 
 use super::experiment::{self, read};
-use super::faults;
 use super::ignored_keys::Keys;
-use super::links;
-use super::live;
-use super::long_run;
 use super::operations::NodeLocations;
-use super::result;
 use super::roles::{Conditions, Roles, RunSummary};
 use super::shell::{Protocol, Shell};
 use super::test_case::longest_delay;
-use crate::local::docker::Docker;
-use crate::local::kubernetes::{Kubernetes, Resources, Settings, Target};
+use super::{faults, links, live, long_run, result};
+use crate::local::run::docker::Docker;
+use crate::local::run::kubernetes::{Kubernetes, Resources, Settings, Target};
 #[cfg(unix)]
-use crate::local::mininet::{self, Entered};
-use crate::local::notes::Notes;
-use crate::local::transport::TransportKind;
-use crate::local::world::{ThisMachine, World};
+use crate::local::run::mininet::{self, Entered};
+use crate::local::run::notes::Notes;
+use crate::local::run::world::{ThisMachine, World};
+use crate::local::wire::transport::TransportKind;
 use anyhow::{Context, anyhow, bail};
 use serde::Deserialize;
 use simnet_core::WorldKind;

@@ -3,8 +3,8 @@
 use super::bounds::Bounds;
 use super::operations::{Latencies, LeaderFn, Logger};
 use super::progress::Progress;
-use crate::local::gateway::Gateway;
-use crate::local::transport::TransportKind;
+use crate::local::clients::gateway::Gateway;
+use crate::local::wire::transport::TransportKind;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};

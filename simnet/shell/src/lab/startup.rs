@@ -1,11 +1,11 @@
 //! Delays a manually started node until its cluster is ready, because containers start in any order.
 
 use super::roles::Roles;
-use crate::local::child::Signals;
-use crate::local::dns;
-use crate::local::node::Options;
-use crate::local::peers::Host;
-use crate::local::transport::TransportKind;
+use crate::local::process::child::Signals;
+use crate::local::process::dns;
+use crate::local::process::node::Options;
+use crate::local::process::peers::Host;
+use crate::local::wire::transport::TransportKind;
 use simnet_core::NodeId;
 use simnet_core::text::warn;
 use simnet_core::trace::Name;

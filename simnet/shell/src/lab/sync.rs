@@ -1,7 +1,7 @@
 //! Measures the fsync latency of this machine's disk, so that the simulator can use a realistic value.
 
-use crate::local::folder::Folder;
-use crate::local::storage::FileStorage;
+use crate::local::disk::folder::Folder;
+use crate::local::disk::storage::FileStorage;
 use simnet_core::delay::Delay;
 use simnet_core::report::{real_us_since, wall_clock};
 use simnet_core::storage::Write;

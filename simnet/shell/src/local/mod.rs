@@ -23,22 +23,18 @@
 //! | `disk/` | durable storage: the journal and its data directory |
 
 pub mod clients;
-mod disk;
-mod process;
-mod record;
+pub(crate) mod disk;
+pub(crate) mod process;
+pub(crate) mod record;
 pub(crate) mod run;
-mod wire;
+pub(crate) mod wire;
 
 #[doc(inline)]
 pub use clients::gateway;
 pub use disk::disk_space;
-#[cfg(feature = "lab")]
-pub(crate) use process::dns;
 pub use process::{child, cluster, embedded, engine, node, peers, standalone, stop};
 pub use record::{recording, replay};
 pub use run::{host_load, live_run, world};
-#[cfg(feature = "lab")]
-pub(crate) use run::{interrupt, notes, targets};
 pub use wire::{fault_injector, frame, mutation, transport, zmtp};
 
 // Internals that labs do not use directly.

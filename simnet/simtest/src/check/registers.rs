@@ -3,7 +3,8 @@
 use super::dialect::Dialect;
 use super::store::{Action, Reply, Request, Store};
 use super::values::{KeyValue, Values};
-use super::{Finding, HistoryKind, Positions, fields};
+use super::verdict::Finding;
+use super::{HistoryKind, Positions, fields};
 use crate::history::Outcome;
 use crate::jepsen::{Call, Datum, Event, LineError};
 use simnet::history::History;

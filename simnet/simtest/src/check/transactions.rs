@@ -1,7 +1,8 @@
 //! Checks a history of transactions against consistency models.
 
 use super::values::{KeyValue, Values};
-use super::{CheckOptions, Finding, HistoryKind, Positions, fields};
+use super::verdict::Finding;
+use super::{CheckOptions, HistoryKind, Positions, fields};
 use crate::commit_order::{self, Decision};
 use crate::history::Outcome;
 use crate::jepsen::{Call, Datum, Event, LineError};

@@ -6,7 +6,7 @@
 use super::super::account::{Account, Attachment, Platform, StudentKey};
 use super::super::score::{FIRST_FORMAT_WITH_ATTACHMENT, SubmissionScore};
 use super::{GROUP_HINT, Gradebook};
-use crate::show;
+use course_run::show;
 
 /// The remark in a group's report that lacks the manual points.
 const NO_MANUAL_POINTS: &str =

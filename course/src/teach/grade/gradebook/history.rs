@@ -3,7 +3,7 @@
 use super::super::account::{Account, Platform};
 use super::super::points::Points;
 use crate::experiment::spreadsheet;
-use crate::workspace::files;
+use course_run::workspace::files;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 

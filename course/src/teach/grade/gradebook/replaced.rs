@@ -5,8 +5,8 @@
 
 use super::super::write::{self, reports_archive};
 use super::{history, saved, stored};
-use crate::workspace::files;
 use anyhow::{Context, Result};
+use course_run::workspace::files;
 use serde::{Deserialize, Serialize};
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -2,8 +2,8 @@
 
 use super::super::roster::Roster;
 use super::super::write;
-use crate::workspace::files;
 use anyhow::Result;
+use course_run::workspace::files;
 use std::path::Path;
 
 /// The manual points, which later runs use unless they are given others.

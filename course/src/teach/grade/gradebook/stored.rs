@@ -9,7 +9,7 @@ use super::super::standard::Standard;
 use super::super::uploads::{Upload, name_of};
 use super::super::write;
 use crate::learn::selection::Selection;
-use crate::workspace::files;
+use course_run::workspace::files;
 use serde_json::Value;
 use simnet::text::warn;
 use std::collections::{BTreeMap, BTreeSet};

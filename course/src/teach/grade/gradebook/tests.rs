@@ -9,8 +9,8 @@ mod replaced;
 use super::super::account;
 use super::super::score::{FORMAT, TestScore, Verdict};
 use super::*;
-use crate::lab::{self, Folder, Lab};
-use crate::teach::tree;
+use crate::tree;
+use course_run::lab::{self, Folder, Lab};
 use std::fs;
 
 const LAB: &str = "number = 1\ntopic = \"x\"\ntitle = \"X\"\nsummary = \"\"\nstudent_files = []\nworlds = []\n\

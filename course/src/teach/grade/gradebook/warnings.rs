@@ -7,8 +7,8 @@ use super::super::standard::OTHER_VERSION;
 use super::export::LeftOut;
 use super::feedback::Feedback;
 use super::{EARLIER_RELEASE, GROUP_HINT, Gradebook, NOT_ON_ROSTER, OUTDATED, held_back};
-use crate::show;
 use anyhow::Result;
+use course_run::show;
 
 /// The maximum number of students that a warning names.
 const MAX_EXAMPLES: usize = 5;

@@ -2,7 +2,7 @@
 
 use super::super::points::Points;
 use super::super::score::SubmissionScore;
-use crate::lab::Lab;
+use course_run::lab::Lab;
 
 /// Returns `grades.csv`, which has one row per student with the points of the tests, of each part, and in total. The
 /// points of a submission that was not graded are empty.

@@ -1,9 +1,9 @@
 //! Writes the result for `classroom-resources/autograding-grading-reporter`, as a line for `$GITHUB_OUTPUT`.
 
 use super::super::score::SubmissionScore;
-use crate::lab::Lab;
 use anyhow::Result;
 use base64::prelude::{BASE64_STANDARD, Engine};
+use course_run::lab::Lab;
 use serde_json::{Value, json};
 
 /// The maximum size of the encoded result, in bytes. The reporter receives it in an environment variable,

@@ -4,8 +4,8 @@
 use super::super::design;
 use super::super::manual::ManualScore;
 use super::super::score::{SubmissionScore, Verdict};
-use crate::lab::Lab;
 use crate::learn::selection::Selection;
+use course_run::lab::Lab;
 use simnet::page::escape_html;
 
 const PREAMBLE: &str = "<!doctype html>

@@ -13,9 +13,9 @@ use super::super::archive;
 use super::super::gradebook::feedback::Report;
 use super::page;
 use crate::learn::selection::Selection;
-use crate::show;
-use crate::teach::tree::{self, File, Tree};
+use crate::tree::{self, File, Tree};
 use anyhow::Result;
+use course_run::show;
 use std::path::Path;
 
 /// The name of a report within a folder or an archive.

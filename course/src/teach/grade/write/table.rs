@@ -2,8 +2,8 @@
 
 use super::super::score::SubmissionScore;
 use super::csv::cell;
-use crate::lab::Lab;
-use crate::table;
+use course_run::lab::Lab;
+use simnet::lab::result::table;
 
 /// Returns a table with one row per student: the points for each part, the total, and a remark.
 pub fn text(lab: &Lab, all: &[&SubmissionScore]) -> String {

@@ -2,11 +2,12 @@
 //! campaign, performs the run, and prints the outcome.
 
 use super::job::Job;
-use crate::campaign::{Failure, Report, Test};
-use crate::monitor::{Coverage, Violation};
+use crate::campaign::trial::Test;
+use crate::campaign::{Failure, Report};
+use crate::judge::monitor::{Coverage, Violation};
+use crate::judge::tally::Count;
+use crate::judge::{panics, warnings};
 use crate::sim::static_keys;
-use crate::tally::Count;
-use crate::{panics, warnings};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, Write};
@@ -140,7 +141,7 @@ pub(super) fn replace_campaign(test: Test<'_>) -> Option<Report> {
 
     print_line(START_MARKER);
     let outcome = job.run(test);
-    print_line(&format!("{OUTCOME_MARKER}{}", crate::trace::line(&outcome).trim_end()));
+    print_line(&format!("{OUTCOME_MARKER}{}", crate::explain::trace::line(&outcome).trim_end()));
     std::process::exit(0);
 }
 

@@ -8,7 +8,7 @@ use super::job::Job;
 use super::parent::{REACHES_CAMPAIGN, TestProgram};
 use crate::campaign::repeat::{Outcome, Repetition, attempt_quietly};
 use crate::campaign::{EXPLANATION_TIMEOUT, Trial};
-use crate::{warnings, work_limit};
+use crate::judge::{warnings, work_limit};
 use std::cell::Cell;
 use std::thread;
 

@@ -1,11 +1,12 @@
 //! One run and its outcome, in a form that can be passed between threads and processes.
 
-use crate::campaign::{RunMode, Test, Trial};
-use crate::determinism::CHECKING_DETERMINISM;
-use crate::panics;
+use crate::campaign::trial::Test;
+use crate::campaign::{RunMode, Trial};
+use crate::judge::panics;
+use crate::judge::work_limit::{Limits, ScopedSetting};
+use crate::sim::determinism::CHECKING_DETERMINISM;
 use crate::sim::position::{PROBE, Probe};
 use crate::sim::{Finished, IN_CAMPAIGN, Run};
-use crate::work_limit::{Limits, ScopedSetting};
 use serde::{Deserialize, Serialize};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 

@@ -8,11 +8,12 @@ pub(super) mod confirmation;
 mod job;
 mod parent;
 
-use super::{Campaign, Report, Test, Trial};
-use crate::determinism::{self, CHECKING_DETERMINISM};
-use crate::process::Process;
+use super::trial::Test;
+use super::{Campaign, Report, Trial};
+use crate::judge::work_limit::ScopedSetting;
+use crate::node::process::Process;
 use crate::sim::Sim;
-use crate::work_limit::ScopedSetting;
+use crate::sim::determinism::{self, CHECKING_DETERMINISM};
 use child::EarlierCampaign;
 use job::Job;
 use parent::TestProgram;

@@ -5,9 +5,9 @@
 
 use super::child::{self, EarlierCampaign, OUTCOME_MARKER, Request, START_MARKER};
 use super::job::{Job, Outcome};
-use crate::monitor::Violation;
-use crate::warnings;
-use crate::work_limit::HANG_TIMEOUT_VARIABLE;
+use crate::judge::monitor::Violation;
+use crate::judge::warnings;
+use crate::judge::work_limit::HANG_TIMEOUT_VARIABLE;
 use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Write};
 use std::process::{Command, ExitStatus, Stdio};
@@ -100,7 +100,7 @@ impl TestProgram {
             self.command(&job)?.stdin(Stdio::piped()).stdout(writer.try_clone()?).stderr(writer).spawn()?;
         let mut input = process.stdin.take().expect("the input is piped");
         let request = Request { thread: self.thread.clone(), earlier: self.earlier.clone().into(), job };
-        let line = crate::trace::line(&request);
+        let line = crate::explain::trace::line(&request);
 
         // The process may fill its output pipe before it reads the request, so another thread writes that.
         let printed = thread::scope(|scope| {

@@ -6,7 +6,7 @@ use super::label::Phrase;
 use super::layout::Layout;
 use super::timeline::{self, Action, MessageOutcome, Node, Step, StepKind, Timeline};
 use super::{Options, print_rows, relevance};
-use crate::trace::Trace;
+use crate::explain::trace::Trace;
 
 /// Draws the events before the first violation of `trace`, without a title or a box, in at most `options.max_lines`
 /// lines.

@@ -32,8 +32,8 @@ pub use excerpt::excerpt;
 pub use outline::{Entry, Outline, Shape};
 pub use timeline::{MessageOutcome, NodeStatus};
 
+use crate::explain::trace::{Event, Header, Kind, Trace};
 use crate::text::plural;
-use crate::trace::{Event, Header, Kind, Trace};
 use canvas::{Line, Style};
 use draw::Row;
 use layout::Layout;
@@ -61,7 +61,7 @@ impl Default for Options {
 /// messages are not included.
 #[must_use]
 pub fn faults(trace: &Trace) -> Vec<(u64, String)> {
-    use Kind::{Crash, Fault, Heal, Partition, Pause, Restart, Resume};
+    use super::trace::Kind::{Crash, Fault, Heal, Partition, Pause, Restart, Resume};
     let events = trace
         .events
         .iter()

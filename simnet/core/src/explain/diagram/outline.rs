@@ -7,8 +7,8 @@ use super::rows_to_keep;
 use super::timeline::{
     self, Importance, MessageOutcome, NodeStatus, Step, StepKind, Timeline, ViolationDetails,
 };
+use crate::explain::trace::Trace;
 use crate::text::plural;
-use crate::trace::Trace;
 
 /// The content of a diagram, from top to bottom, limited to a maximum number of steps.
 #[derive(Clone, Debug)]

@@ -2,8 +2,8 @@
 
 use super::canvas::Style;
 use super::label::{Phrase, clean, compact, fields, format_record, len, truncate, wrap_lines};
-use crate::node::NodeId;
-use crate::trace::{Event, INTERNAL, Kind, Name, Trace};
+use crate::explain::trace::{Event, INTERNAL, Kind, Name, Trace};
+use crate::node::id::NodeId;
 use serde_json::Value;
 use std::collections::BTreeMap;
 

@@ -1,9 +1,8 @@
 //! Serializes a run for the page's scripts. Integers that JavaScript would round are converted to strings.
 
-use super::Explained;
-use super::verdict;
-use crate::diagram::label::{clean, compact, fields, format_nested};
-use crate::trace::{Event, Kind, Name, Trace};
+use super::{Explained, verdict};
+use crate::explain::diagram::label::{clean, compact, fields, format_nested};
+use crate::explain::trace::{Event, Kind, Name, Trace};
 use serde_json::{Map, Number, Value, json};
 use std::ops::Range;
 

@@ -33,12 +33,12 @@ mod template;
 mod verdict;
 
 #[doc(hidden)]
-pub use data::json as run_json;
-#[doc(hidden)]
 pub use escape::escape_html;
+#[doc(hidden)]
+pub use serde_json::json as run_json;
 
-use crate::diagram;
-use crate::trace::Trace;
+use crate::explain::diagram;
+use crate::explain::trace::Trace;
 use std::io::{self, Write};
 use std::path::Path;
 

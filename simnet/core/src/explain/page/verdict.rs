@@ -1,8 +1,7 @@
 //! The verdict at the top of the page. It is rendered here so that it is visible without JavaScript.
 
-use super::Explained;
-use super::escape_html;
-use crate::trace::{Event, Kind, Trace};
+use super::{Explained, escape_html};
+use crate::explain::trace::{Event, Kind, Trace};
 use serde_json::Value;
 
 /// A violation, prepared for display. `data.rs` also passes it to the scripts.

@@ -3,7 +3,7 @@
 use super::search::*;
 use super::turns::{Refuted, Turns};
 use super::{Counterexample, Linearized, Specification, sorted};
-use crate::history::{History, Moment, Operation, Outcome, Row, time_unit, write_rows};
+use crate::judge::history::{History, Moment, Operation, Outcome, Row, time_unit, write_rows};
 use crate::text::plural;
 use std::fmt::{self, Debug, Display};
 

@@ -56,10 +56,9 @@ pub use objects::{
     Consensus, ConsensusOp, Keyed, Queue, QueueOp, QueueRet, Register, RegisterOp, RegisterRet,
 };
 
-use crate::history::{History, Moment, Operation, OperationId, Outcome};
-use crate::monitor::{Judgement, Violation};
+use crate::judge::history::{History, Moment, Operation, OperationId, Outcome};
+use crate::judge::monitor::{Judgement, Violation};
 use crate::text::plural;
-use counterexample::*;
 use search::*;
 use serde::Serialize;
 use std::cmp::Ordering;

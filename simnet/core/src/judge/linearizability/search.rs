@@ -3,7 +3,7 @@
 //! memoized.
 
 use super::{Specification, sorted, sorted_indices};
-use crate::history::{Moment, Operation};
+use crate::judge::history::{Moment, Operation};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};

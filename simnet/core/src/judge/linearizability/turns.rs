@@ -2,7 +2,7 @@
 
 use super::Specification;
 use super::search::{Found, Furthest, Search, Subhistory};
-use crate::history::{Moment, Operation};
+use crate::judge::history::{Moment, Operation};
 use std::collections::VecDeque;
 
 /// The maximum number of steps that a search takes before the next one has its turn.

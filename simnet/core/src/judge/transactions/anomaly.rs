@@ -2,7 +2,7 @@
 
 use super::graph::{Dependency, Edge};
 use super::{Model, Transaction};
-use crate::monitor::Violation;
+use crate::judge::monitor::Violation;
 use std::fmt::{self, Display};
 
 /// The kinds of anomaly. The names that start with G are Adya's.

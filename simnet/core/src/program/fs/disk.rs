@@ -4,11 +4,11 @@
 use super::describe;
 use super::durability::Durability;
 use super::tree::{Body, Change, Entry, EntryChange, Ino, InodeChange, START, Timestamp, Tree, UMASK};
+use crate::node::random::{Purpose, Random};
+use crate::node::storage::DiskOutcome;
 use crate::program::current_node::{self, Effect, NodeState};
 use crate::program::faults::{FaultSet, ProgramFault};
 use crate::program::time::{Duration, Sleep, sleep};
-use crate::random::{Purpose, Random};
-use crate::storage::DiskOutcome;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{Error, Result};

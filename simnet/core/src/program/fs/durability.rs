@@ -4,7 +4,7 @@
 //! files and the entries of directories reach the disk independently, and a rename is atomic.
 
 use super::tree::{Change, EntryChange, Ino, InodeChange, Timestamp, Tree};
-use crate::random::{Random, RandomSource};
+use crate::node::random::{Random, RandomSource};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -54,11 +54,11 @@ pub(crate) use read::STEP_US;
 pub use read::{ReadError, VERSION, is_step};
 pub(crate) use step::{Action, Step, Verb, matches_pattern, split_rank};
 
-use crate::cluster::Cluster;
-use crate::monitor::Monitor;
-use crate::process::Observe;
+use crate::explain::trace::Name;
+use crate::judge::monitor::Monitor;
+use crate::node::cluster::Cluster;
+use crate::node::process::Observe;
 use crate::sim::Sim;
-use crate::trace::Name;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};

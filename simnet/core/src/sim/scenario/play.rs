@@ -1,10 +1,10 @@
 //! The outcome of running a scenario.
 
-use crate::diagram;
-use crate::monitor::Violation;
-use crate::process::Process;
+use crate::explain::diagram;
+use crate::explain::trace::Name;
+use crate::judge::monitor::Violation;
+use crate::node::process::Process;
 use crate::sim::Sim;
-use crate::trace::Name;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 

@@ -2,10 +2,10 @@
 
 use super::step::{Action, DISK_OUTCOMES, Verb, split_rank};
 use super::{Scenario, Syncs};
-use crate::nearest::hint;
-use crate::random::parse_seed;
-use crate::storage::DiskOutcome;
-use crate::trace::Name;
+use crate::explain::trace::Name;
+use crate::node::random::parse_seed;
+use crate::node::storage::DiskOutcome;
+use crate::text::nearest::hint;
 use serde_json::Value;
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
 //! The steps of a schedule, and their syntax.
 
-use crate::storage::DiskOutcome;
-use crate::trace::Name;
+use crate::explain::trace::Name;
+use crate::node::storage::DiskOutcome;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 

@@ -2,12 +2,11 @@
 
 use super::{Client, Programs, names, print_json};
 use crate::lab::{block_on, experiment};
-use crate::local::child::Signals;
-use crate::local::control::{FromNode, ToNode};
-use crate::local::dns;
-use crate::local::node::Options;
-use crate::local::peers::{Host, PeerList};
-use crate::local::todo;
+use crate::local::process::child::Signals;
+use crate::local::process::control::{FromNode, ToNode};
+use crate::local::process::node::Options;
+use crate::local::process::peers::{Host, PeerList};
+use crate::local::process::{dns, todo};
 use anyhow::{Context, Result, bail, ensure};
 use serde::{Deserialize, Serialize};
 use serde_json::json;

@@ -1,7 +1,7 @@
 //! Parses the JSON report that a lab's binary prints on the last line of `<topic> run … --json`.
 
 use crate::lab::operations::Times;
-use crate::local::host_load::HostLoad;
+use crate::local::run::host_load::HostLoad;
 use anyhow::{Result, anyhow};
 use serde::Deserialize;
 use std::collections::BTreeMap;

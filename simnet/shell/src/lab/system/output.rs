@@ -2,7 +2,7 @@
 //! others to the node's log file.
 
 use super::protocol::Report;
-use crate::local::node::unix_us;
+use crate::local::process::node::unix_us;
 use rustix::fs::{Mode, OFlags};
 use rustix::io::{FdFlags, fcntl_setfd};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};

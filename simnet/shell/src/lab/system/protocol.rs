@@ -1,7 +1,7 @@
 //! What the driver and a node's wrapper exchange, beyond the [control protocol](crate::local::control).
 
 use super::file::Entry;
-use crate::local::control::FromNode;
+use crate::local::process::control::FromNode;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use simnet_core::NodeId;

@@ -473,7 +473,7 @@ fn read_entry_header(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::local::mutation::Mutations;
+    use crate::local::wire::mutation::Mutations;
 
     fn write(value: u8) -> Write {
         Write::Record { name: "promised".into(), value: vec![value] }

@@ -7,11 +7,11 @@
 use super::cluster::{Gate, Membership};
 use super::engine::{Action, Engine};
 use super::node::{NodeError, RunClock};
-use crate::local::folder::Folder;
-use crate::local::frame::Envelope;
+use crate::local::disk::folder::Folder;
+use crate::local::disk::storage::{FileStorage, Opened};
 use crate::local::or_never;
-use crate::local::storage::{FileStorage, Opened};
-use crate::local::transport::Identity;
+use crate::local::wire::frame::Envelope;
+use crate::local::wire::transport::Identity;
 use simnet_core::text::warn;
 use simnet_core::trace::Name;
 use simnet_core::{NodeId, Process};

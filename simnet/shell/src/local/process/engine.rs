@@ -7,8 +7,8 @@
 
 use super::outbox::Dropped;
 use super::timers::TimerQueue;
-use crate::local::frame::Envelope;
-use crate::local::transport::{Identity, TransportKind};
+use crate::local::wire::frame::Envelope;
+use crate::local::wire::transport::{Identity, TransportKind};
 use serde_json::{Value, json};
 use simnet_core::WorldKind;
 use simnet_core::context::{Context, Effect, EffectOf, React};

@@ -4,9 +4,9 @@
 use super::cluster::Membership;
 use super::node::{NodeError, Notification, Options, Report, run_with_hosts};
 use super::node_core::TypedCore;
-use crate::local::fault_injector::WireFaults;
-use crate::local::gateway::Gateway;
-use crate::local::transport::{Bound, TransportKind};
+use crate::local::clients::gateway::Gateway;
+use crate::local::wire::fault_injector::WireFaults;
+use crate::local::wire::transport::{Bound, TransportKind};
 use simnet_core::delay::Delay;
 use simnet_core::{Cluster, Observe};
 use std::future::Future;

@@ -3,7 +3,7 @@
 //! A live run installs handlers for SIGINT and SIGTERM, which tokio never removes. Without this module, the
 //! program would ignore both signals while it checks and prints the trace.
 
-use crate::local::child::Signals;
+use crate::local::process::child::Signals;
 use simnet_core::report::INTERRUPTED;
 use simnet_core::text::warn;
 use std::{io, process, thread};

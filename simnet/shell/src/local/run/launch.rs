@@ -2,10 +2,10 @@
 //! ensures that none outlives the run.
 
 use crate::local::Boxed;
-use crate::local::control::{FromNode, FromWrapper, LeaderChange, ToNode};
-use crate::local::node::{MAX_START_DELAY, RunClock, WireReport};
+use crate::local::process::control::{FromNode, FromWrapper, LeaderChange, ToNode};
 use crate::local::process::fault_rules::{AddRules, FaultReport, Rule};
-use crate::local::todo::Todo;
+use crate::local::process::node::{MAX_START_DELAY, RunClock, WireReport};
+use crate::local::process::todo::Todo;
 use serde::Serialize;
 use serde_json::Value;
 use simnet_core::NodeId;

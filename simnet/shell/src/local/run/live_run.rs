@@ -49,20 +49,20 @@
 //! }
 //! ```
 
-pub(crate) use super::driver::Description;
+use super::driver::Description;
 use super::driver::{Driver, Start, Watch};
 use super::host_load::LoadMeter;
 use super::notes::Notes;
 use super::run_folder::RunFolder;
 use super::silent_links;
 use super::world::{ThisMachine, World};
-use crate::local::child::Signals;
-use crate::local::engine::header;
-use crate::local::fault_injector::WireFaults;
-use crate::local::node::{Options, WireReport};
-use crate::local::recording::collect;
-use crate::local::replay::{Replay, Replayed};
-use crate::local::transport::TransportKind;
+use crate::local::process::child::Signals;
+use crate::local::process::engine::header;
+use crate::local::process::node::{Options, WireReport};
+use crate::local::record::recording::collect;
+use crate::local::record::replay::{Replay, Replayed};
+use crate::local::wire::fault_injector::WireFaults;
+use crate::local::wire::transport::TransportKind;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
@@ -507,7 +507,7 @@ mod tests {
     use super::*;
 
     fn event(at: u64, kind: Kind, node: Option<&str>) -> Event {
-        crate::local::merge::event(at, kind, node.map(Name::from))
+        crate::local::record::merge::event(at, kind, node.map(Name::from))
     }
 
     #[test]

@@ -8,7 +8,7 @@
 //! survives a killed driver.
 
 use super::world::{Change, Cuts, Host, PacketLoss, Run, World};
-use crate::local::child::Signals;
+use crate::local::process::child::Signals;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use simnet_core::WorldKind;

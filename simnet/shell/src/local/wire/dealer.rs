@@ -108,7 +108,7 @@ impl Gate {
 mod tests {
     use super::zmtp::{GREETING, LONG};
     use super::*;
-    use crate::local::mutation::Mutations;
+    use crate::local::wire::mutation::Mutations;
 
     fn greeting() -> Vec<u8> {
         zmtp::handshake("DEALER")[..GREETING].to_vec()

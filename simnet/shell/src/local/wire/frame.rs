@@ -240,7 +240,7 @@ fn take(bytes: &[u8]) -> Result<Option<(Frame, usize)>, FrameError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::local::mutation::Mutations;
+    use crate::local::wire::mutation::Mutations;
     use proptest::prelude::*;
 
     fn envelope() -> Frame {

@@ -187,7 +187,7 @@ impl Segment {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::local::mutation::Mutations;
+    use crate::local::wire::mutation::Mutations;
     use proptest::prelude::*;
 
     const ROUTE: Route = Route { run: 0xFEED, from: NodeId(1), to: NodeId(2) };

@@ -4,7 +4,8 @@
 mod registers;
 mod transactions;
 
-use super::{CheckOptions, HistoryKind, Positions, judge};
+use super::verdict::judge;
+use super::{CheckOptions, HistoryKind, Positions};
 use crate::history::Outcome;
 use crate::jepsen;
 use simnet::transactions::Model;

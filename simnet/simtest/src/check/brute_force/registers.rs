@@ -1,6 +1,8 @@
 //! Histories of a register and of a key-value store. Their values are strings, and a missing key holds `""`.
 
-use super::{HistoryKind, Outcome, Timing, assert_verdict, to_edn};
+use super::{Timing, assert_verdict, to_edn};
+use crate::check::HistoryKind;
+use crate::history::Outcome;
 use simnet::random::Purpose;
 use simnet::{Random, RandomSource};
 

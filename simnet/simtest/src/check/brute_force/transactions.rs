@@ -1,6 +1,8 @@
 //! Histories of transactions, and an operational definition of each model.
 
-use super::{HistoryKind, Outcome, Timing, assert_verdict, to_edn};
+use super::{Timing, assert_verdict, to_edn};
+use crate::check::HistoryKind;
+use crate::history::Outcome;
 use simnet::random::Purpose;
 use simnet::transactions::Model;
 use simnet::{Random, RandomSource};

@@ -1,6 +1,6 @@
 //! Tests how the downloads of Classroom 50 and Gradescope are matched with a roster.
 
-use super::*;
+use crate::teach::grade::gradebook::*;
 use crate::teach::grade::identify::KnownClass;
 use crate::teach::grade::uploads;
 

@@ -1,6 +1,6 @@
 //! Tests how manual points are matched with students, added up and kept.
 
-use super::*;
+use crate::teach::grade::gradebook::*;
 
 const ANNA: &str = "leeanna_1001_5_a.zip";
 

@@ -7,9 +7,9 @@
 
 use super::{FileStorage, StorageError, compacted};
 use crate::local::disk::disk_space::make_space_for_compaction;
+use crate::local::disk::folder::Folder;
+use crate::local::disk::journal::{self, Tag};
 use crate::local::disk::preallocated_file::PreallocatedFile;
-use crate::local::folder::Folder;
-use crate::local::journal::{self, Tag};
 use simnet_core::storage::{BackgroundCheckpoint, Write};
 use simnet_core::text::warn;
 use std::borrow::Cow;

@@ -9,10 +9,10 @@
 use super::Membership;
 use super::identity::{Claim, Identity};
 use super::record::{self, Record};
-use crate::local::engine::IDS_PER_MICROSECOND;
-use crate::local::frame::Envelope;
-use crate::local::node::NodeError;
-use crate::local::transport::{QUEUE, QUEUE_BYTES};
+use crate::local::process::engine::IDS_PER_MICROSECOND;
+use crate::local::process::node::NodeError;
+use crate::local::wire::frame::Envelope;
+use crate::local::wire::transport::{QUEUE, QUEUE_BYTES};
 use serde::{Deserialize, Serialize};
 use simnet_core::NodeId;
 use simnet_core::monitor::Violation;
@@ -198,7 +198,7 @@ impl Gate {
         let current = if self.is_unidentified {
             let started = quietly(start_process).unwrap_or_else(|panic| resume_unwind(panic));
             started.map_err(|violation| {
-                crate::local::todo::exit_if_todo(&violation);
+                crate::local::process::todo::exit_if_todo(&violation);
                 io::Error::other(format!(
                     "cannot start from the data directory {}: {}; next: if another program wrote it, use another directory",
                     directory.display(),

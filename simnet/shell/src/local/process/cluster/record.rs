@@ -1,7 +1,7 @@
 //! The file in which a data directory records its program, member and cluster.
 
 use super::identity::Identity;
-use crate::local::disk_space::free_some_reserve;
+use crate::local::disk::disk_space::free_some_reserve;
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
 use std::io::{self, Write};

@@ -1,7 +1,7 @@
 //! The **agent**: the first process of a pod. It keeps the pod alive while its node is down, kills the node on
 //! request, and exports the traces, because the image has no shell, `kill` or `tar`.
 
-use crate::local::node::unix_us;
+use crate::local::process::node::unix_us;
 use serde::{Deserialize, Serialize};
 use simnet_core::trace::line;
 use std::fs::{self, File};
@@ -86,7 +86,7 @@ fn kill_other_processes() -> io::Result<()> {
             let Ok(process @ 2..) = entry.file_name().to_string_lossy().parse() else { continue };
             // A dead process has no command line.
             if fs::read(entry.path().join("cmdline")).is_ok_and(|command_line| !command_line.is_empty()) {
-                has_found_one |= crate::local::world::kill(process).is_ok();
+                has_found_one |= crate::local::run::world::kill(process).is_ok();
             }
         }
         if !has_found_one {

@@ -21,7 +21,7 @@ use super::external::CANCEL_CHECK_INTERVAL;
 use super::interrupt::Interrupt;
 use super::live_run::traces;
 use super::world::{Host, Run, World};
-use crate::local::node::unix_us;
+use crate::local::process::node::unix_us;
 use job::Job;
 use kubectl::Kubectl;
 use pods::Pod;

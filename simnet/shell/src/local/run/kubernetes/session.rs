@@ -2,7 +2,7 @@
 
 use super::agent::{Request, Status};
 use super::kubectl::{Kubectl, command_error};
-use crate::local::node::unix_us;
+use crate::local::process::node::unix_us;
 use crate::local::run::external;
 use simnet_core::report::wall_clock;
 use simnet_core::trace::line;

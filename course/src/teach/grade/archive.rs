@@ -4,7 +4,7 @@
 //! ever written to the path in its name; an archive within it is copied to a temporary file without a name.
 
 use super::design;
-use super::sources::{is_external, is_misnamed_source, is_os_metadata};
+use super::file_kinds::{is_external, is_misnamed_source, is_os_metadata};
 use crate::autograde::own_files;
 use crate::tree::Tree;
 use anyhow::{Context, Result, bail, ensure};

@@ -1,6 +1,6 @@
 //! The command line of `cargo course grade`.
 
-use super::{package, slot};
+use super::package;
 use crate::autograde::MEMORY_LIMIT_MB;
 use std::path::{Path, PathBuf};
 
@@ -16,7 +16,7 @@ pub struct Args {
     pub(super) out: PathBuf,
     /// Instead of grading, write an autograder package for this lab to RESULTS
     #[arg(long, value_name = "AUTOGRADER", requires = "lab", conflicts_with = "submissions")]
-    pub(super) package: Option<package::Autograder>,
+    pub(super) package: Option<Autograder>,
     /// The lab (`7`, `07-paxos` or `paxos`), or some of its parts (`07:a-c`); required if the submissions
     /// contain several labs [default: their lab, with the parts that RESULTS already holds]
     #[arg(long, value_name = "LAB[:PARTS]")]
@@ -42,7 +42,7 @@ pub struct Args {
     #[arg(long, value_name = "FILE")]
     pub(super) seeds: Option<PathBuf>,
     /// The number of submissions to grade in parallel [default: one per core]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(slot::MAX_SLOTS)))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_SLOTS)))]
     pub(super) jobs: Option<u32>,
     /// The CPU time limit for each test [default: 20 times the reference solution's, as in
     /// `cargo course test`]
@@ -83,3 +83,18 @@ impl Args {
         }
     }
 }
+
+/// The supported autograder services.
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+pub enum Autograder {
+    /// A .zip for Gradescope; `setup.sh` runs once per assignment, and `run_autograder` once per submission
+    Gradescope,
+    /// The directory CLASSROOM/autograders/ASSIGNMENT of a Classroom 50 repository; it is public, so it has
+    /// no solutions
+    Classroom50,
+    /// A GitHub workflow, added to a starter, that shows students their score on every push
+    Github,
+}
+
+/// The maximum number of slots (worker directories), and so of submissions that are graded in parallel.
+pub const MAX_SLOTS: u32 = 256;

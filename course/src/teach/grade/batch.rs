@@ -3,14 +3,16 @@
 use super::doubts::{Doubts, INNER_ARCHIVE_RULE};
 use super::gradebook::Gradebook;
 use super::grader::Grader;
+use super::hashing::digest;
 use super::not_graded::NotGraded;
 use super::score::{Doubt, FORMAT, SubmissionScore};
 use super::slot::Slot;
 use super::standard::Standard;
 use super::submissions::{self, Submission};
-use super::uploads::Upload;
-use super::{digest, fault, timestamp, write};
+use super::upload::Upload;
+use super::{fault, timestamp, write};
 use crate::learn::selection::Selection;
+use crate::teach::grade::export;
 use crate::tree::Tree;
 use anyhow::Result;
 use course_run::workspace::files;
@@ -58,7 +60,7 @@ impl Batch<'_> {
             .map(|number| Slot::new(base, number, self.grader.isolation))
             .collect::<Result<Vec<_>>>()?;
         book.prepare_results()?;
-        write::class(self.out, &book, &book.rows())?;
+        export::class(self.out, &book, &book.rows())?;
 
         let progress = Mutex::new(Progress { book, done: 0 });
         running::parallel_map(&slots, self.class_uploads, |slot, upload| {
@@ -91,7 +93,7 @@ impl Batch<'_> {
                     book.insert(record.into_row(self.selection));
                 }
             }
-            write::class(self.out, book, &book.rows())
+            export::class(self.out, book, &book.rows())
         })?;
         Ok(progress.into_inner().expect("a grading thread panicked").book)
     }
@@ -105,7 +107,7 @@ impl Batch<'_> {
         let mut digest = digest(&(self.setup_digest, &upload.account, &submission.notes, &submission.files));
         if submission.doubts.are_only_strays {
             // These doubts may become remarks of the result.
-            digest = super::digest(&(digest, &submission.doubts.reasons));
+            digest = super::hashing::digest(&(digest, &submission.doubts.reasons));
         }
 
         let folder = write::student_dir(self.out, name);

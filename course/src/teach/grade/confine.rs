@@ -45,7 +45,7 @@ impl Isolation {
         let probe = Command::new(CURRENT_EXE).arg(PROBE).env_clear().output();
         let probe = probe.context("cannot re-execute the tool")?;
         let reason = String::from_utf8_lossy(&probe.stderr);
-        match (probe.status.success(), super::is_root()) {
+        match (probe.status.success(), is_root()) {
             (true, _) => Ok(Isolation::Namespaces),
             (false, true) if container_allowed => Ok(Isolation::Container),
             (false, true) => bail!(
@@ -333,6 +333,14 @@ impl Termination {
             Termination::OutOfMemory => format!("used more than {} MB of memory", limits.memory_mb),
         }
     }
+}
+
+/// Whether the effective user is root. Always false on platforms other than Unix.
+pub(crate) fn is_root() -> bool {
+    #[cfg(unix)]
+    return rustix::process::geteuid().is_root();
+    #[cfg(not(unix))]
+    false
 }
 
 #[cfg(test)]

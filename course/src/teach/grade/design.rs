@@ -2,7 +2,7 @@
 //!
 //! The document is optional and is only shown in the report. It is never compiled or compared.
 
-use super::uploads::numbered;
+use super::upload::numbered;
 use crate::autograde::partial_build::truncated;
 use crate::book::chapters;
 use crate::testing::given;

@@ -9,11 +9,12 @@ use super::archive::Skipped;
 use super::earlier_starters;
 use super::loose_files::{Layout, Resemblance, split_upload_number};
 use super::sources::{Kind, Source};
-use super::submissions::{self, Merge, Version};
+use super::versions::{Merge, Version};
 use crate::autograde::modules::{ModuleTree, other_path};
 use crate::autograde::own_files;
 use crate::autograde::partial_build::Files;
 use crate::learn::selection::Selection;
+use crate::teach::grade::versions;
 use crate::testing::external;
 use course_run::lab::Folder;
 use std::collections::{BTreeMap, BTreeSet};
@@ -76,7 +77,7 @@ impl Review<'_> {
             }
         }
         if self.accepted.is_empty() {
-            reasons.push(submissions::no_file_note(self.layout.lab).into());
+            reasons.push(versions::no_file_note(self.layout.lab).into());
         } else {
             reasons.extend(self.badly_encoded());
             reasons.extend(self.undeclared());
@@ -99,7 +100,7 @@ impl Review<'_> {
             || inside.contains(&format!("/{}/", external::DIR))
             || inside.split('/').any(|part| part == lab.folder.name);
 
-        let mut graded = submissions::main_files(lab).filter_map(|file| self.merge.chosen.get(file));
+        let mut graded = versions::main_files(lab).filter_map(|file| self.merge.chosen.get(file));
         !is_in_copy && graded.any(|version| version.source == index && !version.is_unchanged)
     }
 
@@ -176,7 +177,7 @@ impl Review<'_> {
         // A workspace may contain an archive of itself, which then has lower precedence.
         let is_complete = self.needed_files().into_iter().all(|file| offer.versions.contains_key(file));
         if let Some(inner) = &found.inner_archive
-            && !(is_complete && submissions::has_work(&offer.versions, self.layout.lab))
+            && !(is_complete && versions::has_work(&offer.versions, self.layout.lab))
         {
             let text = format!(
                 "{name} contains the archive {inner}, and an archive in an archive is not read{INNER_ARCHIVE_RULE}"
@@ -221,14 +222,14 @@ impl Review<'_> {
         // Grading discards a `#[cfg(test)]` in a provided file, which cannot change a score.
         let as_uploaded =
             self.merge.chosen.iter().map(|(file, version)| (file.clone(), version.bytes.clone()));
-        let unit_tests = submissions::module_tree(&as_uploaded.collect(), lab, starter).unit_tests;
+        let unit_tests = versions::module_tree(&as_uploaded.collect(), lab, starter).unit_tests;
         // A later upload may have replaced the file that declared a module.
         let mut formerly_declared = Vec::new();
         for (index, offer) in self.merge.offers.iter().enumerate() {
             let mut tree = ModuleTree::default();
             if self.is_outranked(index) {
-                let files = submissions::accepted(&offer.versions, lab, starter, &mut Vec::new());
-                tree = submissions::module_tree(&files, lab, starter);
+                let files = versions::accepted(&offer.versions, lab, starter, &mut Vec::new());
+                tree = versions::module_tree(&files, lab, starter);
             }
             formerly_declared.push(tree);
         }
@@ -310,7 +311,7 @@ impl Review<'_> {
             }
         }
 
-        let main_files: Vec<String> = submissions::main_files(lab).map(str::to_owned).collect();
+        let main_files: Vec<String> = versions::main_files(lab).map(str::to_owned).collect();
         let mut own: BTreeSet<String> = main_files.iter().chain(&self.modules.missing).cloned().collect();
         for file in self.accepted.keys().filter(|file| !self.layout.is_provided(file)) {
             if self.modules.compiled.contains(file) || external::contains(lab, file) {

@@ -9,6 +9,7 @@ use super::slot::{BUILT, COURSE, Slot};
 use super::submissions::Submission;
 use super::{fault, harness};
 use crate::autograde::partial_build::{self, Compile, CompileError, Files, truncated};
+use crate::teach::grade::slot::secret;
 use crate::testing::external;
 use crate::testing::failure::Failure;
 use crate::tree::{self, File, Tree};
@@ -16,7 +17,6 @@ use anyhow::{Context, Result, bail, ensure};
 use course_run::lab::{Lab, Part, Test};
 use course_run::limits::Clock;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -311,13 +311,6 @@ impl Compile for Worker<'_> {
         self.slot.prepare(&self.grader.sources(files.iter().chain(self.programs)), self.grader.lab)?;
         Compiler { plan: self.grader.plan, slot: self.slot }.build(only_check)
     }
-}
-
-/// Returns 128 random bits in hexadecimal.
-pub fn secret() -> Result<String> {
-    let mut bytes = [0; 16];
-    fs::File::open("/dev/urandom")?.read_exact(&mut bytes).context("cannot read /dev/urandom")?;
-    Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
 }
 
 fn test_score(part: &Part, test: &Test, ended: &Outcome, secret: &str, limits: &Limits) -> TestScore {

@@ -5,7 +5,7 @@
 
 use super::account::{self, Account, DownloadName, Platform, StudentKey};
 use super::roster::{Roster, is_named_after, simplified};
-use super::uploads::{Upload, UploadedFile, name_of, numbered};
+use super::upload::{Upload, UploadedFile, name_of, numbered};
 use super::{archive, sources};
 use course_run::workspace::files;
 use serde_json::Value;

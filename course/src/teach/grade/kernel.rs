@@ -19,7 +19,7 @@ const SEPARATE_PROCESS_LIMITS: Release = (5, 14);
 /// Returns a warning for each way in which this machine weakens the sandbox. Submissions are built in `folder`.
 pub fn warnings(isolation: Isolation, folder: &Path) -> Vec<String> {
     let release = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
-    let mut warnings = release_warnings(release.trim(), super::is_root());
+    let mut warnings = release_warnings(release.trim(), super::confine::is_root());
     if isolation == Isolation::Container {
         warnings.push(
             "namespaces are unavailable, so only this container isolates the submissions, and they can use its network"

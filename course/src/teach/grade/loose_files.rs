@@ -1,7 +1,7 @@
 //! Finds the paths in a lab of the files that were uploaded without `src/`: one by one, or as the contents of a
 //! directory.
 
-use super::uploads::repeated;
+use super::upload::repeated;
 use crate::autograde::modules::module_dir;
 use crate::autograde::own_files::is_same_text;
 use crate::autograde::partial_build::Files;

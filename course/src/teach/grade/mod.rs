@@ -2,7 +2,7 @@
 
 mod account;
 mod archive;
-mod args;
+pub(crate) mod args;
 mod batch;
 pub mod class;
 pub mod compile;
@@ -10,10 +10,14 @@ pub mod confine;
 mod design;
 mod doubts;
 mod earlier_starters;
+mod export;
 pub mod fault;
+mod file_kinds;
 mod gradebook;
+mod graded_starter;
 pub mod grader;
 mod harness;
+pub(crate) mod hashing;
 pub mod identify;
 mod kernel;
 mod loose_files;
@@ -23,7 +27,7 @@ mod package;
 mod permissions;
 mod plan;
 mod points;
-mod reference;
+pub mod reference;
 mod roster;
 #[cfg(target_os = "linux")]
 mod sandbox;
@@ -37,13 +41,17 @@ pub mod submissions;
 mod submitters;
 mod time_limits;
 mod timestamp;
+pub(crate) mod upload;
 pub mod uploads;
+mod versions;
 mod write;
 
 use crate::learn::selection::Selection;
+use crate::teach::grade::confine::is_root;
+use crate::teach::grade::hashing::digest;
 use crate::tree::Tree;
 use anyhow::{Context, Result, bail};
-pub use args::Args;
+use args::Args;
 use batch::Batch;
 use confine::Isolation;
 use course_run::lab::{self, Lab};
@@ -52,17 +60,16 @@ use course_run::show;
 use course_run::workspace::{Workspace, files};
 use gradebook::{Gradebook, replaced};
 use identify::KnownClass;
-pub use reference::solved_files;
 use roster::Roster;
 use setup::Setup;
 use simnet::text::warn;
 use standard::Standard;
 use std::collections::BTreeMap;
 use std::fs::{File, TryLockError};
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hash::{Hash, Hasher};
 use std::path::Path;
 use std::process::ExitCode;
-use uploads::{Upload, UploadedFile};
+use upload::{Upload, UploadedFile};
 
 /// The exit status if a submission has no score, or is held back.
 pub const NOT_GRADED_STATUS: u8 = 3;
@@ -82,17 +89,9 @@ pub fn called() -> Option<ExitCode> {
 pub fn accepted_files(folder: &Path, lab: &Lab, starter: &Tree) -> BTreeMap<String, Vec<u8>> {
     // The instructor chose this path, so it is safe to follow if it is a symlink.
     let path = folder.canonicalize().unwrap_or_else(|_| folder.to_owned());
-    let files = vec![UploadedFile { name: uploads::name_of(&path), path, attempt: 0 }];
+    let files = vec![UploadedFile { name: upload::name_of(&path), path, attempt: 0 }];
     let upload = Upload { student: String::new(), account: None, files };
     submissions::read(&upload, &Selection::whole(lab.clone()), starter).files
-}
-
-/// Whether the effective user is root. Always false on platforms other than Unix.
-fn is_root() -> bool {
-    #[cfg(unix)]
-    return rustix::process::geteuid().is_root();
-    #[cfg(not(unix))]
-    false
 }
 
 /// Grades all submissions, writes the results, and prints the summary table.
@@ -149,7 +148,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     };
     let mut book = batch.grade(&setup.base, args.jobs(), book)?;
     book.accept(&accepted)?;
-    write::class(&args.out, &book, &book.rows())?;
+    export::class(&args.out, &book, &book.rows())?;
 
     let summary = format!(
         "{} of lab {} graded in {}, each test isolated by {}",
@@ -234,7 +233,7 @@ fn update_results(args: &Args, workspace: &Workspace) -> Result<u8> {
     let accepted = book.uploads_of(&args.accept)?;
     book.prepare_results()?;
     book.accept(&accepted)?;
-    write::class(&args.out, &book, &book.rows())?;
+    export::class(&args.out, &book, &book.rows())?;
     finish(&args.out, &book, &format!("the results of lab {stored} were updated without grading"))
 }
 
@@ -256,7 +255,7 @@ fn open_gradebook<'a>(
 /// Completes the students' reports, prints the warnings, the table and `summary`, and returns the exit status.
 fn finish(out: &Path, book: &Gradebook, summary: &str) -> Result<u8> {
     let rows = book.rows();
-    write::reports(out, book, &rows)?;
+    export::reports(out, book, &rows)?;
     let feedback = book.feedback(&rows);
     let archives = write::reports_archive::write(out, book.selection, &feedback.reports)?;
 
@@ -296,11 +295,4 @@ pub fn choose_lab(workspace: &Workspace, name: Option<&str>, class_uploads: &[Up
         }
         None => bail!("no submission contains a lab's directory; next: specify the lab with --lab"),
     }
-}
-
-/// Returns a hash for use as a cache key. The hash is not cryptographic.
-pub fn digest(parts: &impl Hash) -> String {
-    let mut hasher = DefaultHasher::new();
-    parts.hash(&mut hasher);
-    format!("{:016x}", hasher.finish())
 }

@@ -5,7 +5,7 @@
 use super::account::Account;
 use super::score::SubmissionScore;
 use super::timestamp;
-use super::uploads::Upload;
+use super::upload::Upload;
 use crate::learn::selection::Selection;
 use serde::{Deserialize, Serialize};
 

@@ -1,7 +1,9 @@
 //! `cargo course grade --package`: writes everything that a hosted autograder needs to grade one lab.
 
-use super::{Args, seeds};
+use super::args::Args;
+use super::seeds;
 use crate::learn::selection::Selection;
+use crate::teach::grade::args::Autograder;
 use crate::teach::starter::{self, subset};
 use crate::tree::{self, File, Tree};
 use anyhow::{Context, Result, bail};
@@ -9,18 +11,6 @@ use course_run::lab::Lab;
 use course_run::show;
 use course_run::workspace::Workspace;
 use std::collections::BTreeSet;
-
-/// The supported autograder services.
-#[derive(Clone, Copy, Debug, clap::ValueEnum)]
-pub enum Autograder {
-    /// A .zip for Gradescope; `setup.sh` runs once per assignment, and `run_autograder` once per submission
-    Gradescope,
-    /// The directory CLASSROOM/autograders/ASSIGNMENT of a Classroom 50 repository; it is public, so it has
-    /// no solutions
-    Classroom50,
-    /// A GitHub workflow, added to a starter, that shows students their score on every push
-    Github,
-}
 
 /// The script that runs the tests in a student's checkout and reports the score.
 const SCORE_SCRIPT: &str = include_str!("package/points.py");

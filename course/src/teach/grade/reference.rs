@@ -1,10 +1,11 @@
 //! Grades the reference solution, whose times determine the time limits.
 
 use super::grader::Grader;
+use super::hashing::digest;
 use super::score::SubmissionScore;
 use super::slot::Slot;
 use super::submissions::Submission;
-use super::{digest, fault, write};
+use super::{fault, write};
 use crate::teach::starter::whole_file;
 use crate::tree;
 use anyhow::{Context, Result, bail};

@@ -3,11 +3,11 @@
 //! These types are serialized as `marks.json` and `results.json`, so their keys must not change.
 
 use super::account::{self, Account, Attachment, StudentKey};
-use super::manual::ManualScore;
 use super::points::Points;
 use super::standard::Standard;
 use crate::autograde::partial_build::BrokenFile;
 use crate::experiment::spreadsheet;
+use crate::teach::grade::points::Points;
 use course_run::lab::{Part, Test};
 use serde::{Deserialize, Serialize};
 
@@ -303,5 +303,47 @@ impl SubmissionScore {
             0 => remarks.join("; "),
             more => format!("{} (and {more} more)", remarks.join("; ")),
         }
+    }
+}
+
+/// The manual points of one student.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ManualScore {
+    /// One item for each column of points.
+    pub items: Vec<Item>,
+    /// The instructor's comments, one per line.
+    pub comment: String,
+}
+
+/// Something that is graded by hand, such as the design or a late penalty.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Item {
+    /// The column's heading, without its maximum.
+    pub name: String,
+    /// The points, or `None` if the cell is empty.
+    pub points: Option<Points>,
+    /// The amount that this item adds to the maximum score, or `None` for a bonus or a penalty.
+    pub possible: Option<Points>,
+}
+
+impl ManualScore {
+    /// Returns the sum of the points, or `None` if the student has none.
+    pub fn points(&self) -> Option<Points> {
+        self.items.iter().filter_map(|item| item.points).reduce(|sum, points| sum + points)
+    }
+
+    /// Returns the amount that the items add to the maximum score.
+    pub fn possible(&self) -> Points {
+        self.items.iter().filter_map(|item| item.possible).fold(Points::ZERO, |sum, points| sum + points)
+    }
+
+    /// Whether an item that counts towards the maximum has no points yet.
+    pub fn is_incomplete(&self) -> bool {
+        self.items.iter().any(|item| item.possible.is_some() && item.points.is_none())
+    }
+
+    /// Whether the instructor has entered nothing for this student.
+    pub fn is_empty(&self) -> bool {
+        self.points().is_none() && self.comment.is_empty()
     }
 }

@@ -2,13 +2,14 @@
 
 use super::confine::{Isolation, Limits};
 use super::grader::{self, Grader};
+use super::hashing::digest;
 use super::plan::{self, Plan};
 use super::slot::Slot;
-use super::{digest, fault, kernel, permissions, seeds};
+use super::{fault, kernel, permissions, seeds};
 use crate::autograde::PROPTEST_SEED;
 use crate::prebuilt;
-use crate::teach::bugs;
-use crate::teach::starter::{self, manifest};
+use crate::teach::grade::graded_starter::{derive_starter, starter_with_solved_imports};
+use crate::teach::{bugs, starter};
 use crate::testing::graded::{FAIL_ON_UNREAD_VIOLATION, OPTIONAL_COVERAGE, PROPTEST_NO_PERSISTENCE};
 use crate::tree::{self, Tree};
 use anyhow::Result;
@@ -132,22 +133,4 @@ impl Setup {
         }
         Ok(())
     }
-}
-
-/// Returns the starter (student workspace) of `lab` in which the labs that it depends on are solved.
-///
-/// The dependencies are compiled from it. The sandbox contains only a starter without any solution, so that neither
-/// a compile error nor `include_str!` can put a solution into a student's report.
-pub fn starter_with_solved_imports(workspace: &Workspace, lab: &Lab) -> Result<Tree> {
-    let imports = lab::with_imports(workspace, std::slice::from_ref(&lab.folder))?.into_iter();
-    let imports: Vec<String> =
-        imports.filter(|folder| *folder != lab.folder).map(|folder| folder.name).collect();
-    derive_starter(workspace, lab, &imports)
-}
-
-fn derive_starter(workspace: &Workspace, lab: &Lab, solved_labs: &[String]) -> Result<Tree> {
-    let solved = starter::solved(workspace, solved_labs)?;
-    let (_, mut tree) = starter::derive(workspace, std::slice::from_ref(&lab.folder), &solved)?;
-    manifest::edit(&mut tree, "Cargo.toml", manifest::disable_debug_info)?;
-    Ok(tree)
 }

@@ -1,11 +1,11 @@
 //! A grading slot: the working directory and user ID that one worker uses for one submission at a time.
 
 use super::confine::{Isolation, Mount};
-use super::grader::secret;
 use super::harness;
 use crate::prebuilt;
+use crate::teach::grade::args::MAX_SLOTS;
 use crate::tree::{self, Tree, set_mode};
-use anyhow::Result;
+use anyhow::{Context, Result};
 use course_run::lab::Lab;
 use course_run::workspace::files;
 use std::fs;
@@ -25,9 +25,6 @@ pub const INCREMENTAL_CACHE: &str = "notes";
 /// own ID.
 const FIRST_USER: u32 = 2_100_000_000;
 
-/// The maximum number of slots (worker directories), and so of submissions that are graded in parallel.
-pub const MAX_SLOTS: u32 = 256;
-
 /// The directory and user for compiling and testing one submission.
 pub struct Slot {
     folder: PathBuf,
@@ -43,7 +40,7 @@ impl Slot {
         // The kernel counts a user's processes across the whole machine, including all containers. Choose the
         // user ID at random, so that concurrent grading runs do not share a process limit.
         let first = FIRST_USER + MAX_SLOTS * u32::from_str_radix(&secret()?[..4], 16)?;
-        let user = if super::is_root() { Some(first + number) } else { None };
+        let user = if super::confine::is_root() { Some(first + number) } else { None };
         Ok(Slot { folder: folder.join(format!("slot-{number}")), user, isolation })
     }
 
@@ -168,4 +165,11 @@ fn chown_recursive(path: &Path, user: u32) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Returns 128 random bits in hexadecimal.
+pub fn secret() -> Result<String> {
+    let mut bytes = [0; 16];
+    fs::File::open("/dev/urandom")?.read_exact(&mut bytes).context("cannot read /dev/urandom")?;
+    Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
 }

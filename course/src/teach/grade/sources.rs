@@ -4,21 +4,16 @@
 use super::account;
 use super::archive::{self, Found, MAX_ENTRIES};
 use super::design::{self, Document};
-use super::uploads::{self, Upload, UploadedFile, name_of};
+use super::upload::{Upload, UploadedFile, name_of};
 use crate::autograde::own_files;
+use crate::teach::grade::file_kinds::{IGNORED_DIRS, is_external, is_misnamed_source, is_os_metadata};
+use crate::teach::grade::upload;
 use crate::testing::external;
 use anyhow::{Context, Result, bail};
 use course_run::lab::{Folder, primer};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
-
-/// The directories that never contain a student's own code.
-const IGNORED_DIRS: [&str; 7] =
-    ["target", ".git", "node_modules", "__MACOSX", ".idea", "__pycache__", ".venv"];
-
-/// The files that operating systems create in directories.
-const OS_METADATA_FILES: [&str; 3] = ["desktop.ini", "Thumbs.db", "Icon\r"];
 
 /// The files in which Moodle and Canvas store what a student typed into the submission form.
 const FORM_FILES: [&str; 3] = ["onlinetext.html", "text.html", "link.html"];
@@ -97,7 +92,7 @@ struct Age {
 impl Age {
     fn of(file: &UploadedFile) -> Self {
         let stem = archive::stem(&file.name).or_else(|| file.name.split('.').next()).unwrap_or_default();
-        let (stem, number) = uploads::repeated(stem);
+        let (stem, number) = upload::repeated(stem);
         let modified = file.path.symlink_metadata().and_then(|metadata| metadata.modified());
         Age {
             file_id: account::parse(&name_of(&file.path)).and_then(|name| name.file_id),
@@ -121,11 +116,6 @@ pub struct Contents {
     pub machine_fault: Option<String>,
     /// The design documents. Among those that were submitted together, a newer one comes first.
     pub documents: Vec<Document>,
-}
-
-/// Whether a file or directory with this name is hidden, or was created by a tool and not by a student.
-pub fn is_os_metadata(name: &str) -> bool {
-    name.starts_with('.') || IGNORED_DIRS.contains(&name) || OS_METADATA_FILES.contains(&name)
 }
 
 /// Reads everything in `upload`. A file that cannot be read does not hide the others.
@@ -268,7 +258,7 @@ impl Contents {
         }
         self.push(&folder.name, Kind::Directory, walk.found, folder.attempt, None);
 
-        walk.archives.sort_by_key(|path| std::cmp::Reverse(uploads::upload_order(path)));
+        walk.archives.sort_by_key(|path| std::cmp::Reverse(upload::upload_order(path)));
         if walk.archives.len() > MAX_ARCHIVES {
             self.errors.push(format!(
                 "only the newest {MAX_ARCHIVES} of {} archives were read",
@@ -301,21 +291,6 @@ fn is_wanted(path: &str) -> bool {
             .iter()
             .take_while(|part| !["src", external::DIR].contains(part))
             .any(|part| ["simnet", "tests", primer::NAME].contains(part))
-}
-
-/// Whether `path` may be Rust code that an editor has saved under another extension, such as `src/log.rs.txt`.
-pub fn is_misnamed_source(path: &str) -> bool {
-    let lowercase = path.to_lowercase();
-    path.split('/').any(|part| part == "src")
-        && !path.ends_with(".rs")
-        && !is_external(path)
-        && [".rs", ".txt"].iter().any(|extension| lowercase.ends_with(extension))
-}
-
-/// Whether `path` is in a directory of external programs, of any lab, and is not hidden there.
-pub fn is_external(path: &str) -> bool {
-    let mut rest = path.split('/').skip_while(|part| *part != external::DIR).skip(1).peekable();
-    rest.peek().is_some() && !rest.any(is_os_metadata)
 }
 
 /// The state of a recursive directory walk, which never follows symlinks.

@@ -2,9 +2,10 @@
 //!
 //! Two scores are comparable only if they have the same standard, so the gradebook exports no others together.
 
-use super::{Args, setup};
+use super::args::Args;
 use crate::learn::selection::Selection;
 use crate::syntax::code_lines;
+use crate::teach::grade::graded_starter;
 use crate::tree::{self, File, Tree};
 use anyhow::Result;
 use course_run::lab::{Folder, Lab};
@@ -49,7 +50,7 @@ impl Standard {
         first_seed: Option<u64>,
     ) -> Result<Self> {
         let lab = &selection.lab;
-        let starter = setup::starter_with_solved_imports(workspace, lab)?;
+        let starter = graded_starter::starter_with_solved_imports(workspace, lab)?;
         Ok(Standard {
             selection: selection.argument(),
             lab: lab_hash(lab, &starter),

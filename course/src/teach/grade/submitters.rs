@@ -7,7 +7,7 @@
 
 use super::account::{Account, Platform, Submitter};
 use super::roster::{self, Roster};
-use super::uploads::{Upload, UploadedFile, name_of};
+use super::upload::{Upload, UploadedFile, name_of};
 use anyhow::{Context, Result};
 use serde::Deserialize;
 use simnet::text::warn;

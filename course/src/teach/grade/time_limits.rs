@@ -1,6 +1,6 @@
 //! Derives the grader's time limits from the reference solution's times and from `--limit` and `--total`.
 
-use super::Args;
+use super::args::Args;
 use super::confine::Limits;
 use super::grader::Grader;
 use super::score::SubmissionScore;

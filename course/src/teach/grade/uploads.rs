@@ -1,10 +1,11 @@
 //! Groups the files of a class by student. The input is a directory or a `.zip`, either in the layout of a
 //! platform's download, or with one directory or archive per student.
 
-use super::account::{self, Account, Attachment, DownloadName, Platform, StudentKey};
+use super::account::{self, DownloadName, Platform, StudentKey};
+use super::file_kinds::is_os_metadata;
 use super::identify::{KnownClass, platform_names};
-use super::sources::is_os_metadata;
 use super::{archive, submitters};
+use crate::teach::grade::upload::{Upload, UploadedFile, name_of, numbered, upload_order};
 use anyhow::{Context, Result, bail};
 use course_run::lab::Folder;
 use simnet::text::warn;
@@ -12,68 +13,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
-
-/// Everything that one student submitted.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Upload {
-    /// A name that is unique in the class: the label of `account`, or else the name of the upload.
-    pub student: String,
-    /// The student's account, if the files come from a learning platform.
-    pub account: Option<Account>,
-    /// The directories, archives and other files, oldest first.
-    pub files: Vec<UploadedFile>,
-}
-
-/// A directory or file that a student submitted.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct UploadedFile {
-    /// The location on disk.
-    pub path: PathBuf,
-    /// The name that the student gave it, without a platform's prefix.
-    pub name: String,
-    /// Files that were submitted together have the same number, and later files a higher one.
-    pub attempt: usize,
-}
-
-impl Upload {
-    /// Returns what distinguishes this student from all others.
-    pub fn key(&self) -> StudentKey {
-        account::key(&self.student, self.account.as_ref())
-    }
-
-    /// Returns the file to which Canvas should attach the report, if any file comes from Canvas. It is from the latest
-    /// download, because Canvas accepts only a file of the current submission, and is an archive or else source code if possible,
-    /// because the report gets its name.
-    pub fn attachment(&self) -> Option<Attachment> {
-        let mut candidates = Vec::new();
-        for file in &self.files {
-            if let Some(DownloadName { account, file_id: Some(id), original }) =
-                account::parse(&name_of(&file.path))
-                && self.key() == account::key(&account.label(), Some(&account))
-            {
-                candidates.push((file.attempt, Attachment { id, name: original }));
-            }
-        }
-        candidates.sort_by_key(|(attempt, file)| {
-            (*attempt, archive::is_archive(&file.name), is_text(&file.name), file.id)
-        });
-        candidates.pop().map(|(_, attachment)| attachment)
-    }
-
-    /// Adds the files of another upload of the same student, as later attempts.
-    pub fn append(&mut self, later: Upload) {
-        let first = self.files.last().map_or(0, |file| file.attempt + 1);
-        self.files.extend(
-            later.files.into_iter().map(|file| UploadedFile { attempt: first + file.attempt, ..file }),
-        );
-    }
-}
-
-/// Whether a file with this name opens as text, unlike a PDF.
-fn is_text(name: &str) -> bool {
-    let name = name.to_lowercase();
-    [".rs", ".txt", ".md", ".toml", ".html"].iter().any(|extension| name.ends_with(extension))
-}
 
 /// The uploads of a class.
 pub struct Download {
@@ -345,45 +284,6 @@ fn with_repeated_uploads_merged(named: BTreeMap<String, Vec<PathBuf>>) -> BTreeM
         students.entry(student.to_owned()).or_default().extend(paths.iter().cloned());
     }
     students
-}
-
-/// Splits off the number that a repeated upload or download gets: `a (1)` gives `("a", 1)`, and `a` gives
-/// `("a", 0)`.
-pub fn numbered(name: &str) -> (&str, u32) {
-    if let Some(rest) = name.strip_suffix(')')
-        && let Some((stem, digits)) = rest.rsplit_once('(')
-        && !stem.trim_end().is_empty()
-        && digits.bytes().all(|byte| byte.is_ascii_digit())
-        && let Ok(number) = digits.parse()
-    {
-        return (stem.trim_end(), number);
-    }
-    (name, 0)
-}
-
-/// Like [`numbered`], but also splits off the number that Canvas appends, as in `a-1`.
-pub fn repeated(name: &str) -> (&str, u32) {
-    let (stem, number) = numbered(name);
-    if number == 0
-        && let Some((original, digits)) = stem.rsplit_once('-')
-        && let Ok(canvas_number) = digits.parse()
-    {
-        return (original, canvas_number);
-    }
-    (stem, number)
-}
-
-/// Returns a sort key that orders repeated uploads by the number in their name, then by modification time, and
-/// then by name, in which `code-1.zip` follows `code.zip`.
-pub fn upload_order(path: &Path) -> impl Ord + use<> {
-    let name = name_of(path);
-    let (stem, number) = numbered(archive::stem(&name).unwrap_or(&name));
-    (number, path.metadata().and_then(|metadata| metadata.modified()).ok(), stem.to_owned(), name.clone())
-}
-
-/// Returns the last component of `path` as a string.
-pub fn name_of(path: &Path) -> String {
-    path.file_name().unwrap_or_default().to_string_lossy().into_owned()
 }
 
 #[cfg(test)]

@@ -23,11 +23,12 @@ use crate::autograde::partial_build::Files;
 use crate::learn::selection::Selection;
 use crate::teach::exam;
 use crate::teach::grade::grader::Grader;
+use crate::teach::grade::hashing::digest;
 use crate::teach::grade::setup::Setup;
 use crate::teach::grade::slot::{self, Slot};
 use crate::teach::grade::submissions::{self, Submission};
-use crate::teach::grade::uploads::{self, Upload};
-use crate::teach::grade::{NOT_GRADED_STATUS, choose_lab, digest, fault, known_class};
+use crate::teach::grade::upload::Upload;
+use crate::teach::grade::{NOT_GRADED_STATUS, args, choose_lab, fault, known_class, uploads};
 use crate::testing::external;
 use crate::tree::Tree;
 use anyhow::{Result, ensure};
@@ -65,7 +66,7 @@ pub struct Args {
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     budget: u64,
     /// The number of submissions to process in parallel [default: one per core]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(slot::MAX_SLOTS)))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(args::MAX_SLOTS)))]
     jobs: Option<u32>,
     /// If namespaces are unavailable, rely on the enclosing container for isolation, and build submissions in
     /// DIR
@@ -94,7 +95,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         Interviewer { args, selection: &selection, grader: &grader, given: &setup.given, top_level, topics };
 
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    let jobs = args.jobs.unwrap_or(slot::MAX_SLOTS.min(cores as u32));
+    let jobs = args.jobs.unwrap_or(args::MAX_SLOTS.min(cores as u32));
     let slots = (0..jobs).map(|number| Slot::new(&setup.base, number, grader.isolation));
     let slots: Vec<Slot> = slots.collect::<Result<_>>()?;
     // One student's error must not stop the class, so it is kept as that student's result.

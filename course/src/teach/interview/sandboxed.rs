@@ -13,7 +13,7 @@ use crate::teach::generated::switch;
 use crate::teach::grade::compile::Compiler;
 use crate::teach::grade::confine::{Limits, Outcome, Termination};
 use crate::teach::grade::grader::{self, Grader, System};
-use crate::teach::grade::slot::Slot;
+use crate::teach::grade::slot::{self, Slot};
 use crate::teach::grade::{fault, seeds};
 use crate::testing::failure::Failure;
 use crate::testing::times::{self, Allowance};
@@ -189,7 +189,7 @@ impl<'a> Build<'a> {
         confined.variables.extend(variables.iter().map(|(name, value)| ((*name).to_owned(), value.clone())));
 
         fault::with_retries(&test.name, || {
-            let secret = grader::secret()?;
+            let secret = slot::secret()?;
             let outcome = confined
                 .run(Some(&secret))
                 .with_context(|| format!("the test {} did not finish", test.name))?;

@@ -4,8 +4,8 @@
 //! protocol's safety does not depend on clocks, that order is itself a possible execution, so a violation in it is a real
 //! bug. A pass can miss only staleness that is shorter than the clocks' error.
 
+use super::conditions::Conditions;
 use super::operations::Times;
-use super::roles::Conditions;
 use super::setup::Setup;
 use simnet_core::monitor::{Coverage, Judgement, Monitor, MonitorEvent, Nodes, Violation};
 use simnet_core::{Process, Time};

@@ -22,7 +22,7 @@
 //! | SIGINT, SIGTERM, SIGKILL | no process is left; the first two exit with 130 and also leave no files |
 //! | `node` | a manually started cluster finishes its workload, whatever the start order |
 
-use super::nodes::NodeList;
+use super::node_list::NodeList;
 use super::progress::Progress;
 use super::setup::Setup;
 use crate::test_kit::run_locally;

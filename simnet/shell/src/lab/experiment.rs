@@ -292,6 +292,17 @@ fn changed(mut roles: Value, changes: &str) -> anyhow::Result<Value> {
     Ok(roles)
 }
 
+/// The seed to use if neither the command line nor the experiment gives one.
+pub(super) const DEFAULT_SEED: u64 = 7;
+
+/// Returns the name by which error messages refer to the experiment.
+pub(super) fn shown(path: Option<&Path>) -> String {
+    match path {
+        Some(path) => experiment::users_file(path).display().to_string(),
+        None => "the experiment".to_string(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

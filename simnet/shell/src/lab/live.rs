@@ -1,15 +1,19 @@
 //! `run` in the worlds with real sockets. Each node runs as an OS process, and the recorded trace is then
 //! replayed against the same invariants as in the simulator.
 
+use super::conditions::Conditions;
 use super::node::delay;
-use super::roles::{Conditions, Roles, RunSummary};
-use super::run::Arguments;
+use super::roles::{Roles, RunSummary};
+use super::run_arguments::Arguments;
 use super::shell::Shell;
-use super::{clocks, links, result};
+use super::{clocks, links};
+use crate::lab::run_report;
+use crate::lab::worlds::MAX_PROCESSES;
 use crate::local::process::node::Options;
+use crate::local::run::driver::Description;
 use crate::local::run::host_load::LoadMeter;
 use crate::local::run::interrupt::Interrupt;
-use crate::local::run::live_run::{Description, KillTrigger, play};
+use crate::local::run::live_run::{KillTrigger, play};
 use crate::local::run::notes::Notes;
 use crate::local::run::world::World;
 use crate::local::wire::fault_injector::WireFaults;
@@ -21,9 +25,6 @@ use simnet_core::report::{INTERRUPTED, RunReport, real_us_since, wall_clock};
 use std::collections::BTreeMap;
 use std::process::{Command, ExitCode};
 use std::time::Duration;
-
-/// The maximum number of node processes. More would overload a typical machine.
-pub(super) const MAX_PROCESSES: usize = 250;
 
 /// Runs the experiment `--iterations` times and reports each run. Returns the highest exit status.
 pub(super) fn run(
@@ -138,7 +139,7 @@ pub(super) fn run(
                 trace,
                 ..base_report
             });
-            anyhow::Ok(result::print_report(shell, arguments, &report, Some(&played.trace)))
+            anyhow::Ok(run_report::print_report(shell, arguments, &report, Some(&played.trace)))
         };
         let status = interrupt.exit_during(check_and_print)?;
         worst_status = worst_status.max(status);

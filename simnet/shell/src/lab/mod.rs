@@ -76,8 +76,10 @@ pub use crate::deprecated::lab::*;
 mod bounds;
 mod check;
 mod clocks;
+mod conditions;
 pub mod conformance;
 mod custom_commands;
+mod dispatch;
 pub mod experiment;
 mod fault_notes;
 mod faults;
@@ -90,6 +92,7 @@ mod live;
 mod long_run;
 pub mod measure;
 mod node;
+mod node_list;
 mod nodes;
 #[doc(hidden)]
 pub mod operations;
@@ -100,6 +103,8 @@ mod progress;
 pub mod result;
 mod roles;
 mod run;
+mod run_arguments;
+mod run_report;
 pub mod scenarios;
 mod search;
 mod setup;
@@ -111,11 +116,13 @@ mod sync;
 #[doc(hidden)]
 pub mod system;
 mod test_case;
+mod tool;
+mod worlds;
 
 pub use bounds::{Bounds, in_range, keep_links_reliable, reliable_fifo};
 pub use custom_commands::{block_on, fresh_seed};
 pub use node::{NodeArgs, delay, run_node};
-pub use nodes::{NodeInfo, NodeList};
+pub use node_list::{NodeInfo, NodeList};
 #[doc(hidden)]
 pub use operations::time_series;
 #[doc(inline)]

@@ -89,7 +89,7 @@ fn parse_node_seed(text: &str) -> Result<u64, String> {
 /// Runs one node until it exits.
 pub(super) fn node(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let protocol =
-        super::run::protocol_of(shell, arguments.protocol.as_deref(), arguments.experiment.as_deref())?;
+        super::shell::protocol_of(shell, arguments.protocol.as_deref(), arguments.experiment.as_deref())?;
     if let (Some(options), Some(roles)) = (&arguments.options, &arguments.roles) {
         crate::local::process::todo::report_to_parent();
         let setup = serde_json::from_str(roles).and_then(|json| (protocol.from_json)(&json));

@@ -5,12 +5,12 @@ use super::bounds::Bounds;
 use super::clocks::ClockFilter;
 use super::experiment::with_changes;
 use super::links::LinkCounts;
-use super::measure::Measure;
-use super::operations::{Log, NodeLocations, Recorder, Recording, Reporting, Sources, Times};
+use super::operations::{Log, Recorder, Sources, Times};
 use super::progress::{Folds, Progress};
 use super::setup::{Outputs, Setup};
 use super::test_case::TestCase;
 use super::{fault_notes, faults, long_run};
+use crate::lab::conditions::Conditions;
 use crate::local::process::child::{Ended, play_reporting_leadership, serve_member};
 use crate::local::process::cluster::Membership;
 use crate::local::process::node::{NodeError, Options};
@@ -18,8 +18,7 @@ use crate::local::process::peers::Host;
 use crate::local::record::replay::{Replay, Replayed};
 use crate::local::run::live_run::RunEvent;
 use crate::local::run::notes::Notes;
-use crate::local::run::targets::{Planned, expand};
-use crate::local::wire::transport::TransportKind;
+use crate::local::run::targets::Planned;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use simnet_core::campaign::Trial;
@@ -27,48 +26,12 @@ use simnet_core::checked::AnyQuestion;
 use simnet_core::cluster::Roster;
 use simnet_core::monitor::Judgement;
 use simnet_core::sim::{Run, TimedOutput};
-use simnet_core::swarm::Storm;
 use simnet_core::topology::Placed;
 use simnet_core::trace::Trace;
 use simnet_core::{NodeId, Tally, Time};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-
-/// The protocol-independent settings of an experiment, resolved for the world in which it runs.
-pub(super) struct Conditions {
-    pub storm: Storm,
-    /// The time limit of the run.
-    pub limit: Duration,
-    pub transport: TransportKind,
-    pub placed: Option<Placed>,
-    pub locations: NodeLocations,
-    /// The maximum message delay, or `None` if messages can be lost or delayed without bound.
-    pub longest: Option<Duration>,
-    pub measure: Measure,
-    /// Whether the report includes the requests and faults over time.
-    pub with_series: bool,
-    /// Whether all nodes read the same clock.
-    pub shares_clock: bool,
-}
-
-impl Conditions {
-    /// Returns the faults of `storm`, without ranges of nodes.
-    fn faults(&self) -> Vec<Planned> {
-        expand(&self.storm.plan, &self.locations.names)
-    }
-
-    /// Returns `storm` with `faults` as its plan.
-    fn storm_with(&self, faults: &[Planned]) -> Storm {
-        Storm { plan: faults::plan_of(faults), ..self.storm.clone() }
-    }
-
-    fn times(&self, recording: &Recording) -> Times {
-        let reporting =
-            Reporting { has_several_clocks: !self.shares_clock, ..self.measure.reporting(self.with_series) };
-        Times::of(recording, &self.locations, reporting)
-    }
-}
 
 /// The parts of a report that depend on the lab's types.
 pub(super) struct RunSummary {

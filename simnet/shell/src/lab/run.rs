@@ -1,166 +1,36 @@
 //! The `run` command, which runs one experiment in one world. The `course` tool depends on its JSON report.
 
+use super::conditions::Conditions;
 use super::experiment::{self, read};
 use super::ignored_keys::Keys;
 use super::operations::NodeLocations;
-use super::roles::{Conditions, Roles, RunSummary};
-use super::shell::{Protocol, Shell};
+use super::roles::{Roles, RunSummary};
+use super::shell::Shell;
 use super::test_case::longest_delay;
-use super::{faults, links, live, long_run, result};
-use crate::local::run::docker::Docker;
-use crate::local::run::kubernetes::{Kubernetes, Resources, Settings, Target};
+use super::{faults, links, live, long_run};
+use crate::lab::experiment::{DEFAULT_SEED, shown};
+use crate::lab::run_arguments::Arguments;
+use crate::lab::run_report;
+use crate::lab::shell::protocol_of;
+use crate::lab::tool::{exit_when_tool_dies, is_run_by_tool};
+use crate::lab::worlds::{check_exec, in_real_world};
+use crate::local::run::kubernetes::{Kubernetes, Settings, Target};
 #[cfg(unix)]
 use crate::local::run::mininet::{self, Entered};
 use crate::local::run::notes::Notes;
-use crate::local::run::world::{ThisMachine, World};
-use crate::local::wire::transport::TransportKind;
+use crate::local::run::world::World;
 use anyhow::{Context, anyhow, bail};
 use serde::Deserialize;
 use simnet_core::WorldKind;
-use simnet_core::campaign::{Trial, parse_seed, write_trace};
+use simnet_core::campaign::{Trial, write_trace};
 use simnet_core::delay::Delay;
 use simnet_core::report::{RunReport, real_us_since, wall_clock};
 use simnet_core::text::warn;
-use simnet_core::topology::Placed;
 #[cfg(unix)]
 use simnet_core::topology::{Placement, Topology};
-use simnet_core::trace::Name;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
-
-/// The seed to use if neither the command line nor the experiment gives one.
-pub(super) const DEFAULT_SEED: u64 = 7;
-
-#[derive(clap::Args)]
-pub(super) struct Arguments {
-    /// Where to run: sim, local, docker, mininet or kubernetes
-    #[arg(long, value_name = "WORLD", default_value = "sim")]
-    pub on: WorldKind,
-    /// The protocol [default: the experiment's, or else the lab's first]
-    #[arg(long)]
-    protocol: Option<String>,
-    /// The experiment file, which sets roles, network, faults and limit (TOML or JSON)
-    #[arg(long, value_name = "FILE")]
-    experiment: Option<PathBuf>,
-    /// The seed: a 64-bit number, decimal or 0x… [default: the experiment's, or else 7]
-    #[arg(long, value_parser = parse_seed, allow_hyphen_values = true)]
-    seed: Option<u64>,
-    /// Write the trace of the run to this file
-    #[arg(long, value_name = "FILE")]
-    pub trace: Option<PathBuf>,
-    /// Write the run's requests and deliveries to this file, as CSV
-    #[arg(long, value_name = "FILE")]
-    pub operations: Option<PathBuf>,
-    /// Print the report as one JSON object on the last line
-    #[arg(long)]
-    pub json: bool,
-    /// The transport: tcp, udp, zmq or datagram [default: the one that the protocol is designed for]. In the
-    /// simulator, it sets the maximum message size
-    #[arg(long)]
-    transport: Option<TransportKind>,
-    /// With real sockets: delay each message by a random time of up to this many milliseconds
-    #[arg(short, long, default_value_t = 0, value_name = "MS")]
-    pub delay: u64,
-    /// With real sockets: repeat the run with consecutive seeds, and exit with the highest status
-    #[arg(short, long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
-    pub iterations: u64,
-    /// With real sockets: SIGKILL each node after its first message of this type has been delivered, then
-    /// restart it from its data directory
-    #[arg(long, value_name = "MESSAGE")]
-    pub kill_after: Option<String>,
-    /// With --kill-after: restart on an empty data directory. The node loses its state, which the invariants
-    /// should detect
-    #[arg(long, alias = "forget", requires = "kill_after")]
-    pub wipe: bool,
-    /// On Mininet: also run a shell command on a host until the run ends, as in 'h2 ping h4'. Repeat the flag for
-    /// more commands
-    #[arg(long, value_name = "'HOST COMMAND'")]
-    exec: Vec<String>,
-    /// On Kubernetes: the container image with this program, as built by `docker/build` [default: course]
-    #[arg(long, value_name = "IMAGE")]
-    image: Option<String>,
-    /// On Kubernetes: the requests and limits of each pod, as in requests.cpu=100m,limits.memory=128Mi
-    #[arg(long, value_name = "KEY=QUANTITY,…")]
-    resources: Option<Resources>,
-    /// Internal: the Kubernetes context and namespace that `cargo course run` has announced
-    #[arg(long, hide = true)]
-    target: Option<Target>,
-    /// Internal: the checksum of the sources from which the image must have been built
-    #[arg(long, hide = true)]
-    sources: Option<String>,
-    /// Internal: add the requests and faults over time to the report, for `cargo course run --timeline`
-    #[arg(long, hide = true)]
-    time_series: bool,
-}
-
-/// Selects the protocol from `--protocol` and the experiment file, which must agree if both name one.
-pub(super) fn protocol_of<'a>(
-    shell: &'a Shell,
-    protocol: Option<&str>,
-    experiment: Option<&Path>,
-) -> anyhow::Result<&'a Protocol> {
-    /// Only this key is parsed, because the type of `[roles]` depends on the protocol.
-    #[derive(Deserialize)]
-    struct ProtocolOnly {
-        protocol: Option<serde_json::Value>,
-    }
-
-    let file = shown(experiment);
-    let value = match experiment {
-        Some(path) => read::<ProtocolOnly>(path)?.protocol,
-        None => None,
-    };
-    let from_file = match value {
-        None => None,
-        Some(serde_json::Value::String(name)) => Some(shell.find(Some(&name)).context(file.clone())?),
-        Some(other) => bail!("{file}: protocol must be a string, got {other}"),
-    };
-    let from_flag = protocol.map(|name| shell.find(Some(name))).transpose()?;
-
-    match (from_flag, from_file) {
-        (Some(from_flag), Some(from_file)) if from_flag.name != from_file.name => {
-            bail!(
-                "--protocol is {}, but {file} specifies {}; next: remove one of the two",
-                from_flag.name,
-                from_file.name
-            )
-        }
-        (Some(protocol), _) | (None, Some(protocol)) => Ok(protocol),
-        (None, None) => shell.find(None),
-    }
-}
-
-/// Returns the name by which error messages refer to the experiment.
-pub(super) fn shown(path: Option<&Path>) -> String {
-    match path {
-        Some(path) => experiment::users_file(path).display().to_string(),
-        None => "the experiment".to_string(),
-    }
-}
-
-/// The environment variable in which the `course` tool passes its process ID to this binary.
-const TOOL_PID_VAR: &str = "COURSE_TOOL";
-
-/// Returns whether the `course` tool has started this process.
-pub(super) fn is_run_by_tool() -> bool {
-    std::env::var_os(TOOL_PID_VAR).is_some()
-}
-
-/// Asks the kernel to terminate this process when the `course` tool dies, even from SIGKILL. Otherwise the
-/// nodes would keep running until the experiment ends.
-pub(super) fn exit_when_tool_dies() {
-    #[cfg(target_os = "linux")]
-    {
-        use rustix::process::{Signal, getppid, set_parent_process_death_signal};
-        let tool = std::env::var(TOOL_PID_VAR).ok().and_then(|tool| tool.parse().ok());
-        // To enter a network namespace, this binary starts a second copy of itself. That copy is not a child
-        // of the tool, and exits with the first copy instead.
-        if tool.is_some() && tool == getppid().map(|parent| parent.as_raw_nonzero().get()) {
-            let _ = set_parent_process_death_signal(Some(Signal::TERM));
-        }
-    }
-}
 
 /// Runs the experiment and prints its report.
 pub(super) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
@@ -234,7 +104,7 @@ pub(super) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
     match &arguments.on {
         WorldKind::Sim => {
             // A report for people follows at once, and it lists the notes.
-            let is_quiet = is_run_by_tool() || result::is_interactive(arguments);
+            let is_quiet = is_run_by_tool() || run_report::is_interactive(arguments);
             let mut notes = Notes { is_quiet, ..Notes::default() };
             notes.add_all(known_notes);
             simulated(shell, arguments, roles, conditions, seed, notes)
@@ -270,14 +140,6 @@ fn kubernetes(shell: &Shell, arguments: &Arguments, limit: Duration) -> anyhow::
     Kubernetes::new(settings).context("cannot install signal handlers")
 }
 
-/// Checks that `world` has hosts for the `commands` of `--exec`.
-pub(super) fn check_exec(commands: &[String], world: &WorldKind) -> anyhow::Result<()> {
-    if !commands.is_empty() && *world != WorldKind::Mininet {
-        bail!("--exec needs the hosts of the mininet world, got the world {world}; next: pass --on mininet");
-    }
-    Ok(())
-}
-
 /// Returns the notes on the keys of the experiment at `path` that have no effect in `world` or with `roles`.
 fn notes_on_keys(path: Option<&Path>, world: &WorldKind, roles: &dyn Roles) -> anyhow::Result<Vec<String>> {
     let keys = Keys::read(path)?;
@@ -287,37 +149,6 @@ fn notes_on_keys(path: Option<&Path>, world: &WorldKind, roles: &dyn Roles) -> a
         notes.extend(keys.note(&overridden, &format!("roles.{overriding} takes precedence")));
     }
     Ok(notes)
-}
-
-/// Calls `run` with `world`, whose nodes are on this machine. On Mininet, a copy of this program
-/// makes that call inside the network of `placed`, or else of one switch, beside the `commands` of `--exec`.
-#[cfg_attr(not(unix), allow(unused_variables))]
-pub(super) fn in_real_world(
-    world: &WorldKind,
-    placed: Option<Placed>,
-    nodes: &[Name],
-    seed: u64,
-    commands: &[String],
-    run: impl FnOnce(&mut dyn World) -> anyhow::Result<ExitCode>,
-) -> anyhow::Result<ExitCode> {
-    match world {
-        WorldKind::Local => run(&mut ThisMachine),
-        WorldKind::Docker => run(&mut Docker::new()),
-        #[cfg(unix)]
-        WorldKind::Mininet => {
-            let placed = match placed {
-                Some(placed) => placed,
-                None => Topology::default()
-                    .place(&Placement::default(), nodes, seed)
-                    .map_err(anyhow::Error::msg)?,
-            };
-            match mininet::enter_with_commands(&placed, commands)? {
-                Entered::Inside(mut world) => run(&mut world),
-                Entered::Ended(status) => Ok(ExitCode::from(status)),
-            }
-        }
-        other => bail!("the world `{other}` is not available on this operating system"),
-    }
 }
 
 fn simulated(
@@ -336,7 +167,7 @@ fn simulated(
         conditions.storm.weather.delay = Delay::NONE;
     }
     let is_recorded =
-        arguments.trace.is_some() || result::is_drawn(arguments, conditions.locations.names.len());
+        arguments.trace.is_some() || run_report::is_drawn(arguments, conditions.locations.names.len());
     let (sim, RunSummary { done, outcome, times, log, waits }, link_counts) =
         long_run::watch(conditions.limit, || {
             roles.simulate(&conditions, &Trial::new(seed, is_recorded), &mut notes)
@@ -356,7 +187,7 @@ fn simulated(
     let mut report = times.in_report(report);
     links::report_counts(&link_counts, &mut report.more);
     report.more.insert("notes".to_string(), notes.all.into());
-    Ok(ExitCode::from(result::print_report(shell, arguments, &report, recorded.as_ref())))
+    Ok(ExitCode::from(run_report::print_report(shell, arguments, &report, recorded.as_ref())))
 }
 
 /// Adds a note for each given flag that has no effect in the simulator.

@@ -2,13 +2,13 @@
 
 use super::setup::Setup;
 use super::shell::Shell;
+use crate::lab::shell::Clusters;
 use anyhow::{Context, bail};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
-use simnet_core::adversary::{Adversary, AnyTarget, Counterexample, EVENTS_PER_SEED, Finding};
+use simnet_core::adversary::{Adversary, Counterexample, EVENTS_PER_SEED, Finding};
 use simnet_core::campaign::{TestId, failures_dir, parse_seed, write_trace};
 use simnet_core::page::{self, Explained};
-use simnet_core::random::{Purpose, Random};
 use simnet_core::report::{INVARIANT_VIOLATED, UNDECIDED, print_line};
 use simnet_core::text::{self, plural};
 use simnet_core::{Violation, diagram, panics};
@@ -42,27 +42,6 @@ pub(super) struct Arguments {
     json: bool,
 }
 
-/// The clusters of one protocol, by seed.
-#[derive(Clone, Copy)]
-pub(super) struct Clusters {
-    target: fn(u64) -> AnyTarget,
-    /// Returns the cluster's `[roles]` table.
-    roles: fn(u64) -> serde_json::Result<Value>,
-}
-
-impl Clusters {
-    pub fn of<S: Setup>() -> Self {
-        Clusters {
-            target: |seed| draw::<S>(seed).target().into(),
-            roles: |seed| serde_json::to_value(draw::<S>(seed)),
-        }
-    }
-}
-
-fn draw<S: Setup>(seed: u64) -> S {
-    S::draw_for_search(&mut Random::new(seed, Purpose::Swarm))
-}
-
 /// The result of the command.
 struct Report {
     status: u8,
@@ -76,7 +55,7 @@ pub(super) fn search(shell: &Shell, arguments: &Arguments) -> anyhow::Result<Exi
     let Some(clusters) = protocol.searched else {
         bail!("the protocol `{}` has no adversarial search; next: {} simulate", protocol.name, shell.name);
     };
-    super::run::exit_when_tool_dies();
+    super::tool::exit_when_tool_dies();
     let search = SearchCommand { shell, protocol: protocol.name, clusters };
 
     let report = match search.find(arguments) {

@@ -7,9 +7,10 @@ use super::super::account::{Account, Platform};
 use super::super::points::Points;
 use super::super::roster::Member;
 use super::super::score::SubmissionScore;
-use super::super::{digest, timestamp};
+use super::super::timestamp;
 use super::history::History;
 use super::{GROUP_HINT, Gradebook};
+use crate::teach::grade::hashing::digest;
 use anyhow::Result;
 
 /// The scores for one platform.

@@ -3,9 +3,10 @@
 //! A platform shows the feedback on a group's upload to every member. There is therefore one report per upload, and it
 //! has only what is the same for all members.
 
-use super::super::account::{Account, Attachment, Platform, StudentKey};
+use super::super::account::{Account, Platform, StudentKey};
 use super::super::score::{FIRST_FORMAT_WITH_ATTACHMENT, SubmissionScore};
 use super::{GROUP_HINT, Gradebook};
+use crate::teach::grade::write::reports_archive::Report;
 use course_run::show;
 
 /// The remark in a group's report that lacks the manual points.
@@ -19,16 +20,6 @@ pub struct Feedback<'a> {
     pub reports: Vec<Report>,
     /// The rows whose report cannot be returned in full, although they have a score.
     pub problems: Vec<(Problem, &'a SubmissionScore)>,
-}
-
-/// The report on one upload.
-pub struct Report {
-    /// The student or group, as the platform's download names them.
-    pub account: Account,
-    /// The file to which Canvas attaches the report. It is `None` in Moodle.
-    pub attachment: Option<Attachment>,
-    /// What the report shows.
-    pub score: SubmissionScore,
 }
 
 /// The reason why a report cannot be returned in full.

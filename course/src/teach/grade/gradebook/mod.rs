@@ -17,7 +17,7 @@ use super::points::Points;
 use super::roster::{Member, Roster, Worksheet, is_named_after, simplified};
 use super::score::{HELD_BACK, SubmissionScore};
 use super::standard::Standard;
-use super::uploads::{Upload, UploadedFile};
+use super::upload::{Upload, UploadedFile};
 use super::write;
 use crate::learn::selection::Selection;
 use anyhow::{Context, Result, bail};

@@ -7,6 +7,7 @@ use super::account::StudentKey;
 use super::points::Points;
 use super::roster::{Roster, simplified};
 use super::score::SubmissionScore;
+use crate::teach::grade::score::{Item, ManualScore};
 use anyhow::{Context, Result, bail, ensure};
 use parse::Sheet;
 use serde::{Deserialize, Serialize};
@@ -32,47 +33,7 @@ struct Entry {
     score: ManualScore,
 }
 
-/// The manual points of one student.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ManualScore {
-    /// One item for each column of points.
-    pub items: Vec<Item>,
-    /// The instructor's comments, one per line.
-    pub comment: String,
-}
-
-/// Something that is graded by hand, such as the design or a late penalty.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Item {
-    /// The column's heading, without its maximum.
-    pub name: String,
-    /// The points, or `None` if the cell is empty.
-    pub points: Option<Points>,
-    /// The amount that this item adds to the maximum score, or `None` for a bonus or a penalty.
-    pub possible: Option<Points>,
-}
-
 impl ManualScore {
-    /// Returns the sum of the points, or `None` if the student has none.
-    pub fn points(&self) -> Option<Points> {
-        self.items.iter().filter_map(|item| item.points).reduce(|sum, points| sum + points)
-    }
-
-    /// Returns the amount that the items add to the maximum score.
-    pub fn possible(&self) -> Points {
-        self.items.iter().filter_map(|item| item.possible).fold(Points::ZERO, |sum, points| sum + points)
-    }
-
-    /// Whether an item that counts towards the maximum has no points yet.
-    pub fn is_incomplete(&self) -> bool {
-        self.items.iter().any(|item| item.possible.is_some() && item.points.is_none())
-    }
-
-    /// Whether the instructor has entered nothing for this student.
-    pub fn is_empty(&self) -> bool {
-        self.points().is_none() && self.comment.is_empty()
-    }
-
     /// Adds one row of the file.
     fn add(&mut self, row: &parse::Row) -> Result<()> {
         for (item, points) in self.items.iter_mut().zip(&row.points) {

@@ -8,7 +8,8 @@
 use super::super::points::Points;
 use super::super::roster::parse::{self as roster, EMAIL_COLUMNS, ID_COLUMNS, NAME_COLUMNS};
 use super::super::roster::{read_text, simplified};
-use super::{Item, headings};
+use super::headings;
+use crate::teach::grade::score::Item;
 use anyhow::{Context, Result, bail, ensure};
 use std::path::Path;
 

@@ -2,9 +2,9 @@
 //! invariant, space-time diagram and replay command.
 
 use super::super::design;
-use super::super::manual::ManualScore;
 use super::super::score::{SubmissionScore, Verdict};
 use crate::learn::selection::Selection;
+use crate::teach::grade::score::ManualScore;
 use course_run::lab::Lab;
 use simnet::page::escape_html;
 

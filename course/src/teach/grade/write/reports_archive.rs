@@ -10,9 +10,10 @@
 
 use super::super::account::{Account, Attachment, Platform};
 use super::super::archive;
-use super::super::gradebook::feedback::Report;
 use super::page;
 use crate::learn::selection::Selection;
+use crate::teach::grade::account::{Account, Attachment, Platform};
+use crate::teach::grade::score::SubmissionScore;
 use crate::tree::{self, File, Tree};
 use anyhow::Result;
 use course_run::show;
@@ -133,4 +134,14 @@ fn moodle_name(account: &Account) -> String {
     // Moodle expects the ID after the first underscore. Versions before 4.1 also need the folder's last underscore.
     let name = account.name.replace(['_', '/', '\\'], " ");
     format!("{name}_{}_assignsubmission_file_/{PAGE}", account.id)
+}
+
+/// The report on one upload.
+pub struct Report {
+    /// The student or group, as the platform's download names them.
+    pub account: Account,
+    /// The file to which Canvas attaches the report. It is `None` in Moodle.
+    pub attachment: Option<Attachment>,
+    /// What the report shows.
+    pub score: SubmissionScore,
 }

@@ -2,15 +2,17 @@
 
 use super::node::Finished;
 use super::{Client, Programs, TRANSPORT, arrivals, names, print_json, read_checked};
-use crate::lab::experiment::{self, Claims, File};
+use crate::lab::experiment::{self, Claims, DEFAULT_SEED, File, shown};
 use crate::lab::ignored_keys::Keys;
 use crate::lab::measure::Measure;
 use crate::lab::operations::{NodeLocations, Recording, Times};
-use crate::lab::run::{DEFAULT_SEED, check_exec, exit_when_tool_dies, in_real_world, is_run_by_tool, shown};
+use crate::lab::tool::{exit_when_tool_dies, is_run_by_tool};
+use crate::lab::worlds::{check_exec, in_real_world};
 use crate::lab::{faults, links};
 use crate::local::process::node::{Options, unix_us};
+use crate::local::run::driver::Description;
 use crate::local::run::host_load::LoadMeter;
-use crate::local::run::live_run::{Description, RunEvent, play};
+use crate::local::run::live_run::{RunEvent, play};
 use crate::local::run::notes::Notes;
 use crate::local::run::world::World;
 use crate::local::wire::fault_injector::WireFaults;

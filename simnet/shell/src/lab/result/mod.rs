@@ -7,84 +7,21 @@ pub mod timeline;
 
 use super::measure::Unit;
 use super::operations::{Counts, Times};
-use super::run::Arguments;
-use super::shell::Shell;
 use outcome::Outcome;
 use serde_json::Value;
 use simnet_core::WorldKind;
 use simnet_core::delay::format_us;
-use simnet_core::diagram::{self, Options};
-use simnet_core::report::{INVARIANT_VIOLATED, RunReport, UNDECIDED, print_error};
-use simnet_core::text::{quoted, sanitize};
-use simnet_core::trace::Trace;
+use simnet_core::report::{INVARIANT_VIOLATED, UNDECIDED};
+use simnet_core::text::sanitize;
 use std::collections::BTreeSet;
-use std::io::{self, IsTerminal, Write, stdout};
+use std::io::{IsTerminal, Write};
 
-/// The largest cluster that gets a diagram. More nodes do not fit side by side, and tracing them would take
-/// longer than the run.
-const MAX_DIAGRAM_NODES: usize = 60;
 /// The maximum number of rows in the latency table.
 const MAX_LATENCY_ROWS: usize = 16;
 /// The table omits the throughput of a run with fewer requests, because it would say little.
 const MIN_REQUESTS_FOR_RATE: u64 = 20;
-/// The approximate maximum height of the diagram, in lines.
-const DIAGRAM_LINES: usize = 200;
 /// The end of a warning about an overloaded host.
 pub const OVERLOAD_REMEDY: &str = "next: stop other programs, or use fewer nodes or more CPUs";
-
-/// Returns whether a run with this many nodes is printed with a diagram, and so must be traced.
-pub(super) fn is_drawn(arguments: &Arguments, nodes: usize) -> bool {
-    is_interactive(arguments) && nodes <= MAX_DIAGRAM_NODES
-}
-
-/// Returns whether the report is for a person: stdout is a terminal and `--json` was not given.
-pub(super) fn is_interactive(arguments: &Arguments) -> bool {
-    !arguments.json && stdout().is_terminal()
-}
-
-/// Prints the report of a run, with tables and a diagram if stdout is a terminal. Returns the exit status.
-pub(super) fn print_report(
-    shell: &Shell,
-    arguments: &Arguments,
-    report: &RunReport<'_>,
-    trace: Option<&Trace>,
-) -> u8 {
-    let outcome = outcome::parse(&report.to_json().to_string());
-    if !is_interactive(arguments) {
-        return report.print(arguments.json);
-    }
-    let Ok(outcome) = outcome else { return report.print(arguments.json) };
-
-    let status = report.status();
-    let mut text = String::new();
-    if let Some(trace) = trace
-        && trace.header.nodes.len() <= MAX_DIAGRAM_NODES
-    {
-        let width = terminal::width();
-        let color = terminal::use_color(&stdout());
-        text.push_str(&diagram::render(trace, &Options { width, color, max_lines: Some(DIAGRAM_LINES) }));
-        text.push_str(&timeline::timeline(&outcome, Some(trace)));
-    }
-    text.push_str(&page(shell.about, &outcome, status));
-
-    // Rebuild this command line, so that the suggested commands repeat the same run.
-    let flags = std::env::args_os().skip(1);
-    let flags: Vec<String> = flags.map(|flag| quoted(&flag).into_owned()).collect();
-    let command_line = format!("{} {}", shell.name, flags.join(" "));
-    text.push_str(&match &arguments.trace {
-        Some(path) => format!("\nopen in a browser: course replay {}\n", quoted(path)),
-        None => format!("\nrecord a trace: {command_line} --trace run.jsonl\n"),
-    });
-    text.push_str(&format!("print as JSON: {command_line} --json\n"));
-
-    match stdout().write_all(text.as_bytes()) {
-        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-            print_error(format_args!("cannot write to stdout: {error}"));
-            simnet_core::report::USAGE_ERROR
-        }
-        _ => status,
-    }
-}
 
 /// Formats the result tables of a run. `title` is the lab's title, and `status` is the run's exit status.
 ///

@@ -3,7 +3,7 @@
 
 mod actions;
 pub mod docker;
-mod driver;
+pub(crate) mod driver;
 mod external;
 pub mod host_load;
 #[cfg(feature = "lab")]

@@ -1,0 +1,93 @@
+//! Writes the files of a whole class from its gradebook. [`write`](super::write) lists them.
+
+use crate::teach::grade::gradebook::{Gradebook, history};
+use crate::teach::grade::not_graded;
+use crate::teach::grade::score::SubmissionScore;
+use crate::teach::grade::write::{
+    STUDENT_FILES, csv, directory_name, json_or_remove, junit, platforms, pretty_json, remove, report,
+    reports_archive, student, student_dir, table, write_atomically,
+};
+use anyhow::{Context, Result};
+use serde_json::{Value, json};
+use std::path::Path;
+
+/// Writes the files that cover the whole class to `out`.
+pub fn class(out: &Path, book: &Gradebook, rows: &[SubmissionScore]) -> Result<()> {
+    let lab = &book.selection.lab;
+    let all = &rows.iter().collect::<Vec<_>>();
+    let (graded, not_graded): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row.not_graded.is_none());
+    let results = json!({
+        "lab": lab.folder.name,
+        "title": lab.sheet.title,
+        "possible": lab.points(),
+        "selection": book.selection.argument(),
+        "assignment": book.assignment,
+        "standard": book.standard,
+        "students": graded.iter().copied().map(graded_row).collect::<Vec<_>>(),
+        "not_graded": not_graded.iter().copied().map(not_graded_row).collect::<Vec<_>>(),
+    });
+
+    // The archives are written when a run ends. One that is interrupted must not leave those of earlier scores.
+    reports_archive::remove(out)?;
+    // The history comes first, so that it has every score that can be imported.
+    let history = book.history_with(rows)?;
+    json_or_remove(&out.join(history::FILE), &history, history.is_empty())?;
+    write_atomically(&out.join("table.txt"), table::text(lab, all))?;
+    write_atomically(&out.join("grades.csv"), csv::grades(lab, all))?;
+    for (file, text) in
+        [("canvas.csv", platforms::canvas(book, rows)?), ("moodle.csv", platforms::moodle(book, rows)?)]
+    {
+        if let Some(text) = text {
+            write_atomically(&out.join(file), &text)?;
+        }
+    }
+    write_atomically(&out.join("tests.csv"), csv::tests(&graded))?;
+    write_atomically(&out.join("results.json"), pretty_json(&results)?)?;
+    write_atomically(&out.join("junit.xml"), junit::text(&graded))
+}
+
+fn graded_row(row: &SubmissionScore) -> Value {
+    let mut value = json!(row);
+    value["total"] = json!(row.total());
+    value["total_possible"] = json!(row.total_possible());
+    value
+}
+
+fn not_graded_row(row: &SubmissionScore) -> Value {
+    json!({ "student": row.student, "account": row.account, "reason": row.not_graded, "datetime": row.datetime })
+}
+
+/// Rewrites the students' reports with their manual points, and removes the outdated ones once the class has a newer
+/// result.
+///
+/// A member of a group and a student who submitted nothing have no upload of their own. They get a report only if the
+/// instructor has entered something for them.
+pub fn reports(out: &Path, book: &Gradebook, rows: &[SubmissionScore]) -> Result<()> {
+    for student in book.superseded_uploads() {
+        for file in STUDENT_FILES.into_iter().filter(|file| *file != "marks.json") {
+            remove(&student_dir(out, student).join(file))?;
+        }
+    }
+
+    for score in book.current_scores() {
+        // The result was outdated, but the change has been undone.
+        let dir = student_dir(out, &score.student);
+        if dir.join("marks.json").exists() && !dir.join("index.html").exists() {
+            student(&dir, book.selection, score)?;
+        }
+    }
+
+    for row in rows.iter().filter(|row| row.not_graded.is_none()) {
+        if let Some(score) = book.score_of_upload(&row.student) {
+            let score = SubmissionScore { manual: row.manual.clone(), ..score.clone() };
+            report(&student_dir(out, &row.student), book.selection, &score)?;
+            continue;
+        }
+        let dir = student_dir(out, &directory_name(&row.student));
+        let had_report = dir.join("index.html").exists() && !dir.join("marks.json").exists();
+        if had_report || row.manual.as_ref().is_some_and(|manual| !manual.is_empty()) {
+            report(&dir, book.selection, row)?;
+        }
+    }
+    Ok(())
+}

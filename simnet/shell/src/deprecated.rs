@@ -167,7 +167,10 @@ pub mod local_transport {
 
 #[cfg(feature = "lab")]
 pub mod lab {
-    use crate::lab::{NodeArgs, Progress, Setup, TestCase};
+    use crate::lab::commands::node::NodeArgs;
+    use crate::lab::protocol::progress::Progress;
+    use crate::lab::protocol::setup::Setup;
+    use crate::lab::protocol::test_case::TestCase;
     use crate::local::process::peers::Host;
     use simnet_core::campaign::Trial;
     use simnet_core::sim::{Sim, TimedOutput};
@@ -191,18 +194,18 @@ pub mod lab {
     pub type Span = crate::lab::operations::LatencySummary;
     #[doc(hidden)]
     #[deprecated(note = "renamed to `NodeInfo`")]
-    pub type Listed = crate::lab::NodeInfo;
+    pub type Listed = crate::lab::experiment::node_list::NodeInfo;
 
     #[doc(hidden)]
     #[deprecated(note = "renamed to `reliable_fifo`")]
     pub fn in_order() -> NetworkConditions {
-        crate::lab::reliable_fifo()
+        crate::lab::protocol::bounds::reliable_fifo()
     }
 
     #[doc(hidden)]
     #[deprecated(note = "renamed to `keep_links_reliable`")]
     pub fn never_lost(storm: &mut Storm) {
-        crate::lab::keep_links_reliable(storm);
+        crate::lab::protocol::bounds::keep_links_reliable(storm);
     }
 
     #[doc(hidden)]
@@ -215,7 +218,7 @@ pub mod lab {
         hosts: &[Host],
         arguments: &NodeArgs,
     ) -> anyhow::Result<std::process::ExitCode> {
-        crate::lab::run_node(lab, setup, me, listen, hosts, arguments)
+        crate::lab::commands::node::run_node(lab, setup, me, listen, hosts, arguments)
     }
 
     impl<S: Setup> TestCase<S> {

@@ -73,63 +73,41 @@
 //! [`programs::Programs`] instead of [`Setup`].
 
 pub use crate::deprecated::lab::*;
-mod bounds;
-mod check;
-mod clocks;
-mod conditions;
-pub mod conformance;
-mod custom_commands;
-mod dispatch;
+pub(crate) mod commands;
+pub(crate) mod execution;
 pub mod experiment;
-mod fault_notes;
-mod faults;
-#[doc(hidden)]
-pub mod hand_calculation;
-mod ignored_keys;
-#[doc(hidden)]
-pub mod links;
-mod live;
-mod long_run;
-pub mod measure;
-mod node;
-mod node_list;
-mod nodes;
 #[doc(hidden)]
 pub mod operations;
-mod position;
 pub mod programs;
-mod progress;
+pub(crate) mod protocol;
 #[doc(hidden)]
 pub mod result;
-mod roles;
-mod run;
-mod run_arguments;
-mod run_report;
-pub mod scenarios;
-mod search;
-mod setup;
-mod shell;
-mod simulate;
-mod startup;
-mod sync;
 #[cfg(unix)]
 #[doc(hidden)]
 pub mod system;
-mod test_case;
-mod tool;
-mod worlds;
+pub(crate) mod testing;
 
-pub use bounds::{Bounds, in_range, keep_links_reliable, reliable_fifo};
-pub use custom_commands::{block_on, fresh_seed};
-pub use node::{NodeArgs, delay, run_node};
-pub use node_list::{NodeInfo, NodeList};
+pub use commands::custom_commands::{block_on, fresh_seed};
+pub use commands::node::{NodeArgs, delay, run_node};
+pub use commands::shell::{NoCommands, Shell};
+#[doc(hidden)]
+pub use experiment::links;
+#[doc(inline)]
+pub use experiment::measure;
+pub use experiment::node_list::{NodeInfo, NodeList};
+pub use experiment::sync::{MEASURED, measured_sync};
 #[doc(hidden)]
 pub use operations::time_series;
 #[doc(inline)]
 pub use operations::{Latencies, LatencySummary, LeaderFn, Leadership, Stopwatch, Throughput, Times};
-pub use progress::Progress;
-pub use setup::{GatewayOf, Outputs, Setup, facts, quotient};
-pub use shell::{NoCommands, Shell};
+pub use protocol::bounds::{Bounds, in_range, keep_links_reliable, reliable_fifo};
+pub use protocol::progress::Progress;
+pub use protocol::setup::{GatewayOf, Outputs, Setup, facts, quotient};
+pub use protocol::test_case::TestCase;
 pub use simnet_core::history::{Call, history_of};
-pub use sync::{MEASURED, measured_sync};
-pub use test_case::TestCase;
+#[doc(inline)]
+pub use testing::conformance;
+#[doc(hidden)]
+pub use testing::hand_calculation;
+#[doc(inline)]
+pub use testing::scenarios;

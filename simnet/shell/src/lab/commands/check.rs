@@ -1,8 +1,8 @@
 //! The `check` command, which model checks a small cluster within stated bounds.
 
-use super::bounds::in_range;
-use super::roles::Roles;
 use super::shell::{Protocol, Shell};
+use crate::lab::execution::roles::Roles;
+use crate::lab::protocol::bounds::in_range;
 use anyhow::bail;
 use clap::ArgMatches;
 use simnet_core::checked::{Duplicates, Order};
@@ -12,7 +12,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 #[derive(clap::Args)]
-pub(super) struct Arguments {
+pub(crate) struct Arguments {
     /// The protocol to check [default: the lab's first]
     #[arg(long)]
     protocol: Option<String>,
@@ -50,7 +50,7 @@ const MAX_NODES: u64 = 30;
 
 /// Returns the numeric parameters and limits of the small cluster that a protocol defines for model checking
 /// (`Setup::small`). Each one becomes a flag, as in `check --acceptors 3 --ballots 2`.
-pub(super) fn numeric_parameters(protocol: &Protocol) -> Vec<(String, u64)> {
+pub(crate) fn numeric_parameters(protocol: &Protocol) -> Vec<(String, u64)> {
     let small = (protocol.small)();
     let limits = small.bounds().limits.into_iter().map(|(name, max)| (name.to_string(), max));
     let roles = small.json().unwrap_or_default();
@@ -69,7 +69,7 @@ pub(super) fn numeric_parameters(protocol: &Protocol) -> Vec<(String, u64)> {
 
 /// Runs the model checker, and prints the bounds, the number of states and any violation. `flags` also
 /// contains the flags generated from [`numeric_parameters`].
-pub(super) fn check(shell: &Shell, arguments: &Arguments, flags: &ArgMatches) -> anyhow::Result<ExitCode> {
+pub(crate) fn check(shell: &Shell, arguments: &Arguments, flags: &ArgMatches) -> anyhow::Result<ExitCode> {
     let protocol = shell.find(arguments.protocol.as_deref())?;
     let setup = small_cluster(shell, protocol, arguments, flags)?;
 

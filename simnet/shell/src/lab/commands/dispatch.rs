@@ -1,10 +1,9 @@
 //! The entry point of a lab's binary, which combines the shared commands with the lab's own.
 
-use super::setup::Setup;
 use super::shell::Shell;
 use super::{check, node, nodes, position, run, search, simulate};
-use crate::lab::run_arguments;
-use crate::lab::setup::Setup;
+use crate::lab::commands::run_arguments;
+use crate::lab::protocol::setup::Setup;
 use crate::local::process::todo;
 use crate::local::run::kubernetes::agent;
 use anyhow::{Context, anyhow};

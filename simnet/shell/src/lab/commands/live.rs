@@ -1,14 +1,15 @@
 //! `run` in the worlds with real sockets. Each node runs as an OS process, and the recorded trace is then
 //! replayed against the same invariants as in the simulator.
 
-use super::conditions::Conditions;
 use super::node::delay;
-use super::roles::{Roles, RunSummary};
 use super::run_arguments::Arguments;
 use super::shell::Shell;
-use super::{clocks, links};
-use crate::lab::run_report;
-use crate::lab::worlds::MAX_PROCESSES;
+use crate::lab::commands::run_report;
+use crate::lab::execution::clocks;
+use crate::lab::execution::conditions::Conditions;
+use crate::lab::execution::roles::{Roles, RunSummary};
+use crate::lab::execution::worlds::MAX_PROCESSES;
+use crate::lab::experiment::links;
 use crate::local::process::node::Options;
 use crate::local::run::driver::Description;
 use crate::local::run::host_load::LoadMeter;
@@ -27,7 +28,7 @@ use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 /// Runs the experiment `--iterations` times and reports each run. Returns the highest exit status.
-pub(super) fn run(
+pub(crate) fn run(
     shell: &Shell,
     arguments: &Arguments,
     world: &mut dyn World,

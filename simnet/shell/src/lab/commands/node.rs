@@ -1,11 +1,11 @@
 //! The `node` command, which runs one node of a cluster in its own OS process. It is started either manually
 //! or by `run`.
 
-use super::experiment;
-use super::roles::{Roles, erased};
-use super::setup::Setup;
 use super::shell::Shell;
 use super::startup::Startup;
+use crate::lab::execution::roles::{Roles, erased};
+use crate::lab::experiment;
+use crate::lab::protocol::setup::Setup;
 use crate::local::process::child::Ended;
 use crate::local::process::node::{NodeError, Options};
 use crate::local::process::peers::{Host, PeerList};
@@ -25,7 +25,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 #[derive(clap::Args)]
-pub(super) struct Arguments {
+pub(crate) struct Arguments {
     /// The name of the node to run, such as a2
     #[arg(required_unless_present = "options")]
     name: Option<String>,
@@ -83,11 +83,11 @@ pub struct NodeArgs {
 
 /// Parses a number, or `random` for a seed that differs with every start.
 fn parse_node_seed(text: &str) -> Result<u64, String> {
-    if text == "random" { Ok(super::fresh_seed()) } else { parse_seed(text) }
+    if text == "random" { Ok(crate::lab::commands::custom_commands::fresh_seed()) } else { parse_seed(text) }
 }
 
 /// Runs one node until it exits.
-pub(super) fn node(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
+pub(crate) fn node(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let protocol =
         super::shell::protocol_of(shell, arguments.protocol.as_deref(), arguments.experiment.as_deref())?;
     if let (Some(options), Some(roles)) = (&arguments.options, &arguments.roles) {

@@ -1,9 +1,9 @@
 //! The `nodes` command, which lists the nodes of an experiment and the resources that they need. Deployment
 //! scripts use the list to start nodes in containers or on hosts.
 
-use super::experiment::{self, shown};
 use super::shell::{Shell, protocol_of};
-use crate::lab::node_list::{NodeInfo, NodeList};
+use crate::lab::experiment::node_list::{NodeInfo, NodeList};
+use crate::lab::experiment::{self, shown};
 use anyhow::anyhow;
 use serde::{Deserialize, Serialize};
 use simnet_core::NodeId;
@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 #[derive(clap::Args)]
-pub(super) struct Arguments {
+pub(crate) struct Arguments {
     /// The protocol [default: the experiment's, or else the lab's first]
     #[arg(long)]
     protocol: Option<String>,
@@ -25,7 +25,7 @@ pub(super) struct Arguments {
 }
 
 /// Prints the [`NodeList`] as JSON.
-pub(super) fn nodes(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
+pub(crate) fn nodes(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let path = arguments.experiment.as_deref();
     let protocol = protocol_of(shell, arguments.protocol.as_deref(), path)?;
     // Validate the whole experiment file, although only its `[roles]` table is used.

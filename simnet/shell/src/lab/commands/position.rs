@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 #[derive(clap::Args)]
-pub(super) struct Arguments {
+pub(crate) struct Arguments {
     /// The file with the request, which is replaced by the response
     file: PathBuf,
     /// The protocol, if the scenario names none [default: the lab's first]
@@ -16,7 +16,7 @@ pub(super) struct Arguments {
 }
 
 /// Answers one [`Request`].
-pub(super) fn position(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
+pub(crate) fn position(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let (request, scenario) = Request::read(&arguments.file)?;
     let protocol = shell.find(scenario.protocol().or(arguments.protocol.as_deref()))?;
     let mut roles = match scenario.roles() {

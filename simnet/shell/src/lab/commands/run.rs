@@ -1,19 +1,19 @@
 //! The `run` command, which runs one experiment in one world. The `course` tool depends on its JSON report.
 
-use super::conditions::Conditions;
-use super::experiment::{self, read};
-use super::ignored_keys::Keys;
-use super::operations::NodeLocations;
-use super::roles::{Roles, RunSummary};
+use super::live;
 use super::shell::Shell;
-use super::test_case::longest_delay;
-use super::{faults, links, live, long_run};
-use crate::lab::experiment::{DEFAULT_SEED, shown};
-use crate::lab::run_arguments::Arguments;
-use crate::lab::run_report;
-use crate::lab::shell::protocol_of;
-use crate::lab::tool::{exit_when_tool_dies, is_run_by_tool};
-use crate::lab::worlds::{check_exec, in_real_world};
+use crate::lab::commands::run_arguments::Arguments;
+use crate::lab::commands::run_report;
+use crate::lab::commands::shell::protocol_of;
+use crate::lab::execution::conditions::Conditions;
+use crate::lab::execution::roles::{Roles, RunSummary};
+use crate::lab::execution::tool::{exit_when_tool_dies, is_run_by_tool};
+use crate::lab::execution::worlds::{check_exec, in_real_world};
+use crate::lab::execution::{faults, long_run};
+use crate::lab::experiment::ignored_keys::Keys;
+use crate::lab::experiment::{self, DEFAULT_SEED, links, read, shown};
+use crate::lab::operations::NodeLocations;
+use crate::lab::protocol::test_case::longest_delay;
 use crate::local::run::kubernetes::{Kubernetes, Settings, Target};
 #[cfg(unix)]
 use crate::local::run::mininet::{self, Entered};
@@ -33,7 +33,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 /// Runs the experiment and prints its report.
-pub(super) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
+pub(crate) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let path = arguments.experiment.as_deref();
     let protocol = protocol_of(shell, arguments.protocol.as_deref(), path)?;
     check_exec(&arguments.exec, &arguments.on)?;

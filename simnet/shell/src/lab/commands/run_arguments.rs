@@ -8,7 +8,7 @@ use simnet_core::campaign::parse_seed;
 use std::path::PathBuf;
 
 #[derive(clap::Args)]
-pub(super) struct Arguments {
+pub(crate) struct Arguments {
     /// Where to run: sim, local, docker, mininet or kubernetes
     #[arg(long, value_name = "WORLD", default_value = "sim")]
     pub on: WorldKind,

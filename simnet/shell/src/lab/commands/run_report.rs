@@ -1,8 +1,8 @@
 //! Prints the report of the `run` command: as JSON, or in a terminal with a diagram and tables.
 
+use crate::lab::commands::run_arguments::Arguments;
+use crate::lab::commands::shell::Shell;
 use crate::lab::result::{outcome, page, terminal, timeline};
-use crate::lab::run_arguments::Arguments;
-use crate::lab::shell::Shell;
 use simnet_core::diagram::{self, Options};
 use simnet_core::report::{RunReport, print_error};
 use simnet_core::text::quoted;
@@ -17,17 +17,17 @@ const MAX_DIAGRAM_NODES: usize = 60;
 const DIAGRAM_LINES: usize = 200;
 
 /// Returns whether a run with this many nodes is printed with a diagram, and so must be traced.
-pub(super) fn is_drawn(arguments: &Arguments, nodes: usize) -> bool {
+pub(crate) fn is_drawn(arguments: &Arguments, nodes: usize) -> bool {
     is_interactive(arguments) && nodes <= MAX_DIAGRAM_NODES
 }
 
 /// Returns whether the report is for a person: stdout is a terminal and `--json` was not given.
-pub(super) fn is_interactive(arguments: &Arguments) -> bool {
+pub(crate) fn is_interactive(arguments: &Arguments) -> bool {
     !arguments.json && stdout().is_terminal()
 }
 
 /// Prints the report of a run, with tables and a diagram if stdout is a terminal. Returns the exit status.
-pub(super) fn print_report(
+pub(crate) fn print_report(
     shell: &Shell,
     arguments: &Arguments,
     report: &RunReport<'_>,

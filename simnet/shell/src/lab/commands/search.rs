@@ -1,8 +1,8 @@
 //! The `search` command, which runs the adversarial search on clusters that the lab generates.
 
-use super::setup::Setup;
 use super::shell::Shell;
-use crate::lab::shell::Clusters;
+use crate::lab::commands::shell::Clusters;
+use crate::lab::protocol::setup::Setup;
 use anyhow::{Context, bail};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
@@ -21,7 +21,7 @@ use std::time::Duration;
 const DIAGRAM_LINES: usize = 60;
 
 #[derive(clap::Args)]
-pub(super) struct Arguments {
+pub(crate) struct Arguments {
     /// The protocol to search [default: the lab's first]
     #[arg(long)]
     protocol: Option<String>,
@@ -50,12 +50,12 @@ struct Report {
 }
 
 /// Searches until the budget is spent or an invariant is violated, and prints the result.
-pub(super) fn search(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
+pub(crate) fn search(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let protocol = shell.find(arguments.protocol.as_deref())?;
     let Some(clusters) = protocol.searched else {
         bail!("the protocol `{}` has no adversarial search; next: {} simulate", protocol.name, shell.name);
     };
-    super::tool::exit_when_tool_dies();
+    crate::lab::execution::tool::exit_when_tool_dies();
     let search = SearchCommand { shell, protocol: protocol.name, clusters };
 
     let report = match search.find(arguments) {

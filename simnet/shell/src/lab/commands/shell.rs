@@ -1,11 +1,9 @@
 //! A lab's name and protocols, on which every shared command works.
 
-use super::experiment;
-use super::roles::{Roles, erased};
-use super::setup::Setup;
-use super::test_case::TestCase;
+use crate::lab::execution::roles::{Roles, erased};
 use crate::lab::experiment::{self, read, shown};
-use crate::lab::setup::Setup;
+use crate::lab::protocol::setup::Setup;
+use crate::lab::protocol::test_case::TestCase;
 use crate::local::wire::transport::TransportKind;
 use anyhow::{Context, anyhow, bail};
 use clap::{FromArgMatches, Subcommand};
@@ -20,14 +18,14 @@ use std::path::Path;
 
 /// A builder for a lab's command line. Add protocols to it, and then call [`main`](Self::main).
 pub struct Shell {
-    pub(super) lab: &'static str,
-    pub(super) name: &'static str,
-    pub(super) about: &'static str,
-    pub(super) protocols: Vec<Protocol>,
+    pub(crate) lab: &'static str,
+    pub(crate) name: &'static str,
+    pub(crate) about: &'static str,
+    pub(crate) protocols: Vec<Protocol>,
 }
 
 /// The constants and constructors of one [`Setup`], with its type erased.
-pub(super) struct Protocol {
+pub(crate) struct Protocol {
     pub name: &'static str,
     pub aliases: &'static [&'static str],
     pub transport: TransportKind,
@@ -89,7 +87,7 @@ impl Shell {
     }
 
     /// Finds a protocol by name or alias. Returns the first protocol if `name` is `None`.
-    pub(super) fn find(&self, name: Option<&str>) -> anyhow::Result<&Protocol> {
+    pub(crate) fn find(&self, name: Option<&str>) -> anyhow::Result<&Protocol> {
         let Some(name) = name else { return Ok(&self.protocols[0]) };
         let found = self.protocols.iter().find(|known| known.name == name || known.aliases.contains(&name));
         found.with_context(|| {
@@ -101,7 +99,7 @@ impl Shell {
 
 /// The clusters of one protocol, by seed.
 #[derive(Clone, Copy)]
-pub(super) struct Clusters {
+pub(crate) struct Clusters {
     pub target: fn(u64) -> AnyTarget,
     /// Returns the cluster's `[roles]` table.
     pub roles: fn(u64) -> serde_json::Result<Value>,
@@ -121,7 +119,7 @@ fn draw<S: Setup>(seed: u64) -> S {
 }
 
 /// Selects the protocol from `--protocol` and the experiment file, which must agree if both name one.
-pub(super) fn protocol_of<'a>(
+pub(crate) fn protocol_of<'a>(
     shell: &'a Shell,
     protocol: Option<&str>,
     experiment: Option<&Path>,

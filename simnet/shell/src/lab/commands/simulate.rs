@@ -14,7 +14,7 @@ use std::time::Duration;
 const ROUNDS: usize = 5;
 
 #[derive(clap::Args)]
-pub(super) struct Arguments {
+pub(crate) struct Arguments {
     /// The protocol to simulate [default: the lab's first]
     #[arg(long)]
     protocol: Option<String>,
@@ -38,7 +38,7 @@ pub(super) struct Arguments {
 }
 
 /// Runs the campaign and prints its coverage goals, faults, messages, and any violations with their seeds.
-pub(super) fn simulate(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
+pub(crate) fn simulate(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let protocol = shell.find(arguments.protocol.as_deref())?;
     let id = TestId { lab: shell.lab.to_string(), test: protocol.storm_test.to_string() };
     let run = |threads| campaign(protocol, &id, arguments, threads);

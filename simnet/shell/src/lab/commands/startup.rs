@@ -1,6 +1,6 @@
 //! Delays a manually started node until its cluster is ready, because containers start in any order.
 
-use super::roles::Roles;
+use crate::lab::execution::roles::Roles;
 use crate::local::process::child::Signals;
 use crate::local::process::dns;
 use crate::local::process::node::Options;
@@ -22,7 +22,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What a node waits for before it starts.
 #[derive(Debug)]
-pub(super) struct Startup {
+pub(crate) struct Startup {
     name: Name,
     /// The other nodes that are not clients.
     servers: Vec<(Name, Host)>,

@@ -5,13 +5,13 @@
 //! bug. A pass can miss only staleness that is shorter than the clocks' error.
 
 use super::conditions::Conditions;
-use super::operations::Times;
-use super::setup::Setup;
+use crate::lab::operations::Times;
+use crate::lab::protocol::setup::Setup;
 use simnet_core::monitor::{Coverage, Judgement, Monitor, MonitorEvent, Nodes, Violation};
 use simnet_core::{Process, Time};
 
 /// A monitor that withholds the violations that differing clocks can explain.
-pub(super) struct ClockFilter<M> {
+pub(crate) struct ClockFilter<M> {
     monitor: M,
     /// See [`Setup::real_time_invariants`].
     unverifiable: Vec<&'static str>,
@@ -77,7 +77,7 @@ impl<P: Process, M: Monitor<P>> Monitor<P> for ClockFilter<M> {
 }
 
 /// Returns the note that marks the measures that compare two clocks.
-pub(super) fn note(times: &Times) -> String {
+pub(crate) fn note(times: &Times) -> String {
     let named: String = times.two_clocks.iter().map(|name| format!("`{name}`, ")).collect();
     format!(
         "these measures, and any results derived from them, compare two clocks: {named}the times since the run's start"

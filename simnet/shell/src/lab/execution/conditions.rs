@@ -1,7 +1,7 @@
 //! The settings of one run that do not depend on the protocol.
 
-use crate::lab::faults;
-use crate::lab::measure::Measure;
+use crate::lab::execution::faults;
+use crate::lab::experiment::measure::Measure;
 use crate::lab::operations::{NodeLocations, Recording, Reporting, Times};
 use crate::local::run::targets::{Planned, expand};
 use crate::local::wire::transport::TransportKind;
@@ -10,7 +10,7 @@ use simnet_core::topology::Placed;
 use std::time::Duration;
 
 /// The protocol-independent settings of an experiment, resolved for the world in which it runs.
-pub(super) struct Conditions {
+pub(crate) struct Conditions {
     pub storm: Storm,
     /// The time limit of the run.
     pub limit: Duration,

@@ -7,12 +7,12 @@ use simnet_core::monitor::Judgement;
 use simnet_core::sim::Results;
 
 /// Returns whether this run is a part of a study, in which a fault may happen to have no effect.
-pub(super) fn is_in_study() -> bool {
+pub(crate) fn is_in_study() -> bool {
     std::env::var_os("COURSE_STUDY").is_some_and(|value| value == "true")
 }
 
 /// Returns a note for each of `faults` that began but had no effect. `cuts` is the verdict on the link cuts.
-pub(super) fn without_effect(faults: &[Planned], results: &Results<'_>, cuts: &Judgement) -> Vec<String> {
+pub(crate) fn without_effect(faults: &[Planned], results: &Results<'_>, cuts: &Judgement) -> Vec<String> {
     let idle = results.idle_faults();
     let mut notes = Vec::new();
     for planned in faults.iter().filter(|planned| planned.scheduled.at.0 <= results.now.as_micros()) {
@@ -35,7 +35,7 @@ pub(super) fn without_effect(faults: &[Planned], results: &Results<'_>, cuts: &J
 }
 
 /// Returns a note for each of `faults` that has lost messages of a stream, which real TCP would have retransmitted.
-pub(super) fn unlike_tcp(faults: &[Planned], end_us: u64) -> Vec<String> {
+pub(crate) fn unlike_tcp(faults: &[Planned], end_us: u64) -> Vec<String> {
     let mut notes = Vec::new();
     for planned in faults.iter().filter(|planned| planned.scheduled.at.0 <= end_us) {
         let Scheduled { fault, late, lasts, .. } = &planned.scheduled;

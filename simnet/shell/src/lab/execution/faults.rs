@@ -1,7 +1,7 @@
 //! The faults of an experiment file: checks their targets, injects those on the leader into a simulation, and
 //! lists the ones that a run has had.
 
-use super::operations::time_series::FaultSpan;
+use crate::lab::operations::time_series::FaultSpan;
 use crate::local::run::notes::Notes;
 use crate::local::run::targets::{LEADER, Planned, expand};
 use simnet_core::Process;
@@ -14,7 +14,7 @@ use simnet_core::trace::{Event, Kind, Name, Trace};
 use std::time::Duration;
 
 /// Checks that each fault names nodes of the cluster, or the leader of a protocol that `has_leader`.
-pub(super) fn check_targets(plan: &Plan, roster: &Roster, has_leader: bool) -> Result<(), String> {
+pub(crate) fn check_targets(plan: &Plan, roster: &Roster, has_leader: bool) -> Result<(), String> {
     for planned in expand(plan, &roster.names) {
         if has_leader && planned.targets_leader(&roster.names) {
             continue;
@@ -38,13 +38,13 @@ pub(super) fn check_targets(plan: &Plan, roster: &Roster, has_leader: bool) -> R
     Ok(())
 }
 
-pub(super) fn plan_of<'a>(faults: impl IntoIterator<Item = &'a Planned>) -> Plan {
+pub(crate) fn plan_of<'a>(faults: impl IntoIterator<Item = &'a Planned>) -> Plan {
     Plan { faults: faults.into_iter().map(|planned| planned.scheduled.clone()).collect() }
 }
 
 /// Runs a new simulation like [`Sim::run_until`], and injects each of the faults `on_leader` into the node that
 /// `leader` returns at its start.
-pub(super) fn run_with_leader_faults<P: Process>(
+pub(crate) fn run_with_leader_faults<P: Process>(
     sim: &mut Sim<P>,
     limit: Duration,
     done: &mut impl FnMut(&Sim<P>) -> bool,
@@ -78,7 +78,7 @@ pub(super) fn run_with_leader_faults<P: Process>(
 }
 
 /// Adds a note for each of `faults` and each link cut that was due after a simulation ended at `end_us`.
-pub(super) fn note_late_faults(faults: &[Planned], graph: Option<&Graph>, end_us: u64, notes: &mut Notes) {
+pub(crate) fn note_late_faults(faults: &[Planned], graph: Option<&Graph>, end_us: u64, notes: &mut Notes) {
     for planned in faults.iter().filter(|planned| planned.scheduled.at.0 > end_us) {
         notes.add_too_late(&planned.to_string());
     }
@@ -88,7 +88,7 @@ pub(super) fn note_late_faults(faults: &[Planned], graph: Option<&Graph>, end_us
 }
 
 /// Returns the faults and link cuts that began during a simulation.
-pub(super) fn simulated_spans(results: &Results<'_>, graph: Option<&Graph>) -> Vec<FaultSpan> {
+pub(crate) fn simulated_spans(results: &Results<'_>, graph: Option<&Graph>) -> Vec<FaultSpan> {
     let end_us = results.now.as_micros();
     let mut spans: Vec<FaultSpan> = results.faults.iter().map(|state| span_of(&state.scheduled)).collect();
     spans.extend(cuts(graph));
@@ -135,7 +135,7 @@ fn cuts(graph: Option<&Graph>) -> Vec<FaultSpan> {
 }
 
 /// Returns the faults and link cuts in the trace of a live run, with the times at which they actually happened.
-pub(super) fn recorded_spans(trace: &Trace) -> Vec<FaultSpan> {
+pub(crate) fn recorded_spans(trace: &Trace) -> Vec<FaultSpan> {
     let mut spans: Vec<FaultSpan> = Vec::new();
     for event in &trace.events {
         let Some((what, node)) = fault_of(event) else { continue };

@@ -19,12 +19,12 @@ const MIN_REFUSED_MB: u64 = 1_000;
 static REACHED_US: AtomicU64 = AtomicU64::new(0);
 
 /// Records that the run has reached the virtual time `now`.
-pub(super) fn reach(now: Time) {
+pub(crate) fn reach(now: Time) {
     REACHED_US.store(now.as_micros(), Ordering::Relaxed);
 }
 
 /// Calls `run`, which simulates at most `limit`, and watches it meanwhile.
-pub(super) fn watch<T>(limit: Duration, run: impl FnOnce() -> T) -> T {
+pub(crate) fn watch<T>(limit: Duration, run: impl FnOnce() -> T) -> T {
     std::thread::scope(|scope| {
         let (_running, ended) = mpsc::channel::<()>();
         scope.spawn(move || {

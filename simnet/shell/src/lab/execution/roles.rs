@@ -1,16 +1,16 @@
 //! A type-erased [`Setup`]. The shared commands use only the [`Roles`] trait object, so they are compiled
 //! once instead of once per lab.
 
-use super::bounds::Bounds;
 use super::clocks::ClockFilter;
-use super::experiment::with_changes;
-use super::links::LinkCounts;
-use super::operations::{Log, Recorder, Sources, Times};
-use super::progress::{Folds, Progress};
-use super::setup::{Outputs, Setup};
-use super::test_case::TestCase;
 use super::{fault_notes, faults, long_run};
-use crate::lab::conditions::Conditions;
+use crate::lab::execution::conditions::Conditions;
+use crate::lab::experiment::links::LinkCounts;
+use crate::lab::experiment::with_changes;
+use crate::lab::operations::{Log, Recorder, Sources, Times};
+use crate::lab::protocol::bounds::Bounds;
+use crate::lab::protocol::progress::{Folds, Progress};
+use crate::lab::protocol::setup::{Outputs, Setup};
+use crate::lab::protocol::test_case::TestCase;
 use crate::local::process::child::{Ended, play_reporting_leadership, serve_member};
 use crate::local::process::cluster::Membership;
 use crate::local::process::node::{NodeError, Options};
@@ -34,7 +34,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// The parts of a report that depend on the lab's types.
-pub(super) struct RunSummary {
+pub(crate) struct RunSummary {
     pub done: bool,
     pub outcome: Map<String, Value>,
     pub times: Times,
@@ -45,11 +45,11 @@ pub(super) struct RunSummary {
 
 /// Receives each event of a live run, and returns whether the workload is complete. The check may scan all
 /// outputs, so it is skipped if the second argument announces another event.
-pub(super) type CompletionCheck<'a> = Box<dyn FnMut(&RunEvent<Value>, bool) -> serde_json::Result<bool> + 'a>;
+pub(crate) type CompletionCheck<'a> = Box<dyn FnMut(&RunEvent<Value>, bool) -> serde_json::Result<bool> + 'a>;
 
 /// The object-safe interface to any [`Setup`]. Undocumented methods forward to the `Setup` method of the same
 /// name.
-pub(super) trait Roles: Sync {
+pub(crate) trait Roles: Sync {
     fn check(&self) -> Result<(), String>;
     fn check_simulated(&self) -> Result<(), String>;
     fn multicasts(&self) -> bool;
@@ -99,7 +99,7 @@ pub(super) trait Roles: Sync {
 }
 
 /// Wraps `setup` in a trait object.
-pub(super) fn erased(setup: impl Setup) -> Box<dyn Roles> {
+pub(crate) fn erased(setup: impl Setup) -> Box<dyn Roles> {
     Box::new(Typed(setup))
 }
 

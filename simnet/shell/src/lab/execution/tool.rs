@@ -4,13 +4,13 @@
 const TOOL_PID_VAR: &str = "COURSE_TOOL";
 
 /// Returns whether the `course` tool has started this process.
-pub(super) fn is_run_by_tool() -> bool {
+pub(crate) fn is_run_by_tool() -> bool {
     std::env::var_os(TOOL_PID_VAR).is_some()
 }
 
 /// Asks the kernel to terminate this process when the `course` tool dies, even from SIGKILL. Otherwise the
 /// nodes would keep running until the experiment ends.
-pub(super) fn exit_when_tool_dies() {
+pub(crate) fn exit_when_tool_dies() {
     #[cfg(target_os = "linux")]
     {
         use rustix::process::{Signal, getppid, set_parent_process_death_signal};

@@ -13,7 +13,7 @@ use simnet_core::trace::Name;
 use std::process::ExitCode;
 
 /// Checks that `world` has hosts for the `commands` of `--exec`.
-pub(super) fn check_exec(commands: &[String], world: &WorldKind) -> anyhow::Result<()> {
+pub(crate) fn check_exec(commands: &[String], world: &WorldKind) -> anyhow::Result<()> {
     if !commands.is_empty() && *world != WorldKind::Mininet {
         bail!("--exec needs the hosts of the mininet world, got the world {world}; next: pass --on mininet");
     }
@@ -23,7 +23,7 @@ pub(super) fn check_exec(commands: &[String], world: &WorldKind) -> anyhow::Resu
 /// Calls `run` with `world`, whose nodes are on this machine. On Mininet, a copy of this program
 /// makes that call inside the network of `placed`, or else of one switch, beside the `commands` of `--exec`.
 #[cfg_attr(not(unix), allow(unused_variables))]
-pub(super) fn in_real_world(
+pub(crate) fn in_real_world(
     world: &WorldKind,
     placed: Option<Placed>,
     nodes: &[Name],
@@ -52,4 +52,4 @@ pub(super) fn in_real_world(
 }
 
 /// The maximum number of node processes. More would overload a typical machine.
-pub(super) const MAX_PROCESSES: usize = 250;
+pub(crate) const MAX_PROCESSES: usize = 250;

@@ -1,13 +1,13 @@
 //! Finds the keys of an experiment file that have no effect in a run, such as the latency of a simulated disk in a
 //! world with real disks.
 
-use super::experiment;
+use crate::lab::experiment;
 use serde_json::{Map, Value};
 use simnet_core::WorldKind;
 use std::path::Path;
 
 /// The keys that an experiment file sets.
-pub(super) struct Keys(Map<String, Value>);
+pub(crate) struct Keys(Map<String, Value>);
 
 impl Keys {
     pub fn read(path: Option<&Path>) -> anyhow::Result<Self> {

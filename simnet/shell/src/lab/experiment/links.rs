@@ -15,7 +15,7 @@ const MAX_COUNTED_LINKS: usize = 1_000;
 pub type LinkCounts = BTreeMap<String, LinkCount>;
 
 /// Checks that `world`, which has links, can honour all settings of `graph` when nodes use `transport`.
-pub(super) fn check(graph: &Graph, world: &WorldKind, transport: TransportKind) -> Result<(), String> {
+pub(crate) fn check(graph: &Graph, world: &WorldKind, transport: TransportKind) -> Result<(), String> {
     if *world == WorldKind::Sim && !graph.traffic.is_empty() {
         return Err(
             "topology.traffic needs the mininet world, because the simulator does not model competing flows; next: pass --on mininet, or remove the key"
@@ -31,10 +31,10 @@ pub(super) fn check(graph: &Graph, world: &WorldKind, transport: TransportKind) 
 }
 
 /// The note for a protocol that is meant for multicast, on a topology that does not mention it.
-pub(super) const MISSING_MULTICAST: &str = "this protocol multicasts, but this topology carries a separate copy for each receiver, so its links are busier than they would be; next: use a [topology] with `multicast = true`, or with `multicast = false` to keep the copies";
+pub(crate) const MISSING_MULTICAST: &str = "this protocol multicasts, but this topology carries a separate copy for each receiver, so its links are busier than they would be; next: use a [topology] with `multicast = true`, or with `multicast = false` to keep the copies";
 
 /// Adds `counts` to the fields of a JSON report, unless there are none or too many.
-pub(super) fn report_counts(counts: &LinkCounts, fields: &mut Map<String, Value>) {
+pub(crate) fn report_counts(counts: &LinkCounts, fields: &mut Map<String, Value>) {
     if (1..=2 * MAX_COUNTED_LINKS).contains(&counts.len()) {
         fields.insert(COUNTERS_KEY.to_string(), json!(counts));
     }

@@ -14,7 +14,7 @@
 //! "Asked to Answered" = "..3x"    # with --compare: measured is at most 3 times predicted
 //! ```
 
-use super::operations::Reporting;
+use crate::lab::operations::Reporting;
 use serde::{Deserialize, Serialize};
 use simnet_core::delay::{Micros, format_us, parse_us};
 use std::collections::BTreeMap;

@@ -1,8 +1,14 @@
 //! Parses experiment files, which are written in TOML or in JSON with the same keys.
 
-use super::measure::{Hold, Measure};
-use super::sync::{MEASURED, measured_sync};
+pub(crate) mod ignored_keys;
+#[doc(hidden)]
+pub mod links;
+pub mod measure;
+pub(crate) mod node_list;
+pub(crate) mod sync;
+
 use anyhow::{Context, anyhow, bail};
+use measure::{Hold, Measure};
 use serde::de::{DeserializeOwned, Error as _, IgnoredAny, Unexpected};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
@@ -16,6 +22,7 @@ use simnet_core::topology::{Placed, Placement, Topology};
 use simnet_core::trace::Name;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
+use sync::{MEASURED, measured_sync};
 
 /// A parsed experiment file, where `R` is the type of the protocol's `[roles]` table. Missing keys get their
 /// default values.

@@ -12,8 +12,8 @@ mod run;
 #[doc(hidden)]
 pub use arrivals::operations_csv;
 
+use super::experiment::node_list::{NodeInfo, NodeList};
 use super::experiment::{self, File, shown};
-use super::node_list::{NodeInfo, NodeList};
 use anyhow::{Result, anyhow};
 use serde::Serialize;
 use serde::de::DeserializeOwned;

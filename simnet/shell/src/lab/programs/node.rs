@@ -1,7 +1,8 @@
 //! The `node` command, which runs the server or one client. It is started either manually or by `run`.
 
 use super::{Client, Programs, names, print_json};
-use crate::lab::{block_on, experiment};
+use crate::lab::commands::custom_commands::block_on;
+use crate::lab::experiment;
 use crate::local::process::child::Signals;
 use crate::local::process::control::{FromNode, ToNode};
 use crate::local::process::node::Options;

@@ -2,13 +2,13 @@
 
 use super::node::Finished;
 use super::{Client, Programs, TRANSPORT, arrivals, names, print_json, read_checked};
-use crate::lab::experiment::{self, Claims, DEFAULT_SEED, File, shown};
-use crate::lab::ignored_keys::Keys;
-use crate::lab::measure::Measure;
+use crate::lab::execution::faults;
+use crate::lab::execution::tool::{exit_when_tool_dies, is_run_by_tool};
+use crate::lab::execution::worlds::{check_exec, in_real_world};
+use crate::lab::experiment::ignored_keys::Keys;
+use crate::lab::experiment::measure::Measure;
+use crate::lab::experiment::{self, Claims, DEFAULT_SEED, File, links, shown};
 use crate::lab::operations::{NodeLocations, Recording, Times};
-use crate::lab::tool::{exit_when_tool_dies, is_run_by_tool};
-use crate::lab::worlds::{check_exec, in_real_world};
-use crate::lab::{faults, links};
 use crate::local::process::node::{Options, unix_us};
 use crate::local::run::driver::Description;
 use crate::local::run::host_load::LoadMeter;

@@ -18,10 +18,10 @@ pub struct Bounds {
     pub duplicates: Duplicates,
     /// The order in which messages may arrive.
     pub order: Order,
-    /// A readable description of the condition in [`Setup::is_within`](super::Setup::is_within), or an empty
+    /// A readable description of the condition in [`Setup::is_within`](crate::lab::Setup::is_within), or an empty
     /// string if there is no condition.
     pub within: String,
-    /// Protocol-specific limits for [`Setup::question`](super::Setup::question), such as the number of
+    /// Protocol-specific limits for [`Setup::question`](crate::lab::Setup::question), such as the number of
     /// ballots. Each limit becomes a flag, as in `check --ballots 3`.
     pub limits: Vec<(&'static str, u64)>,
 }
@@ -71,7 +71,7 @@ impl fmt::Display for Bounds {
     }
 }
 
-/// Validates a list of `(name, value, range)` parameters. Intended for [`Setup::check`](super::Setup::check).
+/// Validates a list of `(name, value, range)` parameters. Intended for [`Setup::check`](crate::lab::Setup::check).
 ///
 /// # Errors
 /// Describes the first value that is out of range, as in `acceptors must be 1–100, got 0`.

@@ -1,4 +1,4 @@
-//! The outputs of a run so far, from which a [`Setup`](super::Setup) decides whether its workload is complete.
+//! The outputs of a run so far, from which a [`Setup`](crate::lab::Setup) decides whether its workload is complete.
 
 use simnet_core::sim::TimedOutput;
 use simnet_core::{NodeId, Process};
@@ -20,7 +20,7 @@ pub struct Progress<'a, P: Process> {
 
 /// The intermediate results of the folds of one run. Clones share them.
 #[derive(Clone, Default)]
-pub(super) struct Folds(Rc<RefCell<BTreeMap<FoldKey, Fold>>>);
+pub(crate) struct Folds(Rc<RefCell<BTreeMap<FoldKey, Fold>>>);
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct FoldKey {
@@ -51,7 +51,7 @@ impl<'a, P: Process> Progress<'a, P> {
     }
 
     /// Like [`new`](Self::new), for a run whose earlier views have left their results in `folds`.
-    pub(super) fn continuing(
+    pub(crate) fn continuing(
         outputs: &'a [TimedOutput<P::Output>],
         life: &'a dyn Fn(NodeId) -> Option<usize>,
         folds: &Folds,

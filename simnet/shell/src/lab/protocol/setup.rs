@@ -1,8 +1,8 @@
 //! The [`Setup`] trait, which describes a lab's protocol so that it can run in every world.
 
 use super::bounds::Bounds;
-use super::operations::{Latencies, LeaderFn, Logger};
 use super::progress::Progress;
+use crate::lab::operations::{Latencies, LeaderFn, Logger};
 use crate::local::clients::gateway::Gateway;
 use crate::local::wire::transport::TransportKind;
 use serde::Serialize;
@@ -50,7 +50,7 @@ pub trait Setup:
     /// Alternative names that `--protocol` accepts.
     const ALIASES: &'static [&'static str] = &[];
     /// The name of the graded test that runs
-    /// [`TestCase::check_safety_and_liveness`](super::TestCase::check_safety_and_liveness) on many seeds.
+    /// [`TestCase::check_safety_and_liveness`](crate::lab::TestCase::check_safety_and_liveness) on many seeds.
     /// `simulate` uses it in the command that replays a failing seed.
     const STORM_TEST: &'static str;
     /// A description of the liveness goal that the cluster must reach once the faults stop.
@@ -122,7 +122,7 @@ pub trait Setup:
     fn draw(random: &mut Random) -> Self;
 
     /// Returns the faults that the protocol must tolerate.
-    /// [`TestCase::from_seed`](super::TestCase::from_seed) fills in the node names and the duration.
+    /// [`TestCase::from_seed`](crate::lab::TestCase::from_seed) fills in the node names and the duration.
     fn swarm(&self) -> Swarm;
 
     /// Returns the network conditions to use if the experiment has no `[network]` table.
@@ -131,7 +131,7 @@ pub trait Setup:
     }
 
     /// Removes the faults that the protocol's failure model excludes from `storm`, a randomly generated fault
-    /// schedule. See [`keep_links_reliable`](super::keep_links_reliable) for an example.
+    /// schedule. See [`keep_links_reliable`](crate::lab::keep_links_reliable) for an example.
     fn tame(&self, storm: &mut Storm) {
         let _ = storm;
     }

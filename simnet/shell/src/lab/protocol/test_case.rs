@@ -62,7 +62,7 @@ impl<S: Setup> TestCase<S> {
     }
 
     /// Creates the simulation with `rules` as its invariant monitor, without running it.
-    pub(super) fn begin_with(&self, rules: S::Rules, trial: &Trial) -> Sim<S::Node> {
+    pub(crate) fn begin_with(&self, rules: S::Rules, trial: &Trial) -> Sim<S::Node> {
         let mut sim = trial.sim(&self.setup.cluster());
         if self.has_reliable_fifo_links() && self.storm.plan.faults.iter().all(only_delays) {
             sim = sim.assuming_reliable_fifo_links();
@@ -224,7 +224,7 @@ fn only_delays(scheduled: &Scheduled) -> bool {
 
 /// Returns the maximum message delay under the network conditions and faults of `storm`, or `None` if
 /// messages can be lost or delayed without bound.
-pub(super) fn longest_delay(storm: &Storm) -> Option<Duration> {
+pub(crate) fn longest_delay(storm: &Storm) -> Option<Duration> {
     let NetworkConditions { delay, loss, straggling, .. } = storm.weather;
     let longest_us = match delay {
         Delay::Fixed { us } => us,

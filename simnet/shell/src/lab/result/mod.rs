@@ -5,7 +5,7 @@ pub mod table;
 pub mod terminal;
 pub mod timeline;
 
-use super::measure::Unit;
+use super::experiment::measure::Unit;
 use super::operations::{Counts, Times};
 use outcome::Outcome;
 use serde_json::Value;

@@ -1,7 +1,7 @@
 //! Reads a system file, and applies an experiment's `[roles]` to it.
 
+use crate::lab::execution::worlds::MAX_PROCESSES;
 use crate::lab::experiment::{self, shown};
-use crate::lab::worlds::MAX_PROCESSES;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};

@@ -18,7 +18,7 @@ mod rows;
 mod run;
 mod wrapper;
 
-use crate::lab::node_list::{NodeInfo, NodeList};
+use crate::lab::experiment::node_list::{NodeInfo, NodeList};
 use anyhow::Result;
 use file::System;
 use simnet_core::report::print_line;

@@ -4,7 +4,8 @@
 use super::group::Group;
 use super::output;
 use super::protocol::{Report, Spec, send};
-use crate::lab::{block_on, experiment};
+use crate::lab::commands::custom_commands::block_on;
+use crate::lab::experiment;
 use crate::local::process::control::{FromNode, FromWrapper, LeaderChange, ToNode};
 use crate::local::process::node::unix_us;
 use anyhow::{Context, Result, bail};

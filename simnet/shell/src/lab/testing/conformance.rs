@@ -22,9 +22,9 @@
 //! | SIGINT, SIGTERM, SIGKILL | no process is left; the first two exit with 130 and also leave no files |
 //! | `node` | a manually started cluster finishes its workload, whatever the start order |
 
-use super::node_list::NodeList;
-use super::progress::Progress;
-use super::setup::Setup;
+use crate::lab::experiment::node_list::NodeList;
+use crate::lab::protocol::progress::Progress;
+use crate::lab::protocol::setup::Setup;
 use crate::test_kit::run_locally;
 #[cfg(unix)]
 use crate::test_kit::{Program, TIMEOUT, reserve_ports, signal, wait_for};

@@ -102,7 +102,7 @@ fn ask(program: &str, scenario: String, advance: Advance, context: &str) -> Resp
 
 /// Takes random steps from those that the explorer offers, and asserts that each can be executed and that the
 /// resulting scenario replays to the same trace hash.
-pub(super) fn check_random_walk(program: &str, protocol: &str, nodes: &[Name]) {
+pub(crate) fn check_random_walk(program: &str, protocol: &str, nodes: &[Name]) {
     let mut random = Random::new(7, Purpose::Workload);
     let replay = |text: &str, steps| {
         let advance = Advance { steps, among: Vec::new(), timers: true };

@@ -1,0 +1,10 @@
+//! Performs one run of an experiment: its conditions, its faults, its world and its verdict.
+
+pub(crate) mod clocks;
+pub(crate) mod conditions;
+pub(crate) mod fault_notes;
+pub(crate) mod faults;
+pub(crate) mod long_run;
+pub(crate) mod roles;
+pub(crate) mod tool;
+pub(crate) mod worlds;

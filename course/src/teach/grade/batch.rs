@@ -1,16 +1,18 @@
 //! Grades the submissions of one run in parallel, and reuses the stored results that are still valid.
 
-use super::doubts::{Doubts, INNER_ARCHIVE_RULE};
+use super::download::upload::Upload;
+use super::execution::grader::Grader;
+use super::execution::slot::Slot;
 use super::gradebook::Gradebook;
-use super::grader::Grader;
 use super::hashing::digest;
-use super::not_graded::NotGraded;
-use super::score::{Doubt, FORMAT, SubmissionScore};
-use super::slot::Slot;
-use super::standard::Standard;
-use super::submissions::{self, Submission};
-use super::upload::Upload;
-use super::{fault, timestamp, write};
+use super::isolation::fault;
+use super::scores::not_graded::NotGraded;
+use super::scores::score::{Doubt, FORMAT, SubmissionScore};
+use super::scores::standard::Standard;
+use super::scores::timestamp;
+use super::submission::doubts::{Doubts, INNER_ARCHIVE_RULE};
+use super::submission::submissions::{self, Submission};
+use super::write;
 use crate::learn::selection::Selection;
 use crate::teach::grade::export;
 use crate::tree::Tree;

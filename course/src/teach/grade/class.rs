@@ -5,7 +5,7 @@
 //! files that do not compile, and malicious programs that try to earn points without solving anything. The
 //! malicious programs use only bounded resources, or are stopped by the grader's timeout.
 
-use super::archive;
+use super::download::archive;
 use crate::teach::bugs::bug::{self, Bug};
 use crate::teach::starter::{self, regions, whole_file};
 use crate::tree::{self, Tree};

@@ -1,11 +1,12 @@
 //! Grades the reference solution, whose times determine the time limits.
 
-use super::grader::Grader;
+use super::execution::grader::Grader;
+use super::execution::slot::Slot;
 use super::hashing::digest;
-use super::score::SubmissionScore;
-use super::slot::Slot;
-use super::submissions::Submission;
-use super::{fault, write};
+use super::isolation::fault;
+use super::scores::score::SubmissionScore;
+use super::submission::submissions::Submission;
+use super::write;
 use crate::teach::starter::whole_file;
 use crate::tree;
 use anyhow::{Context, Result, bail};

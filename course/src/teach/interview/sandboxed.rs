@@ -10,11 +10,12 @@ use crate::autograde::partial_build::{self, BrokenFile, Compile, CompileError, F
 use crate::teach::exam;
 use crate::teach::generated::mutant::Mutant;
 use crate::teach::generated::switch;
-use crate::teach::grade::compile::Compiler;
-use crate::teach::grade::confine::{Limits, Outcome, Termination};
-use crate::teach::grade::grader::{self, Grader, System};
-use crate::teach::grade::slot::{self, Slot};
-use crate::teach::grade::{fault, seeds};
+use crate::teach::grade::execution::compile::Compiler;
+use crate::teach::grade::execution::grader::{self, Grader, System};
+use crate::teach::grade::execution::seeds;
+use crate::teach::grade::execution::slot::{self, Slot};
+use crate::teach::grade::isolation::confine::{Limits, Outcome, Termination};
+use crate::teach::grade::isolation::fault;
 use crate::testing::failure::Failure;
 use crate::testing::times::{self, Allowance};
 use crate::tree::Tree;

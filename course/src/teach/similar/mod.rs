@@ -7,9 +7,10 @@ mod languages;
 mod pairs;
 
 use crate::teach::bugs::variant;
+use crate::teach::grade::download::uploads;
 use crate::teach::grade::reference::solved_files;
-use crate::teach::grade::submissions::{self, Submission};
-use crate::teach::grade::{choose_lab, known_class, uploads};
+use crate::teach::grade::submission::submissions::{self, Submission};
+use crate::teach::grade::{choose_lab, known_class};
 use crate::teach::starter::{self, unfinished, whole_file};
 use anyhow::Result;
 use course_run::lab::Lab;

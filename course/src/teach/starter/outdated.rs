@@ -1,7 +1,7 @@
 //! Says which grading results the course's changes since a starter's last update make outdated.
 
 use crate::learn::solved::Solved;
-use crate::teach::grade::standard;
+use crate::teach::grade::scores::standard;
 use crate::tree::{self, Tree};
 use crate::update::NewStarter;
 use crate::update::merge::read_given;

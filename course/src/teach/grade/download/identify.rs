@@ -3,10 +3,10 @@
 //! `lab_7_1001_anna.zip` and `lab_7_1002_ben.zip` have the form of two Canvas files of the user with ID 7. Merging
 //! two students would lose a score, so a doubtful name counts as a student of its own.
 
-use super::account::{self, Account, DownloadName, Platform, StudentKey};
-use super::roster::{Roster, is_named_after, simplified};
 use super::upload::{Upload, UploadedFile, name_of, numbered};
 use super::{archive, sources};
+use crate::teach::grade::platform::account::{self, Account, DownloadName, Platform, StudentKey};
+use crate::teach::grade::platform::roster::{Roster, is_named_after, simplified};
 use course_run::workspace::files;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,13 +1,15 @@
 //! Reads the Rust files, external programs and design documents in all directories, archives and single files that one student
 //! submitted.
 
-use super::account;
 use super::archive::{self, Found, MAX_ENTRIES};
 use super::design::{self, Document};
 use super::upload::{Upload, UploadedFile, name_of};
 use crate::autograde::own_files;
-use crate::teach::grade::file_kinds::{IGNORED_DIRS, is_external, is_misnamed_source, is_os_metadata};
-use crate::teach::grade::upload;
+use crate::teach::grade::download::file_kinds::{
+    IGNORED_DIRS, is_external, is_misnamed_source, is_os_metadata,
+};
+use crate::teach::grade::download::upload;
+use crate::teach::grade::platform::account;
 use crate::testing::external;
 use anyhow::{Context, Result, bail};
 use course_run::lab::{Folder, primer};

@@ -5,9 +5,9 @@
 //! Classroom 50   cs-paxos-alee/      scores.csv has the name and address for each GitHub username
 //! ```
 
-use super::account::{Account, Platform, Submitter};
-use super::roster::{self, Roster};
 use super::upload::{Upload, UploadedFile, name_of};
+use crate::teach::grade::platform::account::{Account, Platform, Submitter};
+use crate::teach::grade::platform::roster::{self, Roster};
 use anyhow::{Context, Result};
 use serde::Deserialize;
 use simnet::text::warn;

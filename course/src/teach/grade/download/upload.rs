@@ -1,7 +1,7 @@
 //! One student's uploaded files, and the order that their names imply.
 
-use crate::teach::grade::account::{self, Account, Attachment, DownloadName, StudentKey};
-use crate::teach::grade::archive;
+use crate::teach::grade::download::archive;
+use crate::teach::grade::platform::account::{self, Account, Attachment, DownloadName, StudentKey};
 use std::path::{Path, PathBuf};
 
 /// Everything that one student submitted.

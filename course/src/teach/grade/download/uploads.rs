@@ -1,11 +1,11 @@
 //! Groups the files of a class by student. The input is a directory or a `.zip`, either in the layout of a
 //! platform's download, or with one directory or archive per student.
 
-use super::account::{self, DownloadName, Platform, StudentKey};
 use super::file_kinds::is_os_metadata;
 use super::identify::{KnownClass, platform_names};
 use super::{archive, submitters};
-use crate::teach::grade::upload::{Upload, UploadedFile, name_of, numbered, upload_order};
+use crate::teach::grade::download::upload::{Upload, UploadedFile, name_of, numbered, upload_order};
+use crate::teach::grade::platform::account::{self, DownloadName, Platform, StudentKey};
 use anyhow::{Context, Result, bail};
 use course_run::lab::Folder;
 use simnet::text::warn;

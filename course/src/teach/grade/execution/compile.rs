@@ -3,11 +3,13 @@
 //! The compiler is sandboxed too, because `include_str!` in a student's file can read any file that the
 //! compiler can.
 
-use super::confine::{Confined, Limits, Mount, Outcome, SYSTEM_PATH, Termination, system_mounts};
-use super::fault;
 use super::plan::{Call, Plan};
 use super::slot::{INCREMENTAL_CACHE, Slot};
 use crate::autograde::partial_build::{CompileError, compile_errors, ensure_no_machine_fault};
+use crate::teach::grade::isolation::confine::{
+    Confined, Limits, Mount, Outcome, SYSTEM_PATH, Termination, system_mounts,
+};
+use crate::teach::grade::isolation::fault;
 use anyhow::{Context, Result, bail};
 use course_run::show;
 use std::fs;

@@ -2,14 +2,17 @@
 //! separate process.
 
 use super::compile::Compiler;
-use super::confine::{Confined, Isolation, Limits, Mount, Outcome, SYSTEM_PATH, Termination, system_mounts};
+use super::harness;
 use super::plan::Plan;
-use super::score::{FORMAT, SubmissionScore, TestScore, Verdict};
 use super::slot::{BUILT, COURSE, Slot};
-use super::submissions::Submission;
-use super::{fault, harness};
 use crate::autograde::partial_build::{self, Compile, CompileError, Files, truncated};
-use crate::teach::grade::slot::secret;
+use crate::teach::grade::execution::slot::secret;
+use crate::teach::grade::isolation::confine::{
+    Confined, Isolation, Limits, Mount, Outcome, SYSTEM_PATH, Termination, system_mounts,
+};
+use crate::teach::grade::isolation::fault;
+use crate::teach::grade::scores::score::{FORMAT, SubmissionScore, TestScore, Verdict};
+use crate::teach::grade::submission::submissions::Submission;
 use crate::testing::external;
 use crate::testing::failure::Failure;
 use crate::tree::{self, File, Tree};

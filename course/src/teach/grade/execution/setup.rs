@@ -1,14 +1,15 @@
 //! Prepares what all submissions of a lab share: the sandbox, the starter and its compiled dependencies.
 
-use super::confine::{Isolation, Limits};
 use super::grader::{self, Grader};
-use super::hashing::digest;
 use super::plan::{self, Plan};
+use super::seeds;
 use super::slot::Slot;
-use super::{fault, kernel, permissions, seeds};
 use crate::autograde::PROPTEST_SEED;
 use crate::prebuilt;
-use crate::teach::grade::graded_starter::{derive_starter, starter_with_solved_imports};
+use crate::teach::grade::hashing::digest;
+use crate::teach::grade::isolation::confine::{Isolation, Limits};
+use crate::teach::grade::isolation::{fault, kernel, permissions};
+use crate::teach::grade::submission::graded_starter::{derive_starter, starter_with_solved_imports};
 use crate::teach::{bugs, starter};
 use crate::testing::graded::{FAIL_ON_UNREAD_VIOLATION, OPTIONAL_COVERAGE, PROPTEST_NO_PERSISTENCE};
 use crate::tree::{self, Tree};

@@ -1,9 +1,9 @@
 //! A grading slot: the working directory and user ID that one worker uses for one submission at a time.
 
-use super::confine::{Isolation, Mount};
 use super::harness;
 use crate::prebuilt;
 use crate::teach::grade::args::MAX_SLOTS;
+use crate::teach::grade::isolation::confine::{Isolation, Mount};
 use crate::tree::{self, Tree, set_mode};
 use anyhow::{Context, Result};
 use course_run::lab::Lab;
@@ -40,7 +40,8 @@ impl Slot {
         // The kernel counts a user's processes across the whole machine, including all containers. Choose the
         // user ID at random, so that concurrent grading runs do not share a process limit.
         let first = FIRST_USER + MAX_SLOTS * u32::from_str_radix(&secret()?[..4], 16)?;
-        let user = if super::confine::is_root() { Some(first + number) } else { None };
+        let user =
+            if crate::teach::grade::isolation::confine::is_root() { Some(first + number) } else { None };
         Ok(Slot { folder: folder.join(format!("slot-{number}")), user, isolation })
     }
 

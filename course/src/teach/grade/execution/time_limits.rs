@@ -1,9 +1,9 @@
 //! Derives the grader's time limits from the reference solution's times and from `--limit` and `--total`.
 
-use super::args::Args;
-use super::confine::Limits;
 use super::grader::Grader;
-use super::score::SubmissionScore;
+use crate::teach::grade::args::Args;
+use crate::teach::grade::isolation::confine::Limits;
+use crate::teach::grade::scores::score::SubmissionScore;
 use crate::testing::times::{self, Allowance, LIMIT_FACTOR};
 use std::collections::BTreeMap;
 use std::time::Duration;

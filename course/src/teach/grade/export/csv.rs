@@ -1,7 +1,7 @@
 //! Generates CSV files for spreadsheets and grade books.
 
-use super::super::points::Points;
-use super::super::score::SubmissionScore;
+use crate::teach::grade::platform::points::Points;
+use crate::teach::grade::scores::score::SubmissionScore;
 use course_run::lab::Lab;
 
 /// Returns `grades.csv`, which has one row per student with the points of the tests, of each part, and in total. The

@@ -1,15 +1,20 @@
 //! Writes the files of a whole class from its gradebook. [`write`](super::write) lists them.
 
+pub(crate) mod csv;
+pub(crate) mod platforms;
+pub(crate) mod table;
+
 use crate::teach::grade::gradebook::{Gradebook, history};
-use crate::teach::grade::not_graded;
-use crate::teach::grade::score::SubmissionScore;
+use crate::teach::grade::scores::not_graded;
+use crate::teach::grade::scores::score::SubmissionScore;
 use crate::teach::grade::write::{
-    STUDENT_FILES, csv, directory_name, json_or_remove, junit, platforms, pretty_json, remove, report,
-    reports_archive, student, student_dir, table, write_atomically,
+    STUDENT_FILES, directory_name, json_or_remove, junit, pretty_json, remove, report, reports_archive,
+    student, student_dir, write_atomically,
 };
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
 use std::path::Path;
+use {csv, platforms, table};
 
 /// Writes the files that cover the whole class to `out`.
 pub fn class(out: &Path, book: &Gradebook, rows: &[SubmissionScore]) -> Result<()> {

@@ -3,10 +3,10 @@
 //! The formats follow `lib/gradebook_importer.rb` in Canvas, and `mod/assign/feedback/offline` and
 //! `grade/import/csv` in Moodle.
 
-use super::super::account::Platform;
-use super::super::gradebook::Gradebook;
-use super::super::score::SubmissionScore;
 use super::csv::{for_excel, line};
+use crate::teach::grade::gradebook::Gradebook;
+use crate::teach::grade::platform::account::Platform;
+use crate::teach::grade::scores::score::SubmissionScore;
 use anyhow::Result;
 
 /// The heading of the instructor's comments in `moodle.csv`. Moodle ignores it. Under Moodle's own heading, the column

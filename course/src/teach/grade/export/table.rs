@@ -1,7 +1,7 @@
 //! Generates the summary table for the instructor.
 
-use super::super::score::SubmissionScore;
 use super::csv::cell;
+use crate::teach::grade::scores::score::SubmissionScore;
 use course_run::lab::Lab;
 use simnet::lab::result::table;
 

@@ -3,14 +3,14 @@
 //! An import replaces the grade of every student in the file, and in Canvas an empty cell erases the grade. The only
 //! way to leave a grade alone is therefore to leave the student out.
 
-use super::super::account::{Account, Platform};
-use super::super::points::Points;
-use super::super::roster::Member;
-use super::super::score::SubmissionScore;
-use super::super::timestamp;
 use super::history::History;
 use super::{GROUP_HINT, Gradebook};
 use crate::teach::grade::hashing::digest;
+use crate::teach::grade::platform::account::{Account, Platform};
+use crate::teach::grade::platform::points::Points;
+use crate::teach::grade::platform::roster::Member;
+use crate::teach::grade::scores::score::SubmissionScore;
+use crate::teach::grade::scores::timestamp;
 use anyhow::Result;
 
 /// The scores for one platform.

@@ -3,9 +3,9 @@
 //! A platform shows the feedback on a group's upload to every member. There is therefore one report per upload, and it
 //! has only what is the same for all members.
 
-use super::super::account::{Account, Platform, StudentKey};
-use super::super::score::{FIRST_FORMAT_WITH_ATTACHMENT, SubmissionScore};
 use super::{GROUP_HINT, Gradebook};
+use crate::teach::grade::platform::account::{Account, Platform, StudentKey};
+use crate::teach::grade::scores::score::{FIRST_FORMAT_WITH_ATTACHMENT, SubmissionScore};
 use crate::teach::grade::write::reports_archive::Report;
 use course_run::show;
 

@@ -1,9 +1,9 @@
 //! Keeps the scores of doubtful uploads out of the class's files, until the instructor accepts them.
 
-use super::super::account::StudentKey;
-use super::super::score::SubmissionScore;
 use super::super::write;
 use super::Gradebook;
+use crate::teach::grade::platform::account::StudentKey;
+use crate::teach::grade::scores::score::SubmissionScore;
 use anyhow::{Result, bail};
 use simnet::text::{quoted, warn};
 

@@ -1,8 +1,8 @@
 //! Remembers the scores that were exported, to tell them apart from grades that an instructor has entered.
 
-use super::super::account::{Account, Platform};
-use super::super::points::Points;
 use crate::experiment::spreadsheet;
+use crate::teach::grade::platform::account::{Account, Platform};
+use crate::teach::grade::platform::points::Points;
 use course_run::workspace::files;
 use serde::{Deserialize, Serialize};
 use std::path::Path;

@@ -1,13 +1,13 @@
 //! Recovers the results that an earlier release has set aside. It kept their `results.json`, but not `students/`.
 
-use super::super::account::{Account, StudentKey};
-use super::super::not_graded::NotGraded;
-use super::super::roster::Roster;
-use super::super::score::SubmissionScore;
 use super::super::write;
 use super::{GROUP_HINT, IGNORED_SUBMISSION, NOT_ON_ROSTER, SUBMITTED_AS, replaced, saved, stored};
 use crate::learn::selection::Selection;
-use crate::teach::grade::upload::Upload;
+use crate::teach::grade::download::upload::Upload;
+use crate::teach::grade::platform::account::{Account, StudentKey};
+use crate::teach::grade::platform::roster::Roster;
+use crate::teach::grade::scores::not_graded::NotGraded;
+use crate::teach::grade::scores::score::SubmissionScore;
 use crate::tree;
 use anyhow::Result;
 use course_run::workspace::files;

@@ -1,7 +1,7 @@
 //! The files in the results from which later runs take the roster and the manual points.
 
-use super::super::roster::Roster;
 use super::super::write;
+use crate::teach::grade::platform::roster::Roster;
 use anyhow::Result;
 use course_run::workspace::files;
 use std::path::Path;

@@ -1,14 +1,14 @@
 //! Reads the results of earlier runs.
 
-use super::super::account::StudentKey;
-use super::super::identify::{KnownClass, platform_names};
-use super::super::not_graded::{self, NotGraded};
-use super::super::roster::has_title;
-use super::super::score::SubmissionScore;
-use super::super::standard::Standard;
 use super::super::write;
 use crate::learn::selection::Selection;
-use crate::teach::grade::upload::{Upload, name_of};
+use crate::teach::grade::download::identify::{KnownClass, platform_names};
+use crate::teach::grade::download::upload::{Upload, name_of};
+use crate::teach::grade::platform::account::StudentKey;
+use crate::teach::grade::platform::roster::has_title;
+use crate::teach::grade::scores::not_graded::{self, NotGraded};
+use crate::teach::grade::scores::score::SubmissionScore;
+use crate::teach::grade::scores::standard::Standard;
 use course_run::workspace::files;
 use serde_json::Value;
 use simnet::text::warn;

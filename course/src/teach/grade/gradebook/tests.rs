@@ -6,9 +6,9 @@ mod hosted;
 mod manual;
 mod replaced;
 
-use super::super::account;
-use super::super::score::{FORMAT, TestScore, Verdict};
 use super::*;
+use crate::teach::grade::platform::account;
+use crate::teach::grade::scores::score::{FORMAT, TestScore, Verdict};
 use crate::tree;
 use course_run::lab::{self, Folder, Lab};
 use std::fs;

@@ -1,12 +1,11 @@
 //! Lists what an instructor should check before importing the scores.
 
-use super::super::account::Platform;
-use super::super::score::{HELD_BACK, SubmissionScore};
-use super::super::standard::OTHER_VERSION;
 use super::export::LeftOut;
 use super::feedback::Feedback;
 use super::{EARLIER_RELEASE, GROUP_HINT, Gradebook, NOT_ON_ROSTER, OUTDATED, held_back};
-use crate::teach::grade::score::ManualScore;
+use crate::teach::grade::platform::account::Platform;
+use crate::teach::grade::scores::score::{HELD_BACK, ManualScore, SubmissionScore};
+use crate::teach::grade::scores::standard::OTHER_VERSION;
 use anyhow::Result;
 use course_run::show;
 

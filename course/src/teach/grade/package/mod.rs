@@ -1,7 +1,7 @@
 //! `cargo course grade --package`: writes everything that a hosted autograder needs to grade one lab.
 
 use super::args::Args;
-use super::seeds;
+use super::execution::seeds;
 use crate::learn::selection::Selection;
 use crate::teach::grade::args::Autograder;
 use crate::teach::starter::{self, subset};
@@ -13,16 +13,16 @@ use course_run::workspace::Workspace;
 use std::collections::BTreeSet;
 
 /// The script that runs the tests in a student's checkout and reports the score.
-const SCORE_SCRIPT: &str = include_str!("package/points.py");
+const SCORE_SCRIPT: &str = include_str!("points.py");
 
 /// The GitHub workflow that runs [`SCORE_SCRIPT`].
-const WORKFLOW: &str = include_str!("package/points.yml");
+const WORKFLOW: &str = include_str!("points.yml");
 
 /// The script that Gradescope runs once to build the assignment's container image.
-const SETUP_SCRIPT: &str = include_str!("package/setup.sh");
+const SETUP_SCRIPT: &str = include_str!("setup.sh");
 
 /// The script that Gradescope runs for each submission, in a fresh container.
-const RUN_SCRIPT: &str = include_str!("package/run_autograder");
+const RUN_SCRIPT: &str = include_str!("run_autograder");
 
 /// Writes the package to `--out`, and prints how to install it.
 pub fn write(args: &Args, workspace: &Workspace) -> Result<u8> {

@@ -2,11 +2,11 @@
 //!
 //! The record keeps a later run from listing the student as absent. It is never used in place of grading.
 
-use super::account::Account;
 use super::score::SubmissionScore;
 use super::timestamp;
-use super::upload::Upload;
 use crate::learn::selection::Selection;
+use crate::teach::grade::download::upload::Upload;
+use crate::teach::grade::platform::account::Account;
 use serde::{Deserialize, Serialize};
 
 /// The name of the record in the student's directory.

@@ -2,12 +2,11 @@
 //!
 //! These types are serialized as `marks.json` and `results.json`, so their keys must not change.
 
-use super::account::{self, Account, Attachment, StudentKey};
-use super::points::Points;
 use super::standard::Standard;
 use crate::autograde::partial_build::BrokenFile;
 use crate::experiment::spreadsheet;
-use crate::teach::grade::points::Points;
+use crate::teach::grade::platform::account::{self, Account, Attachment, StudentKey};
+use crate::teach::grade::platform::points::Points;
 use course_run::lab::{Part, Test};
 use serde::{Deserialize, Serialize};
 

@@ -2,10 +2,10 @@
 //!
 //! Two scores are comparable only if they have the same standard, so the gradebook exports no others together.
 
-use super::args::Args;
 use crate::learn::selection::Selection;
 use crate::syntax::code_lines;
-use crate::teach::grade::graded_starter;
+use crate::teach::grade::args::Args;
+use crate::teach::grade::submission::graded_starter;
 use crate::tree::{self, File, Tree};
 use anyhow::Result;
 use course_run::lab::{Folder, Lab};

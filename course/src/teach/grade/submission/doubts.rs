@@ -5,16 +5,16 @@
 //! or belong to something else than the lab. Names and contents are compared here only to raise a doubt, and never to
 //! choose a file.
 
-use super::archive::Skipped;
 use super::earlier_starters;
 use super::loose_files::{Layout, Resemblance, split_upload_number};
-use super::sources::{Kind, Source};
 use super::versions::{Merge, Version};
 use crate::autograde::modules::{ModuleTree, other_path};
 use crate::autograde::own_files;
 use crate::autograde::partial_build::Files;
 use crate::learn::selection::Selection;
-use crate::teach::grade::versions;
+use crate::teach::grade::download::archive::Skipped;
+use crate::teach::grade::download::sources::{Kind, Source};
+use crate::teach::grade::submission::versions;
 use crate::testing::external;
 use course_run::lab::Folder;
 use std::collections::{BTreeMap, BTreeSet};

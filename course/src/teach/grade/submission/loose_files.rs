@@ -1,11 +1,11 @@
 //! Finds the paths in a lab of the files that were uploaded without `src/`: one by one, or as the contents of a
 //! directory.
 
-use super::upload::repeated;
 use crate::autograde::modules::module_dir;
 use crate::autograde::own_files::is_same_text;
 use crate::autograde::partial_build::Files;
 use crate::syntax::tokens;
+use crate::teach::grade::download::upload::repeated;
 use crate::tree::{self, Tree};
 use course_run::lab::Lab;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,13 +1,13 @@
 //! Extracts the files that count for grading from whatever a student has uploaded.
 
-use super::design;
 use super::doubts::{Doubts, Review};
 use super::loose_files::{Layout, Modules};
-use super::sources::{self, Contents, Kind, Source};
-use super::upload::Upload;
 use crate::autograde::partial_build::Files;
 use crate::learn::selection::Selection;
-use crate::teach::grade::versions::{
+use crate::teach::grade::download::design;
+use crate::teach::grade::download::sources::{self, Contents, Kind, Source};
+use crate::teach::grade::download::upload::Upload;
+use crate::teach::grade::submission::versions::{
     Merge, Version, Versions, accepted, main_paths, module_tree, named_lab_dir, no_file_note, offer,
 };
 use crate::testing::{external, given};
@@ -219,9 +219,9 @@ pub fn labs_in<'a>(upload: &Upload, labs: &'a [Lab]) -> Vec<&'a Lab> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::identify::KnownClass;
-    use super::super::{archive, uploads};
     use super::*;
+    use crate::teach::grade::download::identify::KnownClass;
+    use crate::teach::grade::download::{archive, uploads};
     use course_run::workspace::files;
 
     const MOODLE: &str = "Ada_11_assignsubmission_file/";

@@ -3,9 +3,9 @@
 use crate::autograde::modules::{ModuleTree, module_dir, other_path};
 use crate::autograde::own_files::is_same_text;
 use crate::autograde::partial_build::Files;
-use crate::teach::grade::earlier_starters;
-use crate::teach::grade::loose_files::{Layout, LooseFile};
-use crate::teach::grade::sources::{self, Kind, Source};
+use crate::teach::grade::download::sources::{self, Kind, Source};
+use crate::teach::grade::submission::earlier_starters;
+use crate::teach::grade::submission::loose_files::{Layout, LooseFile};
 use crate::testing::{external, given};
 use crate::tree::{self, Tree};
 use course_run::lab::{Folder, Lab};

@@ -1,7 +1,7 @@
 //! Generates Classroom 50's `result.json`, in the `classroom50/result/v1` schema.
 
-use super::super::score::SubmissionScore;
-use super::super::timestamp;
+use crate::teach::grade::scores::score::SubmissionScore;
+use crate::teach::grade::scores::timestamp;
 use serde_json::{Value, json};
 
 /// Returns the result object. In a Classroom 50 runner, environment variables identify the submission.

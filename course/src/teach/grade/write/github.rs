@@ -1,6 +1,6 @@
 //! Writes the result for `classroom-resources/autograding-grading-reporter`, as a line for `$GITHUB_OUTPUT`.
 
-use super::super::score::SubmissionScore;
+use crate::teach::grade::scores::score::SubmissionScore;
 use anyhow::Result;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use course_run::lab::Lab;

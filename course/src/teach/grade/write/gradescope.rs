@@ -1,7 +1,7 @@
 //! Generates Gradescope's `results.json`.
 
-use super::super::harness;
-use super::super::score::{SubmissionScore, TestScore, Verdict};
+use crate::teach::grade::execution::harness;
+use crate::teach::grade::scores::score::{SubmissionScore, TestScore, Verdict};
 use serde_json::{Value, json};
 
 /// Returns the object that `run_autograder` writes to `/autograder/results/results.json`.

@@ -1,6 +1,6 @@
 //! Generates a JUnit XML report with one test suite per student.
 
-use super::super::score::{SubmissionScore, Verdict};
+use crate::teach::grade::scores::score::{SubmissionScore, Verdict};
 use simnet::page::escape_html;
 
 /// Returns the contents of `junit.xml`.

@@ -16,17 +16,14 @@
 //! ```
 
 mod classroom50;
-pub(crate) mod csv;
 mod github;
 mod gradescope;
 pub(crate) mod junit;
 mod page;
-pub(crate) mod platforms;
 pub mod reports_archive;
-pub mod table;
 
-use super::not_graded::{self, NotGraded};
-use super::score::{SubmissionScore, TestScore};
+use super::scores::not_graded::{self, NotGraded};
+use super::scores::score::{SubmissionScore, TestScore};
 use crate::learn::selection::Selection;
 use anyhow::{Context, Result};
 use serde::Serialize;

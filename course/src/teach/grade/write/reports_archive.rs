@@ -8,12 +8,11 @@
 //! The names follow `app/models/abstract_assignment.rb` in Canvas, and `mod/assign/feedback/file/importziplib.php` in
 //! Moodle.
 
-use super::super::account::{Account, Attachment, Platform};
-use super::super::archive;
 use super::page;
 use crate::learn::selection::Selection;
-use crate::teach::grade::account::{Account, Attachment, Platform};
-use crate::teach::grade::score::SubmissionScore;
+use crate::teach::grade::download::archive;
+use crate::teach::grade::platform::account::{Account, Attachment, Platform};
+use crate::teach::grade::scores::score::SubmissionScore;
 use crate::tree::{self, File, Tree};
 use anyhow::Result;
 use course_run::show;

@@ -1,6 +1,6 @@
 //! Tests the archives in which reports go back to Canvas and Moodle.
 
-use super::super::super::archive;
+use crate::teach::grade::download::archive;
 use crate::teach::grade::gradebook::*;
 use std::io::{Cursor, Read};
 

@@ -1,8 +1,8 @@
 //! Tests how the downloads of Classroom 50 and Gradescope are matched with a roster.
 
+use crate::teach::grade::download::identify::KnownClass;
+use crate::teach::grade::download::uploads;
 use crate::teach::grade::gradebook::*;
-use crate::teach::grade::identify::KnownClass;
-use crate::teach::grade::uploads;
 
 /// Zips a download with a Rust file in each of `dirs`, and gives the first of them 1 point, the second 2, and so on.
 /// Returns the ID and the points of each row that has a submission, after the results have been stored and read again.
@@ -22,7 +22,7 @@ fn matched(download: &str, index: (&str, &str), dirs: &[&str], roster: &str) -> 
         let score = results.score(&upload, position as u32 + 1);
         write::student(&write::student_dir(out, &upload.student), &results.selection, &score).unwrap();
     }
-    let roster = crate::teach::grade::roster::parse::roster(roster).unwrap();
+    let roster = crate::teach::grade::platform::roster::parse::roster(roster).unwrap();
     let book = Gradebook::open(out, &results.selection, Vec::new(), Some(roster), None).unwrap();
 
     let mut rows = Vec::new();

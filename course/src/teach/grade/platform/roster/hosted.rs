@@ -1,7 +1,7 @@
 //! Matches the uploads from Classroom 50 and Gradescope, which do not have the roster's IDs.
 
-use super::super::account::{Platform, Submitter};
 use super::{Member, Roster, simplified};
+use crate::teach::grade::platform::account::{Platform, Submitter};
 use std::collections::BTreeSet;
 
 /// The length from which a student number is looked up in all columns. A shorter one could equal a grade.

@@ -1,9 +1,9 @@
 //! Parses a roster: Canvas's grade or group export, Moodle's grading worksheet in any language, or a list of
 //! students. A spreadsheet may have changed the separator, added title rows, or reformatted the numbers.
 
-use super::super::account::{Account, Platform};
-use super::super::points::{Points, is_thousands_separator};
 use super::{Member, Roster, Worksheet, simplified};
+use crate::teach::grade::platform::account::{Account, Platform};
+use crate::teach::grade::platform::points::{Points, is_thousands_separator};
 use anyhow::{Result, bail};
 use simnet::text::warn;
 use std::collections::BTreeSet;

@@ -3,11 +3,11 @@
 mod headings;
 mod parse;
 
-use super::account::StudentKey;
-use super::points::Points;
-use super::roster::{Roster, simplified};
 use super::score::SubmissionScore;
-use crate::teach::grade::score::{Item, ManualScore};
+use crate::teach::grade::platform::account::StudentKey;
+use crate::teach::grade::platform::points::Points;
+use crate::teach::grade::platform::roster::{Roster, simplified};
+use crate::teach::grade::scores::score::{Item, ManualScore};
 use anyhow::{Context, Result, bail, ensure};
 use parse::Sheet;
 use serde::{Deserialize, Serialize};

@@ -5,11 +5,11 @@
 //! leeanna_1001,17.5,-5,The safety argument omits the second majority.
 //! ```
 
-use super::super::points::Points;
-use super::super::roster::parse::{self as roster, EMAIL_COLUMNS, ID_COLUMNS, NAME_COLUMNS};
-use super::super::roster::{read_text, simplified};
 use super::headings;
-use crate::teach::grade::score::Item;
+use crate::teach::grade::platform::points::Points;
+use crate::teach::grade::platform::roster::parse::{self as roster, EMAIL_COLUMNS, ID_COLUMNS, NAME_COLUMNS};
+use crate::teach::grade::platform::roster::{read_text, simplified};
+use crate::teach::grade::scores::score::Item;
 use anyhow::{Context, Result, bail, ensure};
 use std::path::Path;
 

@@ -105,8 +105,8 @@
 //! | folder | contents |
 //! |---|---|
 //! | `shell/src/lab/` | a command line for a protocol: flags, experiments, reports |
-//! | `shell/src/local/` | real processes, on one machine, in containers or on Mininet hosts |
 //! | `shell/src/test_kit/` | child processes, ports and timeouts for the course's own tests |
+//! | `shell/src/local/` | real processes, on one machine, in containers or on Mininet hosts |
 //! | `core/src/checked/` | the model checker |
 //! | `core/src/program/` | async programs that run as simulated processes |
 //! | `core/src/adversary/` | the adversarial search |

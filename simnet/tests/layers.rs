@@ -1,88 +1,186 @@
-//! Enforces the layering of the sources: a directory may import only from the layers below it. The table in
-//! the documentation of `src/lib.rs` defines the order.
+//! Enforces the layout of the framework's and the tool's sources. An import names the directory that defines its item,
+//! and a directory imports only from the layers below it. Tables in the documentation define the layers.
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-/// Extracts the directory names from the layer table in a file's documentation, top layer first.
-fn layers(docs: &str) -> Vec<&str> {
-    let rows = docs.lines().filter_map(|line| line.strip_prefix("//! | `"));
-    rows.filter_map(|row| row.split_once("/` |")).map(|(dir, _)| dir).collect()
-}
+/// A path from the root of a crate, without `crate`.
+type ItemPath = Vec<String>;
 
-/// Maps each re-exported name to the module that it comes from, such as `hub` to `network`.
-fn origins(code: &str) -> BTreeMap<&str, &str> {
-    let mut origins = BTreeMap::new();
-    for (module, names) in code.split(';').filter_map(|item| item.split_once("use ")?.1.split_once("::")) {
-        let names = names.split(|c: char| !c.is_alphanumeric() && c != '_');
-        origins.extend(names.filter(|name| !name.is_empty() && *name != module).map(|name| (name, module)));
+/// The code of each module of a crate.
+struct Crate(BTreeMap<ItemPath, String>);
+
+impl Crate {
+    /// Reads the crate whose sources are in `dir`, which is relative to `simnet/`.
+    fn read(dir: &str) -> Self {
+        let mut modules = Crate(BTreeMap::new());
+        modules.add(&Path::new(env!("CARGO_MANIFEST_DIR")).join(dir), &[]);
+        modules
     }
-    origins
-}
 
-/// Returns the source of `file` without comments and unit tests, which may refer to any layer.
-fn code(file: &Path) -> String {
-    let text = fs::read_to_string(file).expect("the source file should be readable");
-    let code = text.split("#[cfg(test)]\nmod").next().unwrap_or_default();
-    let lines = code.lines().filter(|line| !line.trim_start().starts_with("//"));
-    lines.flat_map(|line| [line, "\n"]).collect()
-}
-
-fn sources(dir: &Path, found: &mut Vec<PathBuf>) {
-    for entry in fs::read_dir(dir).expect("the source directory should be readable") {
-        let path = entry.expect("the directory entry should be readable").path();
-        if path.is_dir() {
-            sources(&path, found);
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            found.push(path);
+    fn add(&mut self, dir: &Path, parent: &[String]) {
+        for entry in fs::read_dir(dir).expect("the source directory should be readable") {
+            let path = entry.expect("the directory entry should be readable").path();
+            let stem = path.file_stem().unwrap_or_default().display().to_string();
+            let mut module = parent.to_vec();
+            match stem.as_str() {
+                // Unit tests may refer to any layer.
+                "tests" => continue,
+                "lib" | "mod" => {}
+                _ => module.push(stem),
+            }
+            if path.is_dir() {
+                self.add(&path, &module);
+            } else if path.extension().is_some_and(|extension| extension == "rs") {
+                let text = fs::read_to_string(&path).expect("the source file should be readable");
+                self.0.insert(
+                    module,
+                    text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default().to_string(),
+                );
+            }
         }
     }
+
+    /// Returns each module with each path within the crate that it imports or mentions.
+    fn references(&self) -> Vec<(&ItemPath, ItemPath)> {
+        let mut references = Vec::new();
+        for (module, code) in &self.0 {
+            for path in imports(code).into_iter().chain(inline_paths(code)) {
+                let supers = path.iter().take_while(|segment| *segment == "super").count();
+                if path[0] == "crate" {
+                    references.push((module, path[1..].to_vec()));
+                } else if supers > 0 {
+                    references.push((module, [&module[..module.len() - supers], &path[supers..]].concat()));
+                }
+            }
+        }
+        references
+    }
+
+    /// Returns whether the last module in `path` only forwards the item from somewhere other than its own private files.
+    fn is_forwarded(&self, path: &[String]) -> bool {
+        let length = (1..=path.len()).take_while(|length| self.0.contains_key(&path[..*length])).count();
+        let (module, [item, ..]) = path.split_at(length) else { return false };
+        let code = &self.0[module];
+        let sources: Vec<ItemPath> =
+            imports(code).into_iter().filter(|source| source.last() == Some(item)).collect();
+        // With several sources, the module chooses one by a `cfg` attribute.
+        let [source] = &sources[..] else { return false };
+
+        let source = source.strip_prefix(&["self".to_string()]).unwrap_or(source);
+        let is_own_file = source.len() == 2 && code.contains(&format!("\nmod {};", source[0]));
+        !is_own_file || self.0.contains_key(&[module, source].concat())
+    }
+
+    /// Returns the imports between the subdirectories of `base` that go up in `layers`, which has the top layer first.
+    fn upward_imports(&self, base: &[&str], layers: &[&str]) -> Vec<String> {
+        assert!(layers.len() > 1, "the layer table of {base:?} should have several rows, got {layers:?}");
+        let base: ItemPath = base.iter().map(ToString::to_string).collect();
+        let depth = |path: &[String]| {
+            let directory = path.strip_prefix(&base[..])?.first()?;
+            layers.iter().position(|layer| layer == directory)
+        };
+        for (index, layer) in layers.iter().enumerate() {
+            assert!(
+                self.0.keys().any(|module| depth(module) == Some(index)),
+                "the layer {layer} has no source files"
+            );
+        }
+
+        let mut upward = Vec::new();
+        for (module, path) in self.references() {
+            if let (Some(from), Some(to)) = (depth(module), depth(&path))
+                && to < from
+            {
+                upward.push(describe(module, &path));
+            }
+        }
+        upward
+    }
 }
 
-/// Returns the lines under the directory `base` that import from a higher layer. `layers` lists its
-/// subdirectories, top layer first. `top` is the file that re-exports their items, and `root` is the prefix
-/// of their import paths.
-fn upward_imports(base: &str, top: &str, layers: &[&str], root: &str) -> Vec<String> {
-    let base = Path::new(env!("CARGO_MANIFEST_DIR")).join(base);
-    let reexports = code(&base.join(top));
-    let origins = origins(&reexports);
-    assert!(layers.len() > 1, "the layer table should have several rows, got {layers:?}");
-    let height = |name: &str| layers.iter().rev().position(|layer| *layer == name);
-    let mut upward = Vec::new();
-    for layer in layers {
-        let mut files = Vec::new();
-        sources(&base.join(layer), &mut files);
-        assert!(!files.is_empty(), "the layer {layer} has no source files");
-        for file in files {
-            for line in code(&file).lines() {
-                for path in line.split(root).skip(1) {
-                    let end = path.find(|c: char| !c.is_alphanumeric() && c != '_');
-                    let mut name = &path[..end.unwrap_or(path.len())];
-                    while height(name).is_none()
-                        && let Some(origin) = origins.get(name)
-                    {
-                        name = origin;
-                    }
-                    if height(name) > height(layer) {
-                        upward.push(format!("{}: {}", file.display(), line.trim()));
-                    }
+fn describe(module: &[String], path: &[String]) -> String {
+    format!("{} imports crate::{}", module.join("/"), path.join("::"))
+}
+
+/// Returns the paths of a file's top-level `use` items, with their braces expanded.
+fn imports(code: &str) -> Vec<ItemPath> {
+    let mut paths = Vec::new();
+    for keyword in ["\nuse ", "\npub use ", "\npub(crate) use ", "\npub(super) use "] {
+        for (tree, _) in code.split(keyword).skip(1).filter_map(|rest| rest.split_once(';')) {
+            let mut prefixes = vec![String::new()];
+            for piece in tree.split_inclusive(['{', ',', '}']) {
+                let name = piece.trim_end_matches(['{', ',', '}']).trim();
+                if piece.ends_with('{') {
+                    prefixes.push(name.to_string());
+                } else if !name.is_empty() {
+                    paths.push(segments((prefixes.concat() + name).trim_end_matches("::self")));
+                }
+                if piece.ends_with('}') {
+                    prefixes.pop();
                 }
             }
         }
     }
-    upward
+    paths
+}
+
+/// Returns the paths that start with `crate::`, outside comments and strings.
+fn inline_paths(code: &str) -> Vec<ItemPath> {
+    let lines = code.lines().filter(|line| !line.trim_start().starts_with("//") && !line.contains('"'));
+    let words = lines.flat_map(|line| line.split(|c: char| !c.is_alphanumeric() && !"_:$".contains(c)));
+    words.filter(|word| word.starts_with("crate::")).map(segments).collect()
+}
+
+fn segments(path: &str) -> ItemPath {
+    path.split("::").map(String::from).collect()
+}
+
+/// Extracts the directories under `prefix` from the layer table in a file's documentation, top layer first.
+fn layers<'a>(docs: &'a str, prefix: &str) -> Vec<&'a str> {
+    let rows = docs.lines().filter_map(|line| line.strip_prefix("//! | `")?.strip_prefix(prefix));
+    rows.filter_map(|row| row.split_once("/` |")).map(|(dir, _)| dir).collect()
 }
 
 #[test]
 fn layers_import_only_from_lower_layers() {
-    let local = layers(include_str!("../shell/src/local/mod.rs"));
-    let mut upward = upward_imports("shell/src/local", "mod.rs", &local, "crate::local::");
+    let mut upward = Vec::new();
     // Cargo already prevents the core crate from importing the shell crate.
-    for base in ["core/src/", "shell/src/"] {
-        let all = layers(include_str!("../src/lib.rs"));
-        let own: Vec<&str> = all.iter().filter_map(|dir| dir.strip_prefix(base)).collect();
-        upward.extend(upward_imports(base, "lib.rs", &own, "crate::"));
+    for dir in ["core/src/", "shell/src/"] {
+        upward.extend(Crate::read(dir).upward_imports(&[], &layers(include_str!("../src/lib.rs"), dir)));
+    }
+    for (dir, base) in [("shell/src", "local"), ("shell/src", "lab"), ("../course/src", "teach::grade")] {
+        let sources = Crate::read(dir);
+        let layers = layers(&sources.0[&segments(base)], "");
+        upward.extend(sources.upward_imports(&Vec::from_iter(base.split("::")), &layers));
     }
     assert!(upward.is_empty(), "imports from a higher layer:\n{}", upward.join("\n"));
+}
+
+#[test]
+fn imports_name_the_directory_of_their_item() {
+    let mut forwarded = Vec::new();
+    for dir in ["core/src", "shell/src", "simtest/src", "chart/src", "../course/src", "../course/run/src"] {
+        let sources = Crate::read(dir);
+        for (module, path) in sources.references() {
+            // A starter replaces `teach/` with a stub of one file, so other modules cannot name its directories.
+            let is_of_stub = path.len() == 2 && path[0] == "teach" && module.first() != path.first();
+            if sources.is_forwarded(&path) && !is_of_stub {
+                forwarded.push(format!("{dir}/{}", describe(module, &path)));
+            }
+        }
+    }
+    assert!(forwarded.is_empty(), "imports through a re-export:\n{}", forwarded.join("\n"));
+}
+
+#[test]
+fn both_checks_find_planted_mistakes() {
+    let high = "\nmod own;\npub use own::Own;\npub use crate::low::Low;\nuse other::{lab::{self, Lab}};";
+    let modules = [("high", high), ("high::own", ""), ("low", "\nuse super::high::{Own, Low};")];
+    let sources = Crate(modules.map(|(path, code)| (segments(path), code.to_string())).into());
+
+    let paths = ["high::Own", "high::Low", "high::lab::Lab", "low::Low"];
+    assert_eq!(paths.map(|path| sources.is_forwarded(&segments(path))), [false, true, true, false]);
+    assert_eq!(sources.upward_imports(&[], &["high", "low"]).len(), 2);
 }

@@ -1,4 +1,18 @@
 //! `cargo course grade`: grades a directory of submissions.
+//!
+//! `batch.rs` takes each upload through these steps. A directory imports only from those below it in the table.
+//!
+//! | directory | contents |
+//! |---|---|
+//! | `export/` | the files of the whole class, such as `canvas.csv` |
+//! | `gradebook/` | the results of all runs, joined with the roster |
+//! | `write/` | each student's result and report |
+//! | `execution/` | compiling a submission, and running its tests |
+//! | `isolation/` | the sandbox for both |
+//! | `scores/` | the records of a result |
+//! | `submission/` | the files of an upload that count |
+//! | `download/` | one upload per student, from a platform's download |
+//! | `platform/` | accounts, the roster and points |
 
 pub(crate) mod args;
 mod batch;
@@ -17,7 +31,6 @@ pub(crate) mod submission;
 mod write;
 
 use crate::learn::selection::Selection;
-use crate::teach::grade::hashing::digest;
 use crate::tree::Tree;
 use anyhow::{Context, Result, bail};
 use args::Args;
@@ -27,17 +40,14 @@ use course_run::limits::{self, Clock};
 use course_run::show;
 use course_run::workspace::{Workspace, files};
 use download::identify::KnownClass;
-use download::upload;
-use download::upload::{Upload, UploadedFile};
+use download::upload::{self, Upload, UploadedFile};
 use download::uploads;
-use execution::plan;
-#[cfg(target_os = "linux")]
-use execution::seeds;
 use execution::setup::Setup;
-use execution::time_limits;
+use execution::{plan, seeds, time_limits};
 use gradebook::{Gradebook, replaced};
-use isolation::confine::Isolation;
-use isolation::confine::is_root;
+use hashing::digest;
+use isolation::confine::{Isolation, is_root};
+#[cfg(target_os = "linux")]
 use isolation::sandbox;
 use platform::roster::Roster;
 use scores::standard::Standard;

@@ -71,6 +71,22 @@
 //! A lab tests all of these commands with one call to [`conformance::check`], and its saved scenarios with [`scenarios::check`]. [`block_on`] and [`fresh_seed`]
 //! are helpers for lab-specific commands. A lab whose nodes open their own sockets implements
 //! [`programs::Programs`] instead of [`Setup`].
+//!
+//! # Layers
+//!
+//! A directory may import only from those below it in this table.
+//!
+//! | directory | contents |
+//! |---|---|
+//! | `testing/` | the checks that a lab's tests run against its binary |
+//! | `system/` | the commands of a system file, whose nodes are arbitrary programs |
+//! | `programs/` | the commands of a lab whose nodes open their own sockets |
+//! | `commands/` | the commands of all other labs |
+//! | `result/` | a report as tables |
+//! | `execution/` | one run, with its faults and its verdict |
+//! | `experiment/` | the experiment file |
+//! | `protocol/` | what a lab declares |
+//! | `operations/` | the log of operations, and the measures |
 
 pub use crate::deprecated::lab::*;
 pub(crate) mod commands;

@@ -63,8 +63,10 @@ impl Stream {
     }
 
     fn crash(&mut self, log: &mut Log) {
-        self.rows.end_pending(log, .., Status::Skipped);
-        self.next = None;
+        match self.next.take() {
+            Some(_) => self.rows.crash(log),
+            None => self.rows.end_pending(log, .., Status::Skipped),
+        }
         self.early.clear();
     }
 }

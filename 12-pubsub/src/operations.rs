@@ -1,7 +1,7 @@
 //! Writes an experiment's log of operations: one row for each sample and each subscriber that has its topic and a
 //! compatible QoS. Provided code.
 
-use crate::cluster::Roles;
+use crate::cluster::{Contract, Roles};
 use crate::contract::fits;
 use crate::node::{Node, Output};
 use crate::rules::SampleId;
@@ -25,15 +25,26 @@ impl Operations {
 
     fn publish(&mut self, publisher: NodeId, sample: SampleId, log: &mut Log) {
         let kind = log.kind("Published to Heard");
+        let is_standby = self.is_standby(publisher);
         let streams = self.streams.entry(publisher).or_insert_with(|| streams_of(&self.roles, publisher));
         for (&subscriber, stream) in streams {
             let row = log.start(kind, publisher, Some(subscriber));
             stream.expect(log, sample, row);
-            // The subscriber may still get the sample later, from a history.
-            if !self.running.contains(&subscriber) {
+            // The subscriber may still get the sample later, from a history or after a change of owner.
+            if is_standby || !self.running.contains(&subscriber) {
                 log.set(row, Status::Skipped);
             }
         }
+    }
+
+    /// Returns whether a stronger publisher of the same exclusive topic is running.
+    fn is_standby(&self, publisher: NodeId) -> bool {
+        let roles = &self.roles;
+        let mut rivals =
+            roles.publishers().filter(|other| other.0 % roles.topics == publisher.0 % roles.topics);
+        let strength = roles.offer(publisher.0).strength;
+        roles.contract == Contract::Exclusive
+            && rivals.any(|other| self.running.contains(&other) && roles.offer(other.0).strength > strength)
     }
 
     /// Records what `subscriber` reports about the `count` samples up to `number`.
@@ -61,7 +72,7 @@ impl Operations {
     fn crash(&mut self, node: NodeId, log: &mut Log) {
         self.running.remove(&node);
         for stream in self.streams.values_mut().filter_map(|streams| streams.get_mut(&node)) {
-            stream.end_pending(log, .., Status::Skipped);
+            stream.crash(log);
         }
         // A subscriber cannot notice that the last samples of a crashed publisher are missing. They have failed, unless
         // they still arrive.

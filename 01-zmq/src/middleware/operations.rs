@@ -78,7 +78,10 @@ impl Logger<Node> for Operations {
             }
             MonitorEvent::Crashed { node } => {
                 if let Some(subscriber) = self.subscribers.get_mut(&node) {
-                    subscriber.stop(Status::Skipped, log);
+                    subscriber.is_receiving = false;
+                    for stream in subscriber.streams.values_mut().flat_map(BTreeMap::values_mut) {
+                        stream.crash(log);
+                    }
                 }
             }
             _ => {}

@@ -181,8 +181,11 @@ fn operations_add_up_under_faults() {
     let program = env!("CARGO_BIN_EXE_mcast");
     let roles = "limit = '1m'\nroles = { sources = 2, receivers = 3, messages = 100, window = 20 }";
     under_faults(program, roles, &["s1", "r1", "r2"], &["r1", "r3"], 200..1_000, |run| {
-        let measures = &run.report.outcome["measures"];
-        assert_eq!(measures["unrecoverable"], run.count("failed"));
+        // A receiver that crashes does not report the packets that it was still missing.
+        let faults = &run.report.times.series.as_ref().unwrap().faults;
+        let crash_us = faults.iter().find(|fault| fault.is_crash).map(|crash| crash.from_us);
+        let reported = run.count_if(|row| row.outcome == "failed" && row.end_us != crash_us);
+        assert_eq!(run.report.outcome["measures"]["unrecoverable"], reported);
         // Each packet goes to the 3 receivers and to the other source.
         assert_eq!(run.report.messages["ODATA"].count / 4 * 3, run.rows.len() as u64);
         // Each packet holds one message, and r2 never restarts.
@@ -199,4 +202,15 @@ fn measured_outage_has_its_known_length() {
     // The source sends every 10 ms.
     let roles = "roles = { receivers = 3, messages = 200 }";
     assert_outage(env!("CARGO_BIN_EXE_mcast"), roles, "s1", 502..1_502, 10);
+}
+
+#[test]
+fn measured_losses_survive_the_crash_of_their_receiver() {
+    // r1 misses the packets from 510 ms on. That of 800 ms is still on its way at the crash, and 49 more follow.
+    let experiment = "roles = { receivers = 2, messages = 100 }\n\
+        faults = [{ fault = 'isolate', node = 'r1', at = '507ms' }, { fault = 'crash', node = 'r1', at = '802ms' }]";
+    let report = simulate(env!("CARGO_BIN_EXE_mcast"), &format!("{experiment}{FIVE_MS}"));
+
+    let counts = report.times.operations.unwrap();
+    assert_eq!((counts.failed, counts.skipped, report.times.gap_us), (29, 50, Some(297_000)));
 }

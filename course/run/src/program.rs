@@ -91,7 +91,15 @@ impl Run<'_> {
         // The reservation must last until the run has ended.
         let logs;
         if subject.system_file().is_some() {
-            logs = files::reserve(&workspace.root, &run::path(subject, self.world, None, self.seed, "logs"))?;
+            // A study names the experiment of each combination after its number.
+            let ending = match self.experiment.and_then(Path::file_stem) {
+                Some(combination) if self.is_in_study => {
+                    format!("combination-{}.logs", combination.display())
+                }
+                _ => "logs".to_owned(),
+            };
+            logs =
+                files::reserve(&workspace.root, &run::path(subject, self.world, None, self.seed, &ending))?;
             let _ = std::fs::remove_dir_all(workspace.root.join(&*logs));
             command.arg("--logs").arg(&*logs);
         } else if let Some(trace) = self.trace {

@@ -306,10 +306,7 @@ fn explain_unknown_key(stderr: &str, swept: &[(String, String)]) -> Option<Strin
         Some(name) => format!("did you mean `{prefix}{name}`? "),
         None => String::new(),
     };
-    Some(format!(
-        "this lab's experiments have no key `{prefix}{unknown}`; {hint}valid keys: {}",
-        known.join(", ")
-    ))
+    Some(format!("these experiments have no key `{prefix}{unknown}`; {hint}valid keys: {}", known.join(", ")))
 }
 
 /// Returns a canonical key with the standard name of its table: `weather.loss` becomes `network.loss`.

@@ -70,6 +70,7 @@ fn failures_name_the_node_and_show_its_output() {
         (server("s", "echo last words >&2"), 2, "s exited before the end of the run"),
         (waiting + never_ready, 2, "s was not ready within 1ms"),
         (client("echo last words; exit 4"), 3, "c has failed (exit status: 4)"),
+        (client("echo @start get 1; echo last words @ok get 1"), 0, "c exited with pending requests"),
         (client("echo last words"), 0, "c reported no operation"),
         (client("echo last words; echo @start get 1; echo @okay get 1"), 0, "1 like `@okay get 1`"),
     ] {

@@ -89,11 +89,13 @@ pub(super) fn longest_silences(log: &Log, warmup_us: u64, end_us: u64) -> Vec<(u
 /// Returns the longest time between two successes at one receiver. So that an outage at either end of the run counts
 /// too, a receiver's first gap begins with its first operation, and its last one lasts while it waits in vain.
 pub(super) fn longest_gap(log: &Log, warmup_us: u64, end_us: u64) -> Option<u64> {
-    let mut by_receiver: BTreeMap<NodeId, Vec<&Row>> = BTreeMap::new();
+    let mut by_receiver: BTreeMap<Option<NodeId>, Vec<&Row>> = BTreeMap::new();
     for row in log.owed() {
-        if let Some(receiver) = row.receiver {
-            by_receiver.entry(receiver).or_default().push(row);
-        }
+        by_receiver.entry(row.receiver).or_default().push(row);
+    }
+    // An operation that any node may complete waits in vain only while none has a success.
+    if let Some(rows) = by_receiver.get_mut(&None) {
+        rows.extend(log.owed().filter(|row| row.receiver.is_some()));
     }
 
     let mut longest_us = None;

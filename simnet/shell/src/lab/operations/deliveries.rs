@@ -54,6 +54,19 @@ impl<N: Copy + Ord> Deliveries<N> {
         }
     }
 
+    /// Ends the pending deliveries of a receiver that has crashed. Those that may still have been on their way are
+    /// skipped. Those that are older than the stream's longest latency have failed.
+    pub fn crash(&mut self, log: &mut Log) {
+        let rows = self.rows.iter().map(|(_, row)| log.row(*row));
+        let longest_us =
+            rows.filter(|row| row.status == Status::Ok).map(|row| row.latency_us).max().unwrap_or(0);
+        for &(_, row) in &self.rows[self.settled..] {
+            let is_overdue = log.row(row).start_us.saturating_add(longest_us) < log.now_us;
+            log.end(row, if is_overdue { Status::Failed } else { Status::Skipped });
+        }
+        self.settled = self.rows.len();
+    }
+
     /// Sets the status of the pending messages among `numbers`, a range without a start.
     pub fn end_pending(&mut self, log: &mut Log, numbers: impl RangeBounds<N>, status: Status) {
         while let Some(&(number, row)) = self.rows.get(self.settled)

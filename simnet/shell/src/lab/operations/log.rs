@@ -145,6 +145,12 @@ impl Log {
         self.rows[id.0].status
     }
 
+    /// Returns whether a row starts after the current time.
+    #[cfg(unix)]
+    pub(crate) fn starts_later(&self, id: RowId) -> bool {
+        self.rows[id.0].start_us > self.now_us
+    }
+
     /// Makes `epoch_us` the time 0 of all rows. Earlier times become 0, and latencies stay.
     #[cfg(unix)]
     pub(crate) fn start_at(&mut self, epoch_us: u64) {
@@ -157,6 +163,10 @@ impl Log {
     pub(super) fn add(&mut self, row: Row) -> RowId {
         self.rows.push(row);
         RowId(self.rows.len() - 1)
+    }
+
+    pub(super) fn row(&self, id: RowId) -> &Row {
+        &self.rows[id.0]
     }
 
     pub(super) fn row_mut(&mut self, id: RowId) -> &mut Row {

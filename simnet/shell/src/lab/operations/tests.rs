@@ -149,6 +149,16 @@ fn stopwatch_runs_from_the_first_start_to_the_first_stop_at_each_node() {
 }
 
 #[test]
+fn gap_includes_a_final_message_that_no_node_receives() {
+    let mut run = Unfinished::default();
+    at(&mut run, 1).start(1);
+    at(&mut run, 5).stop("job", C2, 1);
+    at(&mut run, 10).start(2);
+
+    assert_eq!(times(&run.finish(Vec::new(), 100)).gap_us, Some(95));
+}
+
+#[test]
 fn stopwatch_counts_each_request_once_although_a_restart_reuses_keys() {
     let mut run = Unfinished::default();
     at(&mut run, 1).start(1);

@@ -5,7 +5,7 @@
 //!
 //! | process | files |
 //! |---|---|
-//! | the driver | `file.rs` lists the nodes, `run.rs` runs them, and `observer.rs` follows them; `line.rs` and `rows.rs` turn their lines into a log |
+//! | the driver | `file.rs` lists the nodes, `run.rs` runs them, and `observer.rs` follows them; `line.rs` and `rows.rs` turn their lines into a log, and `terms.rs` their probes into leaderships |
 //! | a wrapper for each node | `wrapper.rs` runs the program and its probes, each in a `group.rs`, and `output.rs` reads what it prints |
 
 mod file;
@@ -16,6 +16,7 @@ mod output;
 mod protocol;
 mod rows;
 mod run;
+mod terms;
 mod wrapper;
 
 use crate::lab::experiment::node_list::{NodeInfo, NodeList};

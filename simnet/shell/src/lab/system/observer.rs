@@ -3,16 +3,17 @@
 use super::file::System;
 use super::line::Line;
 use super::output::tail;
-use super::protocol::Report;
+use super::protocol::{ESCAPED, Report};
 use super::rows::{Rows, UNMATCHED};
-use super::wrapper::PROBE_INTERVAL;
-use crate::lab::operations::{Leaders, Log, RowId, Status};
+use super::terms::Terms;
+use crate::lab::operations::{Log, RowId, Status};
 use crate::local::process::node::unix_us;
 use crate::local::run::live_run::RunEvent;
 use serde::Deserialize;
 use serde::de::Error;
 use serde_json::Value;
 use simnet_core::NodeId;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// How long a run waits for the next of its last operations.
@@ -32,9 +33,7 @@ pub(super) struct Observer<'a> {
     logs: &'a Path,
     nodes: Vec<NodeState>,
     rows: Rows,
-    pub leaders: Leaders,
-    /// The latest term of each group.
-    terms: Vec<Term>,
+    pub terms: Terms<'a>,
     launched_us: u64,
     /// The run's time 0, or `u64::MAX` until it is known.
     epoch_us: u64,
@@ -51,15 +50,17 @@ struct NodeState {
     is_down: bool,
     has_finished: bool,
     failure: Option<String>,
-    malformed_lines: u64,
-    first_malformed: Option<String>,
+    has_escaped: bool,
+    /// Whether the client has exited successfully, but with a pending request.
+    has_left_requests: bool,
+    /// The malformed lines, by what is wrong with them.
+    malformed: BTreeMap<&'static str, Malformed>,
 }
 
-/// A probe does not report terms, so a new one begins whenever another process leads.
-#[derive(Clone, Default)]
-struct Term {
-    number: u64,
-    leader: Option<NodeId>,
+#[derive(Clone)]
+struct Malformed {
+    count: u64,
+    first: String,
 }
 
 /// The wait for the operations that were pending when the clients and the faults had finished.
@@ -75,9 +76,32 @@ pub(super) fn log_path(logs: &Path, node: &str) -> PathBuf {
 }
 
 impl NodeState {
-    fn add_malformed(&mut self, text: &str, why: &str) {
-        self.malformed_lines += 1;
-        self.first_malformed.get_or_insert_with(|| format!("`{}` ({why})", tail(text.as_bytes()).concat()));
+    fn add_malformed(&mut self, text: &str, why: &'static str) {
+        self.malformed
+            .entry(why)
+            .or_insert_with(|| Malformed { count: 0, first: tail(text.as_bytes()).concat() })
+            .count += 1;
+    }
+
+    /// Returns what has gone wrong at this node, as phrases that follow its name.
+    fn problems(&self) -> Vec<String> {
+        let mut problems = Vec::new();
+        if let Some(failure) = &self.failure {
+            problems.push(format!("has failed ({failure})"));
+        }
+        if self.has_escaped {
+            problems.push(ESCAPED.to_string());
+        }
+        if self.has_left_requests {
+            problems.push(
+                "exited with pending requests, which count as failed; `@ok` must begin a line on stdout"
+                    .to_string(),
+            );
+        }
+        for (why, Malformed { count, first }) in &self.malformed {
+            problems.push(format!("printed malformed lines: {count} like `{first}` ({why})"));
+        }
+        problems
     }
 }
 
@@ -88,8 +112,7 @@ impl<'a> Observer<'a> {
             logs,
             nodes: vec![NodeState::default(); system.nodes.len()],
             rows: Rows::default(),
-            leaders: Leaders::default(),
-            terms: vec![Term::default(); system.entries.len()],
+            terms: Terms::new(system),
             launched_us: unix_us(),
             epoch_us: u64::MAX,
             now_us: 0,
@@ -106,9 +129,8 @@ impl<'a> Observer<'a> {
             RunEvent::Told(node, ref output) => self.handle(node, Report::deserialize(output)?),
             RunEvent::Killed(node) => {
                 self.nodes[node.index()].is_down = true;
-                self.rows.end_process(node, self.now_us, Status::Skipped);
+                self.rows.end_process(node, self.now_us, true);
                 self.set_leadership(node, self.now_us, false);
-                self.terms[self.system.nodes[node.index()].group].leader.take_if(|leader| *leader == node);
             }
             RunEvent::StartedAgain(node) => {
                 self.nodes[node.index()].is_down = false;
@@ -146,22 +168,18 @@ impl<'a> Observer<'a> {
             Report::Leads { at_us, is_leader } => self.set_leadership(node, at_us, is_leader),
             Report::Finished { failure } => {
                 state.has_finished = true;
-                state.failure = failure;
-                self.rows.end_process(node, self.now_us, Status::Failed);
+                let abandoned = self.rows.end_process(node, self.now_us, false);
+                state.has_left_requests |= abandoned > 0 && failure.is_none();
+                state.failure = state.failure.take().or(failure);
             }
             Report::Fatal(why) => _ = self.fatal.get_or_insert((node, why)),
+            Report::Escaped => state.has_escaped = true,
             Report::Tick => {}
         }
     }
 
     fn set_leadership(&mut self, id: NodeId, at_us: u64, is_leader: bool) {
-        let node = &self.system.nodes[id.index()];
-        let term = &mut self.terms[node.group];
-        if is_leader && term.leader.replace(id) != Some(id) {
-            term.number += 1;
-        }
-        let text = if is_leader { Some(format!("observed term {}", term.number)) } else { None };
-        self.leaders.update(at_us.saturating_sub(self.epoch_us), &node.name, node.group as u32, text);
+        self.terms.set(at_us.saturating_sub(self.epoch_us), id.index(), is_leader);
     }
 
     fn clients(&self) -> impl Iterator<Item = usize> {
@@ -198,7 +216,8 @@ impl<'a> Observer<'a> {
                 ending.progress_us = now_us;
             }
         }
-        ending.pending.is_empty() || ending.checked_us >= ending.progress_us + STALL_US
+        let is_complete = ending.pending.is_empty() && !self.terms.awaits_successor();
+        is_complete || ending.checked_us >= ending.progress_us + STALL_US
     }
 
     /// Returns the time from time 0 to the latest event.
@@ -236,18 +255,7 @@ impl<'a> Observer<'a> {
 
         let mut notes = Vec::new();
         for (index, state) in self.nodes.iter().enumerate() {
-            if let Some(failure) = &state.failure {
-                notes.push(self.note(index, &format!("has failed ({failure})")));
-            }
-            if let Some(first) = &state.first_malformed {
-                notes.push(self.note(
-                    index,
-                    &format!(
-                        "printed malformed lines, which are ignored: {} like {first}",
-                        state.malformed_lines
-                    ),
-                ));
-            }
+            notes.extend(state.problems().iter().map(|problem| self.note(index, problem)));
         }
         if log.counts() == Default::default() {
             let mut suspects: Vec<usize> = self.clients().collect();
@@ -255,14 +263,10 @@ impl<'a> Observer<'a> {
                 suspects.extend(0..self.nodes.len());
             }
             for index in suspects.into_iter().take(MAX_SHOWN) {
-                notes.push(self.note(index, "reported no operation, and the log is empty: a row needs `@start`, or `@publish` and `@subscribe`, on stdout"));
+                notes.push(self.note(index, "reported no operation, nor did any other node: print `@start`, or `@publish` and `@subscribe`, on stdout"));
             }
         }
-        if self.terms.iter().any(|term| term.number > 0) {
-            notes.push(format!("leaders are probed every {PROBE_INTERVAL:?}, so `failover` can be too long by that plus the time of a probe"));
-        } else if self.system.entries.iter().any(|entry| entry.leader.is_some()) {
-            notes.push("the probe `leader` never succeeded on any node".to_string());
-        }
+        notes.extend(self.terms.note());
         (log, notes)
     }
 

@@ -113,7 +113,7 @@ impl LogFile {
 /// Returns the last lines of `output`, fit for a terminal.
 pub(super) fn tail(output: &[u8]) -> Vec<String> {
     let text = String::from_utf8_lossy(output);
-    let last = text.lines().rev().map(str::trim).filter(|line| !line.is_empty()).take(TAIL_LINES);
+    let last = text.rsplit(['\n', '\r']).map(str::trim).filter(|line| !line.is_empty()).take(TAIL_LINES);
     let mut lines: Vec<String> =
         last.map(|line| sanitize(line).chars().take(TAIL_LINE_CHARS).collect()).collect();
     lines.reverse();

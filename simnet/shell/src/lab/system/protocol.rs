@@ -9,6 +9,10 @@ use simnet_core::report::print_line;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+/// The message for [`Report::Escaped`], which follows the node's name.
+pub(super) const ESCAPED: &str = "has a process that left its process group, so that faults miss it and it may still be running; \
+    next: run no daemon, and give `timeout` the flag --foreground";
+
 /// The argument of a wrapper.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Spec {
@@ -36,6 +40,8 @@ pub(super) enum Report {
     Finished { failure: Option<String> },
     /// The run cannot continue, for this reason. The wrapper then exits.
     Fatal(String),
+    /// A process has left the program's group, and has survived its end.
+    Escaped,
     /// Time has passed, so the run may be over.
     Tick,
 }

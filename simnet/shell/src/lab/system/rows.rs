@@ -129,6 +129,10 @@ impl Rows {
 
     fn end(&mut self, key: Key, ending: Ending, text: &str) -> Result<(), &'static str> {
         if let Some(row) = self.requests.entry(ending.node).or_default().remove(&key) {
+            if self.log.starts_later(row) {
+                self.log.set(row, Status::Failed);
+                return Err("the request ends before its start");
+            }
             self.log.set(row, ending.status);
         } else if let Some(&publication) = self.publications.get(&key) {
             self.deliver(publication, ending);
@@ -163,18 +167,24 @@ impl Rows {
         }
     }
 
-    /// Records that the process of `node` has ended. Its pending requests fail, and its pending deliveries get `status`.
-    pub fn end_process(&mut self, node: NodeId, at_us: u64, status: Status) {
+    /// Records that the process of `node` has ended. Returns the number of its pending requests, which fail.
+    pub fn end_process(&mut self, node: NodeId, at_us: u64, is_crash: bool) -> usize {
         self.log.now_us = at_us;
-        for row in self.requests.remove(&node).unwrap_or_default().into_values() {
+        let requests = self.requests.remove(&node).unwrap_or_default();
+        for &row in requests.values() {
             self.log.set(row, Status::Failed);
         }
         for subscriber in self.subscribers.values_mut().filter_map(|of_kind| of_kind.get_mut(&node)) {
             subscriber.since_us = None;
             for stream in subscriber.streams.values_mut() {
-                stream.end_pending(&mut self.log, .., status);
+                if is_crash {
+                    stream.crash(&mut self.log);
+                } else {
+                    stream.end_pending(&mut self.log, .., Status::Failed);
+                }
             }
         }
+        requests.len()
     }
 
     /// Returns the rows that are pending now.
@@ -200,7 +210,7 @@ mod tests {
         for line in lines {
             let node = NodeId((line.as_bytes()[0] - b'a').into());
             match &line[2..] {
-                "crash" => rows.end_process(node, 50, Status::Skipped),
+                "crash" => _ = rows.end_process(node, 50, true),
                 text => errors
                     .extend(Line::parse(text, 0, &(0..=100)).and_then(|line| rows.add(node, line)).err()),
             }
@@ -238,9 +248,9 @@ mod tests {
     }
 
     #[test]
-    fn crashed_subscriber_is_owed_nothing() {
+    fn crashed_subscriber_is_owed_no_later_message() {
         let lines = ["b @subscribe x", "c @subscribe y", "a @publish x 1 10", "b crash", "a @publish x 2 60"];
-        assert_eq!(apply(&lines), ["x,a,b,10,50,,skipped", "x,a,b,60,60,,skipped"]);
+        assert_eq!(apply(&lines), ["x,a,b,10,50,,failed", "x,a,b,60,60,,skipped"]);
     }
 
     #[test]

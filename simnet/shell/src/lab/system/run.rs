@@ -25,6 +25,7 @@ use serde_json::{Value, json};
 use simnet_core::WorldKind;
 use simnet_core::cluster::Roster;
 use simnet_core::delay::Delay;
+use simnet_core::fault::{Fault, Scheduled};
 use simnet_core::report::{INTERRUPTED, UNDECIDED, print_line, real_us_since, wall_clock};
 use simnet_core::text::warn;
 use simnet_core::time::micros;
@@ -148,7 +149,13 @@ impl Run<'_> {
         let status = if waits.is_empty() && !observer.has_failed_client() { 0 } else { UNDECIDED };
         let end_us = observer.elapsed_us();
         let faults = faults::recorded_spans(&played.trace);
-        let recording = Recording { log, leaders: observer.leaders, faults, end_us, ..Recording::default() };
+        let recording = Recording {
+            log,
+            leaders: observer.terms.leaders(&faults),
+            faults,
+            end_us,
+            ..Recording::default()
+        };
         let locations = NodeLocations::new(&self.roster.names, self.placed.as_ref());
         let times = Times::of(&recording, &locations, measure.reporting(self.arguments.time_series));
         recording.log.save(self.arguments.operations.as_deref(), &self.roster.names)?;
@@ -203,15 +210,20 @@ impl Run<'_> {
         nodes.map(|_| ports::reserve(PORTS_PER_NODE).context("this machine has too few free ports")).collect()
     }
 
-    /// Returns the time at which the last fault or link cut begins or ends.
+    /// Returns the time at which the last link cut or supported fault begins or ends.
     fn last_fault_us(&self, world: &dyn World) -> u64 {
-        let faults = self
-            .file
-            .faults
-            .faults
-            .iter()
-            .map(|fault| fault.at.0.saturating_add(fault.lasts.map_or(0, |lasts| lasts.0)));
-        faults.chain(world.changes().iter().map(|change| micros(change.at))).max().unwrap_or(0)
+        let mut last_us = world.changes().iter().map(|change| micros(change.at)).max().unwrap_or(0);
+        for Scheduled { at, lasts, fault, .. } in &self.file.faults.faults {
+            let is_supported = match fault {
+                Fault::Crash { .. } => true,
+                Fault::Loss { .. } => world.can_lose_packets(),
+                _ => world.can(fault),
+            };
+            if is_supported {
+                last_us = last_us.max(at.0.saturating_add(lasts.map_or(0, |lasts| lasts.0)));
+            }
+        }
+        last_us
     }
 
     /// Builds the command that starts or restarts a node's wrapper.

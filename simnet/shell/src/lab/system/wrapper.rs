@@ -3,13 +3,14 @@
 
 use super::group::Group;
 use super::output;
-use super::protocol::{Report, Spec, send};
+use super::protocol::{ESCAPED, Report, Spec, send};
 use crate::lab::commands::custom_commands::block_on;
 use crate::lab::experiment;
 use crate::local::process::control::{FromNode, FromWrapper, LeaderChange, ToNode};
 use crate::local::process::node::unix_us;
 use anyhow::{Context, Result, bail};
 use simnet_core::delay::Micros;
+use simnet_core::text::warn;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::future::pending;
@@ -17,7 +18,7 @@ use std::net::SocketAddr;
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 use tokio::io::AsyncReadExt;
-use tokio::process::Child;
+use tokio::process::{Child, ChildStderr};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -73,7 +74,7 @@ async fn serve(spec: &Spec) -> Result<()> {
         () = tick_until_closed(&mut driver) => Ok(()),
         Err(error) = program.watch(&shell, epoch_us.is_none()) => Err(error),
     };
-    program.stop().await;
+    program.stop(spec).await;
     result
 }
 
@@ -121,17 +122,23 @@ impl Program {
             );
         }
 
-        self.stop().await;
+        self.stop(shell.spec).await;
         report_leadership(false);
         Report::Finished { failure: if status.success() { None } else { Some(status.to_string()) } }.send();
         pending().await
     }
 
     /// Kills all processes of the program, and passes on the rest of their output.
-    async fn stop(&mut self) {
+    async fn stop(&mut self, spec: &Spec) {
         self.group.kill();
         let _ = self.child.kill().await;
         while let Ok(Some(_)) = timeout(DRAIN_TIMEOUT, self.readers.join_next()).await {}
+        if !self.readers.is_empty() {
+            self.readers.detach_all();
+            Report::Escaped.send();
+            // At the end of a run, the driver reads no more reports.
+            warn(format_args!("warning: {} {ESCAPED}", spec.variables["NODE"]));
+        }
     }
 }
 
@@ -234,6 +241,7 @@ impl<'a> Shell<'a> {
         let mut command = self.command(script);
         command.stdout(Stdio::null()).stderr(Stdio::piped());
         let mut child = group.spawn(command)?;
+        let stderr = tokio::spawn(first_bytes(child.stderr.take().expect("it is piped")));
         let Ok(status) = timeout(PROBE_TIMEOUT, child.wait()).await else { return Ok(Probed::TimedOut) };
         let status = status?;
         if status.success() {
@@ -241,9 +249,7 @@ impl<'a> Shell<'a> {
         }
 
         group.kill();
-        let mut stderr = child.stderr.take().expect("it is piped").take(MAX_PROBE_OUTPUT_BYTES);
-        let mut printed = Vec::new();
-        let _ = timeout(DRAIN_TIMEOUT, stderr.read_to_end(&mut printed)).await;
+        let printed = timeout(DRAIN_TIMEOUT, stderr).await.unwrap_or(Ok(Vec::new()))?;
         let why = match output::tail(&printed).pop() {
             Some(line) => format!("{status} ({line})"),
             None => status.to_string(),
@@ -254,4 +260,12 @@ impl<'a> Shell<'a> {
         }
         Ok(Probed::Failed(why))
     }
+}
+
+/// Returns the beginning of a probe's error output, and discards the rest.
+async fn first_bytes(mut stderr: ChildStderr) -> Vec<u8> {
+    let mut printed = Vec::new();
+    let _ = (&mut stderr).take(MAX_PROBE_OUTPUT_BYTES).read_to_end(&mut printed).await;
+    let _ = tokio::io::copy(&mut stderr, &mut tokio::io::sink()).await;
+    printed
 }

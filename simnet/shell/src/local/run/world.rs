@@ -291,9 +291,11 @@ fn signal(process: u32, kind: ProcessSignal) -> io::Result<()> {
     send(process, kind, false)
 }
 
-/// Signals every process of a group. A group whose program has exited needs no signal.
+/// Signals every process of a wrapper's program. A group whose program has exited needs no signal.
 pub(super) fn signal_group(group: u32, kind: ProcessSignal) {
     let _ = send(group, kind, true);
+    // The group's first process kills it if the wrapper dies, so that process must not stay paused.
+    let _ = signal(group, ProcessSignal::Continue);
 }
 
 #[cfg(unix)]

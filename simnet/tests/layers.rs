@@ -180,7 +180,7 @@ fn both_checks_find_planted_mistakes() {
     let modules = [("high", high), ("high::own", ""), ("low", "\nuse super::high::{Own, Low};")];
     let sources = Crate(modules.map(|(path, code)| (segments(path), code.to_string())).into());
 
-    let paths = ["high::Own", "high::Low", "high::lab::Lab", "low::Low"];
+    let paths = ["high::Own", "high::Low", "high::lab::Lab", "high::own::Own"];
     assert_eq!(paths.map(|path| sources.is_forwarded(&segments(path))), [false, true, true, false]);
     assert_eq!(sources.upward_imports(&[], &["high", "low"]).len(), 2);
 }

@@ -3,9 +3,8 @@
 use super::protocol::Value;
 use super::reaction::NodeState;
 use super::table::Interned;
-use crate::explain::trace::Name;
 use crate::judge::monitor::{Nodes, Violation};
-use crate::node::id::NodeId;
+use crate::node::id::{Name, NodeId};
 use std::cell::Cell;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;

@@ -1,8 +1,8 @@
 //! Records a run as a trace. Recording is optional, and costs nothing when it is off.
 
-use crate::explain::trace::{Event, Kind, Name};
+use crate::explain::trace::{Event, Kind};
 use crate::judge::monitor::Violation;
-use crate::node::id::NodeId;
+use crate::node::id::{Name, NodeId};
 use crate::node::process::Process;
 use crate::node::storage::Write;
 use serde::Serialize;

@@ -1,7 +1,8 @@
 //! Records the requests and responses of client programs as a history, for linearizability checking.
 
 use super::{Output, Program, current_node};
-use crate::judge::history::{Call, History};
+use crate::judge::calls::Call;
+use crate::judge::history::History;
 use crate::node::id::NodeId;
 use crate::sim::Sim;
 use serde::Serialize;

@@ -3,10 +3,11 @@
 use super::faults::FaultState;
 use super::scenario::{End, Step};
 use super::{Results, Run};
-use crate::explain::trace::{Event, Header, Name, Trace};
+use crate::explain::trace::{Event, Header, Trace};
 use crate::judge::monitor::{Coverage, Violation};
 use crate::judge::tally::{Count, Tally};
 use crate::node::hash::TraceHash;
+use crate::node::id::Name;
 use crate::node::operations::Operation;
 use crate::node::time::Time;
 use serde::{Deserialize, Deserializer, Serialize};

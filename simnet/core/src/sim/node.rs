@@ -2,11 +2,10 @@
 
 use super::queue::Slot;
 use super::snapshot::{ClockSkew, NodeStatus};
-use crate::explain::trace::Name;
 use crate::judge::monitor::Nodes;
 use crate::network::fault::Fault;
 use crate::node::cluster::{Factory, Roster};
-use crate::node::id::NodeId;
+use crate::node::id::{Name, NodeId};
 use crate::node::process::Process;
 use crate::node::random::Random;
 use crate::node::storage::{Disk, DiskOutcome, SyncPoint};

@@ -6,11 +6,11 @@ use super::scenario::{Action, Deviation, End, STEP_US, Script, Step, Verb, match
 use super::{NO_FAULT, NodeStatus, Sim, hash_of};
 use crate::explain::diagram::describe_message;
 use crate::explain::record::{Detail, body_of};
-use crate::explain::trace::{Kind, Name};
+use crate::explain::trace::Kind;
 use crate::network::StoredMessage;
 use crate::network::fault::Fault;
 use crate::node::cluster::Roster;
-use crate::node::id::NodeId;
+use crate::node::id::{Name, NodeId};
 use crate::node::operations::Operations;
 use crate::node::process::{Message, Process};
 use crate::node::time::Time;

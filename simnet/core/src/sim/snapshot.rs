@@ -3,11 +3,10 @@
 use super::faults::FaultState;
 use super::node::{Deferred, Node};
 use super::{Event, Sim};
-use crate::explain::trace::Name;
 use crate::network::delay::format_us;
 use crate::network::fault::{Fault, Late};
 use crate::network::{LinkFault, StoredMessage};
-use crate::node::id::NodeId;
+use crate::node::id::{Name, NodeId};
 use crate::node::process::Process;
 use crate::node::time::Time;
 use crate::text::plural;

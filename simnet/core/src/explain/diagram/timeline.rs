@@ -2,8 +2,8 @@
 
 use super::canvas::Style;
 use super::label::{Phrase, clean, compact, fields, format_record, len, truncate, wrap_lines};
-use crate::explain::trace::{Event, INTERNAL, Kind, Name, Trace};
-use crate::node::id::NodeId;
+use crate::explain::trace::{Event, INTERNAL, Kind, Trace};
+use crate::node::id::{Name, NodeId};
 use serde_json::Value;
 use std::collections::BTreeMap;
 

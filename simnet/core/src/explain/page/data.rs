@@ -2,7 +2,8 @@
 
 use super::{Explained, verdict};
 use crate::explain::diagram::label::{clean, compact, fields, format_nested};
-use crate::explain::trace::{Event, Kind, Name, Trace};
+use crate::explain::trace::{Event, Kind, Trace};
+use crate::node::id::Name;
 use serde_json::{Map, Number, Value, json};
 use std::ops::Range;
 

@@ -54,9 +54,9 @@ pub(crate) use read::STEP_US;
 pub use read::{ReadError, VERSION, is_step};
 pub(crate) use step::{Action, Step, Verb, matches_pattern, split_rank};
 
-use crate::explain::trace::Name;
 use crate::judge::monitor::Monitor;
 use crate::node::cluster::Cluster;
+use crate::node::id::Name;
 use crate::node::process::Observe;
 use crate::sim::Sim;
 use serde::{Deserialize, Serialize};

@@ -1,8 +1,8 @@
 //! The outcome of running a scenario.
 
 use crate::explain::diagram;
-use crate::explain::trace::Name;
 use crate::judge::monitor::Violation;
+use crate::node::id::Name;
 use crate::node::process::Process;
 use crate::sim::Sim;
 use serde::{Deserialize, Serialize};

@@ -8,13 +8,14 @@ use crate::node::random::{Purpose, Random};
 use crate::node::storage::DiskOutcome;
 use crate::program::current_node::{self, Effect, NodeState};
 use crate::program::faults::{FaultSet, ProgramFault};
-use crate::program::time::{Duration, Sleep, sleep};
+use crate::program::time::{Sleep, sleep};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{Error, Result};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
+use std::time::Duration;
 
 /// The log is compacted only if it holds more than this many written bytes.
 const COMPACTION_THRESHOLD: usize = 1 << 20;

@@ -9,7 +9,7 @@ use crate::node::random::RandomSource;
 use crate::program::current_node::{self, NodeState};
 use crate::program::faults::ProgramFault;
 use crate::program::pacing::{pace, poll_pace};
-use crate::program::time::{Duration, Sleep, sleep};
+use crate::program::time::{Sleep, sleep};
 use std::future::poll_fn;
 use std::io::{Error, ErrorKind, IoSlice, Result, SeekFrom};
 use std::path::Path;
@@ -17,6 +17,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncSeek, AsyncWrite, ReadBuf};
 
 /// The maximum file size in bytes: 1 GiB.

@@ -1,6 +1,5 @@
 //! `UnixDatagram`.
 
-use super::SocketAddr;
 use super::names::{self, Bound};
 use super::pipe::{Woken, lock};
 use crate::program::errors::{message_too_long, os_error};
@@ -15,6 +14,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, Weak};
 use std::task::{Context, Poll, Waker};
 use tokio::io::{Interest, ReadBuf, Ready};
+use tokio::net::unix::SocketAddr;
 
 /// The number of queued datagrams at which senders wait, as with Linux's default `net.unix.max_dgram_qlen`.
 const MAX_QUEUED: usize = 11;

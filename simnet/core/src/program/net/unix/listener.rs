@@ -1,6 +1,5 @@
 //! `UnixListener`.
 
-use super::SocketAddr;
 use super::names::{self, Bound};
 use super::pipe::{Woken, lock};
 use super::stream::UnixStream;
@@ -11,6 +10,7 @@ use std::io::{Error, Result};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
+use tokio::net::unix::SocketAddr;
 
 /// The connections that are waiting to be accepted.
 #[derive(Debug, Default)]

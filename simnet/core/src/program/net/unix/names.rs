@@ -1,7 +1,6 @@
 //! The names of a node's Unix sockets. A name is a path, which is empty for an unnamed socket and starts with
 //! a zero byte for one of Linux's abstract names.
 
-use super::SocketAddr;
 use super::datagram::Mailbox;
 use super::listener::Backlog;
 use crate::program::current_node;
@@ -14,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, Weak};
 #[cfg(target_os = "linux")]
 use std::{ffi::OsStr, os::linux::net::SocketAddrExt, os::unix::ffi::OsStrExt};
+use tokio::net::unix::SocketAddr;
 
 /// The bound sockets of a node. The entry of a dropped socket dangles until its name is bound again.
 #[derive(Debug, Default)]

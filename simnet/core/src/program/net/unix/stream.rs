@@ -1,8 +1,8 @@
 //! `UnixStream` and its halves.
 
+use super::UCred;
 use super::names::{self, Bound};
 use super::pipe::{Pipe, Woken, lock};
-use super::{SocketAddr, UCred};
 use crate::program::current_node;
 use crate::program::errors::os_error;
 use crate::program::net::byte_stream::{self, ByteStream, ReadMode, Readiness, when};
@@ -13,6 +13,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 use tokio::io::{Interest, ReadBuf, Ready};
+use tokio::net::unix::SocketAddr;
 
 /// A simulated Unix stream between two tasks of one node.
 #[derive(Debug)]

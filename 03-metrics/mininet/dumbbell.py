@@ -1,4 +1,4 @@
-"""A dumbbell: the topology of the bufferbloat study in docs/experiments.md."""
+"""A dumbbell: the topology of the bufferbloat study in docs/experiments/bufferbloat.md."""
 
 from mininet.topo import Topo
 

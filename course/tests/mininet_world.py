@@ -132,7 +132,7 @@ class Import(Case):
 
 class Traffic(Case):
     def test_the_documented_study_fills_the_queue_of_an_imported_dumbbell(self) -> None:
-        page = (ROOT / "docs/experiments.md").read_text().partition("## A complete study")[2]
+        page = (ROOT / "docs/experiments/bufferbloat.md").read_text()
         tool = ["env", f"COURSE_PROGRAM={PROGRAMS / 'metrics'}", PROGRAMS / "course"]
         roles = ["--role", "messages=100", "--role", "every=20ms"]
         self.execute(
@@ -279,11 +279,25 @@ class Prompt(Case):
             self.assertIn("completed in", output.stderr)
             self.assertNotIn("Caught exception", output.stderr)
 
-    def test_the_documented_script_runs_a_lab(self) -> None:
-        page = (ROOT / "docs/experiments.md").read_text().partition("## Your own programs on Mininet")[2]
-        script = re.findall(r"(?s)```python\n(.*?)```", page)[0].replace("target/debug", str(PROGRAMS))
-        output = self.execute(*PRIVATE, "/usr/bin/python3", self.write("script.py", script))
-        self.assertEqual(json.loads(output.stdout)["output"]["humidity"]["count"], 50)
+
+class Systems(Case):
+    def test_the_documented_system_has_the_outage_of_each_fault(self) -> None:
+        page = (ROOT / "docs/experiments/programs.md").read_text()
+        script, system, crash = re.findall(r"(?s)```(?:sh|toml)\n(.*?)```", page)[:3]
+        self.write("client.sh", script.replace("seq 100", "seq 40"))
+        run = [PROGRAMS / "course", "run", self.write("web.toml", system), "--on", "mininet", "--json"]
+        outage = 'at = "500ms", duration = "2s"'
+        for experiment in [
+            crash,
+            f'limit = "1m"\nfaults = [{{ fault = "loss", chance = "100%", to = ["server"], {outage} }}]',
+            f'limit = "1m"\ntopology = {{ cuts = [{{ link = "h1-s1", {outage} }}] }}',
+        ]:
+            with self.subTest(experiment):
+                output = self.execute(*run, "--experiment", self.write("experiment.toml", experiment))
+                counts = json.loads(output.stdout)["times"]["operations"]
+                self.assertEqual(counts["ok"] + counts["failed"], 80)
+                self.assertGreater(counts["failed"], 0)
+                self.assertGreater(counts["ok"], 0)
 
 
 if __name__ == "__main__":

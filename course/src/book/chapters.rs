@@ -79,12 +79,23 @@ const START: &str = "docs/start.md";
 /// The page whose title is that of the book.
 pub const README: &str = "README.md";
 /// The students' reference pages. A file that does not exist is skipped, as some are in a starter.
-const REFERENCE: [&str; 14] = [
+const REFERENCE: [&str; 25] = [
     "docs/commands.md",
     "docs/debugging.md",
     "docs/explorer.md",
     "docs/scenarios.md",
     "docs/experiments.md",
+    "docs/experiments/measures.md",
+    "docs/experiments/operations.md",
+    "docs/experiments/faults.md",
+    "docs/experiments/studies.md",
+    "docs/experiments/figures.md",
+    "docs/experiments/notes.md",
+    "docs/experiments/topologies.md",
+    "docs/experiments/programs.md",
+    "systems/README.md",
+    "docs/experiments/bufferbloat.md",
+    "docs/experiments/clusters.md",
     "docs/experiment-files.md",
     "docs/roles.md",
     "docs/simtest.md",

@@ -371,12 +371,11 @@ fn derive_with(
     members.extend(primer.map(|primer| primer.folder.clone()));
     let mut tree = subset::read(workspace, &members, true)?;
     remove_instructor_files(&mut tree)?;
-    // `mininet/` holds the Python driver of `run --on mininet`, and is not a workspace member.
-    if workspace.root.join("mininet").is_dir() {
-        tree.extend(tree::read_dir(&workspace.root, "mininet")?);
-    }
-    if workspace.root.join("systems").is_dir() {
-        tree.extend(tree::read_dir(&workspace.root, "systems")?);
+    // Experiments need these directories, which are not workspace members.
+    for directory in ["mininet", "systems", "docs/experiments"] {
+        if workspace.root.join(directory).is_dir() {
+            tree.extend(tree::read_dir(&workspace.root, directory)?);
+        }
     }
     if tree.keys().any(|path| path.ends_with("/fuzz/Cargo.toml")) {
         tree.extend(tree::read_existing(&workspace.root, ["fuzz/Cargo.toml", "fuzz/Cargo.lock"])?);

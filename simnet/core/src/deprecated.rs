@@ -162,7 +162,7 @@ pub mod scenario {
 pub mod sim {
     use crate::judge::monitor::Coverage;
     use crate::network::hub::Hub;
-    use crate::node::id::NodeId;
+    use crate::node::NodeId;
     use crate::node::process::{Observe, Process};
     use crate::sim::Sim;
 

@@ -37,18 +37,18 @@ pub use network::delay::Delay;
 pub use network::fault::{Fault, Plan};
 pub use network::swarm::{NetworkConditions, Storm, Swarm};
 pub use network::{buffer, delay, experiment, fault, hub, swarm};
+#[doc(hidden)]
+pub use node::Name;
 pub use node::cluster::Cluster;
 pub use node::context::{Context, Effect, EffectOf};
 pub use node::hash::TraceHash;
-#[doc(hidden)]
-pub use node::id::Name;
-pub use node::id::{Names, NodeId};
 pub use node::log_row::{LogCell, LogRow};
 pub use node::process::{Message, Observe, Process};
 pub use node::random::{Chance, Random, RandomSource};
 pub use node::state_machine::StateMachine;
 pub use node::storage::{DiskOutcome, Storage};
 pub use node::time::Time;
+pub use node::{Names, NodeId};
 pub use node::{admission, parts, random, storage};
 #[doc(hidden)]
 pub use node::{checksum, cluster, context, process, time};

@@ -4,7 +4,7 @@ use super::node_set::NodeSet;
 use super::run::Run;
 use super::scheduler::{Chances, Cut, Delays, Scheduler, pick_percent};
 use super::world::Packet;
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use crate::node::random::{Chance, Random};
 
 /// The probability that a fault strikes the node that has just taken a step, instead of a random server.

@@ -5,7 +5,7 @@
 
 use super::node_set::NodeSet;
 use super::world::Packet;
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 
 /// The number of messages that are held for one server. Its latest ones are kept, because they concern the slots
 /// that it has left undecided.

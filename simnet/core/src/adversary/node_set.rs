@@ -1,6 +1,6 @@
 //! A set of nodes that is cheap to copy.
 
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use crate::node::random::Random;
 
 /// The maximum number of nodes in a searched cluster.

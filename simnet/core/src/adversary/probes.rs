@@ -9,7 +9,7 @@ use super::node_set::NodeSet;
 use super::run::Run;
 use super::scheduler::{Chances, Cut, Delays, Scheduler, pick_percent};
 use super::world::Packet;
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use crate::node::random::{Chance, Random};
 
 /// One part of a probe.

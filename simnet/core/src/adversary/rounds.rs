@@ -15,7 +15,7 @@ use super::probes::{Stage, probe};
 use super::run::Run;
 use super::scheduler::{Chances, Cut, Delays, Scheduler, pick_percent};
 use super::target::NodeRoles;
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use crate::node::random::{Chance, Random};
 
 /// The possible numbers of rounds in a run.

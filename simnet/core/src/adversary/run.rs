@@ -4,7 +4,7 @@ use super::held::HeldMessages;
 use super::node_set::NodeSet;
 use super::target::NodeRoles;
 use super::world::{Outcome, Packet, Step, World};
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use crate::node::random::{Chance, Random};
 use crate::node::storage::DiskOutcome;
 use crate::node::time::Time;

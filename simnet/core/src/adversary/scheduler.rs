@@ -3,7 +3,7 @@
 use super::node_set::NodeSet;
 use super::run::Run;
 use super::world::{Outcome, Packet};
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use crate::node::random::{Chance, Random};
 
 /// Random messages are lost while more than this many are in flight, so that a backlog cannot stall the run.

@@ -3,8 +3,8 @@
 use super::node_set::{MAX_NODES, NodeSet};
 use crate::judge::calls::TimedOutput;
 use crate::judge::monitor::{Judgement, Monitor, Nodes};
+use crate::node::NodeId;
 use crate::node::cluster::Cluster;
-use crate::node::id::NodeId;
 use crate::node::process::{Observe, Process};
 use std::fmt;
 

@@ -4,7 +4,7 @@ use super::target::{CloneMonitor, NodeRoles, Target};
 use crate::campaign::{RunMode, Trial};
 use crate::judge::monitor::{Coverage, Judgement, Monitor, MonitorEvent, Nodes, Violation};
 use crate::network::StoredMessage;
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use crate::node::process::{Message, Observe, Process};
 use crate::node::time::Time;
 use crate::sim::scenario::{Script, Syncs};

@@ -44,7 +44,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
 use std::time::Duration;
-use trial::{Attempt, Test, attempt};
+use trial::{Test, attempt};
 
 thread_local! {
     /// How many seeds each test has already run, by test name. A test may run several campaigns in sequence.

@@ -22,9 +22,9 @@
 use crate::campaign::{RunMode, Trial};
 pub use crate::deprecated::shrink::*;
 use crate::judge::work_limit;
-use crate::node::id::{Name, NodeId};
 use crate::node::operations::Operation;
 use crate::node::storage::DiskOutcome;
+use crate::node::{Name, NodeId};
 use crate::sim::scenario::{Action, Script, Step, Syncs, Verb, split_rank};
 use crate::sim::{Item, Results, Run, Size};
 use crate::text::plural;

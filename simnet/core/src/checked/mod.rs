@@ -61,8 +61,8 @@ mod table;
 
 use crate::judge::monitor::Monitor;
 use crate::node::cluster::Cluster;
-use crate::node::id::{Name, NodeId};
 use crate::node::process::{Observe, Process};
+use crate::node::{Name, NodeId};
 pub use answer::Answer;
 use model::{ClusterModel, PROPERTY_NAME};
 use protocol::{Protocol, Typed, Value};

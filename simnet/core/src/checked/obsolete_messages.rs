@@ -10,7 +10,7 @@
 //! The analysis runs the actual process, so it needs no annotations from the lab.
 
 use super::reaction::{Cause, Envelope, NodeModel};
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The search for obsolete messages is abandoned after computing this many reactions (steps of a single

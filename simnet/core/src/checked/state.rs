@@ -4,7 +4,7 @@ use super::protocol::Value;
 use super::reaction::NodeState;
 use super::table::Interned;
 use crate::judge::monitor::{Nodes, Violation};
-use crate::node::id::{Name, NodeId};
+use crate::node::{Name, NodeId};
 use std::cell::Cell;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;

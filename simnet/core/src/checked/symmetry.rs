@@ -2,7 +2,7 @@
 
 use super::protocol::Value;
 use super::reaction::{Envelope, NodeState};
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use crate::node::time::Time;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::Hash;

@@ -2,9 +2,9 @@
 
 use crate::explain::trace::{Event, Kind};
 use crate::judge::monitor::Violation;
-use crate::node::id::{Name, NodeId};
 use crate::node::process::Process;
 use crate::node::storage::Write;
+use crate::node::{Name, NodeId};
 use serde::Serialize;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,7 +3,7 @@
 //! A trace is a JSON Lines file: a [`Header`], followed by one [`Event`] per line in the order of the run.
 //! Simulating the same code with the same seed produces an identical file.
 
-pub use crate::node::id::Name;
+pub use crate::node::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::io::{self, BufRead, Write};

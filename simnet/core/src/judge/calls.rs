@@ -1,7 +1,7 @@
 //! Builds a client history from the outputs of a run.
 
 use crate::judge::history::History;
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use crate::node::time::Time;
 use serde::Serialize;
 

@@ -8,8 +8,8 @@
 #![allow(clippy::disallowed_types, reason = "the hasher is deterministic, and the map is never iterated")]
 
 use super::tally::Count;
+use crate::node::NodeId;
 use crate::node::hash::TraceHash;
-use crate::node::id::NodeId;
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::hash::BuildHasherDefault;

@@ -3,7 +3,7 @@
 pub use crate::deprecated::report::*;
 use crate::judge::monitor::Violation;
 use crate::judge::tally::Tally;
-use crate::node::id::Name;
+use crate::node::Name;
 use crate::text;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;

@@ -1,8 +1,8 @@
 //! Unit testing of a single process: the test delivers messages, fires timers and inspects what is sent.
 
 use crate::judge::panics;
+use crate::node::NodeId;
 use crate::node::context::{Context, Effect, EffectOf};
-use crate::node::id::NodeId;
 use crate::node::process::Process;
 use crate::node::random::{Purpose, Random};
 use crate::node::storage::{Disk, DiskOutcome};

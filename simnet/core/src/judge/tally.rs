@@ -1,7 +1,7 @@
 //! Counters for a run: messages and bytes by name and by pair of nodes, and faults by kind.
 
 use super::pair_counts::PairCounts;
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use crate::node::pairs::{MAX_DENSE_NODES, Pairs};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -24,8 +24,8 @@
 
 use crate::judge::solo::{Sent, Solo};
 use crate::network::hub::{Copies, Envelope, Hub};
+use crate::node::NodeId;
 use crate::node::cluster::Cluster;
-use crate::node::id::NodeId;
 use crate::node::process::Process;
 use crate::node::random::{Purpose, Random, RandomSource};
 use crate::node::time::Time;

@@ -10,7 +10,7 @@
 #![doc = include_str!("faults.md")]
 
 use crate::network::delay::Micros;
-use crate::node::id::Name;
+use crate::node::Name;
 use crate::node::random::Chance;
 use crate::node::storage::DiskOutcome;
 use crate::text::plural;

@@ -26,7 +26,7 @@
 
 pub use crate::deprecated::hub::*;
 use crate::network::delay::Delay;
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use crate::node::pairs::Pairs;
 use crate::node::random::{Chance, Random};
 use crate::node::time::{Time, micros};

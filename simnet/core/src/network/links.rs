@@ -2,9 +2,9 @@
 
 use crate::network::fault::{Fault, Late};
 use crate::network::hub::Envelope;
-use crate::node::id::{Name, NodeId};
 use crate::node::random::{Chance, Random};
 use crate::node::time::Time;
+use crate::node::{Name, NodeId};
 use std::collections::BTreeMap;
 use std::slice;
 

@@ -7,7 +7,7 @@ pub use crate::deprecated::swarm::*;
 use crate::network::delay::{Delay, Micros};
 use crate::network::fault::{Fault, Late, Plan, Scheduled};
 use crate::network::hub::{Duplicate, Fifo, Hub, Lossy, Reorder, Straggle};
-use crate::node::id::Name;
+use crate::node::Name;
 use crate::node::random::{Chance, Random, RandomSource};
 use crate::node::storage::DiskOutcome;
 use crate::node::time::micros;

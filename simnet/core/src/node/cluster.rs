@@ -1,9 +1,9 @@
 //! The nodes that take part in a run, and the factories that build their processes.
 
-use crate::node::id::{Name, NodeId};
 use crate::node::kernel::KernelFactory;
 use crate::node::process::Process;
 use crate::node::time::Time;
+use crate::node::{Name, NodeId};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! The [`Context`] through which a process acts, and the [`Effect`]s that it records.
 
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use crate::node::operations::Operations;
 use crate::node::process::Process;
 use crate::node::random::RandomSource;

@@ -1,7 +1,7 @@
 //! The interface between the simulator and the operating system that async programs run on.
 
+use crate::node::NodeId;
 use crate::node::cluster::Roster;
-use crate::node::id::NodeId;
 use crate::node::process::Process;
 use crate::node::storage::DiskOutcome;
 use crate::node::time::Time;

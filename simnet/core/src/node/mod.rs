@@ -6,7 +6,7 @@ pub mod checksum;
 pub mod cluster;
 pub mod context;
 pub mod hash;
-pub mod id;
+mod id;
 pub(crate) mod kernel;
 pub(crate) mod log_row;
 pub(crate) mod operations;

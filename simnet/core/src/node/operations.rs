@@ -1,6 +1,6 @@
 //! The clients' operations in a scripted run, which shrinking can skip.
 
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 

@@ -6,8 +6,8 @@
     reason = "the hasher is deterministic, and callers sort the pairs when order matters"
 )]
 
+use crate::node::NodeId;
 use crate::node::hash::TraceHash;
-use crate::node::id::NodeId;
 use std::collections::HashMap;
 use std::hash::BuildHasherDefault;
 

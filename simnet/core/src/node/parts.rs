@@ -66,8 +66,8 @@
 //! ```
 
 pub use crate::deprecated::parts::*;
+use crate::node::NodeId;
 use crate::node::hash::TraceHash;
-use crate::node::id::NodeId;
 use crate::node::process::Message;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -2,8 +2,8 @@
 //! real runtimes) implements.
 
 use crate::node::context::Context;
-use crate::node::id::{Name, Names, NodeId};
 use crate::node::log_row::LogRow;
+use crate::node::{Name, Names, NodeId};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fmt::Debug;

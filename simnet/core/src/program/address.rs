@@ -4,7 +4,7 @@
 use super::current_node;
 use super::pacing::pace;
 use super::packet::Addresses;
-use crate::node::id::{Name, NodeId};
+use crate::node::{Name, NodeId};
 use std::collections::BTreeMap;
 use std::io::{Error, ErrorKind, Result};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4, SocketAddrV6};

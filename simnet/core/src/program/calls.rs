@@ -3,7 +3,7 @@
 use super::{Output, Program, current_node};
 use crate::judge::calls::Call;
 use crate::judge::history::History;
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use crate::sim::Sim;
 use serde::Serialize;
 use std::any::type_name;

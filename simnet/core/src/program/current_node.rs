@@ -10,7 +10,7 @@ use super::signal::Handlers;
 use super::stack::Stack;
 use super::time::Sleeps;
 use super::wakeups::Wakeup;
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use crate::node::random::Random;
 use std::cell::RefCell;
 use std::collections::VecDeque;

@@ -3,7 +3,7 @@
 use super::current_node::NodeState;
 use super::packet::{Kind, Packet};
 use super::stack::Stack;
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use crate::node::kernel::Actions;
 use crate::node::time::Time;
 

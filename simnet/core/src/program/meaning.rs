@@ -2,7 +2,7 @@
 
 use super::host::Program;
 use super::packet::{Kind, Packet};
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use crate::node::kernel::{Meaning, Recorded};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -9,7 +9,7 @@ use super::socket_options::Options;
 use super::tcp::Tcp;
 use super::udp::Udp;
 use super::waiters::Waiters;
-use crate::node::id::{Names, NodeId};
+use crate::node::{Names, NodeId};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, VecDeque};
 use std::io::{Error, ErrorKind, Result};

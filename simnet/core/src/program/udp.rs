@@ -6,7 +6,7 @@ use super::packet::{Addresses, Kind, Packet};
 use super::socket_options::Options;
 use super::stack::{Key, Link, Stack};
 use super::waiters::Waiters;
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use std::collections::VecDeque;
 use std::io::{Error, ErrorKind, Result};
 use std::net::{IpAddr, SocketAddr};

@@ -1,7 +1,7 @@
 //! Detects that the test or another node has woken a task, for example through a channel. The simulator then
 //! schedules an event for the task's node, which would otherwise not run until its next packet or timer.
 
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};

@@ -3,8 +3,8 @@
 
 use crate::judge::warnings;
 use crate::judge::work_limit::HANG_TIMEOUT_VARIABLE as TIMEOUT_VARIABLE;
+use crate::node::NodeId;
 use crate::node::cluster::Roster;
-use crate::node::id::NodeId;
 use crate::node::time::Time;
 use std::fmt;
 use std::io::Write;

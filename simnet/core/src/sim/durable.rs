@@ -2,10 +2,10 @@
 
 use super::node::Node;
 use crate::node::context::Context;
-use crate::node::id::{Name, NodeId};
 use crate::node::process::Process;
 use crate::node::storage::Write;
 use crate::node::time::Time;
+use crate::node::{Name, NodeId};
 use crate::text::plural;
 
 impl<P: Process> Node<P> {

@@ -9,7 +9,7 @@ use crate::explain::trace::Kind;
 use crate::judge::monitor::{MonitorEvent, Violation};
 use crate::network::fault::{Fault, Late, Scheduled};
 use crate::network::{LinkFault, StoredMessage};
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use crate::node::process::{Message, Process};
 use crate::node::random::{Random, RandomSource};
 use crate::node::storage::DiskOutcome;

@@ -3,8 +3,8 @@
 use super::{Event, Sim};
 use crate::explain::record::Detail;
 use crate::explain::trace::{INTERNAL, Kind};
+use crate::node::NodeId;
 use crate::node::context::Effect;
-use crate::node::id::NodeId;
 use crate::node::kernel::{Actions, Kernel, Meaning, Recorded};
 use crate::node::process::Process;
 use crate::node::storage::DiskOutcome;

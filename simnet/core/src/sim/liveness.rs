@@ -6,10 +6,10 @@ use super::{Event, LARGE_CLUSTER, NO_FAULT, Network, NodeStatus, Sim};
 use crate::judge::monitor::{Nodes, Violation};
 use crate::network::delay::format_us;
 use crate::network::hub::Hub;
-use crate::node::id::{Names, NodeId};
 use crate::node::process::{Observe, Process};
 use crate::node::storage::DiskOutcome;
 use crate::node::time::Time;
+use crate::node::{Names, NodeId};
 use crate::text::plural;
 use std::time::Duration;
 

@@ -3,7 +3,7 @@
 use super::scenario::{Action, Step, Verb};
 use super::script::words_of;
 use super::{Sim, hash_of};
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use crate::node::process::Process;
 use crate::node::storage::DiskOutcome;
 use std::collections::{BTreeMap, BTreeSet};

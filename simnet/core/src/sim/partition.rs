@@ -4,8 +4,8 @@ use super::Sim;
 use crate::explain::trace::Kind;
 use crate::network::StoredMessage;
 use crate::network::fault::Fault;
-use crate::node::id::{Name, NodeId};
 use crate::node::process::Process;
+use crate::node::{Name, NodeId};
 
 /// The cause that a trace gives for a message that a partition has dropped.
 pub(super) const PARTITION: &str = "partition";

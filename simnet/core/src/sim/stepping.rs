@@ -7,7 +7,7 @@ use super::state::{Checks, FaultInjector, HandlerState, NetworkState, Recording,
 use super::{NO_FAULT, NodeStatus, Sim};
 use crate::explain::trace::Kind;
 use crate::network::StoredMessage;
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use crate::node::process::Process;
 use crate::node::storage::{DiskOutcome, SyncPoint};
 use crate::node::time::Time;

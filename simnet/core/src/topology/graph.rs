@@ -4,7 +4,7 @@ use super::networks::{Subnet, SubnetAllocator};
 use super::{Cut, Flow, Kind, LinkEntry, Quality, Routing, Topology};
 use crate::network::delay::Micros;
 use crate::network::rate::Rate;
-use crate::node::id::Name;
+use crate::node::Name;
 use crate::node::random::Chance;
 use crate::text::nearest::hint;
 use serde::Serialize;

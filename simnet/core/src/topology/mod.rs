@@ -147,7 +147,7 @@ mod stream;
 mod traffic;
 
 use crate::network::delay::Micros;
-use crate::node::id::Name;
+use crate::node::Name;
 use crate::node::random::Chance;
 use crate::text::plural;
 use serde::{Deserialize, Serialize};

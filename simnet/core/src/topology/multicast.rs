@@ -4,7 +4,7 @@
 //! instant and to different nodes, are one packet, which crosses each link once.
 
 use crate::network::hub::Envelope;
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use crate::node::process::Message;
 use std::collections::BTreeMap;
 

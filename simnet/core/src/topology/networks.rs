@@ -1,7 +1,7 @@
 //! Topologies with routers and LANs, and the allocation of their IP addresses.
 
 use super::graph::{MAX_HOSTS, Shape, check_range};
-use crate::node::id::Name;
+use crate::node::Name;
 use crate::text::plural;
 use serde::{Deserialize, Serialize};
 use std::fmt;

@@ -6,7 +6,7 @@ use super::queue::{Queue, Transmission};
 use super::{Graph, Link, LinkCounters};
 use crate::network::hub::{Copies, Envelope, Hub};
 use crate::network::rate::Rate;
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use crate::node::process::{Message, encoded_len};
 use crate::node::random::{Chance, Random, RandomSource};
 use std::cell::LazyCell;

@@ -2,7 +2,7 @@
 
 use super::route::{CUT, MAX_SEGMENT_BYTES, Routed};
 use crate::network::hub::{Copies, Envelope, Hub};
-use crate::node::id::NodeId;
+use crate::node::NodeId;
 use crate::node::process::{Message, encoded_len};
 use crate::node::random::Random;
 use std::cmp::Reverse;

@@ -3,7 +3,7 @@
 use super::placement::find_host;
 use super::{Graph, Topology};
 use crate::network::rate::Rate;
-use crate::node::id::Name;
+use crate::node::Name;
 use serde::{Deserialize, Serialize};
 
 /// The largest queue limit, in packets.

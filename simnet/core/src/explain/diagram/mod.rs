@@ -61,7 +61,7 @@ impl Default for Options {
 /// messages are not included.
 #[must_use]
 pub fn faults(trace: &Trace) -> Vec<(u64, String)> {
-    use super::trace::Kind::{Crash, Fault, Heal, Partition, Pause, Restart, Resume};
+    use Kind::{Crash, Fault, Heal, Partition, Pause, Restart, Resume};
     let events = trace
         .events
         .iter()

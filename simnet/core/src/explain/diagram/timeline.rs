@@ -3,7 +3,7 @@
 use super::canvas::Style;
 use super::label::{Phrase, clean, compact, fields, format_record, len, truncate, wrap_lines};
 use crate::explain::trace::{Event, INTERNAL, Kind, Trace};
-use crate::node::id::{Name, NodeId};
+use crate::node::{Name, NodeId};
 use serde_json::Value;
 use std::collections::BTreeMap;
 

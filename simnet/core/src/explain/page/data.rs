@@ -3,7 +3,7 @@
 use super::{Explained, verdict};
 use crate::explain::diagram::label::{clean, compact, fields, format_nested};
 use crate::explain::trace::{Event, Kind, Trace};
-use crate::node::id::Name;
+use crate::node::Name;
 use serde_json::{Map, Number, Value, json};
 use std::ops::Range;
 

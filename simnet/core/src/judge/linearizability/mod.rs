@@ -59,6 +59,7 @@ pub use objects::{
 use crate::judge::history::{History, Moment, Operation, OperationId, Outcome};
 use crate::judge::monitor::{Judgement, Violation};
 use crate::text::plural;
+use counterexample::*;
 use search::*;
 use serde::Serialize;
 use std::cmp::Ordering;

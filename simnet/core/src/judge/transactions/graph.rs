@@ -135,7 +135,7 @@ struct Search<'g> {
 impl Search<'_> {
     /// Returns the state that `edge` leads to from `state`, or `None` if the cycle may not use the edge there.
     fn follow(&self, state: usize, edge: &Edge) -> Option<usize> {
-        use super::AnomalyKind::{G0, G1c, GNonadjacent, GSingle};
+        use AnomalyKind::{G0, G1c, GNonadjacent, GSingle};
         match (edge.dependency, self.kind) {
             _ if edge.real_time && !self.real_time => None,
             (Dependency::WriteRead, G0) | (Dependency::ReadWrite, G0 | G1c) => None,

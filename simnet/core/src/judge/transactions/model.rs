@@ -52,7 +52,7 @@ impl Model {
 
     /// Returns the kinds of cycle that the model forbids, in the order in which they are searched for.
     pub(super) fn forbidden_cycles(self) -> &'static [AnomalyKind] {
-        use super::AnomalyKind::{G0, G1c, G2, GNonadjacent, GSingle};
+        use AnomalyKind::{G0, G1c, G2, GNonadjacent, GSingle};
         match self {
             Model::ReadUncommitted => &[G0],
             Model::ReadCommitted => &[G0, G1c],

@@ -55,8 +55,8 @@ pub use read::{ReadError, VERSION, is_step};
 pub(crate) use step::{Action, Step, Verb, matches_pattern, split_rank};
 
 use crate::judge::monitor::Monitor;
+use crate::node::Name;
 use crate::node::cluster::Cluster;
-use crate::node::id::Name;
 use crate::node::process::Observe;
 use crate::sim::Sim;
 use serde::{Deserialize, Serialize};

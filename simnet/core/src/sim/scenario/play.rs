@@ -2,7 +2,7 @@
 
 use crate::explain::diagram;
 use crate::judge::monitor::Violation;
-use crate::node::id::Name;
+use crate::node::Name;
 use crate::node::process::Process;
 use crate::sim::Sim;
 use serde::{Deserialize, Serialize};

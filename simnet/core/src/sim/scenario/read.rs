@@ -2,7 +2,7 @@
 
 use super::step::{Action, DISK_OUTCOMES, Verb, split_rank};
 use super::{Scenario, Syncs};
-use crate::node::id::Name;
+use crate::node::Name;
 use crate::node::random::parse_seed;
 use crate::node::storage::DiskOutcome;
 use crate::text::nearest::hint;

@@ -1,6 +1,6 @@
 //! The steps of a schedule, and their syntax.
 
-use crate::node::id::Name;
+use crate::node::Name;
 use crate::node::storage::DiskOutcome;
 use serde::{Deserialize, Serialize};
 use std::fmt;

@@ -3,15 +3,11 @@
 use super::shell::Shell;
 use super::{check, node, nodes, position, run, search, simulate};
 use crate::lab::commands::run_arguments;
-use crate::lab::protocol::setup::Setup;
 use crate::local::process::todo;
 use crate::local::run::kubernetes::agent;
-use anyhow::{Context, anyhow};
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use clap::{Arg, ArgMatches, Command, FromArgMatches, Subcommand, value_parser};
-use serde::Deserialize;
 use simnet_core::report::{USAGE_ERROR, print_error};
-use simnet_core::sim::Run;
 use std::process::ExitCode;
 
 /// The commands that all labs have.

@@ -5,7 +5,6 @@ use super::shell::{Shell, protocol_of};
 use crate::lab::experiment::node_list::{NodeInfo, NodeList};
 use crate::lab::experiment::{self, shown};
 use anyhow::anyhow;
-use serde::{Deserialize, Serialize};
 use simnet_core::NodeId;
 use simnet_core::report::print_line;
 use std::path::PathBuf;

@@ -15,19 +15,13 @@ use crate::lab::experiment::{self, DEFAULT_SEED, links, read, shown};
 use crate::lab::operations::NodeLocations;
 use crate::lab::protocol::test_case::longest_delay;
 use crate::local::run::kubernetes::{Kubernetes, Settings, Target};
-#[cfg(unix)]
-use crate::local::run::mininet::{self, Entered};
 use crate::local::run::notes::Notes;
-use crate::local::run::world::World;
 use anyhow::{Context, anyhow, bail};
-use serde::Deserialize;
 use simnet_core::WorldKind;
 use simnet_core::campaign::{Trial, write_trace};
 use simnet_core::delay::Delay;
 use simnet_core::report::{RunReport, real_us_since, wall_clock};
 use simnet_core::text::warn;
-#[cfg(unix)]
-use simnet_core::topology::{Placement, Topology};
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;

@@ -1,6 +1,5 @@
 //! The flags of the `run` command.
 
-use crate::lab::experiment;
 use crate::local::run::kubernetes::{Resources, Target};
 use crate::local::wire::transport::TransportKind;
 use simnet_core::WorldKind;

@@ -2,7 +2,6 @@
 
 use super::shell::Shell;
 use crate::lab::commands::shell::Clusters;
-use crate::lab::protocol::setup::Setup;
 use anyhow::{Context, bail};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value, json};

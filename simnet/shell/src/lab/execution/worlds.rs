@@ -4,7 +4,7 @@ use crate::local::run::docker::Docker;
 #[cfg(unix)]
 use crate::local::run::mininet::{self, Entered};
 use crate::local::run::world::{ThisMachine, World};
-use anyhow::{Context, anyhow, bail};
+use anyhow::bail;
 use simnet_core::WorldKind;
 use simnet_core::topology::Placed;
 #[cfg(unix)]

@@ -305,7 +305,7 @@ pub(super) const DEFAULT_SEED: u64 = 7;
 /// Returns the name by which error messages refer to the experiment.
 pub(super) fn shown(path: Option<&Path>) -> String {
     match path {
-        Some(path) => experiment::users_file(path).display().to_string(),
+        Some(path) => users_file(path).display().to_string(),
         None => "the experiment".to_string(),
     }
 }

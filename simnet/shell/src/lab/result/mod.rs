@@ -14,7 +14,6 @@ use simnet_core::delay::format_us;
 use simnet_core::report::{INVARIANT_VIOLATED, UNDECIDED};
 use simnet_core::text::sanitize;
 use std::collections::BTreeSet;
-use std::io::{IsTerminal, Write};
 
 /// The maximum number of rows in the latency table.
 const MAX_LATENCY_ROWS: usize = 16;

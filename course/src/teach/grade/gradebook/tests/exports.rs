@@ -1,6 +1,6 @@
 //! Tests the files for import against the states that a grade book can be in.
 
-use crate::teach::grade::gradebook::*;
+use super::*;
 
 /// Returns a Canvas grade export in which student 1001 has the first of `grades`, 1002 the second, and so on.
 fn canvas_export(grades: &[&str]) -> String {

@@ -1,7 +1,7 @@
 //! Tests the archives in which reports go back to Canvas and Moodle.
 
+use super::*;
 use crate::teach::grade::download::archive;
-use crate::teach::grade::gradebook::*;
 use std::io::{Cursor, Read};
 
 fn unzipped(bytes: Vec<u8>) -> BTreeMap<String, Vec<u8>> {

@@ -1,8 +1,8 @@
 //! Tests how the downloads of Classroom 50 and Gradescope are matched with a roster.
 
+use super::*;
 use crate::teach::grade::download::identify::KnownClass;
 use crate::teach::grade::download::uploads;
-use crate::teach::grade::gradebook::*;
 
 /// Zips a download with a Rust file in each of `dirs`, and gives the first of them 1 point, the second 2, and so on.
 /// Returns the ID and the points of each row that has a submission, after the results have been stored and read again.

@@ -1,6 +1,6 @@
 //! Tests how manual points are matched with students, added up and kept.
 
-use crate::teach::grade::gradebook::*;
+use super::*;
 
 const ANNA: &str = "leeanna_1001_5_a.zip";
 

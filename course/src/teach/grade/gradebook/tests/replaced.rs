@@ -1,6 +1,6 @@
 //! Tests returning to an assignment after another one was graded into the same directory.
 
-use crate::teach::grade::gradebook::*;
+use super::*;
 
 const ANNA: &str = "leeanna_1001_5_a.zip";
 const BEN: &str = "boben_1003_6_a.zip";

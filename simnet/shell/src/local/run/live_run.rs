@@ -316,7 +316,7 @@ pub(crate) fn play(
     let mut driver = Driver::new(description, world, folder.path(), command, watch, notes);
     let mut result = runtime.block_on(driver.run(&mut signals));
     let dead = driver.dead();
-    let Driver { kills, ended, fault_events, meter, todo, faults, duration, .. } = driver;
+    let Driver { kills, ended, fault_events, meter, todo, mut faults, duration, .. } = driver;
     if let Ok((wire, false)) = result {
         result = match world.collect(&traces(folder.path())) {
             Ok(()) => Ok((wire, false)),
@@ -373,6 +373,7 @@ pub(crate) fn play(
 
     let loss =
         if description.transport == TransportKind::Datagram { Some(description.wire.drop) } else { None };
+    faults.retain(|planned| !silent_links::has_recorded_drops(planned, world));
     if let Some(mut note) = silent_links::note(&trace, &faults, micros(duration), loss) {
         if !world.is_on_this_machine() {
             note +=

@@ -100,6 +100,9 @@ fn note_retransmission(planned: &Planned, means: Means, transport: TransportKind
         ));
     }
     match (fault, means) {
+        (Fault::Loss { .. } | Fault::Filter { .. }, Means::Nodes) if lasts.is_some() && *late != Late::Never => {
+            notes.add(format!("{subject} delivers messages late and out of order, which real TCP would not"));
+        }
         (Fault::Loss { .. } | Fault::Filter { .. }, Means::Nodes) => notes.add(format!(
             "{subject} drops whole messages, which real TCP would not, because it retransmits lost packets"
         )),

@@ -3,15 +3,16 @@
 
 use super::actions::links_of;
 use super::targets::Planned;
+use super::world::World;
 use crate::local::process::fault_rules::NEVER;
-use simnet_core::fault::Fault;
+use simnet_core::fault::{Fault, Late};
 use simnet_core::random::Chance;
 use simnet_core::text::plural;
 use simnet_core::topology::CUT;
 use simnet_core::trace::{Kind, Name, Trace};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// A message is overdue if the run has lasted this long after it was sent.
+/// A message is overdue if the run has lasted this long after it was sent, in addition to any `slow` fault.
 const OVERDUE_AFTER_US: u64 = 1_000_000;
 /// The number of links that the note names.
 const MAX_NAMED: usize = 3;
@@ -60,25 +61,49 @@ fn count_traffic<'a>(trace: &'a Trace, faults: &[Planned], end_us: u64) -> BTree
     let node_ready_us = nodes_ready_us(trace);
     let link_ready_us = links_ready_us(&trace.header.nodes, faults, end_us);
     let topology_ready_us = topology_ready_us(trace);
+    let last_due_us = end_us.saturating_sub(overdue_after_us(faults));
+    let drops = trace.events.iter().filter(|event| event.kind == Kind::Drop);
+    let dropped: BTreeSet<Option<u64>> = drops.map(|event| event.id).collect();
 
     let mut traffic: BTreeMap<Link<'_>, Traffic> = BTreeMap::new();
     for event in &trace.events {
         let (Some(node), Some(peer)) = (&event.node, &event.peer) else { continue };
         if event.kind == Kind::Deliver {
             traffic.entry((peer, node)).or_default().delivered += 1;
-        } else if event.kind == Kind::Send {
+        } else if event.kind == Kind::Send && !dropped.contains(&event.id) {
             let [sender_us, receiver_us] = [node, peer].map(|end| *node_ready_us.get(end).unwrap_or(&NEVER));
             let link_us = *link_ready_us.get(&(node, peer)).unwrap_or(&0);
             let ready_us = sender_us.max(receiver_us).max(link_us).max(topology_ready_us);
 
             let link = traffic.entry((node, peer)).or_default();
             link.sent += 1;
-            if (ready_us..end_us.saturating_sub(OVERDUE_AFTER_US)).contains(&event.at) {
+            if (ready_us..last_due_us).contains(&event.at) {
                 link.due += 1;
             }
         }
     }
     traffic
+}
+
+/// Returns whether the trace has an event for each message that a fault keeps from arriving. [`note`] need not be given
+/// such a fault, and can then also judge its links.
+pub(super) fn has_recorded_drops(planned: &Planned, world: &dyn World) -> bool {
+    let drops_messages = match planned.scheduled.fault {
+        Fault::Filter { .. } => true,
+        Fault::Loss { .. } => !world.can_lose_packets(),
+        _ => false,
+    };
+    drops_messages && planned.scheduled.late == Late::Never
+}
+
+fn overdue_after_us(faults: &[Planned]) -> u64 {
+    let mut total_us = OVERDUE_AFTER_US;
+    for planned in faults {
+        if let Fault::Slow { by, .. } = planned.scheduled.fault {
+            total_us = total_us.saturating_add(by.0);
+        }
+    }
+    total_us
 }
 
 /// Returns the time since which each node that has started has been running without a fault.
@@ -99,18 +124,16 @@ fn nodes_ready_us(trace: &Trace) -> BTreeMap<&Name, u64> {
     ready_us
 }
 
-/// Returns when the effect of the last fault has ended, for each link that has had one.
+/// Returns when the last fault that blocks messages has ended, for each link that has had one.
 fn links_ready_us<'a>(nodes: &'a [Name], faults: &[Planned], end_us: u64) -> BTreeMap<Link<'a>, u64> {
     let mut ready_us = BTreeMap::new();
     for planned in faults.iter().filter(|planned| planned.scheduled.at.0 <= end_us) {
-        let until_us = match planned.scheduled.fault {
-            Fault::Slow { by, .. } if by.0 < OVERDUE_AFTER_US / 4 => continue,
-            Fault::Slow { by, .. } => planned.until_us().saturating_add(by.0),
-            _ => planned.until_us(),
-        };
+        if let Fault::Slow { .. } = planned.scheduled.fault {
+            continue;
+        }
         for (from, to) in links_of(&planned.scheduled.fault, nodes).unwrap_or_default() {
             let latest_us = ready_us.entry((&nodes[from.index()], &nodes[to.index()])).or_default();
-            *latest_us = until_us.max(*latest_us);
+            *latest_us = planned.until_us().max(*latest_us);
         }
     }
     ready_us
@@ -189,6 +212,16 @@ mod tests {
         let trace = trace(None);
         for (lasts_us, is_silent) in [(25, true), (35, false)] {
             let plan = Plan::new().during(Micros(0), Micros(lasts_us), Fault::Isolate { node: "b".into() });
+            assert_eq!(note(&trace, &expand(&plan, &trace.header.nodes), END_US, None).is_some(), is_silent);
+        }
+    }
+
+    #[test]
+    fn slow_link_only_gets_more_time() {
+        let trace = trace(None);
+        for (by_us, is_silent) in [(END_US / 2, true), (END_US, false)] {
+            let plan = Plan::new()
+                .at(Micros(0), Fault::Slow { from: Vec::new(), to: Vec::new(), by: Micros(by_us) });
             assert_eq!(note(&trace, &expand(&plan, &trace.header.nodes), END_US, None).is_some(), is_silent);
         }
     }

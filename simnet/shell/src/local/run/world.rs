@@ -148,8 +148,7 @@ pub trait World {
         Ok(())
     }
 
-    /// Reports that a killed node is listening again. The driver injects other faults while a node is starting.
-    #[doc(hidden)]
+    /// Reports that a killed node is listening again. Until then, its host may not be ready for [`cut`](World::cut).
     fn restarted(&mut self, node: NodeId) {
         let _ = node;
     }
@@ -175,6 +174,7 @@ pub trait World {
 
     /// Cuts exactly these links, and restores all others. An empty set heals the network. If a node restarts
     /// while links are cut, the driver repeats the call before the other nodes learn its address.
+    /// A call can also come while a node is starting, before [`restarted`](World::restarted).
     ///
     /// # Errors
     /// Fails if the network could not be reconfigured.

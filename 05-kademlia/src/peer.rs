@@ -413,7 +413,7 @@ impl Peer {
     /// Sends the message that `request` builds from a fresh RPC id, and starts its timeout. `id` and
     /// `address` identify the receiver.
     ///
-    /// A value that was restored from disk is handed over only to a receiver that has none under its key. The key may
+    /// A value that was restored from disk is handed over only after asking the receiver for its own. The key may
     /// have been updated while this node was down, and over UDP the receiver could not tell which value is older.
     pub(crate) fn request(
         &mut self,
@@ -450,15 +450,23 @@ impl Peer {
         self.values.get(key, now).is_some_and(|kept| kept.expires == *expires)
     }
 
-    /// Hands the value under `key` over to `receiver` if its `answer` shows that it has none. Otherwise continues with
-    /// the next key.
+    /// Hands the value under `key` over to `receiver` if its `answer` shows that it has none, or an older one.
+    /// Otherwise continues with the next key.
     fn offer_answered(&mut self, receiver: Contact, key: Id, answer: &Message, ctx: &mut Ctx<'_>) {
         self.transfer_timeouts.remove(&receiver.id);
         let now = ctx.now();
-        let (Message::Nodes { .. }, Some(kept)) = (answer, self.values.get(key, now).cloned()) else {
-            self.give(receiver, ctx);
-            return;
+        let Some(kept) = self.values.get(key, now).cloned() else { return self.give(receiver, ctx) };
+        let is_needed = match (answer, receiver.address) {
+            (Message::Nodes { .. }, _) => true,
+            // Only a node of the same cluster reports the real TTL of its value.
+            (Message::Found { value, lives, .. }, Address::Node(_)) => {
+                *value != kept.value && *lives < kept.expires - now
+            }
+            _ => false,
         };
+        if !is_needed {
+            return self.give(receiver, ctx);
+        }
 
         let rpc = self.random_id();
         let store = Message::Store { rpc, me: self.id, key, value: kept.value, lives: kept.expires - now };

@@ -18,7 +18,7 @@ mod update;
 
 use autograde::submit;
 use clap::{Parser, Subcommand};
-use course_run::workspace::{self, Workspace};
+use course_run::workspace::Workspace;
 use course_run::{ended, run};
 use debug::{explore, merge, replay, search};
 use experiment::{deploy, installed, study, topo};

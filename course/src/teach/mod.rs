@@ -14,12 +14,11 @@ mod slides;
 mod starter;
 
 use crate::learn::selection::Selection;
-pub use crate::learn::tasks;
 use anyhow::Result;
 use course_run::lab::{self, Lab};
 use course_run::workspace::Workspace;
 pub use grade::called;
-pub use starter::hint_data::mistakes;
+pub use starter::hint_data::{mistakes, tasks};
 pub use starter::unfinished::silence_warnings;
 pub use starter::{is_for_instructors, without_solutions};
 
@@ -29,7 +28,7 @@ pub enum Command {
     /// Generate a starter: a student's workspace with the solutions removed
     Starter(starter::Args),
     /// Grade a directory of submissions, with output for Gradescope, Classroom 50, GitHub and spreadsheets
-    Grade(grade::Args),
+    Grade(grade::args::Args),
     /// Write a sheet of questions about each student's own code, and a copy with the answers for the examiner
     Interview(interview::Args),
     /// Report pairs of submissions with similar code, ignoring provided code

@@ -2,6 +2,7 @@
 //! or fails in it as `lab.toml` declares.
 
 use super::{Checked, Linter};
+use crate::learn::solved::Solved;
 use crate::teach::starter;
 use crate::testing::graded::{Report, TestRun, Verdict};
 use crate::tree;
@@ -21,8 +22,7 @@ const TIMEOUT: Duration = Duration::from_secs(600);
 pub fn check(linter: &mut Linter, labs: &[Lab], primer: Option<&Lab>) -> Result<()> {
     let workspace = linter.workspace;
     let folders: Vec<Folder> = labs.iter().map(|lab| lab.folder.clone()).collect();
-    let (labs, files) = match starter::derive_for_students(workspace, &folders, &starter::Solved::new(), None)
-    {
+    let (labs, files) = match starter::derive_for_students(workspace, &folders, &Solved::new(), None) {
         Ok(derived) => derived,
         Err(error) => {
             let next = "correct it; then: cargo course check --starter";

@@ -1,6 +1,5 @@
 //! The command line of `cargo course grade`.
 
-use super::package;
 use crate::autograde::MEMORY_LIMIT_MB;
 use std::path::{Path, PathBuf};
 

@@ -6,6 +6,7 @@
 //! malicious programs use only bounded resources, or are stopped by the grader's timeout.
 
 use super::download::archive;
+use crate::learn::solved::Solved;
 use crate::teach::bugs::bug::{self, Bug};
 use crate::teach::starter::{self, regions, whole_file};
 use crate::tree::{self, Tree};
@@ -117,8 +118,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 /// solution.
 fn class(lab: &Lab, workspace: &Workspace, size: usize) -> Result<Vec<Synthetic>> {
     let all = lab.points();
-    let (_, starter) =
-        starter::derive(workspace, std::slice::from_ref(&lab.folder), &starter::Solved::new())?;
+    let (_, starter) = starter::derive(workspace, std::slice::from_ref(&lab.folder), &Solved::new())?;
     let complete = solved(lab, &lab.sheet.parts.last().context("the lab has no parts")?.id)?;
 
     let mut generated = vec![Synthetic::new("right-1", complete.clone(), all..=all)];

@@ -54,7 +54,6 @@ use scores::standard::Standard;
 use simnet::text::warn;
 use std::collections::BTreeMap;
 use std::fs::{File, TryLockError};
-use std::hash::{Hash, Hasher};
 use std::path::Path;
 use std::process::ExitCode;
 use submission::submissions;
@@ -250,7 +249,7 @@ fn finish(out: &Path, book: &Gradebook, summary: &str) -> Result<u8> {
     for warning in book.warnings(&rows)?.into_iter().chain(gradebook::warnings::about_feedback(&feedback)) {
         warn(format_args!("warning: {warning}"));
     }
-    let table = write::table::text(&book.selection.lab, &rows.iter().collect::<Vec<_>>());
+    let table = export::table::text(&book.selection.lab, &rows.iter().collect::<Vec<_>>());
     show::out(&format!("{table}\n{summary}\nresults: {}\n{archives}", out.display()));
 
     let errors = gradebook::warnings::missing_scores(&rows);

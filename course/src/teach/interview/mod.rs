@@ -26,7 +26,7 @@ use crate::teach::grade::download::upload::Upload;
 use crate::teach::grade::download::uploads;
 use crate::teach::grade::execution::grader::Grader;
 use crate::teach::grade::execution::setup::Setup;
-use crate::teach::grade::execution::slot::{self, Slot};
+use crate::teach::grade::execution::slot::Slot;
 use crate::teach::grade::hashing::digest;
 use crate::teach::grade::isolation::fault;
 use crate::teach::grade::submission::submissions::{self, Submission};

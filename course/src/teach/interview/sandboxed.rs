@@ -11,7 +11,7 @@ use crate::teach::exam;
 use crate::teach::generated::mutant::Mutant;
 use crate::teach::generated::switch;
 use crate::teach::grade::execution::compile::Compiler;
-use crate::teach::grade::execution::grader::{self, Grader, System};
+use crate::teach::grade::execution::grader::{Grader, System};
 use crate::teach::grade::execution::seeds;
 use crate::teach::grade::execution::slot::{self, Slot};
 use crate::teach::grade::isolation::confine::{Limits, Outcome, Termination};

@@ -6,6 +6,7 @@ mod fingerprints;
 mod languages;
 mod pairs;
 
+use crate::learn::solved::Solved;
 use crate::teach::bugs::variant;
 use crate::teach::grade::download::uploads;
 use crate::teach::grade::reference::solved_files;
@@ -44,8 +45,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let download = uploads::all(&args.submissions, &known_class(workspace)?)?;
     let selection = choose_lab(workspace, args.lab.as_deref(), &download.uploads)?;
     let lab = &selection.lab;
-    let (_, starter) =
-        starter::derive(workspace, std::slice::from_ref(&lab.folder), &starter::Solved::new())?;
+    let (_, starter) = starter::derive(workspace, std::slice::from_ref(&lab.folder), &Solved::new())?;
 
     // A student may have received the parts that are not selected either solved or unsolved.
     let handed_out = whole_file::handed_out(&selection, &starter)?;

@@ -10,6 +10,7 @@
 //! `todo!("Part B: answer a Prepare")`, so a run that reaches it names the missing task. A region can also be a
 //! [whole file](super::whole_file).
 
+use crate::learn::leftovers::NOTE;
 use crate::syntax::{code, todo_with_title};
 use course_run::lab::{Practical, primer};
 use std::cell::LazyCell;

@@ -20,7 +20,6 @@ use anyhow::{Context, Result, bail, ensure};
 use course_run::lab::{Lab, Part, Test};
 use course_run::limits::Clock;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;

@@ -9,6 +9,7 @@ use anyhow::{Context, Result};
 use course_run::lab::Lab;
 use course_run::workspace::files;
 use std::fs;
+use std::io::Read;
 use std::path::{Path, PathBuf};
 
 /// The path of the workspace inside the sandbox.

@@ -5,16 +5,14 @@ pub(crate) mod platforms;
 pub(crate) mod table;
 
 use crate::teach::grade::gradebook::{Gradebook, history};
-use crate::teach::grade::scores::not_graded;
 use crate::teach::grade::scores::score::SubmissionScore;
 use crate::teach::grade::write::{
     STUDENT_FILES, directory_name, json_or_remove, junit, pretty_json, remove, report, reports_archive,
     student, student_dir, write_atomically,
 };
-use anyhow::{Context, Result};
+use anyhow::Result;
 use serde_json::{Value, json};
 use std::path::Path;
-use {csv, platforms, table};
 
 /// Writes the files that cover the whole class to `out`.
 pub fn class(out: &Path, book: &Gradebook, rows: &[SubmissionScore]) -> Result<()> {

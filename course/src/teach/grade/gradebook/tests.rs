@@ -106,8 +106,8 @@ impl Results {
             write::student(&write::student_dir(out, &upload.student), &self.selection, &score)?;
             book.insert(score);
         }
-        write::class(out, &book, &book.rows())?;
-        write::reports(out, &book, &book.rows())?;
+        crate::teach::grade::export::class(out, &book, &book.rows())?;
+        crate::teach::grade::export::reports(out, &book, &book.rows())?;
         book.warnings(&book.rows())
     }
 
@@ -214,7 +214,7 @@ fn students_who_wait_to_be_graded_are_not_listed_as_absent() {
     )
     .unwrap();
     book.prepare_results().unwrap();
-    write::class(results.folder.path(), &book, &book.rows()).unwrap();
+    crate::teach::grade::export::class(results.folder.path(), &book, &book.rows()).unwrap();
 
     // The run is interrupted here, and the next one grades another student.
     results.grade(&[("boben_1003_6_a.zip", 6)], Some(CANVAS), Some("Paxos")).unwrap();

@@ -1,7 +1,7 @@
 //! Derives the starter into which the files of a submission are copied.
 
 use crate::teach::starter::{self, manifest};
-use crate::tree::{self, Tree};
+use crate::tree::Tree;
 use anyhow::Result;
 use course_run::lab::{self, Lab};
 use course_run::workspace::Workspace;

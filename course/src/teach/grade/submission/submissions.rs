@@ -10,12 +10,11 @@ use crate::teach::grade::download::upload::Upload;
 use crate::teach::grade::submission::versions::{
     Merge, Version, Versions, accepted, main_paths, module_tree, named_lab_dir, no_file_note, offer,
 };
-use crate::testing::{external, given};
-use crate::tree::{self, Tree};
+use crate::testing::external;
+use crate::tree::Tree;
 use anyhow::{Result, bail};
-use course_run::lab::{Folder, Lab};
+use course_run::lab::Lab;
 use std::collections::BTreeSet;
-use std::path::Path;
 
 /// The deepest nesting of a student's own modules for which files without directories are placed.
 const MAX_MODULE_DEPTH: usize = 4;
@@ -222,7 +221,10 @@ mod tests {
     use super::*;
     use crate::teach::grade::download::identify::KnownClass;
     use crate::teach::grade::download::{archive, uploads};
+    use crate::tree;
+    use course_run::lab::Folder;
     use course_run::workspace::files;
+    use std::path::Path;
 
     const MOODLE: &str = "Ada_11_assignsubmission_file/";
 
@@ -608,7 +610,11 @@ mod tests {
                 let time = std::time::UNIX_EPOCH + std::time::Duration::from_secs(seconds);
                 std::fs::File::create(dir.join(name)).unwrap().set_modified(time).unwrap();
             }
-            let files = vec![uploads::UploadedFile { path: dir, name: "ada".to_owned(), attempt: 0 }];
+            let files = vec![crate::teach::grade::download::upload::UploadedFile {
+                path: dir,
+                name: "ada".to_owned(),
+                attempt: 0,
+            }];
             let sources = sources::read(&Upload { student: String::new(), account: None, files }).sources;
             sources[0].is_known_to_precede(&sources[1])
         };

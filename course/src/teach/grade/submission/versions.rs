@@ -3,7 +3,7 @@
 use crate::autograde::modules::{ModuleTree, module_dir, other_path};
 use crate::autograde::own_files::is_same_text;
 use crate::autograde::partial_build::Files;
-use crate::teach::grade::download::sources::{self, Kind, Source};
+use crate::teach::grade::download::sources::{Kind, Source};
 use crate::teach::grade::submission::earlier_starters;
 use crate::teach::grade::submission::loose_files::{Layout, LooseFile};
 use crate::testing::{external, given};
@@ -85,12 +85,12 @@ pub struct Merge {
     /// The student files that an archive or a directory has supplied, each with whether it was unchanged.
     from_trees: BTreeMap<String, bool>,
     /// Whether a source was skipped because newer ones have all of its student files.
-    has_older_attempt: bool,
+    pub has_older_attempt: bool,
 }
 
 impl Merge {
     /// Combines `sources`, which start with the one that takes precedence, and adds the remarks on them to `notes`.
-    fn of(sources: &[Source], layout: &Layout, notes: &mut Vec<String>) -> Self {
+    pub fn of(sources: &[Source], layout: &Layout, notes: &mut Vec<String>) -> Self {
         let mut merge = Merge::default();
         for (index, source) in sources.iter().enumerate() {
             notes.extend_from_slice(&source.found.notes);

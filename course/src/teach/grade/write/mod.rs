@@ -27,7 +27,6 @@ use super::scores::score::{SubmissionScore, TestScore};
 use crate::learn::selection::Selection;
 use anyhow::{Context, Result};
 use serde::Serialize;
-use serde_json::json;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};

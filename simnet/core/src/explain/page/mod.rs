@@ -33,9 +33,9 @@ mod template;
 mod verdict;
 
 #[doc(hidden)]
-pub use escape::escape_html;
+pub use data::json as run_json;
 #[doc(hidden)]
-pub use serde_json::json as run_json;
+pub use escape::escape_html;
 
 use crate::explain::diagram;
 use crate::explain::trace::Trace;

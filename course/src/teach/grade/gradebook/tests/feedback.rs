@@ -23,7 +23,7 @@ impl Results {
         let mut book = Gradebook::open(out, &self.selection, Vec::new(), None, None).unwrap();
         book.load_manual_points(None).unwrap();
         let rows = book.rows();
-        write::class(out, &book, &rows).unwrap();
+        crate::teach::grade::export::class(out, &book, &rows).unwrap();
         let feedback = book.feedback(&rows);
         let advice = write::reports_archive::write(out, &self.selection, &feedback.reports).unwrap();
         (warnings::about_feedback(&feedback).join("\n"), advice)

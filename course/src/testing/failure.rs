@@ -57,6 +57,9 @@ const PROPTEST_MINIMAL_CASE: &str = "Test failed: ";
 /// The first line of the message for a test that was stopped.
 const TIMED_OUT: &str = "the test timed out and was stopped\n";
 
+/// The start of the message for a test whose process ended before the test did.
+pub const EXITED_EARLY: &str = "the test process exited";
+
 /// The advice after a timeout that the machine's load cannot explain.
 const CHECK_FOR_A_LOOP: &str = "\
 Check your code for an infinite loop or infinite recursion,
@@ -111,7 +114,8 @@ impl Failure {
 
     /// Returns whether the test was stopped at a time limit that it may have reached through no fault of the code.
     pub fn may_be_due_to_load(&self) -> bool {
-        (self.was_stopped() && !self.text.contains(CHECK_FOR_A_LOOP)) || self.text.contains(DELAYED)
+        (self.text.starts_with(TIMED_OUT) && !self.text.contains(CHECK_FOR_A_LOOP))
+            || self.text.contains(DELAYED)
     }
 
     /// Adds a note if the test has given up waiting for something, and the machine has delayed it for longer than it ran.
@@ -128,14 +132,14 @@ impl Failure {
         self.rule.as_deref().or(self.unwritten.as_deref()).unwrap_or_else(first)
     }
 
-    /// Returns whether the test was stopped at its time limit.
-    pub fn was_stopped(&self) -> bool {
-        self.text.starts_with(TIMED_OUT)
+    /// Returns whether the test was stopped or has crashed, so that the harness could not show what it printed.
+    pub fn has_lost_output(&self) -> bool {
+        self.text.starts_with(TIMED_OUT) || self.text.starts_with(EXITED_EARLY)
     }
 
     /// Returns whether the test waited in vain, or was stopped at its time limit.
     pub fn is_timeout(&self) -> bool {
-        self.was_stopped() || self.text.contains("got: timed out")
+        self.text.starts_with(TIMED_OUT) || self.text.contains("got: timed out")
     }
 
     /// Returns the path of the shrunk trace, or else of the full trace. `None` if the test wrote neither.

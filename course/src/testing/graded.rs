@@ -5,7 +5,7 @@ use crate::cargo::{Build, Built};
 use crate::lab::{Lab, Test};
 use crate::limits::own_time::OwnTime;
 use crate::limits::{self, Clock, Done};
-use crate::testing::failure::Failure;
+use crate::testing::failure::{EXITED_EARLY, Failure};
 use crate::testing::libtest::{self, Ended};
 use crate::testing::results::LabResults;
 use crate::testing::times::{self, Times};
@@ -434,7 +434,7 @@ impl<'a> TestRun<'a> {
             .with_context(|| format!("could not start the test binary {}", program.display()))?;
         state.advance_to(start + done.time.total());
 
-        let verdict = match done.status {
+        let mut verdict = match done.status {
             Some(status) => {
                 let verdict = verdict(test, &full_name, &done, status, || self.may_be_skipped(test));
                 self.adjust(verdict, test, &done)
@@ -442,16 +442,19 @@ impl<'a> TestRun<'a> {
             None if is_too_late() => Verdict::NotRun,
             None => {
                 state.first_hung.fetch_min(position, Ordering::Relaxed);
-                let mut failure =
-                    Failure::of_timeout(&done.time, self.command_with_higher_limit().as_deref());
-                if !self.isolated && !done.time.is_starved() {
-                    let reference = times::reference(state.times.as_ref(), &test.name).unwrap_or_default();
-                    let limit = reference.max(Duration::from_secs(1)) * SECOND_RUN_FACTOR;
-                    failure.prints.push(prints_of_second_run(command, &full_name, limit)?);
-                }
-                Verdict::Hung(failure)
+                Verdict::Hung(Failure::of_timeout(&done.time, self.command_with_higher_limit().as_deref()))
             }
         };
+
+        if let Verdict::Failed(failure) | Verdict::Hung(failure) = &mut verdict
+            && failure.has_lost_output()
+            && !self.isolated
+            && !done.time.is_starved()
+        {
+            let reference = times::reference(state.times.as_ref(), &test.name).unwrap_or_default();
+            let limit = reference.max(Duration::from_secs(1)) * SECOND_RUN_FACTOR;
+            failure.prints.push(prints_of_second_run(command, &full_name, limit)?);
+        }
         Ok(Graded { name: test.name.clone(), verdict, took: done.time.on_one_core() })
     }
 
@@ -665,8 +668,7 @@ fn verdict(
             } else {
                 ""
             };
-            let text =
-                format!("the test process exited ({status}) before the test finished{advice}{stderr_note}");
+            let text = format!("{EXITED_EARLY} ({status}) before the test finished{advice}{stderr_note}");
             return Verdict::Failed(Failure::of_early_exit(status, &text));
         }
     };

@@ -184,15 +184,15 @@ fn format_prints(printed: &[String], failure: &Failure, height: usize, width: us
     if shown == 0 {
         return String::new();
     }
-    let run = if failure.was_stopped() {
-        "a second, shorter run"
+    let run = if failure.has_lost_output() {
+        "a second run of the test"
     } else if !failure.drawn && failure.text.contains("  not reproducible: ") {
         "another run of this seed"
     } else {
         "this run"
     };
     let mut heading = format!("printed in {run}");
-    if shown < printed.len() && failure.was_stopped() {
+    if shown < printed.len() && failure.has_lost_output() {
         heading.push_str(&format!(", last {shown} lines"));
     } else if shown < printed.len() {
         heading.push_str(&format!(", last {shown} of {} lines", printed.len()));

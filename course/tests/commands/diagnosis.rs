@@ -298,6 +298,17 @@ fn loop_is_stopped_without_the_wait_and_shows_its_last_prints() {
     let test = starter.course(&["test", "01"]);
 
     test.expect(1, &["line 9998\n    before the loop\n", "1 test was not run", "in `can_undo`"]);
-    assert_lacks(&test.stdout, &["line 1\n", " min "]);
+    assert_lacks(&test.stdout, &["line 1\n"]);
+    let own_time = test.stdout.lines().find(|line| line.contains("It computed for")).unwrap();
+    assert_lacks(own_time, &[" min "]);
     starter.course(&["next", "01"]).expect(0, &["before the loop"]);
+}
+
+#[test]
+fn crashed_test_shows_its_prints() {
+    let starter = with_mistake("self.steps > 0", r#"println!("before the crash"); std::process::abort()"#);
+
+    starter
+        .course(&["next", "01"])
+        .expect(0, &["printed in a second run of the test:\n  before the crash\n"]);
 }

@@ -142,12 +142,13 @@ impl<'a> HandEdits<'a> {
             Some(listing) => listing.split('\0').map(str::to_owned).collect(),
             None => files::list_recursive(&self.existing.root)?,
         };
-        let has_history = self.merged_commit.is_some() && !is_shallow(self.clone);
+        let has_all_commits = self.clone.root.join(".git").exists() && !is_shallow(self.clone);
+        let has_history = has_all_commits && self.merged_commit.is_some();
 
         let mut found = Vec::new();
         for path in paths.iter().chain(self.given.keys()).collect::<BTreeSet<_>>() {
-            let is_students =
-                self.student_files.contains(path) || (has_history && !self.given.contains_key(path));
+            let is_students = (has_all_commits && self.student_files.contains(path))
+                || (has_history && !self.given.contains_key(path));
             if is_students || is_generated(path) || self.versions.contains_key(path) {
                 continue;
             }

@@ -195,7 +195,9 @@ fn upgrade_removes_withdrawn_edits() {
 fn upgrade_without_the_history_names_the_files_that_differ() {
     let class = class_with_withdrawn_edits();
 
-    class.follow(class.upgrade("--depth 1").expect(0, &[TESTS, "  DEADLINES\n  LICENSE-MIT\n  PLACES\n"]));
+    class.follow(
+        class.upgrade("--depth 1").expect(0, &[COUNTER, TESTS, "  DEADLINES\n  LICENSE-MIT\n  PLACES\n"]),
+    );
     assert_eq!(class.own("DEADLINES"), "Friday\n");
 
     class.follow(class.upgrade("").expect(0, &[&format!("into yours:\n  {COUNTER}\n")]));

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 #[derive(clap::Args)]
 pub struct Args {
     /// A download from Canvas, Moodle, Gradescope or Classroom 50 (zipped or extracted), or a directory with one
-    /// subdirectory, .zip or .tar.gz per student; omit it to apply only --manual, --roster or --accept to earlier results
-    #[arg(required_unless_present_any = ["package", "manual", "roster", "accept"])]
+    /// subdirectory, .zip or .tar.gz per student; omit it to apply only --manual, --roster, --assignment or --accept to earlier results
+    #[arg(required_unless_present_any = ["package", "manual", "roster", "assignment", "accept"])]
     pub(super) submissions: Option<PathBuf>,
     /// The directory for the assignment's results; earlier results are kept, so you can resume or regrade some students
     #[arg(long, value_name = "RESULTS")]

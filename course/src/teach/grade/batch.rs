@@ -80,6 +80,15 @@ impl Batch<'_> {
                         score.possible,
                         limits::format_duration(Duration::from_millis(score.millis)),
                     ));
+                    // An interrupted run would not reach the warnings at its end.
+                    if let Some(earlier) = book.score_of_upload(&upload.student)
+                        && earlier.points > score.points
+                    {
+                        warn(format_args!(
+                            "warning: {} had {} points before",
+                            upload.student, earlier.points
+                        ));
+                    }
                     book.insert(score);
                 }
                 Err(error) => {

@@ -100,7 +100,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     if args.package.is_some() {
         return package::write(args, workspace);
     }
-    let _lock = lock_results(&args.out)?;
+    let lock = lock_results(&args.out)?;
     replaced::finish_move(&args.out)?;
     let Some(submissions) = &args.submissions else { return update_results(args, workspace) };
     if !cfg!(target_os = "linux") {
@@ -124,6 +124,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let accepted = book.uploads_of(&args.accept)?;
 
     files::create_dir(&args.out)?;
+    let _lock = if lock.is_some() { lock } else { lock_results(&args.out)? };
     let setup = Setup::new(workspace, &selection.lab, args.in_container.as_deref(), &args.private_paths())?;
     let mut grader = setup.grader(&selection.lab, args.memory, first_seed);
     let setup_digest = digest(&(
@@ -180,7 +181,7 @@ fn requested_selection(args: &Args, workspace: &Workspace) -> Result<Option<Stri
         return Ok(Some(Selection::parse(workspace, lab)?.argument()));
     }
     if let Some(title) = &args.assignment
-        && let Some(selection) = replaced::selection_of_assignment(&args.out, title)
+        && let Some(selection) = replaced::selection_of_assignment(&args.out, title)?
     {
         return Ok(Some(selection));
     }
@@ -193,7 +194,7 @@ fn choose_selection(args: &Args, workspace: &Workspace, class_uploads: &[Upload]
     let chosen = choose_lab(workspace, args.lab.as_deref(), class_uploads);
     // Single files and whole workspaces do not show their lab.
     if let (Err(_), None, Some(title)) = (&chosen, &args.lab, &args.assignment)
-        && let Some(stored) = replaced::selection_of_assignment(&args.out, title)
+        && let Some(stored) = replaced::selection_of_assignment(&args.out, title)?
     {
         return Selection::parse(workspace, &stored);
     }

@@ -76,7 +76,7 @@ impl LeftOut {
                 "nothing was submitted, but the student may belong to a group, and the roster has no groups"
             }
             LeftOut::AbsentWithHigherExport => {
-                "there are no test results, and the exported grade would fall (grade the student's submission again, or pass --overwrite if the lower grade is right)"
+                "there are no test results, and the exported grade would fall (grade the student's submission again, or enter the lower grade on the platform if it is right)"
             }
             LeftOut::NotDownloaded => "the roster shows a submission that was not in the download",
             LeftOut::Scale => "the assignment is graded with a scale instead of points",

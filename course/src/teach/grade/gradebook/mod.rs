@@ -72,6 +72,8 @@ pub struct Gradebook<'a> {
     has_new_grades: bool,
     /// The scores that earlier runs exported.
     history: History,
+    /// The total of each row after the last run, by its name.
+    earlier_totals: BTreeMap<String, Points>,
     manual: ManualPoints,
     /// The score of each upload, including those of earlier runs.
     scores: BTreeMap<StudentKey, SubmissionScore>,
@@ -90,7 +92,8 @@ impl<'a> Gradebook<'a> {
         assignment: Option<String>,
     ) -> Result<Self> {
         let saved_dir = replaced::locate(out, &selection.argument());
-        if saved_dir != out {
+        // An earlier release did not set aside the table either, and its directory may have been moved to `out`.
+        if saved_dir != out || !out.join("table.txt").exists() {
             recovered::rebuild_students(out, &saved_dir, selection)?;
         }
         let earlier: Value = files::read_json(&saved_dir.join("results.json")).unwrap_or_default();
@@ -135,6 +138,7 @@ impl<'a> Gradebook<'a> {
             has_new_grades,
             history: if has_results { History::read(&saved_dir) } else { History::default() },
             saved_dir,
+            earlier_totals: stored::totals(&earlier),
             manual: ManualPoints::default(),
             scores,
             uploads,
@@ -163,16 +167,19 @@ impl<'a> Gradebook<'a> {
         Ok(())
     }
 
-    /// Fails if the uploads are for another column of the roster than the results, which have the title `saved`.
+    /// Fails if the uploads are for another assignment than the results, which have the title `saved`.
     fn ensure_same_assignment(&self, saved: Option<&str>) -> Result<()> {
-        let (Some(roster), Some(saved)) = (&self.roster, saved) else { return Ok(()) };
+        let Some(saved) = saved else { return Ok(()) };
         let (title, _) = self.canvas_column()?;
-        if let Ok(Some((earlier, _))) = roster.assignment(saved)
-            && *earlier != title
-            && !self.uploads.is_empty()
-        {
+        let is_same = match self.roster.as_ref().map(|roster| roster.assignment(saved)) {
+            Some(Ok(Some((column, _)))) => *column == title,
+            // Canvas no longer has the earlier title, so the assignment was renamed.
+            Some(Err(_)) => true,
+            Some(Ok(None)) | None => stored::has_assignment(&self.saved_dir, &title),
+        };
+        if !is_same && !self.uploads.is_empty() {
             bail!(
-                "{} holds the results of lab {} for `{earlier}`, which those for `{title}` would replace; next: use another --out or, if the earlier title was wrong, first run this command with --roster and without the submissions",
+                "{} holds the results of lab {} for `{saved}`, which those for `{title}` would replace; next: use another --out or, if the earlier title was wrong, first run this command without the submissions",
                 self.out.display(),
                 self.selection.argument()
             );

@@ -51,7 +51,7 @@ fn scores(
     selection: &Selection,
     roster: Option<&Roster>,
 ) -> BTreeMap<StudentKey, SubmissionScore> {
-    // A student who has submitted no later assignment still has the original result.
+    // The original result remains unless the student has submitted a later assignment.
     let mut scores = stored::scores(out, selection, &Value::Null);
     for row in ["students", "not_graded"].iter().filter_map(|key| results[key].as_array()).flatten() {
         let row = match SubmissionScore::deserialize(row) {

@@ -3,6 +3,7 @@
 use super::super::account::StudentKey;
 use super::super::identify::{KnownClass, platform_names};
 use super::super::not_graded::{self, NotGraded};
+use super::super::points::Points;
 use super::super::roster::has_title;
 use super::super::score::SubmissionScore;
 use super::super::standard::Standard;
@@ -44,6 +45,19 @@ pub fn has_assignment(out: &Path, title: &str) -> bool {
     let results: Value = files::read_json(&out.join("results.json")).unwrap_or_default();
     let Some(saved) = results["assignment"].as_str() else { return false };
     has_title(saved, title) || has_title(title, saved)
+}
+
+/// Returns the total of each graded row in the contents of a `results.json`, by the row's name.
+pub fn totals(results: &Value) -> BTreeMap<String, Points> {
+    let mut totals = BTreeMap::new();
+    for row in results["students"].as_array().into_iter().flatten() {
+        if let (Some(student), Ok(total)) =
+            (row["student"].as_str(), serde_json::from_value(row["total"].clone()))
+        {
+            totals.insert(student.to_owned(), total);
+        }
+    }
+    totals
 }
 
 /// Returns the standard of the last run that wrote to `out`, if it has recorded one.

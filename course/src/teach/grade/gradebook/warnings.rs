@@ -2,11 +2,11 @@
 
 use super::super::account::Platform;
 use super::super::manual::ManualScore;
-use super::super::score::{HELD_BACK, SubmissionScore};
+use super::super::score::{FORMAT, HELD_BACK, SubmissionScore};
 use super::super::standard::OTHER_VERSION;
 use super::export::LeftOut;
 use super::feedback::Feedback;
-use super::{EARLIER_RELEASE, GROUP_HINT, Gradebook, NOT_ON_ROSTER, OUTDATED, held_back};
+use super::{EARLIER_RELEASE, GROUP_HINT, Gradebook, NOT_ON_ROSTER, OUTDATED, held_back, replaced};
 use crate::show;
 use anyhow::Result;
 
@@ -44,7 +44,32 @@ impl Gradebook<'_> {
         ));
         warnings.extend(self.export_warnings(rows, Platform::Canvas, "canvas.csv")?);
         warnings.extend(self.export_warnings(rows, Platform::Moodle, "moodle.csv")?);
+        for row in rows.iter().filter(|row| row.not_graded.is_none() && !self.has_platform_id(row)) {
+            if let Some(earlier) = self.earlier_totals.get(&row.student)
+                && row.total() < *earlier
+            {
+                warnings.push(format!(
+                    "grades.csv lowers the total of {} from {earlier} to {}",
+                    row.student,
+                    row.total()
+                ));
+            }
+        }
+        warnings.extend(self.about_earlier_release());
         Ok(warnings)
+    }
+
+    /// Warns if an error will suggest returning to a release that deletes the results which are set aside.
+    fn about_earlier_release(&self) -> Option<String> {
+        let is_from_earlier_release =
+            self.scores.values().any(|score| score.format < FORMAT && self.other_standard(score).is_some());
+        if !is_from_earlier_release || replaced::dirs(self.out).is_empty() {
+            return None;
+        }
+        Some(format!(
+            "an earlier release of the course can delete the results in {}/replaced; before you return to one, move each directory out of there, and use it as that assignment's --out",
+            self.out.display()
+        ))
     }
 
     fn export_warnings(

@@ -102,3 +102,35 @@ fn uploads_for_another_column_do_not_replace_results() {
     assert!(error.contains("use another --out"), "{error}");
     assert!(results.read("canvas.csv").contains("1001,,6\n"));
 }
+
+#[test]
+fn title_without_a_roster_changes_only_without_uploads() {
+    let results = Results::new();
+    results.grade(&[(ANNA, 4)], None, Some("Week 1")).unwrap();
+
+    assert!(results.grade(&[(BEN, 1)], None, Some("Week 2")).is_err());
+    results.grade(&[], None, Some("Week 2")).unwrap();
+    results.grade(&[(BEN, 1)], None, Some("Week 2")).unwrap();
+}
+
+#[test]
+fn title_of_several_selections_selects_none() {
+    let mut results = first_week();
+    results.select("03-z");
+    results.grade(&[(ANNA, 1)], None, Some("Paxos")).unwrap();
+    results.grade_another_lab();
+
+    let error = super::super::replaced::selection_of_assignment(results.folder.path(), "Paxos").unwrap_err();
+
+    assert!(error.to_string().contains("as 01 and as 03"), "{error}");
+}
+
+#[test]
+fn lower_total_is_named_without_a_platform() {
+    let results = Results::new();
+    results.grade(&[("anna", 4)], None, None).unwrap();
+
+    let warnings = results.grade(&[("anna", 3)], None, None).unwrap();
+
+    assert_eq!(warnings, ["grades.csv lowers the total of anna from 4 to 3"]);
+}

@@ -5,6 +5,7 @@ use crate::learn::selection::Selection;
 use crate::teach::grade::download::identify::{KnownClass, platform_names};
 use crate::teach::grade::download::upload::{Upload, name_of};
 use crate::teach::grade::platform::account::StudentKey;
+use crate::teach::grade::platform::points::Points;
 use crate::teach::grade::platform::roster::has_title;
 use crate::teach::grade::scores::not_graded::{self, NotGraded};
 use crate::teach::grade::scores::score::SubmissionScore;
@@ -44,6 +45,19 @@ pub fn has_assignment(out: &Path, title: &str) -> bool {
     let results: Value = files::read_json(&out.join("results.json")).unwrap_or_default();
     let Some(saved) = results["assignment"].as_str() else { return false };
     has_title(saved, title) || has_title(title, saved)
+}
+
+/// Returns the total of each graded row in the contents of a `results.json`, by the row's name.
+pub fn totals(results: &Value) -> BTreeMap<String, Points> {
+    let mut totals = BTreeMap::new();
+    for row in results["students"].as_array().into_iter().flatten() {
+        if let (Some(student), Ok(total)) =
+            (row["student"].as_str(), serde_json::from_value(row["total"].clone()))
+        {
+            totals.insert(student.to_owned(), total);
+        }
+    }
+    totals
 }
 
 /// Returns the standard of the last run that wrote to `out`, if it has recorded one.

@@ -2,9 +2,9 @@
 
 use super::export::LeftOut;
 use super::feedback::Feedback;
-use super::{EARLIER_RELEASE, GROUP_HINT, Gradebook, NOT_ON_ROSTER, OUTDATED, held_back};
+use super::{EARLIER_RELEASE, GROUP_HINT, Gradebook, NOT_ON_ROSTER, OUTDATED, held_back, replaced};
 use crate::teach::grade::platform::account::Platform;
-use crate::teach::grade::scores::score::{HELD_BACK, ManualScore, SubmissionScore};
+use crate::teach::grade::scores::score::{FORMAT, HELD_BACK, ManualScore, SubmissionScore};
 use crate::teach::grade::scores::standard::OTHER_VERSION;
 use anyhow::Result;
 use course_run::show;
@@ -43,7 +43,32 @@ impl Gradebook<'_> {
         ));
         warnings.extend(self.export_warnings(rows, Platform::Canvas, "canvas.csv")?);
         warnings.extend(self.export_warnings(rows, Platform::Moodle, "moodle.csv")?);
+        for row in rows.iter().filter(|row| row.not_graded.is_none() && !self.has_platform_id(row)) {
+            if let Some(earlier) = self.earlier_totals.get(&row.student)
+                && row.total() < *earlier
+            {
+                warnings.push(format!(
+                    "grades.csv lowers the total of {} from {earlier} to {}",
+                    row.student,
+                    row.total()
+                ));
+            }
+        }
+        warnings.extend(self.about_earlier_release());
         Ok(warnings)
+    }
+
+    /// Warns if an error will suggest returning to a release that deletes the results which are set aside.
+    fn about_earlier_release(&self) -> Option<String> {
+        let is_from_earlier_release =
+            self.scores.values().any(|score| score.format < FORMAT && self.other_standard(score).is_some());
+        if !is_from_earlier_release || replaced::dirs(self.out).is_empty() {
+            return None;
+        }
+        Some(format!(
+            "an earlier release of the course can delete the results in {}/replaced; before you return to one, move each directory out of there, and use it as that assignment's --out",
+            self.out.display()
+        ))
     }
 
     fn export_warnings(

@@ -103,7 +103,7 @@ fn operations_add_up_under_faults() {
             let outcome = &run.report.outcome;
             assert_eq!(outcome["heard"], run.count("ok"));
             assert!(!run.has_finished || run.count("pending") == 0, "a finished run has no pending delivery");
-            // A restarted subscriber counts samples again, and nobody counts the last ones of a crashed publisher.
+            // A restarted subscriber counts samples again, and no subscriber counts the last ones of a crashed publisher.
             if run.crashes("sub") + run.crashes("pub") == 0 {
                 assert_eq!(outcome["missed"], run.count("failed"));
                 assert_eq!(outcome["shadowed"], run.count("skipped"));

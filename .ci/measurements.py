@@ -71,7 +71,7 @@ def solution_sizes(_scratch: Path) -> Claims:
         if not re.search(r"\| \d+ lines \|", text):
             continue  # This page states no sizes.
         sizes: Counter[str] = Counter()
-        for source in page.with_name("src").rglob("*.rs"):
+        for source in Path(page.parts[0], "src").rglob("*.rs"):
             for part, body in tasks(source.read_text()):
                 lines = [line.strip() for line in body.splitlines()]
                 sizes[part] += sum(1 for line in lines if line and not line.startswith("//"))
@@ -163,15 +163,15 @@ def pubsub_figures(scratch: Path) -> Claims:
     Networks of 10,000 nodes take minutes, so their rows, and the plot that includes them, are not compared.
     """
     run_lab("pubsub", "matrix", "--out", str(scratch))
-    yield "12-pubsub/figures/hops.csv", (scratch / "hops.csv").read_text()
+    yield "12-pubsub/handout/figures/hops.csv", (scratch / "hops.csv").read_text()
     for figure in sorted(scratch.glob("*.svg")):
         if figure.name != "3-hops.svg":
-            yield f"12-pubsub/figures/{figure.name}", figure.read_text()
+            yield f"12-pubsub/handout/figures/{figure.name}", figure.read_text()
 
 
 def pubsub_hops(_scratch: Path) -> Claims:
     """The appendix's copy of the table that `pubsub matrix` has generated."""
-    rows = read_csv(Path("12-pubsub/figures/hops.csv"))
+    rows = read_csv(Path("12-pubsub/handout/figures/hops.csv"))
     for chord, kademlia in zip(rows[::2], rows[1::2]):
         cells = [f"{int(chord['nodes']):,}", chord["mean_hops"], chord["p99_hops"]]
         cells += [kademlia["mean_hops"], kademlia["p99_hops"], kademlia["mean_requests"]]

@@ -29,7 +29,7 @@ fn main() {
         println!(
             "cargo::warning=flatc {version} is newer than the crate flatbuffers {RUNTIME_VERSION}, so an error in \
              old_generated.rs or new_generated.rs is not your mistake; next: if there is one, install flatc \
-             {RUNTIME_VERSION} as 04-flatbuf/practical.md describes"
+             {RUNTIME_VERSION} as 04-flatbuf/handout/practical.md describes"
         );
     }
 

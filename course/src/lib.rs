@@ -5,6 +5,7 @@ mod autograde;
 mod book;
 mod debug;
 mod experiment;
+mod handout_dir;
 mod learn;
 #[allow(dead_code, reason = "only the instructor commands use some items")]
 mod prebuilt;

@@ -365,7 +365,7 @@ impl Lab {
         text::read(self.folder.path.join(file)).ok()
     }
 
-    /// Returns the file names of the handout's pages in reading order. The first is `README.md`.
+    /// Returns the lab-relative paths of the handout's pages in reading order. The first is `README.md`.
     pub fn pages(&self) -> Vec<String> {
         handout::page_names(&self.read("README.md").unwrap_or_default())
     }

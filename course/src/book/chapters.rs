@@ -2,6 +2,7 @@
 
 use super::audience::Audience;
 use super::render;
+use crate::handout_dir;
 use crate::learn::paths;
 use anyhow::Result;
 use course_run::lab::{self, Folder, primer};
@@ -127,9 +128,10 @@ const TEACHING: [&str; 12] = [
 
 /// Reads all chapters that exist, in reading order.
 pub fn all(workspace: &Workspace) -> Result<Vec<Chapter>> {
+    let contents = contents(workspace)?;
     let mut chapters = Vec::new();
-    for (group, file) in contents(workspace)? {
-        let path = workspace.root.join(&file);
+    for (group, file) in &contents {
+        let path = workspace.root.join(file);
         if path.is_file() {
             let lab = match file.split_once('/') {
                 Some((primer::NAME, _)) => primer::folder(workspace),
@@ -137,8 +139,8 @@ pub fn all(workspace: &Workspace) -> Result<Vec<Chapter>> {
                 None => None,
             };
             let text = without_navigation(&text::read(&path)?).to_owned();
-            let page = if group.is_empty() { "index.html".to_owned() } else { page_name(&file) };
-            chapters.push(Chapter { page, group, lab, ..Chapter::new(&file, text) });
+            let page = if group.is_empty() { "index.html".to_owned() } else { page_name(file, &contents) };
+            chapters.push(Chapter { page, group, lab, ..Chapter::new(file, text) });
         }
     }
     Ok(chapters)
@@ -212,8 +214,12 @@ fn unlisted_docs(workspace: &Workspace) -> Result<Vec<String>> {
 }
 
 /// Returns the name of a chapter's page. All pages share one directory, so `docs/commands.md` becomes
-/// `docs-commands.html`.
-fn page_name(file: &str) -> String {
+/// `docs-commands.html`. The name omits a lab's `handout/`, unless another file of `contents` would then share it.
+fn page_name(file: &str, contents: &[(&str, String)]) -> String {
+    let file = match handout_dir::flat_path(file) {
+        Some(flat) if contents.iter().all(|(_, other)| *other != flat) => flat,
+        _ => file.to_owned(),
+    };
     let name = file.trim_end_matches(".md").trim_end_matches("/README").replace('/', "-");
     format!("{}.html", name.to_lowercase())
 }

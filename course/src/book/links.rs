@@ -3,6 +3,7 @@
 use super::audience::Audience;
 use super::chapters::Chapter;
 use super::render;
+use crate::handout_dir;
 use simnet::nearest;
 use std::path::{Component, Path};
 
@@ -60,6 +61,15 @@ impl<'a> LinkResolver<'a> {
             return Target::Withheld;
         }
         Target::Chapter(to, section.to_owned())
+    }
+
+    /// Returns the path in the book of a file that is not a chapter. It omits a lab's `handout/`, unless another
+    /// file would then share it.
+    pub fn path_in_book(&self, file: &str) -> String {
+        match handout_dir::flat_path(file) {
+            Some(flat) if !self.root.join(&flat).exists() => flat,
+            _ => file.to_owned(),
+        }
     }
 
     /// Converts a path relative to `chapter` into one relative to the workspace root. Returns `None` if the

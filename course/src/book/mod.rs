@@ -103,14 +103,15 @@ fn write(chapters: &[&Chapter], resolver: &LinkResolver<'_>, out: &Path) -> Resu
     for image in images {
         let bytes =
             fs::read(resolver.root.join(&image)).with_context(|| format!("could not read {image}"))?;
-        files::write(&out.join(&image), bytes)?;
+        files::write(&out.join(resolver.path_in_book(&image)), bytes)?;
     }
     for file in sources {
         let mut text = text::read(resolver.root.join(&file))?;
         if resolver.audience == Audience::Students {
             text = teach::without_solutions(&file, text)?;
         }
-        files::write(&out.join(format!("{file}.html")), page::source(&file, &text))?;
+        let path = resolver.path_in_book(&file);
+        files::write(&out.join(format!("{path}.html")), page::source(&file, &path, &text))?;
     }
     for (name, text) in page::files(chapters) {
         files::write(&out.join(name), text)?;

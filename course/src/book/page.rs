@@ -103,8 +103,8 @@ pub fn whole_book(chapters: &[&Chapter], render: impl Fn(&Chapter) -> String) ->
 }
 
 /// Returns a page that displays a linked source file.
-pub fn source(file: &str, text: &str) -> String {
-    let root = "../".repeat(file.matches('/').count());
+pub fn source(file: &str, path_in_book: &str, text: &str) -> String {
+    let root = "../".repeat(path_in_book.matches('/').count());
     let extension = file.rsplit('.').next().unwrap_or(file);
     let code = highlight::html(extension, text);
     let body = format!("<h1>{}</h1>\n<pre><code>{code}</code></pre>\n", escape_html(file));

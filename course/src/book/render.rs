@@ -27,6 +27,8 @@ pub enum Layout {
     Pages,
     /// All chapters share one page, for printing.
     WholeBook,
+    /// The chapter is used outside the book, so its images keep their paths in the workspace.
+    Standalone,
 }
 
 /// A rendered chapter, and the files that it refers to.
@@ -151,7 +153,7 @@ impl<'a> Writer<'a> {
             Event::Start(Tag::Heading { level, classes, attrs, .. }) => {
                 let section = &self.chapter.sections[self.headings];
                 let id = match self.layout {
-                    Layout::Pages => section.id.clone(),
+                    Layout::Pages | Layout::Standalone => section.id.clone(),
                     Layout::WholeBook => self.chapter.anchor_in_whole_book(&section.id),
                 };
                 self.headings += 1;
@@ -185,7 +187,7 @@ impl<'a> Writer<'a> {
                     self.finding(markup.trim(), expected, &range);
                 }
                 match self.layout {
-                    Layout::Pages => to.push(Event::Html(markup)),
+                    Layout::Pages | Layout::Standalone => to.push(Event::Html(markup)),
                     Layout::WholeBook => to.push(raw(self.html_in_whole_book(&markup))),
                 }
             }
@@ -208,7 +210,7 @@ impl<'a> Writer<'a> {
             // A directory or a binary file cannot be displayed.
             Target::File(file) if text::read(self.resolver.root.join(&file)).is_err() => None,
             Target::File(file) => {
-                let page = format!("{file}.html");
+                let page = format!("{}.html", self.resolver.path_in_book(&file));
                 self.rendered.sources.insert(file);
                 Some(page)
             }
@@ -235,9 +237,11 @@ impl<'a> Writer<'a> {
     /// Returns the URL of an image, and records the image so that it is copied into the book.
     fn image(&mut self, link: CowStr<'a>, range: &Range<usize>) -> CowStr<'a> {
         match self.resolver.find(self.chapter, &link) {
+            Target::File(file) if self.layout == Layout::Standalone => return file.into(),
             Target::File(file) => {
-                self.rendered.images.insert(file.clone());
-                return file.into();
+                let address = self.resolver.path_in_book(&file);
+                self.rendered.images.insert(file);
+                return address.into();
             }
             Target::Withheld => self.finding(&link, "an image in a directory that students may read", range),
             Target::External | Target::Chapter(..) => self.finding(

@@ -96,7 +96,8 @@ fn is_heading_of(line: &str, part: &str) -> bool {
     heading_level(line) > 0 && start.eq_ignore_ascii_case(part) && !rest.starts_with(char::is_alphanumeric)
 }
 
-/// Names what a student reads before the first task, as in `07-paxos/README.md and 07-paxos/background.md`.
+/// Names what a student reads before the first task, as in
+/// `07-paxos/README.md and 07-paxos/handout/background.md`.
 pub fn introduction(lab: &Lab) -> String {
     let pages = lab.pages();
     if pages.len() == 1 {
@@ -115,7 +116,7 @@ pub fn introduction(lab: &Lab) -> String {
 
 /// The page, or the section of a one-page handout, that describes one part of a lab.
 pub struct Section {
-    /// The page's path, such as `07-paxos/part-a.md`.
+    /// The page's path, such as `07-paxos/handout/part-a.md`.
     pub file: String,
     /// The 1-based line number of the heading.
     pub line: usize,
@@ -161,7 +162,7 @@ impl Section {
         Some(Section { file, line: at + 1, title, level: heading_level(heading), lines: body })
     }
 
-    /// Formats the section's location: `07-paxos/part-a.md:1, "Part A: The acceptor"`.
+    /// Formats the section's location: `07-paxos/handout/part-a.md:1, "Part A: The acceptor"`.
     pub fn location(&self) -> String {
         format!("{}:{}, \"{}\"", self.file, self.line, self.title)
     }

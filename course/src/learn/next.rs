@@ -222,7 +222,9 @@ fn next_step(workspace: &Workspace, lab: &Lab, results: Option<LabResults>, step
 
     let mut page = String::new();
     if !has_started {
-        page.push_str(&format!("read {}, then write:\n\n", hints::introduction(lab)));
+        let reading = format!("read {}, then write:", hints::introduction(lab));
+        page.push_str(&show::wrap(&reading, 0, table::width()));
+        page.push('\n');
     }
     let mut footer = "\n".to_owned();
     footer.push_str(stale_note(workspace, &results, &view));

@@ -2,6 +2,7 @@
 //! program.
 
 use crate::book::finding::Finding;
+use crate::handout_dir;
 use anyhow::{Context, Result, bail};
 use course_run::lab::Lab;
 use course_run::program::{self, Ended, Profile, Run};
@@ -12,7 +13,7 @@ use simnet::lab::experiment;
 use simnet::trace::Trace;
 use std::path::PathBuf;
 
-/// The name of the complete diagram in a lab's directory.
+/// The name of the complete diagram.
 const RUN_FILE: &str = "run.svg";
 /// The name of the figure that shows the events which `[overview]` in `lab.toml` selects.
 const OVERVIEW_FILE: &str = "overview.svg";
@@ -47,12 +48,13 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     Ok(u8::from(!is_up_to_date))
 }
 
-/// Writes `svg` to the lab's `file` or, with `--check`, reports a difference. Returns whether the file is now
-/// up to date.
+/// Writes `svg` to `file` beside the lab's pages or, with `--check`, reports a difference. Returns whether the
+/// file is now up to date.
 fn update(lab: &Lab, file: &str, svg: &str, args: &Args) -> Result<bool> {
-    let name = lab.file(file);
-    let path = lab.folder.path.join(file);
-    if lab.read(file).is_some_and(|existing| existing == svg) {
+    let file = format!("{}{file}", handout_dir::prefix(lab));
+    let name = lab.file(&file);
+    let path = lab.folder.path.join(&file);
+    if lab.read(&file).is_some_and(|existing| existing == svg) {
         show::out(&format!("{name}: up to date\n"));
     } else if args.check {
         let next = format!("cargo course pictures {}", lab.short());

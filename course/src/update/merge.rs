@@ -1,6 +1,7 @@
 //! The three-way merge of the files as they were handed out, the student's files, and the course's current files.
 
 use super::solving;
+use crate::handout_dir;
 use crate::learn::leftovers::NOTE;
 use crate::learn::solved::Solved;
 use crate::learn::tasks::{self, Task};
@@ -74,6 +75,8 @@ pub struct Merge {
     write: Tree,
     /// The provided files that the course no longer has.
     remove: Vec<String>,
+    /// The files that the course no longer has, but that stay because they were edited.
+    kept: Vec<String>,
     /// The previous contents of files that are backed up in [`BACKUP_DIR`].
     replaced: Tree,
     /// The files in which changes by the course and by the student were merged cleanly.
@@ -176,6 +179,8 @@ impl Merge {
             if is_untouched {
                 self.write.remove(path);
                 self.remove.push(path.to_owned());
+            } else {
+                self.kept.push(path.to_owned());
             }
             return Ok(());
         };
@@ -274,6 +279,9 @@ impl Merge {
         for path in &self.merged_cleanly {
             summary.push_str(&format!("  {path}: updated and merged with your changes\n"));
         }
+        for path in &self.kept {
+            summary.push_str(&self.describe_kept(path));
+        }
         if !self.replaced.is_empty() {
             let files = show::count(self.replaced.len(), "file");
             summary.push_str(&format!(
@@ -285,6 +293,14 @@ impl Merge {
             summary.push_str(RESOLVE_CONFLICTS);
         }
         Ok(summary)
+    }
+
+    /// Returns the summary's line about an edited file that the course no longer has at `path`.
+    fn describe_kept(&self, path: &str) -> String {
+        match self.write.keys().find(|new| handout_dir::flat_path(new).as_deref() == Some(path)) {
+            Some(new) => format!("  {path}: kept, because it was edited; the current version is {new}\n"),
+            None => format!("  {path}: kept, because it was edited; the course has moved or removed it\n"),
+        }
     }
 }
 

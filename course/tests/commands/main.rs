@@ -10,6 +10,7 @@ mod explore;
 mod fairness;
 mod generated;
 mod grade;
+mod handout_dir;
 mod interview;
 mod kill_matrix;
 mod linter;

@@ -1,4 +1,4 @@
-//! Tests the commands on a lab whose handout is split into pages.
+//! Tests the commands on a lab whose handout is split into pages beside its README.
 
 use crate::fixture::{Fixture, course_in};
 use std::fs;

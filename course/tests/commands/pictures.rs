@@ -95,6 +95,23 @@ fn course_with_overview(rows: &[&str]) -> (Fixture, String) {
 }
 
 #[test]
+fn diagrams_are_written_beside_the_pages() {
+    let (course, program) = course_with_overview(&["a -> <b>: Step"]);
+    course.split_handout();
+    course.course_with_program(&program, &["pictures"]).expect(0, &["01-counter/run.svg: written\n"]);
+
+    course.move_pages();
+    let check = course.course_with_program(&program, &["pictures", "--check"]);
+    course.course_with_program(&program, &["pictures"]).expect(0, &[]);
+
+    for name in ["run.svg", "overview.svg"] {
+        let moved = format!("01-counter/handout/{name}");
+        check.expect(1, &[&format!("{moved}:1\n  found     no such file")]);
+        assert_eq!(course.read(&moved), course.read(&format!("01-counter/{name}")));
+    }
+}
+
+#[test]
 fn overview_shows_the_selected_events_without_their_fields() {
     let rows = ["a -> <b>: Step", "<b>: adds & replies", "<b> -x a: Sum", "a crashes"];
     let (course, program) = course_with_overview(&rows);

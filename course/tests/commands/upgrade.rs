@@ -132,6 +132,26 @@ fn printed_commands_work_with_a_shallow_clone_and_a_history_of_ones_own() {
 }
 
 #[test]
+fn upgrade_keeps_and_names_an_edited_page_that_has_moved() {
+    let course = Fixture::new();
+    course.split_handout();
+    let class = Class::new(course);
+    class.shell("cd 'my labs'; echo Mine >>01-counter/part-a.md; git commit -am notes").expect(0, &[]);
+    class.course.move_pages();
+    class.hand_out(&["--update"]);
+
+    let update = class.upgrade("");
+    class.follow(&update);
+
+    let moved = "01-counter/handout/part-a.md";
+    update.expect(0, &["01-counter/part-a.md: kept", moved]);
+    assert!(class.own("01-counter/part-a.md").ends_with("Mine\n"));
+    assert_eq!(class.own(moved), class.course.read(moved));
+    assert!(!class.path("my labs/01-counter/part-b.md").exists(), "an unedited page should be removed");
+    class.expect_pull_of_a_fix();
+}
+
+#[test]
 fn upgrade_solves_only_the_tasks_that_the_student_has_not_written() {
     let class = Class::new(Fixture::new());
     class.solve("Part A: count a step", OWN_A);

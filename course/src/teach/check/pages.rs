@@ -3,6 +3,7 @@
 
 use super::Linter;
 use crate::book::chapters;
+use crate::handout_dir;
 use crate::learn::hints::Section;
 use crate::tree::{self, Tree};
 use anyhow::Result;
@@ -14,7 +15,7 @@ use std::collections::BTreeSet;
 const EDIT: &str = "**Edit:**";
 /// The label of the files that a student reads for a part.
 const READ: &str = "**Read:**";
-/// The link from a page to the table of pages.
+/// The table of pages, relative to the lab's directory.
 const ALL_PAGES: &str = "README.md#pages";
 
 /// Checks all that does not need a starter.
@@ -30,7 +31,7 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
     }
     for part in &lab.with_practical().sheet.parts {
         match page_of(lab, part) {
-            Some(page) => check_opening(linter, &page, part),
+            Some(page) => check_opening(linter, lab, &page, part),
             None => linter.file(lab.file("README.md")).at_line(
                 1,
                 &format!("no page for {}", part.name()),
@@ -61,13 +62,16 @@ pub fn check_files_to_read(linter: &mut Linter, lab: &Lab, starter: &Tree) {
     }
 }
 
-/// Checks that the listed pages are exactly the Markdown files beside the README, apart from the appendix.
+/// Checks that the listed pages are exactly the Markdown files beside the README and in `handout/`, apart
+/// from the appendix.
 fn check_list(linter: &mut Linter, lab: &Lab, pages: &[String]) -> Result<()> {
+    let prefix = handout_dir::prefix(lab);
     for page in pages {
-        if page.contains('/') || lab.read(page).is_none() {
+        let name = page.strip_prefix(prefix).unwrap_or(page);
+        if name.contains('/') || lab.read(page).is_none() {
             let mut readme = linter.file(lab.file("README.md"));
             let line = readme.line(|line| line.starts_with('|') && line.contains(page));
-            let expected = format!("a text file directly in {}", lab.folder.name);
+            let expected = format!("a text file directly in {0}/handout or in {0}", lab.folder.name);
             readme.at_line(
                 line,
                 &format!("the page `{page}`"),
@@ -77,8 +81,9 @@ fn check_list(linter: &mut Linter, lab: &Lab, pages: &[String]) -> Result<()> {
         }
     }
 
-    for path in tree::listed(&lab.folder.path, "md")? {
-        let name = path.file_name().unwrap_or_default().display().to_string();
+    let mut names = markdown_files(lab, "")?;
+    names.extend(markdown_files(lab, prefix)?);
+    for name in names {
         if name != "APPENDIX.md" && !pages.contains(&name) {
             linter.file(lab.file(&name)).at_line(
                 1,
@@ -91,25 +96,35 @@ fn check_list(linter: &mut Linter, lab: &Lab, pages: &[String]) -> Result<()> {
     Ok(())
 }
 
+/// Returns the lab-relative paths of the Markdown files in the directory `prefix`, which is empty or ends with `/`.
+fn markdown_files(lab: &Lab, prefix: &str) -> Result<BTreeSet<String>> {
+    let paths = tree::listed(&lab.folder.path.join(prefix), "md")?;
+    let names = paths.iter().filter_map(|path| path.file_name());
+    Ok(names.map(|name| format!("{prefix}{}", name.display())).collect())
+}
+
 /// Checks that `pages[position]` ends with links to the previous and the next page.
 fn check_navigation(linter: &mut Linter, lab: &Lab, pages: &[String], position: usize) {
-    let Some(text) = lab.read(&pages[position]) else { return };
+    let page = &pages[position];
+    let Some(text) = lab.read(page) else { return };
+    let all_pages = handout_dir::link(page, ALL_PAGES);
+
     let mut expected = Vec::new();
     if position > 0 {
-        expected.push(format!("Previous: […]({})", pages[position - 1]));
+        expected.push(format!("Previous: […]({})", handout_dir::link(page, &pages[position - 1])));
     }
     if position > 1 {
-        expected.push(format!("[All pages]({ALL_PAGES})"));
+        expected.push(format!("[All pages]({all_pages})"));
     }
     if let Some(next) = pages.get(position + 1) {
-        expected.push(format!("Next: […]({next})"));
+        expected.push(format!("Next: […]({})", handout_dir::link(page, next)));
     }
     let expected = expected.join(" · ");
 
     let navigation = &text[chapters::without_navigation(&text).len()..];
-    if neighbors(navigation) != neighbors(&expected) {
+    if neighbors(navigation, &all_pages) != neighbors(&expected, &all_pages) {
         let last_line = text.trim_end().lines().last().unwrap_or_default();
-        linter.file(lab.file(&pages[position])).at_line(
+        linter.file(lab.file(page)).at_line(
             text.trim_end().lines().count().max(1),
             &format!("the last line `{last_line}`"),
             &format!("a line `---`, an empty line, and `{expected}`"),
@@ -119,8 +134,8 @@ fn check_navigation(linter: &mut Linter, lab: &Lab, pages: &[String], position: 
 }
 
 /// Returns the targets of a line of navigation links, except for the optional link to the table of pages.
-fn neighbors(navigation: &str) -> Vec<String> {
-    links(navigation).into_iter().filter(|link| link != ALL_PAGES).collect()
+fn neighbors(navigation: &str, all_pages: &str) -> Vec<String> {
+    links(navigation).into_iter().filter(|link| link != all_pages).collect()
 }
 
 /// Returns the path of the page whose title is the name of `part`.
@@ -130,10 +145,15 @@ pub fn page_of(lab: &Lab, part: &Part) -> Option<String> {
 }
 
 /// Checks that the page of `part` begins with the part's files, and with files to read.
-fn check_opening(linter: &mut Linter, page: &str, part: &Part) {
+fn check_opening(linter: &mut Linter, lab: &Lab, page: &str, part: &Part) {
+    let page_in_lab = page.strip_prefix(&lab.file("")).unwrap_or(page);
     let mut file = linter.file(page);
     let Some(opening) = Opening::parse(&file.text) else {
-        let edit: Vec<String> = part.files.iter().map(|file| format!("[`{file}`]({file})")).collect();
+        let edit: Vec<String> = part
+            .files
+            .iter()
+            .map(|file| format!("[`{file}`]({})", handout_dir::link(page_in_lab, file)))
+            .collect();
         let expected = format!("these paragraphs below the title:\n{EDIT} {}.\n\n{READ} …", edit.join(", "));
         file.at_line(
             1,
@@ -144,7 +164,8 @@ fn check_opening(linter: &mut Linter, page: &str, part: &Part) {
         return;
     };
 
-    let files: BTreeSet<String> = part.files.iter().cloned().collect();
+    let files: BTreeSet<String> =
+        part.files.iter().map(|file| handout_dir::link(page_in_lab, file)).collect();
     if opening.edit != files {
         let line = file.line(|line| line.starts_with(EDIT));
         let expected = format!("links to the `files` of {} in lab.toml: {}", part.name(), list(&files));

@@ -1,6 +1,7 @@
 //! Checks that a page for students needs nothing that a starter lacks, except where it addresses instructors.
 
 use super::Linter;
+use crate::handout_dir;
 use crate::tree::Tree;
 use anyhow::Result;
 use clap::Subcommand;
@@ -53,6 +54,8 @@ struct Omitted<'a> {
 impl Omitted<'_> {
     /// Returns the first omitted thing that a line of code on `page` names.
     fn find(&self, page: &str, line: &str) -> Option<String> {
+        // A page in `handout/` names files relative to its lab, as the README does.
+        let page = handout_dir::flat_path(page).unwrap_or_else(|| page.to_owned());
         let directory = page.rsplit_once('/').map_or("", |(directory, _)| directory);
         // The reference pages may describe what an instructor's command does, but a handout tells students what to run.
         let is_handout = Folder::read(Path::new(page.split('/').next()?)).is_some();

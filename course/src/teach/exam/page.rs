@@ -35,7 +35,7 @@ pub struct PrintedQuestion {
 pub fn html(workspace: &Workspace, header: &str, questions: &[PrintedQuestion]) -> String {
     let links = LinkResolver { root: &workspace.root, chapters: &[], audience: Audience::Instructors };
     let render = |markdown: &str| {
-        render::chapter(&Chapter::new(FILE, markdown.to_owned()), &links, Layout::Pages).html
+        render::chapter(&Chapter::new(FILE, markdown.to_owned()), &links, Layout::Standalone).html
     };
     let mut out = format!(
         "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n<title>{}</title>\n<style>\n{STYLE}</style>\n{}",

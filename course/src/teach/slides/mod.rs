@@ -70,7 +70,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         };
 
         let blocks = handout.iter().map(|chapter| {
-            let (events, _) = render::events(chapter, &links, Layout::Pages);
+            let (events, _) = render::events(chapter, &links, Layout::Standalone);
             blocks::read(events, &chapter.sections)
         });
         let blocks = deck::selected(pages::join(blocks), selection);

@@ -7,7 +7,7 @@ use std::path::Path;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Page {
-    /// The path of the file, relative to the lab's directory, such as `part-a.md`.
+    /// The path of the file, relative to the lab's directory, such as `handout/part-a.md`.
     pub name: String,
     /// The Markdown text, with `\n` as its line ending.
     pub text: String,
@@ -29,7 +29,7 @@ pub fn read_pages(lab: impl AsRef<Path>) -> Result<Vec<Page>, TextError> {
     Ok(pages)
 }
 
-/// Returns the file names of a handout's pages in reading order, given the text of its `README.md`.
+/// Returns the paths of a handout's pages in reading order, given the text of its `README.md`.
 ///
 /// The first page is `README.md`. The others are the Markdown files that the first column of the table under
 /// the heading `## Pages` links to. Without that table, the handout has one page. `APPENDIX.md` is never a

@@ -111,12 +111,23 @@ const REFERENCE: [&str; 25] = [
 const SIMNET: [&str; 3] =
     ["simnet/README.md", "simnet/core/src/program/guide.md", "simnet/core/src/network/faults.md"];
 /// The pages for instructors and contributors.
-const TEACHING: [&str; 12] = [
+const TEACHING: [&str; 23] = [
     "INSTRUCTORS.md",
     "docs/teaching.md",
     "docs/teaching/starters.md",
     "docs/teaching/slides.md",
     "docs/teaching/grading.md",
+    "docs/teaching/grading/submissions.md",
+    "docs/teaching/grading/graded-files.md",
+    "docs/teaching/grading/doubtful-uploads.md",
+    "docs/teaching/grading/rosters.md",
+    "docs/teaching/grading/results.md",
+    "docs/teaching/grading/outdated-results.md",
+    "docs/teaching/grading/machine-faults.md",
+    "docs/teaching/grading/manual-points.md",
+    "docs/teaching/grading/importing-scores.md",
+    "docs/teaching/grading/returning-reports.md",
+    "docs/teaching/grading/similar-submissions.md",
     "docs/teaching/graders.md",
     "docs/teaching/exams.md",
     "AUTHORING.md",

@@ -1,4 +1,4 @@
-"""Writes one znode repeatedly: `writer.py SECONDS HOST:PORT…`. Each member serves clients on its second port."""
+"""Writes one znode repeatedly: `writer.py SECONDS HOST:PORT…`. Clients use the second port."""
 
 import os
 import sys
@@ -18,7 +18,7 @@ def report(verb: str, number: int) -> None:
 
 
 def connect(members: list[str]) -> KazooClient:
-    """Opens a session that reconnects at a fixed interval, because a growing backoff would add to each outage."""
+    """Opens a session that reconnects at a fixed interval, because a backoff would prolong each outage."""
     hosts = []
     for member in members:
         host, port = member.split(":")

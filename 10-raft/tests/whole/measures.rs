@@ -128,12 +128,8 @@ fn real_processes_report_their_leadership_to_the_driver() {
     let crashes = trace.events.iter().filter(|event| event.kind == Kind::Crash);
     let crashed: Vec<_> = crashes.filter_map(|event| event.node.as_deref()).collect();
     assert!(!crashed.is_empty() && crashed.iter().all(|node| *node == "m1"), "{crashed:?}");
-    assert_eq!(
-        crashed.len() + report.notes.len(),
-        3,
-        "each fault is injected or has a note: {:?}",
-        report.notes
-    );
+    let skipped = report.notes.iter().filter(|note| note.starts_with("skipping")).count();
+    assert_eq!(crashed.len() + skipped, 3, "each fault is injected or has a note: {:?}", report.notes);
 }
 
 #[test]

@@ -612,7 +612,10 @@ fn timeline_shows_a_single_run_or_both_worlds() {
 
     course.run("run 01 --compare sim,local --runs 2 --timeline both.svg").expect(0, &["timeline: both.svg"]);
     let both = course.course.read("both.svg");
-    assert_eq!([both.matches("sim: 1 request").count(), both.matches("local: 1 request").count()], [1, 1]);
+    assert_eq!(
+        [both.matches("sim: 1 operation").count(), both.matches("local: 1 operation").count()],
+        [1, 1]
+    );
 }
 
 #[test]
@@ -670,9 +673,11 @@ fn manifest_gives_each_stateful_node_a_volume() {
     );
     result
         .expect(0, &["# It asks for 4 pods and 0.2 CPUs, and 2 volumes of 100Mi.\n", "whenDeleted: Delete"]);
-    assert_eq!(
-        result.stderr.lines().last(),
-        Some("the manifest asks for 4 pods and 0.2 CPUs, and 2 volumes of 100Mi")
+    let summary = "the manifest asks for 4 pods and 0.2 CPUs, and 2 volumes of 100Mi\n";
+    assert!(
+        result.stderr.contains(summary) && result.stderr.ends_with("pass --resources\n"),
+        "{}",
+        result.stderr
     );
     let result = course.run("manifest 01 --to kubernetes --campaign 1000 --shards 111");
     assert!(

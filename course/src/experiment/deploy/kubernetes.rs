@@ -25,9 +25,6 @@ fn announce_size(pods: usize, resources: &Value, volumes: usize, remedy: &str) -
     }
 
     warn(format_args!("the manifest asks for {size}"));
-    warn(
-        "if no pod appears, `kubectl get events` shows why; to meet a LimitRange or a quota, pass --resources",
-    );
     if pods > MAX_PODS_PER_KUBELET {
         warn(format_args!(
             "warning: one kubelet runs at most {MAX_PODS_PER_KUBELET} pods by default, so this needs at least {} machines; \
@@ -35,6 +32,9 @@ fn announce_size(pods: usize, resources: &Value, volumes: usize, remedy: &str) -
             pods.div_ceil(MAX_PODS_PER_KUBELET)
         ));
     }
+    warn(
+        "if no pod appears, `kubectl get events` shows why; to meet a LimitRange or a quota, pass --resources",
+    );
     format!("It asks for {size}.")
 }
 

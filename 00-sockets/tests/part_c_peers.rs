@@ -546,12 +546,13 @@ fn part_c_a_lost_datagram_is_sent_again_and_a_late_answer_is_ignored() {
 
 /// Answers a request every 10 ms with what `spoil` makes of the reply. The client must retransmit after its timeout.
 fn check_that_ignored_datagrams_do_not_change_the_wait(kind: &str, spoil: fn(Counted) -> Vec<u8>) {
+    // A stall of this thread that exceeds the timeout makes even a wrong client retransmit.
+    let timeout = 4 * SHORT_TIMEOUT;
     let begun = Instant::now();
     let socket = UdpSocket::bind(any_port()).unwrap();
     socket.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
     let port = socket.local_addr().unwrap().port();
-    let client =
-        thread::spawn(move || CountClient::new(LOCALHOST, port, SHORT_TIMEOUT, 100).unwrap().count(20));
+    let client = thread::spawn(move || CountClient::new(LOCALHOST, port, timeout, 100).unwrap().count(20));
 
     let mut buffer = vec![0; LONGEST];
     let (length, peer) = receive_datagram(RETRANSMITS, &socket, &mut buffer);
@@ -565,7 +566,7 @@ fn check_that_ignored_datagrams_do_not_change_the_wait(kind: &str, spoil: fn(Cou
         }
         socket.send_to(&spoil(reply), peer).unwrap();
     }
-    expect_full_wait(&format!("{kind} do not end the wait for the reply"), SHORT_TIMEOUT, begun.elapsed());
+    expect_full_wait(&format!("{kind} do not end the wait for the reply"), timeout, begun.elapsed());
 
     socket.send_to(&reply.to_bytes(), peer).unwrap();
     let counted = client.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));

@@ -58,9 +58,10 @@ pub(super) fn longest_silences(log: &Log, warmup_us: u64, end_us: u64) -> Vec<(u
     starts_us.sort_unstable();
     let mut starts_us = starts_us.into_iter().peekable();
     let mut by_end: Vec<&Row> = log.owed().collect();
-    by_end.sort_unstable_by_key(|row| (awaited_until(row, end_us), row.status != Status::Ok));
+    // The rows are almost in this order, which only the stable sort exploits.
+    by_end.sort_by_key(|row| (awaited_until(row, end_us), row.status != Status::Ok));
 
-    let mut longest = Vec::new();
+    let mut longest: Vec<(u64, u64)> = Vec::new();
     let mut pending = 0_usize;
     let mut silent_since_us = 0;
     for row in by_end {
@@ -76,8 +77,10 @@ pub(super) fn longest_silences(log: &Log, warmup_us: u64, end_us: u64) -> Vec<(u
         if row.status != Status::Ok && pending > 0 {
             continue;
         }
-        if at_us >= warmup_us {
-            longest.push((silent_since_us.max(warmup_us), at_us));
+        let from_us = silent_since_us.max(warmup_us);
+        let shortest_us = longest.get(MAX_SILENCES - 1).map(|(from_us, until_us)| until_us - from_us);
+        if at_us >= warmup_us && Some(at_us - from_us) > shortest_us {
+            longest.push((from_us, at_us));
             longest.sort_by_key(|(from_us, until_us)| Reverse(until_us - from_us));
             longest.truncate(MAX_SILENCES);
         }
@@ -104,7 +107,7 @@ pub(super) fn longest_gap(log: &Log, warmup_us: u64, end_us: u64) -> Option<u64>
         let mut edges_us: Vec<u64> = successes.map(|row| row.end_us).collect();
         edges_us.extend(rows.iter().map(|row| row.start_us).min());
         edges_us.extend(rows.iter().map(|row| awaited_until(row, end_us)).max());
-        edges_us.sort_unstable();
+        edges_us.sort();
         for pair in edges_us.windows(2) {
             longest_us = longest_us.max(pair[1].checked_sub(pair[0].max(warmup_us)));
         }

@@ -13,12 +13,22 @@ pub struct Deliveries<N> {
 }
 
 impl<N: Copy + Ord> Deliveries<N> {
+    /// Returns the index of `number`, or the index at which it belongs.
+    fn search(&self, number: N) -> Result<usize, usize> {
+        // Messages are usually published and delivered in order.
+        match (self.rows.get(self.settled), self.rows.last()) {
+            (Some((oldest, _)), _) if *oldest == number => Ok(self.settled),
+            (_, Some((newest, _))) if *newest < number => Err(self.rows.len()),
+            _ => self.rows.binary_search_by_key(&number, |(known, _)| *known),
+        }
+    }
+
     /// Records that `row` is the delivery of the message `number`.
     ///
     /// A restarted publisher may repeat a number, which the receiver delivers only once. The new message then takes
     /// the place of a pending one, and is skipped otherwise.
     pub fn expect(&mut self, log: &mut Log, number: N, row: RowId) {
-        match self.rows.binary_search_by_key(&number, |(known, _)| *known) {
+        match self.search(number) {
             Ok(index) if log.status(self.rows[index].1) == Status::Pending => {
                 let replaced = std::mem::replace(&mut self.rows[index].1, row);
                 log.set(replaced, Status::Skipped);
@@ -33,7 +43,7 @@ impl<N: Copy + Ord> Deliveries<N> {
 
     /// Returns the row of the message `number`, if it has been published.
     pub fn row(&self, number: N) -> Option<RowId> {
-        let index = self.rows.binary_search_by_key(&number, |(known, _)| *known).ok()?;
+        let index = self.search(number).ok()?;
         Some(self.rows[index].1)
     }
 

@@ -53,7 +53,7 @@ pub(crate) fn run(
         *longest += Duration::from_millis(arguments.delay);
     }
 
-    let program = std::env::current_exe().context("cannot determine the path of this executable")?;
+    let program = crate::lab::execution::own_path::find()?;
     let json = roles.json()?.to_string();
     let command = |node: &Options| {
         let mut command = Command::new(&program);

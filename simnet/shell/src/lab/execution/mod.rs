@@ -5,6 +5,7 @@ pub(crate) mod conditions;
 pub(crate) mod fault_notes;
 pub(crate) mod faults;
 pub(crate) mod long_run;
+pub(crate) mod own_path;
 pub(crate) mod roles;
 pub(crate) mod tool;
 pub(crate) mod worlds;

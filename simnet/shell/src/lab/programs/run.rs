@@ -17,7 +17,7 @@ use crate::local::run::notes::Notes;
 use crate::local::run::world::World;
 use crate::local::wire::fault_injector::WireFaults;
 use crate::local::wire::transport::TransportKind;
-use anyhow::{Context, Result, anyhow, bail};
+use anyhow::{Result, anyhow, bail};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use simnet_core::NodeId;
@@ -146,7 +146,7 @@ impl<P: Programs> Run<P> {
 
     /// Runs the nodes until every client has finished or the time limit expires, and prints the report.
     fn perform(&self, world: &mut dyn World, arguments: &Arguments, mut notes: Notes) -> Result<ExitCode> {
-        let program = std::env::current_exe().context("cannot determine the path of this executable")?;
+        let program = crate::lab::execution::own_path::find()?;
         let roles = serde_json::to_string(&self.file.roles)?;
         let timeout = Micros(self.file.limit.0.saturating_add(TIMEOUT_MARGIN_US)).to_string();
         let command = |node: &Options| {

@@ -44,19 +44,20 @@ use download::upload::{self, Upload, UploadedFile};
 use download::uploads;
 use execution::setup::Setup;
 use execution::{plan, seeds, time_limits};
-use gradebook::{Gradebook, replaced};
+use gradebook::{Gradebook, replaced, titles};
 use hashing::digest;
 use isolation::confine::{Isolation, is_root};
 #[cfg(target_os = "linux")]
 use isolation::sandbox;
 use platform::roster::Roster;
+use scores::score::FORMAT;
 use scores::standard::Standard;
 use simnet::text::warn;
 use std::collections::BTreeMap;
 use std::fs::{File, TryLockError};
 use std::path::Path;
 use std::process::ExitCode;
-use submission::submissions;
+use submission::{graded_starter, submissions};
 
 /// The exit status if a submission has no score, or is held back.
 pub const NOT_GRADED_STATUS: u8 = 3;
@@ -106,7 +107,14 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let selection = choose_selection(args, workspace, &download.uploads)?;
     let first_seed = args.seeds.as_deref().map(seeds::read).transpose()?;
     let standard = Standard::current(workspace, &selection, args, first_seed)?;
-    let book = open_gradebook(args, &selection, &standard, std::mem::take(&mut download.uploads), roster)?;
+    let book = open_gradebook(
+        args,
+        workspace,
+        &selection,
+        &standard,
+        std::mem::take(&mut download.uploads),
+        roster,
+    )?;
     let accepted = book.uploads_of(&args.accept)?;
 
     files::create_dir(&args.out)?;
@@ -114,7 +122,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let setup = Setup::new(workspace, &selection.lab, args.in_container.as_deref(), &args.private_paths())?;
     let mut grader = setup.grader(&selection.lab, args.memory, first_seed);
     let setup_digest = digest(&(
-        env!("CARGO_PKG_VERSION"),
+        (env!("CARGO_PKG_VERSION"), FORMAT),
         (&setup.graded, &setup.with_solved_imports, selection.argument()),
         &grader.variables,
     ));
@@ -167,7 +175,7 @@ fn requested_selection(args: &Args, workspace: &Workspace) -> Result<Option<Stri
         return Ok(Some(Selection::parse(workspace, lab)?.argument()));
     }
     if let Some(title) = &args.assignment
-        && let Some(selection) = replaced::selection_of_assignment(&args.out, title)?
+        && let Some(selection) = titles::selection_of(&args.out, title)?
     {
         return Ok(Some(selection));
     }
@@ -180,7 +188,7 @@ fn choose_selection(args: &Args, workspace: &Workspace, class_uploads: &[Upload]
     let chosen = choose_lab(workspace, args.lab.as_deref(), class_uploads);
     // Single files and whole workspaces do not show their lab.
     if let (Err(_), None, Some(title)) = (&chosen, &args.lab, &args.assignment)
-        && let Some(stored) = replaced::selection_of_assignment(&args.out, title)?
+        && let Some(stored) = titles::selection_of(&args.out, title)?
     {
         return Selection::parse(workspace, &stored);
     }
@@ -216,7 +224,7 @@ fn update_results(args: &Args, workspace: &Workspace) -> Result<u8> {
 
     let roster = args.roster.as_deref().map(Roster::read).transpose()?;
     let standard = Standard::current(workspace, &selection, args, None)?;
-    let mut book = open_gradebook(args, &selection, &standard, Vec::new(), roster)?;
+    let mut book = open_gradebook(args, workspace, &selection, &standard, Vec::new(), roster)?;
     book.keep_last_standard();
     let accepted = book.uploads_of(&args.accept)?;
     book.prepare_results()?;
@@ -228,6 +236,7 @@ fn update_results(args: &Args, workspace: &Workspace) -> Result<u8> {
 /// Opens the results with the settings in `args`. A wrong input changes no results.
 fn open_gradebook<'a>(
     args: &'a Args,
+    workspace: &Workspace,
     selection: &'a Selection,
     standard: &Standard,
     uploads: Vec<Upload>,
@@ -235,6 +244,7 @@ fn open_gradebook<'a>(
 ) -> Result<Gradebook<'a>> {
     let mut book = Gradebook::open(&args.out, selection, uploads, roster, args.assignment.clone())?;
     book.overwrite = args.overwrite;
+    book.imports_labs = graded_starter::has_imports(workspace, &selection.lab)?;
     book.standard = standard.clone();
     book.load_manual_points(args.manual.as_deref())?;
     Ok(book)

@@ -1,6 +1,7 @@
 //! Grades the reference solution, whose times determine the time limits.
 
 use super::execution::grader::Grader;
+use super::execution::seeds;
 use super::execution::slot::Slot;
 use super::hashing::digest;
 use super::isolation::fault;
@@ -54,7 +55,7 @@ pub fn solution(grader: &Grader, base: &Path, setup_digest: &str) -> Result<Subm
     let slot = Slot::new(base, 0, grader.isolation)?;
     let mut score = fault::with_retries("the reference solution", || grader.grade(&submission, &slot))
         .context("cannot grade the reference solution on this machine")?;
-    ensure_full_points(&score, grader.lab)?;
+    ensure_full_points(&score, grader)?;
 
     score.digest = digest;
     // Store the times without the machine's delay, so that a busy machine does not raise the limits.
@@ -70,7 +71,7 @@ pub fn solution(grader: &Grader, base: &Path, setup_digest: &str) -> Result<Subm
 }
 
 /// Fails unless the reference solution, which earned `score`, compiles and passes every test.
-fn ensure_full_points(score: &SubmissionScore, lab: &Lab) -> Result<()> {
+fn ensure_full_points(score: &SubmissionScore, grader: &Grader) -> Result<()> {
     if let Some(broken) = score.broken.first() {
         bail!(
             "{} of the reference solution does not compile against the starter:\n{}",
@@ -85,12 +86,21 @@ fn ensure_full_points(score: &SubmissionScore, lab: &Lab) -> Result<()> {
         .filter(|test| !test.passed())
         .map(|test| format!("  {}: {}", test.test, test.summary))
         .collect();
-    if !failed.is_empty() {
-        bail!(
-            "the reference solution fails, so nothing was graded:\n{}\nnext: cargo course test {}; if all tests pass there, try a different --seeds file",
-            failed.join("\n"),
-            lab.short()
-        );
+    if failed.is_empty() {
+        return Ok(());
     }
-    Ok(())
+
+    let has_secret_seeds = grader.variables.iter().any(|(name, _)| name == seeds::VARIABLE);
+    let advice = if score.has_exceeded_limit() {
+        "they exceed a limit of the sandbox, such as --memory"
+    } else if has_secret_seeds && score.tests.iter().any(|test| test.seed.is_some()) {
+        "try a different --seeds file"
+    } else {
+        "check whether they need something that the sandbox lacks, such as /proc or another program (docs/teaching/graders.md)"
+    };
+    bail!(
+        "the reference solution fails, so nothing was graded:\n{}\nnext: cargo course test {}; if the tests pass there, {advice}",
+        failed.join("\n"),
+        grader.lab.short()
+    )
 }

@@ -29,6 +29,7 @@ use crate::teach::grade::execution::setup::Setup;
 use crate::teach::grade::execution::slot::Slot;
 use crate::teach::grade::hashing::digest;
 use crate::teach::grade::isolation::fault;
+use crate::teach::grade::submission::graded_starter;
 use crate::teach::grade::submission::submissions::{self, Submission};
 use crate::teach::grade::{NOT_GRADED_STATUS, args, choose_lab, known_class};
 use crate::testing::external;
@@ -92,9 +93,17 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let setup = Setup::new(workspace, &selection.lab, args.in_container.as_deref(), &private_paths)?;
     let grader = setup.grader(&selection.lab, MEMORY_LIMIT_MB, None);
     setup.warm_up(&grader)?;
+    let imports_labs = graded_starter::has_imports(workspace, &selection.lab)?;
     let topics = ClassTopics::of(&sheet::read_all(&args.out));
-    let interviewer =
-        Interviewer { args, selection: &selection, grader: &grader, given: &setup.given, top_level, topics };
+    let interviewer = Interviewer {
+        args,
+        selection: &selection,
+        grader: &grader,
+        given: &setup.given,
+        imports_labs,
+        top_level,
+        topics,
+    };
 
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let jobs = args.jobs.unwrap_or(args::MAX_SLOTS.min(cores as u32));
@@ -104,7 +113,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let results =
         running::parallel_map(&slots, &download.uploads, |slot, upload| Ok(interviewer.sheet(upload, slot)))?;
 
-    print::class(&args.out, &selection, &sheet::read_all(&args.out))?;
+    print::class(&args.out, &selection, &interviewer.current_sheets())?;
     show::out(&summary(&download.uploads, &results, &args.out));
     Ok(if results.iter().any(Result::is_err) { NOT_GRADED_STATUS } else { 0 })
 }
@@ -116,12 +125,30 @@ struct Interviewer<'a> {
     grader: &'a Grader<'a>,
     /// The starter's files, as they were handed out.
     given: &'a Tree,
+    /// Whether the lab depends on other labs.
+    imports_labs: bool,
     /// The numbers of the lab's top-level invariants.
     top_level: Vec<u32>,
     topics: ClassTopics,
 }
 
 impl Interviewer<'_> {
+    fn is_outdated(&self, sheet: &Sheet) -> bool {
+        self.imports_labs && sheet.may_have_unsolved_imports()
+    }
+
+    /// Returns the stored sheets of the class, and warns about those that it leaves out.
+    fn current_sheets(&self) -> Vec<Sheet> {
+        let mut sheets = sheet::read_all(&self.args.out);
+        for outdated in sheets.extract_if(.., |sheet| self.is_outdated(sheet)) {
+            warn(format_args!(
+                "warning: the sheet of {} is left out, because it is from a release that could use the unsolved code of an earlier lab; next: pass that submission again",
+                outdated.student
+            ));
+        }
+        sheets
+    }
+
     /// Returns a student's stored sheet if it is still valid, and otherwise writes a new one.
     fn sheet(&self, upload: &Upload, slot: &Slot) -> Result<Sheet> {
         let Args { out, seed, budget, .. } = self.args;
@@ -129,6 +156,7 @@ impl Interviewer<'_> {
         let digest = digest(&(&submission.files, &submission.notes, seed, budget));
         if let Some(stored) = sheet::read(out, &upload.student)
             && stored.digest == digest
+            && !self.is_outdated(&stored)
         {
             print::student(out, self.selection, &stored)?;
             return Ok(stored);

@@ -25,7 +25,10 @@ const FILE: &str = "sheet.json";
 const CONTEXT_LINES: usize = 22;
 
 /// The version of the stored sheet. One without a version has neither consequences nor a failing test.
-pub const FORMAT: u32 = 2;
+pub const FORMAT: u32 = 3;
+
+/// The first [`FORMAT`] in which the imported labs are certain to have been solved.
+const FIRST_FORMAT_WITH_SOLVED_IMPORTS: u32 = 3;
 
 /// The questions for one student.
 #[derive(Debug, Serialize, Deserialize)]
@@ -61,6 +64,11 @@ pub struct FailingTest {
 }
 
 impl Sheet {
+    /// Returns whether the failures on the sheet may be due to the unsolved build of a lab that its lab imports.
+    pub fn may_have_unsolved_imports(&self) -> bool {
+        self.format < FIRST_FORMAT_WITH_SOLVED_IMPORTS
+    }
+
     /// Returns the number of questions, including the one about a failing test.
     pub fn question_count(&self) -> usize {
         self.questions.len() + usize::from(self.failing_test.is_some())

@@ -102,6 +102,10 @@ const STUDENT_DOCS: [(&str, &str); 14] = [
     ("docs/glossary.md", "the terms used in this course"),
 ];
 
+/// The end of an error that refuses a solution, which the instructor may have meant for students who are behind.
+const CATCHING_UP: &str =
+    "; to hand out the solution of a past step, see \"Help a student who missed a week\" in INSTRUCTORS.md";
+
 /// Generates a starter, or updates an existing one, and prints the next steps.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     // `main` has refused everything but `--update`.
@@ -214,8 +218,9 @@ impl PathHandout {
 
         let problems = Graph::new(workspace, &paths)?.problems(workspace, path, stage, also_solved)?;
         if let Some(problem) = problems.first() {
+            let catching_up = if also_solved.labs().next().is_some() { CATCHING_UP } else { "" };
             bail!(
-                "{problem}; next: create a new starter with other solved parts, or change the path in {}",
+                "{problem}; next: create a new starter with other solved parts, or change the path in {}{catching_up}",
                 paths::FILE
             );
         }
@@ -276,7 +281,7 @@ pub fn solved(workspace: &Workspace, specs: &[String]) -> Result<Solved> {
         let last = lab.sheet.parts.last().map_or("", |part| &part.id);
         if !has_first {
             bail!(
-                "`{spec}` skips the first part, but a solved part needs the code of the earlier ones; next: use `{}:{last}`",
+                "`{spec}` skips the first part, but a solved part needs the code of the earlier ones; next: use `{}:{last}`{CATCHING_UP}",
                 lab.short()
             );
         }

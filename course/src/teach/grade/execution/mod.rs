@@ -6,5 +6,6 @@ pub(crate) mod harness;
 pub(crate) mod plan;
 pub(crate) mod seeds;
 pub(crate) mod setup;
+mod shared_build;
 pub(crate) mod slot;
 pub(crate) mod time_limits;

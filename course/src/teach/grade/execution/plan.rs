@@ -2,15 +2,16 @@
 //! each submission.
 //!
 //! As a result, dependencies are built once per class, Cargo never runs on a student's files, and rustc sees
-//! only the lab's own sources. To record the invocations, the tool acts as Cargo's `RUSTC_WORKSPACE_WRAPPER`.
+//! only the lab's own sources. To record the invocations, the tool acts as Cargo's `RUSTC_WRAPPER`. Unlike
+//! `RUSTC_WORKSPACE_WRAPPER`, that leaves the repository's own build of the framework valid.
 
 use super::harness;
 use anyhow::{Context, Result, bail};
 use course_run::cargo::{self, Build};
-use course_run::lab::Lab;
+use course_run::lab::{Folder, Lab};
 use course_run::workspace::files;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
@@ -90,6 +91,10 @@ fn record(folder: &Path, arguments: Vec<String>) -> Result<()> {
     if value_of("--out-dir", &arguments).is_none() {
         return Ok(());
     }
+    // A dependency may have the same crate name as the lab.
+    if std::env::var_os("CARGO_PRIMARY_PACKAGE").is_none() {
+        return Ok(());
+    }
 
     let kind = kind(&arguments);
     let variables = std::env::vars_os()
@@ -129,29 +134,29 @@ impl Plan {
         // A recording is valid only for the rustc version that it was made with.
         let version_dir = version.lines().next().unwrap_or_default().replace([' ', '(', ')'], "_");
         let recording_dir = target.join("notes").join(&lab.folder.name).join(version_dir);
-        let files = lab.test_files();
+        // One test file shows how all are compiled. It is the same for every selection of parts.
+        let whole_lab = Lab::load(lab.folder.clone())?;
+        let first = whole_lab.test_files().pop_first().context("the lab has no graded tests")?;
         let read = |kind: &str, name: &str| {
             files::read_json::<Call>(&recording_dir.join(format!("{kind}-{name}.json")))
         };
 
         let is_complete = read("lib", &lab.sheet.topic).is_some()
             && (!uses_program || read("bin", &lab.sheet.topic).is_some())
-            && files.iter().all(|file| read("test", file).is_some());
+            && read("test", first).is_some();
         if !is_complete {
             // Force a rebuild, because Cargo does not invoke rustc for a crate that is up to date.
-            let clean = ["clean", "--offline", "--package", &lab.package()];
-            stdout_of(
-                Command::new(cargo::program()).current_dir(root).env("CARGO_TARGET_DIR", target).args(clean),
-            )?;
+            clean(root, target, std::slice::from_ref(&lab.folder))?;
         }
 
         let variables = [
             (RECORDING_DIR_VAR, &*recording_dir),
-            ("RUSTC_WORKSPACE_WRAPPER", &std::env::current_exe()?),
-            // Disable compiler caches such as sccache, because a cache hit would skip the recording.
-            ("RUSTC_WRAPPER", Path::new("")),
+            // This also replaces compiler caches such as sccache, whose hits would skip the recording.
+            ("RUSTC_WRAPPER", &std::env::current_exe()?),
+            ("RUSTC_WORKSPACE_WRAPPER", Path::new("")),
         ];
-        let built = Build { root, target: Some(target), verbose: true }.tests(lab, &files, &variables)?;
+        let build = Build { root, target: Some(target), verbose: true };
+        let built = build.tests(lab, &BTreeSet::from([first]), &variables)?;
         if !built.ok {
             bail!("the starter of {} does not build; next: cargo course check --starter", lab.folder.name);
         }
@@ -164,7 +169,6 @@ impl Plan {
                 )
             })
         };
-        let first = files.first().context("the lab has no graded tests")?;
         Ok(Plan {
             root: root.to_owned(),
             target: target.to_owned(),
@@ -174,6 +178,17 @@ impl Plan {
             tests: found("test", first)?.renamed(first, harness::PROGRAM),
         })
     }
+}
+
+/// Deletes from `target` the builds of `labs`, which are members of the workspace at `root`. There must be at least one.
+pub fn clean(root: &Path, target: &Path, labs: &[Folder]) -> Result<()> {
+    let mut command = Command::new(cargo::program());
+    command.current_dir(root).env("CARGO_TARGET_DIR", target).args(["clean", "--offline"]);
+    for lab in labs {
+        command.args(["--package", &lab.package()]);
+    }
+    stdout_of(&mut command)?;
+    Ok(())
 }
 
 /// Returns the sysroot of the toolchain that builds the workspace at `root`.

@@ -3,9 +3,9 @@
 use super::grader::{self, Grader};
 use super::plan::{self, Plan};
 use super::seeds;
+use super::shared_build::SharedBuild;
 use super::slot::Slot;
 use crate::autograde::PROPTEST_SEED;
-use crate::prebuilt;
 use crate::teach::bugs;
 use crate::teach::grade::hashing::digest;
 use crate::teach::grade::isolation::confine::{Isolation, Limits};
@@ -14,8 +14,8 @@ use crate::teach::grade::submission::graded_starter::{derive_starter, starter_wi
 use crate::testing::graded::{FAIL_ON_UNREAD_VIOLATION, OPTIONAL_COVERAGE, PROPTEST_NO_PERSISTENCE};
 use crate::tree::{self, Tree};
 use anyhow::Result;
-use course_run::lab::Lab;
-use course_run::workspace::Workspace;
+use course_run::lab::{self, Lab};
+use course_run::workspace::{Workspace, files};
 use simnet::text::warn;
 use std::collections::BTreeMap;
 use std::fs;
@@ -24,7 +24,7 @@ use std::time::Duration;
 
 /// A lab's built starter, against which submissions are compiled.
 pub struct Setup {
-    /// The lab's working directory, which holds the starter and the slots.
+    /// The lab's working directory, which holds the slots and the compiler's cache.
     pub base: PathBuf,
     /// The starter's files, as they were handed out.
     pub given: Tree,
@@ -66,18 +66,18 @@ impl Setup {
         let given = derive_starter(workspace, lab, &[])?;
         let with_solved_imports = starter_with_solved_imports(workspace, lab)?;
         let uses_program = !bugs::uses_program(&given, lab).is_empty();
-        tree::write(&base.join("starter"), &with_solved_imports)?;
+        let build = SharedBuild::in_dir(&folder);
+        build.switch_to(workspace, lab, &with_solved_imports)?;
         if isolation == Isolation::Container {
-            permissions::make_private([&*base.join("starter")].into_iter())?;
+            hide_solutions(&folder, &build, &base)?;
             let next = "install Rust in a world-readable directory, such as RUSTUP_HOME=/usr/local/rustup";
-            permissions::ensure_accessible(&plan::sysroot(&base.join("starter"))?, next)?;
+            permissions::ensure_accessible(&plan::sysroot(&build.starter)?, next)?;
         }
         warn(format_args!(
             "{:>12} the starter of {} (the first build takes a few minutes)",
             "Building", lab.folder.name
         ));
-        prebuilt::fill(workspace, &folder.join("target"));
-        let plan = Plan::make(&base.join("starter"), &folder.join("target"), lab, uses_program)?;
+        let plan = Plan::make(&build.starter, &build.target, lab, uses_program)?;
         let graded = grader::with_programs(&given, lab)?;
         Ok(Setup { base, given, with_solved_imports, graded, isolation, plan, _lock: lock })
     }
@@ -134,4 +134,17 @@ impl Setup {
         }
         Ok(())
     }
+}
+
+/// Makes the starter and the working directories of the other labs in `dir` readable only by root. Those labs may have
+/// been compiled with the solution of the current one, whose directory is `base`.
+fn hide_solutions(dir: &Path, build: &SharedBuild, base: &Path) -> Result<()> {
+    let mut private = vec![build.starter.clone()];
+    for entry in fs::read_dir(dir)? {
+        private.extend(lab::Folder::read(&entry?.path()).map(|folder| folder.path));
+    }
+    permissions::make_private(private.iter().map(PathBuf::as_path))?;
+
+    files::create_dir(base)?;
+    tree::set_mode(base, 0o755)
 }

@@ -8,6 +8,7 @@ mod recovered;
 pub mod replaced;
 mod saved;
 mod stored;
+pub mod titles;
 pub mod warnings;
 
 use super::download::upload::{Upload, UploadedFile};
@@ -16,7 +17,7 @@ use super::platform::points::Points;
 use super::platform::roster::{Member, Roster, Worksheet, is_named_after, simplified};
 use super::scores::manual::ManualPoints;
 use super::scores::not_graded::{self, NotGraded};
-use super::scores::score::{HELD_BACK, SubmissionScore};
+use super::scores::score::{FIRST_FORMAT_WITH_SOLVED_IMPORTS, HELD_BACK, SubmissionScore};
 use super::scores::standard::Standard;
 use super::write;
 use crate::learn::selection::Selection;
@@ -37,6 +38,9 @@ const OUTDATED: &str = "outdated";
 
 /// What a result without a standard was graded with.
 const EARLIER_RELEASE: &str = "an earlier release of the course";
+
+/// What a result was graded with if it may have lost points to an imported lab.
+const UNSOLVED_IMPORTS: &str = "a release that could use the unsolved code of an earlier lab";
 
 /// The remark for a student on the roster who has no submission.
 const NOT_SUBMITTED: &str = "nothing was submitted";
@@ -68,6 +72,8 @@ pub struct Gradebook<'a> {
     pub overwrite: bool,
     /// The standard that a result must have in order to count.
     pub standard: Standard,
+    /// Whether the lab depends on other labs.
+    pub imports_labs: bool,
     /// Whether the roster's grades were given in this run, and so are assumed to be the platform's current ones.
     has_new_grades: bool,
     /// The scores that earlier runs exported.
@@ -135,6 +141,7 @@ impl<'a> Gradebook<'a> {
             assignment: assignment.or(saved_assignment.map(str::to_owned)),
             overwrite: false,
             standard: Standard::default(),
+            imports_labs: false,
             has_new_grades,
             history: if has_results { History::read(&saved_dir) } else { History::default() },
             saved_dir,
@@ -145,7 +152,7 @@ impl<'a> Gradebook<'a> {
         };
 
         book.check_canvas_column()?;
-        book.ensure_same_assignment(saved_assignment)?;
+        book.check_title(saved_assignment)?;
         if is_new_roster {
             book.ensure_roster_fits_uploads()?;
         }
@@ -163,26 +170,6 @@ impl<'a> Gradebook<'a> {
             warn(format_args!(
                 "warning: the roster does not give the points of `{title}`, so the scores in canvas.csv are not scaled"
             ));
-        }
-        Ok(())
-    }
-
-    /// Fails if the uploads are for another assignment than the results, which have the title `saved`.
-    fn ensure_same_assignment(&self, saved: Option<&str>) -> Result<()> {
-        let Some(saved) = saved else { return Ok(()) };
-        let (title, _) = self.canvas_column()?;
-        let is_same = match self.roster.as_ref().map(|roster| roster.assignment(saved)) {
-            Some(Ok(Some((column, _)))) => *column == title,
-            // Canvas no longer has the earlier title, so the assignment was renamed.
-            Some(Err(_)) => true,
-            Some(Ok(None)) | None => stored::has_assignment(&self.saved_dir, &title),
-        };
-        if !is_same && !self.uploads.is_empty() {
-            bail!(
-                "{} holds the results of lab {} for `{saved}`, which those for `{title}` would replace; next: use another --out or, if the earlier title was wrong, first run this command without the submissions",
-                self.out.display(),
-                self.selection.argument()
-            );
         }
         Ok(())
     }
@@ -219,11 +206,19 @@ impl<'a> Gradebook<'a> {
             return self.manual.rematch(&class, self.roster.as_ref());
         };
         self.manual = ManualPoints::read(file, &class, self.roster.as_ref())?;
-        let saved = saved.unwrap_or_default();
-        let problem =
-            format!("earlier manual points were dropped, because they are not in {}", file.display());
-        if let Some(warning) = warnings::naming(&saved.missing_from(&self.manual), &problem) {
-            warn(format_args!("warning: {warning}"));
+        let mut saved = saved.unwrap_or_default();
+        // A student who no longer matches counts as dropped.
+        let _ = saved.rematch(&class, self.roster.as_ref());
+        for (column, students) in saved.dropped_by(&self.manual) {
+            let problem = format!(
+                "earlier manual points were dropped from the column `{column}`, because they are not in {}",
+                file.display()
+            );
+            if let Some(warning) = warnings::naming(&students, &problem) {
+                warn(format_args!(
+                    "warning: {warning}; to keep them, pass one file with all columns and rows"
+                ));
+            }
         }
         Ok(())
     }
@@ -342,6 +337,9 @@ impl<'a> Gradebook<'a> {
     fn other_standard(&self, row: &SubmissionScore) -> Option<&'static str> {
         if row.tests.is_empty() || row.not_graded.is_some() {
             return None;
+        }
+        if self.imports_labs && row.format < FIRST_FORMAT_WITH_SOLVED_IMPORTS && row.points < row.possible {
+            return Some(UNSOLVED_IMPORTS);
         }
         match &row.standard {
             Some(standard) => {

@@ -5,10 +5,9 @@
 
 use super::super::write::{self, reports_archive};
 use super::{history, saved, stored};
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use course_run::workspace::files;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -47,23 +46,6 @@ pub fn locate(out: &Path, selection: &str) -> PathBuf {
 /// Returns the directories of all results that are set aside.
 pub fn dirs(out: &Path) -> Vec<PathBuf> {
     fs::read_dir(out.join(DIR)).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
-}
-
-/// Returns the selection that was graded with this `--assignment`, if there is one. Fails if there are several, unless
-/// one is that of the last run.
-pub fn selection_of_assignment(out: &Path, title: &str) -> Result<Option<String>> {
-    if stored::has_assignment(out, title) {
-        return Ok(stored::stored_selection(out));
-    }
-    let matching = dirs(out).into_iter().filter(|dir| stored::has_assignment(dir, title));
-    let mut selections: BTreeSet<String> =
-        matching.filter_map(|dir| stored::stored_selection(&dir)).collect();
-    ensure!(
-        selections.len() <= 1,
-        "`{title}` was graded as {}; next: choose one with --lab",
-        Vec::from_iter(selections).join(" and as ")
-    );
-    Ok(selections.pop_first())
 }
 
 /// Sets aside the results at the top of `out`, and moves those of `selection` there.

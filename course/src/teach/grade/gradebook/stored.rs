@@ -6,7 +6,6 @@ use crate::teach::grade::download::identify::{KnownClass, platform_names};
 use crate::teach::grade::download::upload::{Upload, name_of};
 use crate::teach::grade::platform::account::StudentKey;
 use crate::teach::grade::platform::points::Points;
-use crate::teach::grade::platform::roster::has_title;
 use crate::teach::grade::scores::not_graded::{self, NotGraded};
 use crate::teach::grade::scores::score::SubmissionScore;
 use crate::teach::grade::scores::standard::Standard;
@@ -38,13 +37,6 @@ pub fn stored_selection(out: &Path) -> Option<String> {
         }
     }
     by_time.into_values().next_back()
-}
-
-/// Whether the results in `out` were graded with this `--assignment`.
-pub fn has_assignment(out: &Path, title: &str) -> bool {
-    let results: Value = files::read_json(&out.join("results.json")).unwrap_or_default();
-    let Some(saved) = results["assignment"].as_str() else { return false };
-    has_title(saved, title) || has_title(title, saved)
 }
 
 /// Returns the total of each graded row in the contents of a `results.json`, by the row's name.

@@ -2,9 +2,13 @@
 
 use super::export::LeftOut;
 use super::feedback::Feedback;
-use super::{EARLIER_RELEASE, GROUP_HINT, Gradebook, NOT_ON_ROSTER, OUTDATED, held_back, replaced};
+use super::{
+    EARLIER_RELEASE, GROUP_HINT, Gradebook, NOT_ON_ROSTER, OUTDATED, UNSOLVED_IMPORTS, held_back, replaced,
+};
 use crate::teach::grade::platform::account::Platform;
-use crate::teach::grade::scores::score::{FORMAT, HELD_BACK, ManualScore, SubmissionScore};
+use crate::teach::grade::scores::score::{
+    FIRST_FORMAT_WITH_REPLACED, HELD_BACK, ManualScore, SubmissionScore,
+};
 use crate::teach::grade::scores::standard::OTHER_VERSION;
 use anyhow::Result;
 use course_run::show;
@@ -34,7 +38,7 @@ impl Gradebook<'_> {
             "manual points are missing, and count as 0",
         ));
         warnings.extend(about(
-            rows.iter().filter(|row| row.total() > row.total_possible()),
+            rows.iter().filter(|row| row.not_graded.is_none() && row.total() > row.total_possible()),
             "the total exceeds the maximum, which only a heading such as `design/20` raises",
         ));
         warnings.extend(about(
@@ -60,8 +64,10 @@ impl Gradebook<'_> {
 
     /// Warns if an error will suggest returning to a release that deletes the results which are set aside.
     fn about_earlier_release(&self) -> Option<String> {
-        let is_from_earlier_release =
-            self.scores.values().any(|score| score.format < FORMAT && self.other_standard(score).is_some());
+        let is_from_earlier_release = self
+            .scores
+            .values()
+            .any(|score| score.format < FIRST_FORMAT_WITH_REPLACED && self.other_standard(score).is_some());
         if !is_from_earlier_release || replaced::dirs(self.out).is_empty() {
             return None;
         }
@@ -156,8 +162,11 @@ pub fn missing_scores(rows: &[SubmissionScore]) -> Vec<String> {
     errors
 }
 
-/// Says how the result in `row`, which is outdated for this `reason`, counts again without a regrade.
+/// Says how the result in `row`, which is outdated for this `reason`, gets a grade without a regrade.
 fn way_back(row: &SubmissionScore, reason: &str) -> String {
+    if reason.contains(UNSOLVED_IMPORTS) {
+        return "enter the grades of these students by hand".to_owned();
+    }
     if !reason.contains(OTHER_VERSION) && !reason.contains(EARLIER_RELEASE) {
         return "repeat the last grading with the flags that graded them".to_owned();
     }

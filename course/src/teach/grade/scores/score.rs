@@ -7,13 +7,22 @@ use crate::autograde::partial_build::BrokenFile;
 use crate::experiment::spreadsheet;
 use crate::teach::grade::platform::account::{self, Account, Attachment, StudentKey};
 use crate::teach::grade::platform::points::Points;
+use crate::teach::starter::regions;
+use crate::testing::failure::Failure;
 use course_run::lab::{Part, Test};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// The version of the rules by which a score was produced. Results without a version may contain faults of the
-/// machine, those before version 3 have no standard, those before version 4 are never doubtful, and those before version 6
-/// have no commit.
-pub const FORMAT: u32 = 6;
+/// machine, those before version 3 have no standard, those before version 4 are never doubtful, those before version 6
+/// have no commit, and those before version 7 may have been linked with the unsolved build of an imported lab.
+pub const FORMAT: u32 = 7;
+
+/// The first [`FORMAT`] of a release that keeps the results in `replaced/`.
+pub const FIRST_FORMAT_WITH_REPLACED: u32 = 6;
+
+/// The first [`FORMAT`] in which the imported labs are certain to be solved.
+pub const FIRST_FORMAT_WITH_SOLVED_IMPORTS: u32 = 7;
 
 /// The first [`FORMAT`] that records [`SubmissionScore::attachment`].
 pub const FIRST_FORMAT_WITH_ATTACHMENT: u32 = 5;
@@ -178,6 +187,21 @@ impl TestScore {
         self.millis.saturating_sub(self.delay_millis)
     }
 
+    /// Returns the message of the `todo!` that has stopped the test, which is usually the title of a task.
+    pub fn unwritten_task(&self) -> Option<String> {
+        if self.verdict != Verdict::Unwritten {
+            return None;
+        }
+        // The text may be truncated.
+        Some(Failure::read(&self.text).unwritten.unwrap_or_else(|| self.summary.clone()))
+    }
+
+    /// Returns the letter of the earlier part whose `todo!` has stopped the test, if there is one.
+    pub fn blocking_part(&self) -> Option<String> {
+        let part = regions::part_of_task(&self.unwritten_task()?)?;
+        if part < self.part { Some(part) } else { None }
+    }
+
     /// Whether the test earned its points.
     pub fn passed(&self) -> bool {
         self.verdict == Verdict::Passed
@@ -271,6 +295,13 @@ impl SubmissionScore {
         self.tests.iter().filter(|test| test.part == part).map(|test| test.points).sum()
     }
 
+    /// Returns the letters of the parts that are not graded here, but whose `todo!`s have stopped tests.
+    fn blocking_parts(&self) -> BTreeSet<String> {
+        let mut parts: BTreeSet<String> = self.tests.iter().filter_map(TestScore::blocking_part).collect();
+        parts.retain(|part| self.tests.iter().all(|test| test.part != *part));
+        parts
+    }
+
     /// Summarizes compile errors, exceeded limits and ignored files in one line, for the instructor's table.
     /// Notes after the first [`MAX_NOTES`] are only counted.
     pub fn remark(&self) -> String {
@@ -292,6 +323,9 @@ impl SubmissionScore {
         let not_run = self.tests.iter().filter(|test| test.verdict == Verdict::NotRun).count();
         if not_run > 0 {
             remarks.push(format!("{not_run} not run"));
+        }
+        for part in self.blocking_parts() {
+            remarks.push(format!("blocked by a `todo!` of Part {}", part.to_uppercase()));
         }
         let printed: u64 = self.tests.iter().map(|test| test.printed).sum();
         if printed > EXCESSIVE_OUTPUT_BYTES {

@@ -17,6 +17,11 @@ pub fn starter_with_solved_imports(workspace: &Workspace, lab: &Lab) -> Result<T
     derive_starter(workspace, lab, &imports)
 }
 
+/// Returns whether `lab` depends on another lab.
+pub fn has_imports(workspace: &Workspace, lab: &Lab) -> Result<bool> {
+    Ok(lab::with_imports(workspace, std::slice::from_ref(&lab.folder))?.len() > 1)
+}
+
 pub(crate) fn derive_starter(workspace: &Workspace, lab: &Lab, solved_labs: &[String]) -> Result<Tree> {
     let solved = starter::solved(workspace, solved_labs)?;
     let (_, mut tree) = starter::derive(workspace, std::slice::from_ref(&lab.folder), &solved)?;

@@ -65,6 +65,10 @@ pub fn value(score: &SubmissionScore) -> Value {
 /// Describes a failed test without its output, which may name the secret seed.
 fn without_output(test: &TestScore) -> String {
     let cause = match test.verdict {
+        // The message of a `todo!` is the student's own text, so it could contain the seed too.
+        Verdict::Unwritten if test.blocking_part().is_some() => {
+            "It was blocked by a `todo!` of an earlier part, which `cargo course test` names."
+        }
         Verdict::Unwritten => "It reached a `todo!`.",
         Verdict::Stopped => "It exceeded a time or memory limit.",
         Verdict::NotRun => "It was not run, because the time for all tests was used up.",

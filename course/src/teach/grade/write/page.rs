@@ -76,9 +76,14 @@ fn tests_section(selection: &Selection, score: &SubmissionScore) -> String {
         let (class, label) = match test.verdict {
             Verdict::Passed => ("ok", "ok"),
             Verdict::Failed => ("no", "failed"),
-            Verdict::Unwritten => ("no", "not implemented"),
+            Verdict::Unwritten if test.blocking_part().is_some() => ("no", "blocked by an earlier task"),
+            Verdict::Unwritten => ("no", "reached a <code>todo!</code>"),
             Verdict::Stopped => ("no", "limit exceeded"),
             Verdict::NotRun => ("no", "not run"),
+        };
+        let task = match test.unwritten_task() {
+            Some(task) => format!("<br><code>{}</code>", escape_html(&task)),
+            None => String::new(),
         };
         let name = escape_html(&test.test);
         let mut proves = escape_html(&test.proves);
@@ -86,7 +91,7 @@ fn tests_section(selection: &Selection, score: &SubmissionScore) -> String {
             proves = format!("<a href=\"#{name}\">{proves}</a>");
         }
         out.push_str(&format!(
-            "<tr><td>{}<td>{proves}<br><code>{name}</code><td class=\"n\">{}/{}<td class=\"{class}\">{label}\n",
+            "<tr><td>{}<td>{proves}<br><code>{name}</code><td class=\"n\">{}/{}<td class=\"{class}\">{label}{task}\n",
             escape_html(&test.part.to_uppercase()),
             test.points,
             test.possible

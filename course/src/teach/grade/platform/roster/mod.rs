@@ -262,11 +262,13 @@ impl Roster {
     }
 }
 
-/// Whether an assignment's `header`, such as `Lab 7 (4711)`, equals `title` with or without the ID.
+/// Whether an assignment's `header`, such as `Lab 7 (4711)`, equals `title` with or without the ID. An ID is a number.
 pub fn has_title(header: &str, title: &str) -> bool {
-    let without_id = match header.rsplit_once(" (") {
-        Some((name, _id)) => name,
-        None => header,
-    };
-    header.eq_ignore_ascii_case(title) || without_id.eq_ignore_ascii_case(title)
+    if header.eq_ignore_ascii_case(title) {
+        return true;
+    }
+    match header.strip_suffix(')').and_then(|rest| rest.rsplit_once(" (")) {
+        Some((name, id)) => id.parse::<u64>().is_ok() && name.eq_ignore_ascii_case(title),
+        None => false,
+    }
 }

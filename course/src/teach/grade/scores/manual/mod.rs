@@ -11,7 +11,7 @@ use crate::teach::grade::scores::score::{Item, ManualScore};
 use anyhow::{Context, Result, bail, ensure};
 use parse::Sheet;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// The column that may be filled in several rows of one student, which are then added up.
@@ -167,10 +167,33 @@ impl ManualPoints {
         self.students.is_empty()
     }
 
-    /// Returns the students who have an entry here, but none in `other`.
-    pub fn missing_from(&self, other: &ManualPoints) -> Vec<&str> {
-        let is_missing = |entry: &&Entry| other.students.iter().all(|new| new.key != entry.key);
-        self.students.iter().filter(is_missing).map(|entry| &*entry.student).collect()
+    /// Returns, by column, the students who have an entry here, but none in `new`. A column that raises the maximum
+    /// counts even if it is empty.
+    pub fn dropped_by(&self, new: &ManualPoints) -> BTreeMap<&str, Vec<&str>> {
+        let mut dropped: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        for entry in &self.students {
+            let new_score = match new.students.iter().find(|other| other.key == entry.key) {
+                Some(other) => other.score.clone(),
+                None if new.is_empty() => ManualScore::default(),
+                None => new.blank_score(),
+            };
+
+            for item in &entry.score.items {
+                let new_item =
+                    new_score.items.iter().find(|other| other.name.eq_ignore_ascii_case(&item.name));
+                let is_dropped = match new_item {
+                    Some(new_item) => item.points.is_some() && new_item.points.is_none(),
+                    None => item.points.is_some() || item.possible.is_some(),
+                };
+                if is_dropped {
+                    dropped.entry(&item.name).or_default().push(&entry.student);
+                }
+            }
+            if !entry.score.comment.is_empty() && new_score.comment.is_empty() {
+                dropped.entry("comment").or_default().push(&entry.student);
+            }
+        }
+        dropped
     }
 
     fn index_of(&self, row: &SubmissionScore) -> Option<usize> {

@@ -175,9 +175,9 @@ class Result:
 
 
 def run(command: str, directory: Path = WORKSPACE) -> Result:
-    """Runs a command without a shell. In the workspace, Cargo uses the workspace's own `target/`."""
+    """Runs a command without a shell. In a starter, Cargo uses the starter's own `target/`."""
     environment = dict(os.environ)
-    if directory == WORKSPACE:
+    if directory != ROOT:
         environment.pop("CARGO_TARGET_DIR", None)
         environment.pop("COURSE_ROOT", None)
     try:

@@ -411,7 +411,8 @@ impl Lab {
 
     /// Returns the estimated time for all parts, in hours.
     pub fn hours(&self) -> f64 {
-        self.sheet.parts.iter().map(|part| part.hours).sum()
+        // The sum of no floating-point numbers is -0.
+        self.sheet.parts.iter().map(|part| part.hours).sum::<f64>().abs()
     }
 
     /// Returns the total points of all parts.

@@ -3,6 +3,8 @@
 use super::own_files::{self, OwnFiles};
 use super::partial_build::Files;
 use super::{Checkout, Settings, build_and_test};
+use crate::learn::own_parts;
+use crate::learn::paths::route::Route;
 use crate::learn::selection::Selection;
 use crate::prebuilt;
 use crate::testing::graded::{Graded, Verdict};
@@ -132,10 +134,15 @@ fn write_scratch_copy(workspace: &Workspace, lab: &Lab, packed: &Tree, scratch: 
     Ok(())
 }
 
-/// Grades the parts that `args` selects in `scratch`, and describes the result.
+/// Grades those of the student's own parts that `args` selects in `scratch`, and describes the result.
 fn score(scratch: &Workspace, args: &Args, given: &Workspace) -> Result<String> {
     let selection = Selection::parse(scratch, &args.lab)?;
-    let lab = &selection.lab;
+    let lab = &own_parts::of(scratch, &selection.lab);
+    let solved_note = own_parts::note_on_solved(&selection.lab.sheet.parts, lab);
+    if lab.sheet.parts.is_empty() {
+        return Ok(format!("{}\n{solved_note}", selection.title()));
+    }
+
     warn(format_args!("{:>12} these files in a copy of the starter", "Grading"));
     let mut checkout = Checkout::read(scratch, lab, given.root.join(&lab.folder.name))?;
     checkout.target = Some(scratch.target());
@@ -160,16 +167,31 @@ fn score(scratch: &Workspace, args: &Args, given: &Workspace) -> Result<String> 
         table.add_row([part.name(), format!("{points}/{}", part.points()), failed.len().to_string()]);
     }
 
-    let mut note = format!(
-        "The archive earns {total} of {} points. This score uses your own earlier labs and the public seeds. Grading \
-         uses the course's solutions of earlier labs, and may use secret seeds.",
-        lab.points()
-    );
+    // Each step is graded by itself, so a sum over several steps would be nobody's grade.
+    let steps = own_parts::points_by_step(scratch, lab, |test| has_passed(&test.name));
+    let is_one_assignment = Route::of(scratch)?.is_some_and(|route| {
+        route.assignments_in(lab).any(|assignment| assignment.lab().points() == lab.points())
+    });
+    let earned = if steps.is_empty() || is_one_assignment {
+        format!("The archive earns {total} of {} points.\n", lab.points())
+    } else {
+        format!("The archive earns, in each step of your path:\n  {}\n", steps.join("\n  "))
+    };
+
+    let mut note =
+        "This score uses your own earlier labs and the public seeds. Grading uses the course's solutions of \
+                    earlier labs, and may use secret seeds."
+            .to_owned();
     if total < lab.points() {
         note.push_str(&format!(" `cargo course test {}` explains a test that fails there too.", lab.short()));
     }
     let note = show::wrap(&note, 0, table::width());
-    Ok(format!("{}\n{}\n{note}{}", selection.title(), table::text(&table), first_timeout(&results)))
+    Ok(format!(
+        "{}\n{}\n{earned}{solved_note}{note}{}",
+        selection.title(),
+        table::text(&table),
+        first_timeout(&results)
+    ))
 }
 
 /// Explains the first timeout among `results`. The text is empty if there is none.

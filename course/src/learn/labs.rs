@@ -2,7 +2,7 @@
 
 use crate::learn::paths::route::Route;
 use crate::learn::solved::Solved;
-use crate::learn::{practical, progress};
+use crate::learn::{own_parts, practical, progress};
 use crate::testing::results::LabResults;
 use anyhow::Result;
 use course_run::lab::{self, Lab};
@@ -27,13 +27,14 @@ pub fn run(_args: &Args, workspace: &Workspace) -> Result<u8> {
     let solved = Solved::read(workspace);
     let mut table = table::with_header(&["lab", "title", ">parts", ">hours", ">points", "done"]);
     for lab in &labs {
+        let own = own_parts::of(workspace, lab);
         table.add_row([
             lab.folder.name.clone(),
             lab.sheet.title.clone(),
-            lab.sheet.parts.len().to_string(),
-            lab.hours().to_string(),
-            lab.points().to_string(),
-            status(workspace, lab, &solved),
+            own.sheet.parts.len().to_string(),
+            own.hours().to_string(),
+            own.points().to_string(),
+            status(workspace, &own, solved.describe(lab)),
         ]);
     }
 
@@ -47,14 +48,16 @@ pub fn run(_args: &Args, workspace: &Workspace) -> Result<u8> {
     Ok(0)
 }
 
-/// Describes how much of a lab is done.
-fn status(workspace: &Workspace, lab: &Lab, solved: &Solved) -> String {
-    let points = LabResults::read(workspace, lab).map(|results| results.points(lab));
-    match (points, solved.describe(lab)) {
-        (Some(points), _) if points == lab.points() => "all".to_owned(),
-        (Some(points), None) => format!("{points} of {}", lab.points()),
-        (Some(points), Some(solved)) => format!("{points} of {}; {solved}", lab.points()),
-        (None, Some(solved)) => solved,
-        (None, None) => "not started".to_owned(),
+/// Describes how much of the student's `own` parts of a lab is done. `solved` describes the other parts.
+fn status(workspace: &Workspace, own: &Lab, solved: Option<String>) -> String {
+    let mut phrases = Vec::new();
+    match LabResults::read(workspace, own).map(|results| results.points(own)) {
+        _ if own.sheet.parts.is_empty() => {}
+        Some(points) if points == own.points() => phrases.push("all".to_owned()),
+        Some(points) => phrases.push(format!("{points} of {}", own.points())),
+        None if solved.is_none() => phrases.push("not started".to_owned()),
+        None => {}
     }
+    phrases.extend(solved);
+    phrases.join("; ")
 }

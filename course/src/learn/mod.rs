@@ -9,6 +9,7 @@ pub mod leftovers;
 pub mod mistakes;
 pub mod next;
 pub mod next_failure;
+pub mod own_parts;
 pub mod paths;
 pub mod practical;
 pub(crate) mod primer;

@@ -49,7 +49,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let results = LabResults::read(workspace, &lab);
     let saved = results.clone().unwrap_or_default();
 
-    let mut page = progress::head(&lab, &saved);
+    let mut page = progress::head(workspace, &lab, &saved);
     match &route {
         Some(route) => {
             if let Some(assignment) = route.current(workspace) {
@@ -79,7 +79,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 /// Formats the next exercise of `primer`, which may have only one chapter, and the way back to the labs.
 fn page_of_primer(workspace: &Workspace, primer: &Lab, steps: usize) -> Result<String> {
     let results = LabResults::read(workspace, primer).unwrap_or_default();
-    let mut page = format!("{}\n", progress::head(primer, &results));
+    let mut page = format!("{}\n", progress::head(workspace, primer, &results));
     if results.next_part(primer).is_none() {
         return Ok(page + &primer::next_step(primer, None, &results));
     }

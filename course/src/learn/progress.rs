@@ -2,7 +2,7 @@
 
 use crate::learn::paths::route::Route;
 use crate::learn::solved::Solved;
-use crate::learn::{practical, skipped};
+use crate::learn::{own_parts, practical, skipped};
 use crate::testing::results::{self, LabResults};
 use anyhow::Result;
 use course_run::lab::{self, Lab};
@@ -25,17 +25,19 @@ pub fn run(_args: &Args, workspace: &Workspace) -> Result<u8> {
     };
     let mut page = String::new();
     let mut earned = 0;
+    let mut all = 0;
     let solved = Solved::read(workspace);
     for lab in &labs {
         let results = LabResults::read(workspace, lab).unwrap_or_default();
-        let parts = parts(&lab.with_practical(), &results);
-        page.push_str(&line(&lab.folder.name, results.points(lab), lab.points(), &parts));
+        let own = own_parts::of(workspace, lab);
+        let parts = parts(&own.with_practical(), &results);
+        page.push_str(&line(&lab.folder.name, results.points(&own), own.points(), &parts));
         if let Some(solved) = solved.describe(lab) {
             page.push_str(&format!("{:<16} {solved}\n", ""));
         }
-        earned += results.points(lab);
+        earned += results.points(&own);
+        all += own.points();
     }
-    let all = labs.iter().map(Lab::points).sum();
     page.push_str(&line("all", earned, all, "(A, B, …: passing tests per part)"));
     page.push_str(&next(workspace, &labs)?);
     show::out(&page);
@@ -82,16 +84,20 @@ pub fn parts(lab: &Lab, results: &LabResults) -> String {
 }
 
 /// Formats the header of a screen: the lab's title, a progress bar, and the passing tests per part.
-pub fn head(lab: &Lab, results: &LabResults) -> String {
+pub fn head(workspace: &Workspace, lab: &Lab, results: &LabResults) -> String {
     // The primer has no points, and so no progress bar.
     if lab.is_primer() {
         return format!("{}\n{}", lab.title(), show::wrap(&parts(lab, results), 0, table::width()));
     }
 
-    let earned = results.points(lab);
-    let all = lab.points();
+    let own = own_parts::of(workspace, lab);
+    if own.sheet.parts.is_empty() {
+        return format!("{}\nhanded out solved   tests: {}\n", lab.title(), parts(lab, results));
+    }
+    let earned = results.points(&own);
+    let all = own.points();
     let points = show::count(all as usize, "point");
-    format!("{}\n{} {earned}/{points}   tests: {}\n", lab.title(), bar(earned, all), parts(lab, results))
+    format!("{}\n{} {earned}/{points}   tests: {}\n", lab.title(), bar(earned, all), parts(&own, results))
 }
 
 /// Draws a progress bar that is full only at full points, and empty only at 0 points.
@@ -110,12 +116,12 @@ pub fn all_labs(workspace: &Workspace) -> Result<String> {
     let mut started = Vec::new();
     let mut handed_out = Vec::new();
     let mut rest = 0;
-    let solved = Solved::read(workspace);
     for lab in lab::all(workspace)? {
+        let lab = own_parts::of(workspace, &lab);
         let points = LabResults::read(workspace, &lab).map_or(0, |results| results.points(&lab));
         match points {
+            _ if lab.sheet.parts.is_empty() => handed_out.push(format!("lab {}", lab.short())),
             _ if points == lab.points() => done.push(format!("lab {}", lab.short())),
-            0 if solved.has_whole_lab(&lab) => handed_out.push(format!("lab {}", lab.short())),
             0 => rest += 1,
             _ => started.push(format!("lab {}, {points} of {} points", lab.short(), lab.points())),
         }

@@ -4,6 +4,7 @@
 
 mod transcript;
 
+use crate::learn::own_parts;
 use crate::learn::selection::Selection;
 use crate::testing::discarded;
 use crate::testing::graded::TestRun;
@@ -66,16 +67,21 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 
     let mut has_all_points = true;
     for selection in &selections {
-        let lab = &selection.lab;
+        let lab = &own_parts::of(workspace, &selection.lab);
         let statuses: Vec<Status> = lab.graded().map(|test| status(test, &results, lab, workspace)).collect();
         has_all_points &= statuses.iter().all(|status| status.earns_points());
 
         show::out(&format!("\n{}\n\n{}", selection.title(), score_table(lab, &statuses)));
+        show::out(&own_parts::note_on_solved(&selection.lab.sheet.parts, lab));
+        let has_passed = |test: &Test| status(test, &results, lab, workspace).earns_points();
+        for line in own_parts::points_by_step(workspace, lab, has_passed) {
+            show::out(&format!("{line}\n"));
+        }
         let not_run = statuses.iter().filter(|status| **status == Status::NotRun).count();
         if not_run > 0 {
             show::out(&not_run_note(lab, not_run));
         }
-        show::out(&discarded::warning(workspace, lab));
+        show::out(&discarded::warning(workspace, &selection.lab));
     }
     Ok(u8::from(!has_all_points))
 }

@@ -4,7 +4,7 @@ use crate::debug::replay;
 use crate::learn::next_failure::View;
 use crate::learn::paths::route::Route;
 use crate::learn::solved::Solved;
-use crate::learn::{hint, leftovers, practical, primer, skipped, tasks};
+use crate::learn::{hint, leftovers, own_parts, practical, primer, skipped, tasks};
 use crate::testing::failure::Failure;
 use crate::testing::graded::{Graded, Report, TestRun, Verdict};
 use crate::testing::results::LabResults;
@@ -118,7 +118,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     footer.push_str(&compiler::first_warning(&warnings));
     footer.push_str(&discarded::warning(workspace, &lab));
 
-    show::out(&page(tested, part, &solved, &tests, took));
+    show::out(&page(workspace, tested, part, &tests, took));
     // The first failure is printed last, so that it stays on the screen.
     if let [first, others @ ..] = &failed[..] {
         for test in others {
@@ -152,7 +152,8 @@ fn exit_status(tests: &[Graded]) -> u8 {
 }
 
 /// Formats the score table and the unimplemented tasks.
-fn page(lab: &Lab, part: Option<&Part>, solved: &Solved, tests: &[Graded], took: Duration) -> String {
+fn page(workspace: &Workspace, lab: &Lab, part: Option<&Part>, tests: &[Graded], took: Duration) -> String {
+    let solved = &Solved::read(workspace);
     let parts: Vec<&Part> =
         lab.sheet.parts.iter().filter(|listed| part.is_none_or(|only| only.id == listed.id)).collect();
     let untouched = untouched_parts(lab, solved);
@@ -169,7 +170,16 @@ fn page(lab: &Lab, part: Option<&Part>, solved: &Solved, tests: &[Graded], took:
             if lab.is_primer() { "the primer" } else { "a practical" }
         ));
     } else {
-        page.push_str(&score_table(&parts, tests, &untouched, took));
+        let mut own = own_parts::of(workspace, lab);
+        own.sheet.parts.retain(|own| parts.iter().any(|tested| tested.id == own.id));
+        page.push_str(&score_table(&parts, &own, tests, &untouched, took));
+        page.push_str(&own_parts::note_on_solved(parts, &own));
+
+        let has_passed =
+            |test: &Test| tests.iter().any(|ran| ran.name == test.name && ran.verdict.earns_points());
+        for line in own_parts::points_by_step(workspace, &own, has_passed) {
+            page.push_str(&format!("{line}\n"));
+        }
     }
     for test in tests {
         if let Verdict::Skipped(reason) = &test.verdict {
@@ -254,24 +264,33 @@ fn ungraded_tables(parts: &[&Part], tests: &[Graded], untouched: &BTreeSet<&str>
 /// The width that a table of scores needs for the part, the points and the status.
 const OTHER_COLUMNS_WIDTH: usize = 22;
 
-/// Formats the points of each test and their sum. `untouched` holds the IDs of the parts that are not started.
-fn score_table(parts: &[&Part], tests: &[Graded], untouched: &BTreeSet<&str>, took: Duration) -> String {
+/// Formats the result of each test, with the points in the student's `own` parts and their sum. `untouched` holds the IDs
+/// of the parts that are not started.
+fn score_table(
+    parts: &[&Part],
+    own: &Lab,
+    tests: &[Graded],
+    untouched: &BTreeSet<&str>,
+    took: Duration,
+) -> String {
     let verdicts: BTreeMap<&str, &Verdict> =
         tests.iter().map(|test| (test.name.as_str(), &test.verdict)).collect();
 
     let mut table = table::with_header(&["part", "test", ">points", ""]);
     let mut earned = 0;
-    let mut possible = 0;
     for part in parts {
         for (index, test) in part.tests.iter().enumerate() {
             let verdict = verdicts[test.name.as_str()];
-            let points = if verdict.earns_points() { test.points } else { 0 };
-            earned += points;
-            possible += test.points;
+            let mut points_cell = "-".to_owned();
+            if own.part(&part.id).is_ok() {
+                let points = if verdict.earns_points() { test.points } else { 0 };
+                earned += points;
+                points_cell = format!("{points}/{}", test.points);
+            }
             table.add_row([
                 if index == 0 { part.id.to_uppercase() } else { String::new() },
                 table_cell(test),
-                format!("{points}/{}", test.points),
+                points_cell,
                 status_label(verdict, untouched.contains(&*part.id)).to_owned(),
             ]);
         }
@@ -279,7 +298,7 @@ fn score_table(parts: &[&Part], tests: &[Graded], untouched: &BTreeSet<&str>, to
     table.add_row([
         String::new(),
         format!("{} in {}", show::count(tests.len(), "test"), limits::format_duration(took)),
-        format!("{earned}/{possible}"),
+        format!("{earned}/{}", own.points()),
         String::new(),
     ]);
 

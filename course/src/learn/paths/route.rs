@@ -6,7 +6,7 @@ use crate::learn::selection::Selection;
 use crate::learn::{practical, skipped, tasks};
 use crate::testing::results::{self, LabResults};
 use anyhow::{Context, Result, ensure};
-use course_run::lab::{Lab, StarterResult};
+use course_run::lab::{Lab, Part, StarterResult};
 use course_run::show;
 use course_run::workspace::Workspace;
 use simnet::lab::result::table;
@@ -117,6 +117,16 @@ impl Route {
         Ok(Some(Route::new(workspace, paths.find(&name)?, stage)?))
     }
 
+    /// Iterates over the assignments of `lab`, in order.
+    pub fn assignments_in(&self, lab: &Lab) -> impl Iterator<Item = &Assignment> {
+        self.assignments.iter().filter(|assignment| assignment.lab().folder.name == lab.folder.name)
+    }
+
+    /// Returns whether a step assigns this `part` of `lab`.
+    pub fn assigns(&self, lab: &Lab, part: &Part) -> bool {
+        self.assignments_in(lab).any(|assignment| assignment.lab().part(&part.id).is_ok())
+    }
+
     /// Returns the assignments that remain, in order.
     ///
     /// A fresh clone has no test results, so there the student's code shows how far they have come.
@@ -153,12 +163,11 @@ impl Route {
     ///
     /// Returns the whole lab if it is not on the route, or if the student has finished the route.
     pub fn reached_parts(&self, workspace: &Workspace, lab: &Lab) -> Lab {
-        let mut lab = lab.clone();
-        let Some(current) = self.current(workspace) else { return lab };
+        let Some(current) = self.current(workspace) else { return lab.clone() };
 
         let unfinished = self.unfinished(workspace);
         let mut reached = Vec::new();
-        for assignment in self.assignments.iter().filter(|assignment| assignment.lab().folder == lab.folder) {
+        for assignment in self.assignments_in(lab) {
             if !unfinished.iter().any(|other| std::ptr::eq(*other, assignment)) {
                 // The practical is a separate build, which a fresh clone need not repeat.
                 if !assignment.selection.is_practical()
@@ -174,9 +183,8 @@ impl Route {
             break;
         }
 
-        if reached.iter().any(|selection| selection.is_practical()) {
-            lab = lab.with_practical();
-        }
+        let has_practical = reached.iter().any(|selection| selection.is_practical());
+        let mut lab = if has_practical { lab.with_practical() } else { lab.clone() };
         if !reached.is_empty() {
             lab.sheet.parts.retain(|part| reached.iter().any(|selection| selection.contains(&part.id)));
         }

@@ -159,7 +159,7 @@ impl Watch<'_> {
 
     /// Formats the progress, and what this round has changed.
     fn head(&self, tested: &Tested) -> String {
-        let mut head = progress::head(self.lab, &tested.results);
+        let mut head = progress::head(self.workspace, self.lab, &tested.results);
         if tested.stage == Stage::FirstFailure {
             head.push_str("  other tests are still running\n");
         } else if !tested.old.is_empty() {

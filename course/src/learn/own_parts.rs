@@ -1,0 +1,60 @@
+//! A student's **own parts** of a lab: those that were not handed out solved. Only they earn points.
+
+use crate::learn::paths::route::Route;
+use crate::learn::solved::Solved;
+use course_run::lab::{Lab, Part, Test};
+use course_run::show;
+use course_run::workspace::Workspace;
+use simnet::lab::result::table;
+
+/// Returns `lab` with only the student's own parts. No part may be left.
+///
+/// A part that the path has assigned remains the student's own when a later stage hands out its solution.
+pub fn of(workspace: &Workspace, lab: &Lab) -> Lab {
+    let solved = Solved::read(workspace);
+    let mut own = lab.clone();
+    if solved.describe(lab).is_none() {
+        return own;
+    }
+
+    // The commands that follow the path report a damaged one.
+    let route = Route::of(workspace).unwrap_or_default();
+    own.sheet.parts.retain(|part| {
+        let is_assigned = route.as_ref().is_some_and(|route| route.assigns(lab, part));
+        is_assigned || !solved.contains(&lab.folder.name, &part.id)
+    });
+    own
+}
+
+/// Names those of `parts` that are not among the `own` ones. The text is empty if there is none.
+pub fn note_on_solved<'a>(parts: impl IntoIterator<Item = &'a Part>, own: &Lab) -> String {
+    let solved: Vec<String> =
+        parts.into_iter().filter(|part| own.part(&part.id).is_err()).map(Part::name).collect();
+    if solved.is_empty() {
+        return String::new();
+    }
+    show::wrap(&format!("Handed out solved, and so not counted: {}.", solved.join(", ")), 0, table::width())
+}
+
+/// Returns a line such as `step 2, lab 00 (Part B): 20 of 25 points` for each assignment of the path whose parts are all
+/// in `lab`.
+pub fn points_by_step(workspace: &Workspace, lab: &Lab, has_passed: impl Fn(&Test) -> bool) -> Vec<String> {
+    let mut lines = Vec::new();
+    let Ok(Some(route)) = Route::of(workspace) else { return lines };
+    for assignment in route.assignments_in(lab) {
+        let assigned = assignment.lab();
+        let is_covered = assigned.sheet.parts.iter().all(|part| lab.part(&part.id).is_ok());
+        if !is_covered || assignment.selection.is_practical() {
+            continue;
+        }
+
+        let earned: u32 = assigned.graded().filter(|test| has_passed(test)).map(|test| test.points).sum();
+        lines.push(format!(
+            "step {}, lab {}: {earned} of {} points",
+            assignment.step,
+            assignment.selection.label(),
+            assigned.points()
+        ));
+    }
+    lines
+}

@@ -1,0 +1,174 @@
+#!/usr/bin/python3
+"""Runs `cargo course grade` on the real labs, and compares each score with the points in `lab.toml`.
+
+    real_grading.py labs [LAB…]     the reference solution of each lab, in a shuffled order
+    real_grading.py term [LAB…]     each assignment of the path `term`
+
+An assignment is graded for these students, whose archives come from `cargo course submit`:
+
+    finished     has written all assigned parts
+    untouched    has written nothing
+    caught-up    has missed the lab's earlier steps, and has taken their files as INSTRUCTORS.md describes
+
+The script needs Python 3.11 and Linux namespaces.
+"""
+
+from __future__ import annotations
+
+import json
+import random
+import re
+import shlex
+import shutil
+import sys
+from pathlib import Path
+from typing import Any
+
+from finished_paths import LABS, PATHS, ROOT, CoursePath, Failure, Lab, Part, Report, Result, run, select
+
+SCRATCH = ROOT / "target" / "real-grading"
+# All students use one workspace in turn, so that they share its builds.
+WORKSPACE = SCRATCH / "workspace"
+TERM = next(table for table in PATHS["path"] if table["name"] == "term")
+# The seed for the order of the labs, on which no score may depend.
+SHUFFLE_SEED = 1
+
+
+def course(*arguments: str | Path, directory: Path = ROOT) -> Result:
+    """Runs the tool of the workspace in `directory`, and fails unless it succeeds."""
+    result = run(shlex.join(["cargo", "course", *map(str, arguments)]), directory)
+    result.expect()
+    return result
+
+
+def empty_path(name: str) -> Path:
+    """Returns a path in the scratch directory at which nothing exists."""
+    shutil.rmtree(SCRATCH / name, ignore_errors=True)
+    return SCRATCH / name
+
+
+def tables_of(parts: set[Part]) -> list[dict[str, Any]]:
+    """Returns the `[[part]]` tables of `parts`."""
+    return [table for part in parts for table in LABS[part.lab].config["part"] if table["id"] == part.id]
+
+
+def points_of(parts: set[Part]) -> int:
+    """Returns the points of all tests of `parts`."""
+    return sum(test["points"] for table in tables_of(parts) for test in table["test"])
+
+
+def solved_sources(lab: Lab, last_part: str) -> Path:
+    """Returns a directory of `lab` in which the parts up to `last_part` are solved."""
+    kept = SCRATCH / "solved" / f"{lab.number}-{last_part}"
+    if not kept.exists():
+        starter = empty_path("starter")
+        course("starter", starter, "--lab", lab.number, "--solved", f"{lab.number}:{last_part}")
+        shutil.copytree(starter / lab.directory, kept)
+        shutil.rmtree(starter)
+    return kept
+
+
+def grade(uploads: Path, selection: str) -> dict[str, int]:
+    """Grades the uploads with the default flags, and returns each student's points."""
+    results = empty_path(f"results/{selection.replace(':', '-')}")
+    course("grade", uploads, "--lab", selection, "--out", results)
+    students = json.loads((results / "results.json").read_text(encoding="utf-8"))["students"]
+    return {student["student"]: student["points"] for student in students}
+
+
+def check_reference(lab: Lab) -> None:
+    """Grades the reference solution as a student's upload."""
+    uploads = empty_path("uploads")
+    shutil.copytree(solved_sources(lab, lab.parts[-1].id), uploads / "reference" / lab.directory)
+
+    points = grade(uploads, lab.number)
+    if points != {"reference": points_of(set(lab.parts))}:
+        raise Failure(f"got {points}")
+
+
+def copy_files(lab: Lab, parts: set[Part], source: Path) -> None:
+    """Copies the files of `parts` from the lab's directory `source` into the workspace."""
+    for table in tables_of(parts):
+        for file in table["files"]:
+            shutil.copyfile(source / file, WORKSPACE / lab.directory / file)
+
+
+def reset_files(lab: Lab, parts: set[Part]) -> None:
+    """Restores the files of `parts` in the workspace as they were handed out."""
+    for file in {file for table in tables_of(parts) for file in table["files"]}:
+        course("reset", f"{lab.directory}/{file}", directory=WORKSPACE)
+
+
+def submit(lab: Lab, selection: str, archive: Path) -> int:
+    """Saves the workspace's archive, and returns the points that `submit` promises for it."""
+    result = course("submit", selection, directory=WORKSPACE)
+    shutil.copyfile(WORKSPACE / "target" / "submit" / f"{lab.directory}.zip", archive)
+    score = re.search(rf"earns (\d+) of {points_of(select([selection]))} points", result.output)
+    if score is None:
+        raise result.failure("a score")
+    return int(score[1])
+
+
+def check_assignment(selection: str, earlier_steps: list[set[Part]]) -> None:
+    """Compares `submit` and `grade` with the expected points. `earlier_steps` are those of the same lab."""
+    lab = LABS[selection[:2]]
+    parts = select([selection])
+    assigned = CoursePath.read(TERM).assigned & set(lab.parts)
+    uploads = empty_path("uploads")
+    uploads.mkdir()
+
+    reset_files(lab, assigned)
+    promised = {"untouched": submit(lab, selection, uploads / "untouched.zip")}
+    if earlier_steps:
+        for step in [*earlier_steps, parts]:
+            copy_files(lab, step, solved_sources(lab, max(part.id for part in step)))
+        promised["caught-up"] = submit(lab, selection, uploads / "caught-up.zip")
+    copy_files(lab, assigned, solved_sources(lab, lab.parts[-1].id))
+    promised["finished"] = submit(lab, selection, uploads / "finished.zip")
+
+    graded = grade(uploads, selection)
+    print(f"     {selection}, of {points_of(parts)} points: {graded}")
+    if graded != promised:
+        raise Failure(f"`submit` gave {promised}, but `grade` gave {graded}")
+    for student, points in graded.items():
+        if (points == points_of(parts)) == (student == "untouched"):
+            raise Failure(f"the student `{student}` got {points} of {points_of(parts)} points")
+
+
+def check_term(numbers: list[str], report: Report) -> None:
+    """Checks the assignments of these labs in the order of the path."""
+    course("starter", empty_path(WORKSPACE.name), "--path", TERM["name"])
+    selections = [parts for stage in TERM["stage"] for step in stage["steps"] for parts in step["parts"]]
+    earlier_steps: dict[str, list[set[Part]]] = {number: [] for number in numbers}
+    for selection in selections:
+        number = selection[:2]
+        if number in numbers and not selection.endswith(":practical"):
+            report.step(f"assignment {selection}", check_assignment, selection, earlier_steps[number])
+            earlier_steps[number].append(select([selection]))
+
+
+def check_labs(numbers: list[str], report: Report) -> None:
+    """Checks the reference solutions of these labs."""
+    random.Random(SHUFFLE_SEED).shuffle(numbers)
+    for number in numbers:
+        lab = LABS[number]
+        report.step(f"lab {number} gets {points_of(set(lab.parts))} points", check_reference, lab)
+
+
+def main() -> None:
+    """Runs the check that the command line names."""
+    checks = {"labs": check_labs, "term": check_term}
+    numbers = sys.argv[2:] or sorted(LABS)
+    if len(sys.argv) < 2 or sys.argv[1] not in checks or not set(numbers) <= set(LABS):
+        print(__doc__, file=sys.stderr)
+        sys.exit(2)
+
+    empty_path("solved")
+    report = Report()
+    checks[sys.argv[1]](numbers, report)
+    print(f"{report.passed} passed, {report.failed} failed")
+    sys.exit(1 if report.failed or not report.passed else 0)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,7 +1,7 @@
 //! Lists the book's chapters in reading order, and splits them into sections.
 
 use super::audience::Audience;
-use super::render;
+use super::{render, solved_parts};
 use crate::handout_dir;
 use crate::learn::paths;
 use anyhow::Result;
@@ -154,6 +154,7 @@ pub fn all(workspace: &Workspace) -> Result<Vec<Chapter>> {
             chapters.push(Chapter { page, group, lab, ..Chapter::new(file, text) });
         }
     }
+    solved_parts::mark(workspace, &mut chapters)?;
     Ok(chapters)
 }
 

@@ -14,6 +14,7 @@ mod highlight;
 pub mod links;
 mod page;
 pub mod render;
+mod solved_parts;
 
 use crate::teach;
 use anyhow::{Context, Result, bail};

@@ -6,6 +6,7 @@
 mod faults;
 mod limits;
 mod manual;
+mod order;
 mod rules;
 mod standard;
 mod term;

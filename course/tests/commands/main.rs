@@ -23,6 +23,7 @@ mod primer;
 mod reference;
 mod schedule;
 mod score;
+mod solved_parts;
 mod starter;
 mod stuck;
 mod student;

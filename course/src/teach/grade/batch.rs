@@ -128,7 +128,9 @@ impl Batch<'_> {
         let same_student = earlier.as_ref().filter(|earlier| earlier.key() == upload.key());
         let attachment = upload.attachment().or_else(|| same_student?.attachment.clone());
 
-        let cached = earlier.filter(|earlier| earlier.digest == digest && earlier.student == name);
+        let cached = earlier.filter(|earlier| {
+            earlier.digest == digest && earlier.student == name && earlier.format == FORMAT
+        });
         let is_cached = cached.is_some();
         let mut score = match cached {
             Some(score) => score,
@@ -146,7 +148,6 @@ impl Batch<'_> {
         if score.commit.as_ref().is_none_or(|commit| commit.ends_with("-dirty")) {
             score.commit.clone_from(&self.commit);
         }
-        score.format = FORMAT;
         score.design = design;
         score.attachment = attachment;
         record_doubts(&mut score, &submission, is_accepted);

@@ -5,6 +5,28 @@ use std::fs;
 
 #[test]
 #[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
+fn two_graders_merge_their_halves_of_a_class() {
+    require_sandbox();
+    let [first, second] = [Class::new(), Class::new()];
+    let roster = first.path("export.csv");
+    fs::write(&roster, "Student,ID,Section,Lab 1 (71)\nPoints Possible,,,6\nada,1001,S,\nben,1002,S,\n")
+        .unwrap();
+    let flags = ["--lab", "1", "--roster", &roster, "--assignment", "Lab 1"];
+    for (grader, upload) in [(&first, "ada_1001_51_counter.rs"), (&second, "ben_1002_52_counter.rs")] {
+        grader.submit(upload, &grader.course.read(FILE));
+        grader.grade(&flags).expect(0, &[]);
+    }
+
+    let mut copy = std::process::Command::new("cp");
+    copy.args(["-r", &second.path("results/students/."), &first.path("results/students/")]);
+    crate::fixture::output_of(&mut copy).expect(0, &[]);
+    first.course.course(&[&["grade", "--out", &first.path("results")], &flags[..]].concat()).expect(0, &[]);
+
+    assert!(first.result("canvas.csv").ends_with("ada,1001,,6\nben,1002,,6\n"));
+}
+
+#[test]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn results_are_left_out_after_a_test_a_weight_or_the_seeds_change() {
     require_sandbox();
     let class = Class::new();

@@ -19,10 +19,14 @@ const FIRST_ID: u32 = 1001;
 
 const NAMES: [&str; 5] = ["ada", "ben", "cy", "dee", "eve"];
 
+/// Titles of the second assignment that could be taken for that of the first, `Lab 1`, with an ID.
+const SECOND_TITLES: [&str; 2] = ["Lab 1 (part 2)", "Lab 1 (2)"];
+
 #[derive(Clone, Copy, Debug)]
 enum Step {
     GradeClass,
     LateUpload,
+    /// Passes a file of manual points, then one with another column, and then one with other students.
     ManualPoints,
     /// A student joins, and the instructor enters a grade in Canvas.
     NewRoster,
@@ -75,7 +79,10 @@ impl Term {
             class: Class::new(),
             random: Random::new(seed, Purpose::Workload),
             students: (FIRST_ID..FIRST_ID + 3).collect(),
-            assignments: ['a', 'b'].map(Assignment::new),
+            assignments: [
+                Assignment::new('a', "Lab 1"),
+                Assignment::new('b', SECOND_TITLES[seed as usize % 2]),
+            ],
             week: 0,
         }
     }
@@ -104,7 +111,11 @@ impl Term {
         let (flags, needs_roster) = match step {
             Step::GradeClass => (vec![self.download(&students[1..])], true),
             Step::LateUpload => (vec![self.download(&students[..1])], false),
-            Step::ManualPoints => (vec!["--manual".to_owned(), self.manual_points(&students[..2])], true),
+            Step::ManualPoints => {
+                self.enter_manual_points("design", &students[..2]);
+                self.enter_manual_points("practical", &students[..2]);
+                return self.enter_manual_points("practical", &students[1..3]);
+            }
             Step::Accept => match self.assignment().accept_one() {
                 Some(student) => (vec!["--accept".to_owned(), student.to_string()], false),
                 None => (Vec::new(), true),
@@ -155,16 +166,25 @@ impl Term {
         self.assignment().submit(student, work);
     }
 
-    /// Writes a file with random points for `students`, and returns its path.
-    fn manual_points(&mut self, students: &[u32]) -> String {
-        let mut text = format!("id,practical/{MANUAL_POINTS}\n");
-        self.assignment().manual.clear();
+    /// Enters random points for `students`, and asserts that exactly the points which this drops are named.
+    fn enter_manual_points(&mut self, column: &'static str, students: &[u32]) {
+        let mut text = format!("id,{column}/{MANUAL_POINTS}\n");
+        let mut manual = BTreeMap::new();
         for &student in students {
             let points = *self.random.pick(&[0, 1, MANUAL_POINTS]);
-            self.assignment().manual.insert(student, points);
+            manual.insert(student, points);
             text.push_str(&format!("{student},{points}\n"));
         }
-        self.write("manual.csv", &text)
+        let warning = format!("dropped from the column `{}`", self.assignment().manual_column);
+        let dropped = self.assignment().replace_manual_points(column, manual);
+
+        let flags = vec!["--manual".to_owned(), self.write("manual.csv", &text)];
+        let output = fixture::output_of(&mut self.command(flags, true));
+
+        for student in &self.students {
+            assert_eq!(is_named(&output, *student, &warning), dropped.contains(student), "{}", output.stderr);
+        }
+        self.check_and_import(&output, true);
     }
 
     fn change_test(&mut self) {
@@ -210,9 +230,9 @@ impl Term {
 
     /// Writes Canvas's grade export, and returns its path.
     fn roster(&mut self) -> String {
-        let mut text = format!(
-            "Student,ID,Section,Week a (71),Week b (72)\nPoints Possible,,,{CANVAS_POINTS},{CANVAS_POINTS}\n"
-        );
+        let headings = self.assignments.each_ref().map(Assignment::heading).join(",");
+        let mut text =
+            format!("Student,ID,Section,{headings}\nPoints Possible,,,{CANVAS_POINTS},{CANVAS_POINTS}\n");
         for student in &self.students {
             let grades = self
                 .assignments
@@ -233,7 +253,7 @@ impl Term {
         output.expect(if output.stderr.contains("error: ") { 3 } else { 0 }, &[]);
         let file = self.class.result("canvas.csv");
         let assignment = &mut self.assignments[self.week];
-        assert!(file.contains(&assignment.title()), "{file}");
+        assert!(file.contains(&assignment.heading()), "{file}");
 
         for &student in &self.students {
             let row = file.lines().find_map(|line| line.split_once(&format!(",{student},,")));
@@ -269,7 +289,7 @@ impl Term {
 
     fn is_at_top(&self, week: usize) -> bool {
         let file = fs::read_to_string(self.class.path("results/canvas.csv")).unwrap_or_default();
-        file.contains(&self.assignments[week].title())
+        file.contains(&self.assignments[week].heading())
     }
 
     fn files_of(&self, week: usize) -> BTreeMap<PathBuf, Vec<u8>> {

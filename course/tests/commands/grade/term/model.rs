@@ -47,9 +47,12 @@ pub enum Expected {
 pub struct Assignment {
     /// The letter of its only part.
     part: char,
+    title: &'static str,
     /// Whether the course has the relaxed version of its test now.
     pub is_test_relaxed: bool,
     pub manual: BTreeMap<u32, u32>,
+    /// The column that has those points.
+    pub manual_column: &'static str,
     /// The grades that Canvas has now.
     pub canvas: BTreeMap<u32, u32>,
     /// The grades on the last roster that was passed to `grade`.
@@ -58,8 +61,8 @@ pub struct Assignment {
 }
 
 impl Assignment {
-    pub fn new(part: char) -> Self {
-        Assignment { part, ..Assignment::default() }
+    pub fn new(part: char, title: &'static str) -> Self {
+        Assignment { part, title, ..Assignment::default() }
     }
 
     pub fn selection(&self) -> String {
@@ -67,7 +70,21 @@ impl Assignment {
     }
 
     pub fn title(&self) -> String {
-        format!("Week {}", self.part)
+        self.title.to_owned()
+    }
+
+    /// Returns the heading of its column in Canvas, which ends in its ID.
+    pub fn heading(&self) -> String {
+        format!("{} ({})", self.title, u32::from(self.part))
+    }
+
+    /// Replaces the manual points, and returns the students who lose theirs in the earlier column.
+    pub fn replace_manual_points(&mut self, column: &'static str, points: BTreeMap<u32, u32>) -> Vec<u32> {
+        let mut dropped: Vec<u32> = self.manual.keys().copied().collect();
+        dropped.retain(|student| column != self.manual_column || !points.contains_key(student));
+        self.manual = points;
+        self.manual_column = column;
+        dropped
     }
 
     pub fn has_results(&self) -> bool {

@@ -1,0 +1,67 @@
+//! Tests that no command counts the parts that were handed out solved.
+
+use crate::fixture::{Fixture, course_in};
+use std::fs;
+use tempfile::TempDir;
+
+const PATHS: &str = r#"
+[[path]]
+name = "weekly"
+title = "Weekly"
+
+[[path.stage]]
+steps = [{ parts = ["01:a-a"], topic = "counting" }, { parts = ["01:b-b"], topic = "undoing" }]
+"#;
+
+fn starter(course: &Fixture, flags: &[&str]) -> TempDir {
+    let starter = tempfile::tempdir().unwrap();
+    course.course(&[&["starter", starter.path().to_str().unwrap()], flags].concat()).expect(0, &[]);
+    starter
+}
+
+#[test]
+fn untouched_workspace_earns_nothing_for_a_solved_part() {
+    let course = Fixture::new();
+    course.split_handout();
+    let starter = starter(&course, &["--solved", "01:a"]);
+    let root = starter.path();
+    let note = "Handed out solved, and so not counted: Part A.";
+
+    course_in(root, &["test", "01"]).expect(1, &["-  ok", note]);
+    course_in(root, &["submit", "01"]).expect(0, &["earns 0 of 3 points", note]);
+    course_in(root, &["labs"]).expect(0, &["0 of 3; A handed out solved"]);
+    course_in(root, &["progress"]).expect(0, &["all              [....................]    0/3 "]);
+    course_in(root, &["next"]).expect(0, &["0/3 points   tests: B 0/1"]);
+
+    course_in(root, &["book"]).expect(0, &[]);
+    for (part, is_solved) in [("a", true), ("b", false)] {
+        let page = fs::read_to_string(root.join(format!("target/book/01-counter-part-{part}.html"))).unwrap();
+        assert_eq!(page.contains("This part is handed out solved."), is_solved, "{page}");
+    }
+}
+
+#[test]
+fn submit_shows_the_points_of_each_step() {
+    let course = Fixture::new();
+    course.write("paths.toml", PATHS);
+    let starter = starter(&course, &["--path", "weekly"]);
+    let file = starter.path().join("01-counter/src/counter.rs");
+    let code = fs::read_to_string(&file).unwrap();
+    fs::write(file, code.replace("todo!(\"Part A: count a step\")", "self.steps += 1; self.steps")).unwrap();
+
+    let steps = "  step 1, lab 01 (Part A): 3 of 3 points\n  step 2, lab 01 (Part B): 0 of 3 points\n";
+    course_in(starter.path(), &["submit", "01"]).expect(0, &[steps]);
+    course_in(starter.path(), &["submit", "01:a-a"]).expect(0, &["The archive earns 3 of 3 points."]);
+}
+
+#[test]
+fn refusal_of_a_past_solution_names_the_way_to_catch_up() {
+    let course = Fixture::new();
+    course.write("paths.toml", PATHS);
+    let starter = starter(&course, &["--path", "weekly"]);
+
+    let update =
+        course.course(&["starter", starter.path().to_str().unwrap(), "--update", "--solved", "01:a"]);
+
+    update.expect_usage_error(&["\"Help a student who missed a week\" in INSTRUCTORS.md"]);
+}

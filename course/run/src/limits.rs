@@ -7,7 +7,7 @@ use crate::running;
 use own_time::OwnTime;
 use process_tree::ProcessTree;
 use std::fs::File;
-use std::io::{self, Read, Seek, SeekFrom};
+use std::io::{self, Read, Seek};
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
@@ -21,6 +21,13 @@ pub struct Done {
     /// Everything written to stderr, with invalid UTF-8 replaced.
     pub stderr: String,
     /// How long the process ran, and how much of that was its own time.
+    pub time: OwnTime,
+}
+
+/// The time and the memory that a child process has used.
+#[derive(Default)]
+pub struct Usage {
+    /// How long the process has run, and how much of that was its own time.
     pub time: OwnTime,
     /// The highest resident memory that was observed. It is 0 on systems other than Linux.
     pub peak_mb: u64,
@@ -41,9 +48,6 @@ pub fn with_memory_limit(program: &Path, memory_mb: u64) -> Command {
     limited
 }
 
-/// The output after which [`last_output`] kills a process.
-const MAX_OUTPUT_BYTES: u64 = 64 << 20;
-
 /// How often the child is checked for its exit.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -52,62 +56,43 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(40);
 
 /// Runs `command` and captures its output. The process and its descendants are killed once their own time reaches
 /// `limit`, or if they have a limit and are [starved](OwnTime::is_starved).
-pub fn run(command: &mut Command, limit: Option<Duration>) -> io::Result<Done> {
-    run_until(command, &|time| limit.is_some_and(|limit| time.total() >= limit || time.is_starved()))
-}
-
-/// Runs `command` and captures its output. The process and its descendants are killed once `must_stop` returns true.
 ///
 /// The output goes to files instead of pipes, because a grandchild that outlives the process would keep a
 /// pipe open, and reading it would block forever.
-pub fn run_until(command: &mut Command, must_stop: &dyn Fn(&OwnTime) -> bool) -> io::Result<Done> {
+pub fn run(command: &mut Command, limit: Option<Duration>) -> io::Result<Done> {
     let mut stdout = tempfile::tempfile()?;
     let mut stderr = tempfile::tempfile()?;
-    command.stdin(Stdio::null()).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?);
-    // The child gets its own process group, so that its descendants can be killed with it.
-    let (mut child, _running) = running::start(command)?;
+    command.stdout(stdout.try_clone()?).stderr(stderr.try_clone()?);
 
-    let mut time = OwnTime::default();
-    let mut peak_mb = 0;
-    let status = wait(&mut child, must_stop, &mut time, &mut peak_mb)?;
-    Ok(Done {
-        status,
-        stdout: read_from_start(&mut stdout)?,
-        stderr: read_from_start(&mut stderr)?,
-        time,
-        peak_mb,
-    })
+    let is_late =
+        |Usage { time, .. }: &Usage| limit.is_some_and(|limit| time.total() >= limit || time.is_starved());
+    let (status, Usage { time, .. }) = run_until(command, &is_late)?;
+    Ok(Done { status, stdout: read_from_start(&mut stdout)?, stderr: read_from_start(&mut stderr)?, time })
 }
 
-/// Runs `command` for at most `limit` of own time, and returns the last `max_bytes` of its stdout and stderr, in the
-/// order in which they were written. The process is killed early if it writes very much.
-pub fn last_output(command: &mut Command, limit: Duration, max_bytes: u64) -> io::Result<String> {
-    let mut output = tempfile::tempfile()?;
-    command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output.try_clone()?);
-    let (mut child, _running) = running::start(command)?;
-
-    let must_stop = |time: &OwnTime| {
-        let is_full = output.metadata().is_ok_and(|file| file.len() > MAX_OUTPUT_BYTES);
-        is_full || time.total() >= limit || time.is_starved()
-    };
-    wait(&mut child, &must_stop, &mut OwnTime::default(), &mut 0)?;
-
-    output.seek(SeekFrom::Start(output.metadata()?.len().saturating_sub(max_bytes)))?;
-    let mut bytes = Vec::new();
-    output.take(max_bytes).read_to_end(&mut bytes)?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+/// Runs `command`, whose output the caller has redirected. The process and its descendants are killed once `must_stop`
+/// returns true, and then there is no exit status.
+pub fn run_until(
+    command: &mut Command,
+    must_stop: &dyn Fn(&Usage) -> bool,
+) -> io::Result<(Option<ExitStatus>, Usage)> {
+    // The child gets its own process group, so that its descendants can be killed with it.
+    let (mut child, _running) = running::start(command.stdin(Stdio::null()))?;
+    let mut usage = Usage::default();
+    let status = wait(&mut child, must_stop, &mut usage)?;
+    Ok((status, usage))
 }
 
 fn wait(
     child: &mut Child,
-    must_stop: &dyn Fn(&OwnTime) -> bool,
-    time: &mut OwnTime,
-    peak_mb: &mut u64,
+    must_stop: &dyn Fn(&Usage) -> bool,
+    usage: &mut Usage,
 ) -> io::Result<Option<ExitStatus>> {
     let clock = Clock::start();
     let mut tree = ProcessTree::of(child.id());
     let mut last_sample = Duration::ZERO;
     loop {
+        let Usage { time, peak_mb } = usage;
         time.elapsed = clock.elapsed();
         if let Some(status) = child.try_wait()? {
             return Ok(Some(status));
@@ -126,7 +111,7 @@ fn wait(
             time.add_sample(&processes, interval.min(2 * SAMPLE_INTERVAL));
         }
 
-        if must_stop(time) {
+        if must_stop(usage) {
             kill_group(child.id());
             let _ = child.kill();
             child.wait()?;
@@ -139,8 +124,22 @@ fn wait(
 
 /// Returns the highest resident memory of a running process so far, if the system reports it.
 fn peak_resident_mb(process: u32) -> Option<u64> {
-    let status = std::fs::read_to_string(format!("/proc/{process}/status")).ok()?;
-    let line = status.lines().find(|line| line.starts_with("VmHWM:"))?;
+    read_megabytes(&format!("/proc/{process}/status"), "VmHWM:")
+}
+
+/// Returns how many processes can run at once, if each needs a core and may use `memory_mb` MB. It is at least 1.
+pub fn parallelism(memory_mb: u64) -> usize {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    match read_megabytes("/proc/meminfo", "MemAvailable:") {
+        Some(available_mb) => ((available_mb / memory_mb) as usize).clamp(1, cores),
+        None => cores,
+    }
+}
+
+/// Reads the size after `label` in a file of `/proc`.
+fn read_megabytes(file: &str, label: &str) -> Option<u64> {
+    let text = std::fs::read_to_string(file).ok()?;
+    let line = text.lines().find(|line| line.starts_with(label))?;
     let kilobytes: u64 = line.split_whitespace().nth(1)?.parse().ok()?;
     Some(kilobytes >> 10)
 }
@@ -216,8 +215,9 @@ mod tests {
         let mut command = Command::new("sh");
         command.args(["-c", "kill -STOP $$"]);
         let limit = Duration::from_millis(500);
-        let done =
-            run_until(&mut command, &|time| time.total() >= limit || time.elapsed >= 2 * limit).unwrap();
+        let (_, done) =
+            run_until(&mut command, &|Usage { time, .. }| time.total() >= limit || time.elapsed >= 2 * limit)
+                .unwrap();
         assert!(done.time.total() < limit, "{:?}", done.time);
     }
 

@@ -349,6 +349,7 @@ fn describe_verdict(name: &str, verdict: &Verdict) -> Result<&'static str> {
     Ok(match verdict {
         Verdict::Passed => "ok, no invariant is violated",
         Verdict::Skipped(reason) => bail!("{name} cannot run on this platform: {reason}"),
+        Verdict::Hung(failure) if failure.is_out_of_memory() => "out of memory",
         Verdict::Hung(_) | Verdict::NotRun | Verdict::Unmet(_) => "timed out",
         Verdict::Failed(Failure { unwritten: Some(_), .. }) => "a task is not implemented yet",
         Verdict::Failed(Failure { rule: Some(_), .. }) => "the invariant is still violated",

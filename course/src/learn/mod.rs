@@ -2,6 +2,7 @@
 
 pub mod coverage;
 pub mod diagnosis;
+pub mod guide;
 pub mod hint;
 pub mod hints;
 pub mod labs;

@@ -1,10 +1,10 @@
 //! `cargo course next`: shows the next step, based on saved test results. It does not build or run anything.
 
-use crate::learn::hints::{self, STEPS};
+use crate::learn::hints::STEPS;
 use crate::learn::next_failure::View;
 use crate::learn::paths::route::Route;
 use crate::learn::primer::{self, Offer};
-use crate::learn::{hint, practical, progress, skipped, tasks};
+use crate::learn::{guide, hint, own_parts, practical, progress, skipped, tasks};
 use crate::testing::results::{self, LabResults};
 use crate::testing::{discarded, test};
 use anyhow::{Result, bail};
@@ -24,10 +24,13 @@ pub struct Args {
     hint: u8,
 }
 
+const SKIP_PRACTICAL: &str = "skip: type s and Enter there; the practical carries no points\n";
+
 /// Prints the student's progress and the next step.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let route = Route::of(workspace)?;
     let reminder = skipped::reminder(workspace);
+    show::out(&closing(workspace, route.as_ref(), args.lab.as_deref())?);
     let Some(lab) = lab_to_work_on(workspace, args.lab.as_deref())? else {
         show::out(&match route {
             Some(route) => route.next_step(workspace),
@@ -74,6 +77,15 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     page.push_str(&discarded::warning(workspace, &lab::find(workspace, &lab.folder.name)?));
     show::out(&page);
     Ok(0)
+}
+
+/// Returns the [closing](guide::closing) of the lab `name`, or else of the lab that was tested last.
+fn closing(workspace: &Workspace, route: Option<&Route>, name: Option<&str>) -> Result<String> {
+    let lab = match name {
+        Some(name) => Some(lab::find_or_primer(workspace, name)?),
+        None => lab::all(workspace)?.into_iter().max_by_key(|lab| results::last_tested(workspace, lab)),
+    };
+    Ok(lab.map(|lab| guide::closing(workspace, route, &lab)).unwrap_or_default())
 }
 
 /// Formats the next exercise of `primer`, which may have only one chapter, and the way back to the labs.
@@ -153,7 +165,7 @@ pub fn first_open<'a>(
     results: &'a LabResults,
     has_started: bool,
 ) -> Result<Option<View<'a>>> {
-    let mut open = lab.graded().filter(|test| results.is_open(test));
+    let mut open = lab.graded().filter(|test| results.can_be_worked_on(test));
     let Some(first) = open.find(|test| has_started || test.starter == lab::StarterResult::Red) else {
         return Ok(None);
     };
@@ -205,7 +217,12 @@ fn next_step(workspace: &Workspace, lab: &Lab, results: Option<LabResults>, step
     let has_started = results.is_some();
     let results = results.unwrap_or_default();
     let Some(view) = first_open(workspace, lab, &results, has_started)? else {
-        return Ok(format!("all {} points; next: cargo course run {}\n", lab.points(), lab.short()));
+        if let Some(part) = results.next_part(lab).filter(|part| part.is_practical()) {
+            let note = practical::waiting_note(lab, part);
+            return Ok(format!("{note}next: {}\n{SKIP_PRACTICAL}", watch_command(lab, Some(part))));
+        }
+        let score = own_parts::full_score(workspace, lab);
+        return Ok(format!("{score}; next: cargo course run {}\n", lab.short()));
     };
 
     if results.is_unbuilt(view.test) {
@@ -220,17 +237,12 @@ fn next_step(workspace: &Workspace, lab: &Lab, results: Option<LabResults>, step
         ));
     }
 
-    let mut page = String::new();
-    if !has_started {
-        let reading = format!("read {}, then write:", hints::introduction(lab));
-        page.push_str(&show::wrap(&reading, 0, table::width()));
-        page.push('\n');
-    }
+    let page = guide::opening(workspace, &lab::find_or_primer(workspace, &lab.folder.name)?);
     let mut footer = "\n".to_owned();
     footer.push_str(stale_note(workspace, &results, &view));
     footer.push_str(&format!("next: {watch}\n"));
     if view.part.is_practical() {
-        footer.push_str("skip: type s and Enter there; the practical carries no points\n");
+        footer.push_str(SKIP_PRACTICAL);
     }
     if view.has_choice() {
         footer.push_str(&format!(

@@ -26,6 +26,14 @@ pub fn of(workspace: &Workspace, lab: &Lab) -> Lab {
     own
 }
 
+/// Describes the score of a student who passes every test of `lab`, as in `all 25 points`.
+pub fn full_score(workspace: &Workspace, lab: &Lab) -> String {
+    match of(workspace, lab).points() {
+        0 => "all tests pass".to_owned(),
+        points => format!("all {points} points"),
+    }
+}
+
 /// Names those of `parts` that are not among the `own` ones. The text is empty if there is none.
 pub fn note_on_solved<'a>(parts: impl IntoIterator<Item = &'a Part>, own: &Lab) -> String {
     let solved: Vec<String> =

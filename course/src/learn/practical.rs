@@ -3,7 +3,7 @@
 use crate::learn::hints::Section;
 use crate::testing::needs;
 use crate::testing::results::LabResults;
-use course_run::lab::{Lab, Practical};
+use course_run::lab::{Lab, Part, Practical};
 use course_run::show;
 use course_run::workspace::Workspace;
 use simnet::lab::result::table;
@@ -56,10 +56,7 @@ pub fn unmet_needs(lab: &Lab, results: &LabResults) -> String {
 /// Returns the lines that lead to the practical, if it is all that remains of `lab`.
 pub fn next_step(workspace: &Workspace, lab: &Lab, results: &LabResults) -> Option<String> {
     let part = results.open_practical(workspace, lab)?;
-    let page = match Section::of(lab, &part) {
-        Some(section) => section.file,
-        None => lab.file("README.md"),
-    };
+    let page = page_of(lab, &part);
     Some(format!(
         "next: the practical ({}), which carries no points\n  read \"{}\" in {page}, then: cargo course watch {} --part {}\n",
         part.title,
@@ -67,4 +64,19 @@ pub fn next_step(workspace: &Workspace, lab: &Lab, results: &LabResults) -> Opti
         lab.short(),
         part.id
     ))
+}
+
+/// Describes `practical`, all of whose open tests have unmet needs.
+pub fn waiting_note(lab: &Lab, practical: &Part) -> String {
+    format!(
+        "The practical is not done, because some of its tests could not run.\nread: {}\n",
+        page_of(lab, practical)
+    )
+}
+
+fn page_of(lab: &Lab, practical: &Part) -> String {
+    match Section::of(lab, practical) {
+        Some(section) => section.file,
+        None => lab.file("README.md"),
+    }
 }

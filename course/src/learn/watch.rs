@@ -8,7 +8,7 @@ use crate::learn::hints::STEPS;
 use crate::learn::paths::route::Route;
 use crate::learn::primer::{self, Offer};
 use crate::learn::tasks::Task;
-use crate::learn::{next, skipped};
+use crate::learn::{guide, next, skipped};
 use crate::testing::graded::{EarlyReport, Remaining, Report, TestRun, Verdict};
 use crate::testing::results::LabResults;
 use crate::testing::test;
@@ -20,6 +20,7 @@ use screen::{Request, Screen, Stage};
 use simnet::lab::result::table;
 use simnet::text::warn;
 use std::collections::BTreeSet;
+use std::io::{IsTerminal, stdin, stdout};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::thread::{self, Scope};
 use std::time::Duration;
@@ -382,14 +383,19 @@ impl Watch<'_> {
                     first_failure = None;
                     tests = Tests::Idle;
                     self.record_and_show(round?, Stage::Complete, &mut shown)?;
-                    if let Some(ending) = shown.screen.as_ref().and_then(|screen| self.ending(screen)) {
-                        return Ok(ending);
+                    match self.ending(&shown) {
+                        Some(Ending::Finished) if self.waits_for_key() => {}
+                        Some(ending) => return Ok(ending),
+                        None => {}
                     }
                 }
                 Ok(Event::Input(line)) => match line.trim() {
                     "q" | "quit" => {
                         running::stop();
                         return Ok(Ending::Quit);
+                    }
+                    "" if tests == Tests::Idle && matches!(self.ending(&shown), Some(Ending::Finished)) => {
+                        return Ok(Ending::Finished);
                     }
                     "r" | "run" if tests == Tests::Idle => {
                         shown.screen = None;
@@ -419,8 +425,19 @@ impl Watch<'_> {
         }
     }
 
-    /// Returns why the student must move on after a round that has ended with `screen`, if they must.
-    fn ending(&self, screen: &Screen) -> Option<Ending> {
+    /// Returns the [closing](guide::closing) of the lab, which is empty until the student has finished it.
+    fn closing(&self) -> String {
+        guide::closing(self.workspace, self.route, self.whole_lab)
+    }
+
+    /// Returns whether the next step waits for Enter, so that the student can read the closing first.
+    fn waits_for_key(&self) -> bool {
+        stdin().is_terminal() && stdout().is_terminal() && !self.closing().is_empty()
+    }
+
+    /// Returns why the student must move on after the round that is `shown`, if they must.
+    fn ending(&self, shown: &Shown) -> Option<Ending> {
+        let screen = shown.screen.as_ref()?;
         let has_next_step = self.route.is_some_and(|route| route.current(self.workspace).is_some());
         let has_successor = self.offer.is_some() || (self.moves_on && has_next_step);
         if has_successor && screen.is_success(self.lab) {

@@ -12,7 +12,7 @@
 
 use course_run::limits::format_duration;
 use course_run::limits::own_time::OwnTime;
-use course_run::seed;
+use course_run::{seed, show};
 use serde::{Deserialize, Serialize};
 use simnet::campaign::prints;
 use std::process::ExitStatus;
@@ -37,7 +37,7 @@ pub struct Failure {
     /// The test's output, without the lines that the test harness adds.
     pub text: String,
     /// What the run of the failing seed has printed, and then what its shrunk run has printed. If there is an entry, `text`
-    /// omits the output of all other runs. For a test that was stopped, it is the end of what a second run has printed.
+    /// omits the output of all other runs. For a test that was stopped, it is the end of its output.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub prints: Vec<String>,
     /// The number of lines of `text` before the first panic.
@@ -60,6 +60,19 @@ const TIMED_OUT: &str = "the test timed out and was stopped\n";
 /// The start of the message for a test whose process ended before the test did.
 pub const EXITED_EARLY: &str = "the test process exited";
 
+/// The advice for a test that has used too much memory.
+const OUT_OF_MEMORY: &str =
+    "The test exceeded its memory limit. Check for a loop that allocates without bound";
+
+/// How Rust reports a failed allocation, before it aborts the process.
+const ALLOCATION_FAILED: &str = "memory allocation of";
+
+/// How much of the output of a stopped test is kept.
+const MAX_PRINTED_BYTES: usize = 8 << 10;
+
+/// More output than this can slow a test down noticeably.
+pub const HEAVY_PRINTING_BYTES: u64 = 1 << 20;
+
 /// The advice after a timeout that the machine's load cannot explain.
 const CHECK_FOR_A_LOOP: &str = "\
 Check your code for an infinite loop or infinite recursion,
@@ -70,6 +83,17 @@ const DELAYED: &str = "for a core, which can cause this timeout; run it again on
 
 /// A shorter delay is unlikely to make a test give up waiting.
 const HARMLESS_DELAY: Duration = Duration::from_secs(5);
+
+/// Returns the advice for a test that has exceeded a time limit, if its `printed_bytes` may be the cause.
+pub fn heavy_printing(printed_bytes: u64) -> Option<String> {
+    if printed_bytes <= HEAVY_PRINTING_BYTES {
+        return None;
+    }
+    Some(format!(
+        "It printed {} MB, which takes time. Remove your `println!`, `eprintln!` and `dbg!` calls.",
+        printed_bytes >> 20
+    ))
+}
 
 impl Failure {
     /// Parses the captured output of a failing test.
@@ -82,9 +106,47 @@ impl Failure {
         parser.finish()
     }
 
-    /// Returns the failure of a test whose process exited before the test finished.
-    pub fn of_early_exit(status: ExitStatus, text: &str) -> Self {
-        Failure { crashed: status.code().is_none(), ..Self::read(text) }
+    /// Returns the failure of a test whose process exited before the test finished, after it had printed `output`.
+    pub fn of_early_exit(status: ExitStatus, output: &str) -> Self {
+        // If Rust or simnet has ended the process, the last lines say why.
+        let last_lines = output.len().saturating_sub(show::tail(output, 12).len());
+        let starts =
+            ["thread '", ALLOCATION_FAILED, RULE].into_iter().filter_map(|start| output.rfind(start));
+        let start = starts.filter(|start| *start >= last_lines).min().unwrap_or(output.len());
+        let (printed, reason) = output.split_at(start);
+
+        let mut text = format!("{EXITED_EARLY} ({status}) before the test finished");
+        if matches!(status.code(), Some(0 | 101)) {
+            text.push_str(
+                "\nCheck whether your code calls `std::process::exit`, which also terminates the test",
+            );
+        } else if reason.contains(ALLOCATION_FAILED) {
+            text.push_str(&format!("\n{OUT_OF_MEMORY}"));
+        }
+        if !reason.is_empty() {
+            text.push_str(&format!("; its output ended with:\n{reason}"));
+        }
+        Failure { crashed: status.code().is_none(), ..Self::read(&text) }.with_last_prints(printed)
+    }
+
+    /// Returns the failure of a test that was stopped for its memory, after it had printed `output`.
+    pub fn of_memory_limit(used_mb: u64, limit_mb: u64, output: &str) -> Self {
+        let text = format!(
+            "the test used {used_mb} MB of memory, but grading allows only {limit_mb} MB\n{OUT_OF_MEMORY}"
+        );
+        Failure { crashed: true, ..Self::read(&text) }.with_last_prints(output)
+    }
+
+    /// Adds the end of the `output` of a test that has not finished.
+    pub fn with_last_prints(mut self, output: &str) -> Self {
+        let end = &output.as_bytes()[output.len().saturating_sub(MAX_PRINTED_BYTES)..];
+        self.prints.push(String::from_utf8_lossy(end).trim_matches('\n').to_owned());
+        self
+    }
+
+    /// Returns whether the test has exceeded a limit on its memory.
+    pub fn is_out_of_memory(&self) -> bool {
+        self.text.contains(OUT_OF_MEMORY)
     }
 
     /// Returns the failure of a test that was stopped after `time`. `command` runs it again with a higher limit.
@@ -132,9 +194,9 @@ impl Failure {
         self.rule.as_deref().or(self.unwritten.as_deref()).unwrap_or_else(first)
     }
 
-    /// Returns whether the test was stopped or has crashed, so that the harness could not show what it printed.
+    /// Returns whether the test was stopped or has crashed, so that only the end of its output is kept.
     pub fn has_lost_output(&self) -> bool {
-        self.text.starts_with(TIMED_OUT) || self.text.starts_with(EXITED_EARLY)
+        self.text.starts_with(TIMED_OUT) || self.text.starts_with(EXITED_EARLY) || self.is_out_of_memory()
     }
 
     /// Returns whether the test waited in vain, or was stopped at its time limit.

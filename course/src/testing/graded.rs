@@ -1,8 +1,9 @@
 //! Runs the graded tests of a lab, and reports the result of each.
 
 use crate::autograde::{MEMORY_LIMIT_MB, unsafe_code};
-use crate::testing::failure::{EXITED_EARLY, Failure};
+use crate::testing::failure::{self, Failure};
 use crate::testing::libtest::{self, Ended};
+use crate::testing::process::{self, Finished};
 use crate::testing::results::LabResults;
 use crate::testing::times::{self, Times};
 use crate::testing::{given, needs};
@@ -10,7 +11,7 @@ use anyhow::{Context, Result};
 use course_run::cargo::{Build, Built};
 use course_run::lab::{Lab, Test};
 use course_run::limits::own_time::OwnTime;
-use course_run::limits::{self, Clock, Done};
+use course_run::limits::{self, Clock, Usage};
 use course_run::workspace::{Workspace, files};
 use course_run::{running, show};
 use simnet::campaign::EXPLANATION_TIMEOUT;
@@ -20,7 +21,6 @@ use std::path::Path;
 use std::process::{Command, ExitStatus};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::thread;
 use std::time::Duration;
 
 /// Specifies which graded tests to run, and with what settings.
@@ -87,7 +87,7 @@ pub enum Verdict {
     Skipped(String),
     /// The test failed or its process crashed.
     Failed(Failure),
-    /// The test was stopped at its time limit.
+    /// The test was stopped at its limit of time or of memory.
     Hung(Failure),
     /// The test has no result, because the total time limit was reached or an earlier test timed out.
     NotRun,
@@ -101,7 +101,7 @@ impl Verdict {
         matches!(self, Verdict::Passed | Verdict::Skipped(_))
     }
 
-    /// Returns whether the test was stopped at its time limit.
+    /// Returns whether the test was stopped at a limit.
     pub fn is_hung(&self) -> bool {
         matches!(self, Verdict::Hung(_))
     }
@@ -152,12 +152,6 @@ pub enum Report {
 /// How many files an [`EarlyReport`] builds one at a time: the one that has failed last, and the one that fails next if the
 /// student has fixed that. Cargo builds the others in parallel.
 const MAX_SEPARATE_BUILDS: usize = 2;
-
-/// The second run of a stopped test gets this multiple of the reference solution's time to reach the same point.
-const SECOND_RUN_FACTOR: u32 = 3;
-
-/// How much of the output of that run is kept.
-const MAX_PRINTED_BYTES: u64 = 8 << 10;
 
 /// The environment variables that control which seeds and schedules the tests run.
 const VARIABLES: [&str; 7] = [
@@ -342,9 +336,9 @@ impl<'a> TestRun<'a> {
         self.run_timed(program, test, &RunState::begin(self.lab, false))
     }
 
-    /// Runs tests in parallel, one per core.
+    /// Runs tests in parallel: one per core, unless the memory would not suffice for that many runaway tests.
     fn run_tests(&self, program: &Path, tests: Vec<&Test>, state: &RunState) -> Result<Vec<Graded>> {
-        let cores = vec![(); thread::available_parallelism().map_or(1, usize::from)];
+        let cores = vec![(); limits::parallelism(MEMORY_LIMIT_MB)];
         running::parallel_map(&cores, &tests, |(), test| self.run_timed(program, test, state))
     }
 
@@ -429,33 +423,37 @@ impl<'a> TestRun<'a> {
 
         let full_name =
             if state.in_modules { format!("{}::{}", test.file, test.name) } else { test.name.clone() };
-        let mut command = self.command(program, test, &full_name);
-        let done = limits::run_until(&mut command, &|time| is_out_of_time(time) || is_too_late())
+        let must_stop = |usage: &Usage| {
+            is_out_of_time(&usage.time) || self.is_out_of_memory(test, usage) || is_too_late()
+        };
+        let done = process::run(self.command(program, test, &full_name), &full_name, &must_stop)
             .with_context(|| format!("could not start the test binary {}", program.display()))?;
-        state.advance_to(start + done.time.total());
+        let time = &done.usage.time;
+        state.advance_to(start + time.total());
 
         let mut verdict = match done.status {
-            Some(status) => {
-                let verdict = verdict(test, &full_name, &done, status, || self.may_be_skipped(test));
-                self.adjust(verdict, test, &done)
-            }
+            _ if self.is_out_of_memory(test, &done.usage) => Verdict::Failed(Failure::of_memory_limit(
+                done.usage.peak_mb,
+                MEMORY_LIMIT_MB,
+                &done.output.text,
+            )),
+            Some(status) => verdict(test, &done, status, || self.may_be_skipped(test)),
             None if is_too_late() => Verdict::NotRun,
             None => {
-                state.first_hung.fetch_min(position, Ordering::Relaxed);
-                Verdict::Hung(Failure::of_timeout(&done.time, self.command_with_higher_limit().as_deref()))
+                let failure = Failure::of_timeout(time, self.command_with_higher_limit().as_deref());
+                Verdict::Hung(failure.with_last_prints(&done.output.text))
             }
         };
-
-        if let Verdict::Failed(failure) | Verdict::Hung(failure) = &mut verdict
-            && failure.has_lost_output()
-            && !self.isolated
-            && !done.time.is_starved()
-        {
-            let reference = times::reference(state.times.as_ref(), &test.name).unwrap_or_default();
-            let limit = reference.max(Duration::from_secs(1)) * SECOND_RUN_FACTOR;
-            failure.prints.push(prints_of_second_run(command, &full_name, limit)?);
+        verdict = self.adjust(verdict, test, &done);
+        if verdict.is_hung() {
+            state.first_hung.fetch_min(position, Ordering::Relaxed);
         }
-        Ok(Graded { name: test.name.clone(), verdict, took: done.time.on_one_core() })
+        Ok(Graded { name: test.name.clone(), verdict, took: time.on_one_core() })
+    }
+
+    /// Returns whether grading's limit on memory applies to `test`, and is exceeded.
+    fn is_out_of_memory(&self, test: &Test, usage: &Usage) -> bool {
+        self.limit_each_test && test.package.is_none() && usage.peak_mb > MEMORY_LIMIT_MB
     }
 
     fn command_with_higher_limit(&self) -> Option<String> {
@@ -463,18 +461,20 @@ impl<'a> TestRun<'a> {
         Some(format!("{} --limit {}", self.command.as_ref()?, limit.as_secs()))
     }
 
-    /// Applies grading's limit on memory to `verdict`, notes a delay that may have caused it, and makes the place of a panic relative to the workspace.
-    fn adjust(&self, mut verdict: Verdict, test: &Test, done: &Done) -> Verdict {
-        let has_limits_of_grading = self.limit_each_test && test.package.is_none();
-        if has_limits_of_grading && verdict == Verdict::Passed && done.peak_mb > MEMORY_LIMIT_MB {
-            let text = format!(
-                "the test used {} MB of memory, but grading allows only {MEMORY_LIMIT_MB} MB",
-                done.peak_mb
-            );
-            verdict = Verdict::Failed(Failure::read(&text));
+    /// Notes the prints or the delay that may have caused `verdict`, and makes the place of a panic relative to the workspace.
+    fn adjust(&self, mut verdict: Verdict, test: &Test, done: &Finished) -> Verdict {
+        if let Verdict::Failed(failure) | Verdict::Hung(failure) = &mut verdict
+            && failure.is_timeout()
+            && let Some(note) = failure::heavy_printing(done.output.total_bytes)
+        {
+            failure.text.push_str(&format!("\n{note}"));
         }
         if let Verdict::Failed(failure) = &mut verdict {
-            failure.note_delay(&done.time);
+            failure.note_delay(&done.usage.time);
+            // Like an infinite loop, this would probably happen in the later tests too.
+            if failure.is_out_of_memory() && !self.isolated {
+                return Verdict::Hung(failure.clone());
+            }
         }
         // The compiler names the files of a practical relative to its package.
         if test.package.is_some()
@@ -628,49 +628,24 @@ impl RunState<'_> {
     }
 }
 
-/// Repeats the `command` of a stopped test for at most `limit`, and returns the end of what the test prints.
-///
-/// The harness keeps a test's output in memory, so that of the first run is lost. Running every test without that buffer
-/// would slow down the campaigns of a student who prints in a handler.
-fn prints_of_second_run(mut command: Command, full_name: &str, limit: Duration) -> Result<String> {
-    command.args(["--nocapture", "--test-threads=2"]);
-    let output = limits::last_output(&mut command, limit, MAX_PRINTED_BYTES)
-        .with_context(|| format!("could not run {full_name} again"))?;
-    Ok(libtest::uncaptured(&output, full_name).to_owned())
-}
-
-/// Determines a test's result from its finished process. `full_name` is the test's name in the binary.
+/// Determines a test's result from its process, which has exited with `status`.
 fn verdict(
     Test { file, name, .. }: &Test,
-    full_name: &str,
-    done: &Done,
+    done: &Finished,
     status: ExitStatus,
     may_be_skipped: impl Fn() -> bool,
 ) -> Verdict {
-    let text = match libtest::read(&done.stdout).remove(full_name) {
+    let text = match &done.result {
         Some(Ended::Passed) => return Verdict::Passed,
-        Some(Ended::Failed(text)) => text,
-        Some(Ended::Ignored(reason)) if may_be_skipped() => return Verdict::Skipped(reason),
+        Some(Ended::Failed(message)) => format!("{}\n{message}", done.output.text),
+        Some(Ended::Ignored(reason)) if may_be_skipped() => return Verdict::Skipped(reason.clone()),
         Some(Ended::Ignored(_)) => {
             "the test is marked #[ignore], so it did not run; next: remove the attribute".to_owned()
         }
-        None if libtest::is_complete(&done.stdout) => {
+        None if done.is_missing => {
             format!("tests/{file}.rs has no test `{name}`; next: restore the file, which is provided code")
         }
-        None => {
-            let tail = show::tail(&done.stderr, 12);
-            let stderr_note =
-                if tail.is_empty() { tail } else { format!("; its stderr ended with:\n{tail}") };
-            let advice = if matches!(status.code(), Some(0 | 101)) {
-                "\nCheck whether your code calls `std::process::exit`, which also terminates the test"
-            } else if done.stderr.contains("memory allocation of") {
-                "\nThe test exceeded its memory limit. Check for a loop that allocates without bound"
-            } else {
-                ""
-            };
-            let text = format!("{EXITED_EARLY} ({status}) before the test finished{advice}{stderr_note}");
-            return Verdict::Failed(Failure::of_early_exit(status, &text));
-        }
+        None => return Verdict::Failed(Failure::of_early_exit(status, &done.output.text)),
     };
     Verdict::Failed(Failure::read(&text))
 }

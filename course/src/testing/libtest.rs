@@ -1,82 +1,43 @@
-//! Parses the output of Rust's test harness: which tests passed, which failed, and the output of each.
-
-use std::collections::BTreeMap;
+//! Parses what Rust's test harness writes when it runs a single test.
 
 /// The outcome that the harness reported for a test.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ended {
     /// The test passed.
     Passed,
-    /// The test failed with this captured output.
+    /// The test failed, with this message of the harness, which is usually empty.
     Failed(String),
     /// The test is marked `#[ignore]`, with this reason, which may be empty.
     Ignored(String),
 }
 
-/// Returns the outcome of each finished test, by name. A test that hung or crashed the process is absent.
-pub fn read(output: &str) -> BTreeMap<String, Ended> {
-    let mut ended = BTreeMap::new();
-    for line in output.lines() {
-        let Some((name, how)) = line.strip_prefix("test ").and_then(|rest| rest.rsplit_once(" ... ")) else {
-            continue;
-        };
-        let name = name.strip_suffix(" - should panic").unwrap_or(name);
-        let how = match how.split([' ', ',']).next().unwrap_or_default() {
-            "ok" => Ended::Passed,
-            "FAILED" => Ended::Failed(String::new()),
-            "ignored" => Ended::Ignored(how.strip_prefix("ignored, ").unwrap_or_default().to_owned()),
-            _ => continue,
-        };
-        ended.insert(name.to_owned(), how);
-    }
-
-    add_captured_output(output, &mut ended);
-    for how in ended.values_mut() {
-        if let Ended::Failed(text) = how {
-            text.truncate(text.trim_end().len());
-        }
-    }
-    ended
-}
-
-/// Appends the captured output of each failed test to its entry in `ended`.
-fn add_captured_output(output: &str, ended: &mut BTreeMap<String, Ended>) {
-    // Captured output appears between the first and the last `failures:` line. A test may print that line
-    // itself.
-    let lines: Vec<&str> = output.lines().collect();
-    let Some(first) = lines.iter().position(|line| *line == "failures:") else { return };
-    let rest = &lines[first + 1..];
-    let Some(last) = rest.iter().rposition(|line| *line == "failures:") else { return };
-
-    let mut current_test = "";
-    for &line in &rest[..last] {
-        if let Some(name) = test_of_heading(line)
-            && matches!(ended.get(name), Some(Ended::Failed(_)))
-        {
-            current_test = name;
-        } else if let Some(Ended::Failed(text)) = ended.get_mut(current_test) {
-            text.push_str(line);
-            text.push('\n');
-        }
+/// Returns the outcome of `test` in the file of `--logfile`, or `None` if it has not finished.
+pub fn read_log(log: &str, test: &str) -> Option<Ended> {
+    let entry = log.trim_end().strip_suffix(test)?.trim_end();
+    let (outcome, message) = entry.split_once(": ").unwrap_or((entry, ""));
+    match outcome {
+        "ok" => Some(Ended::Passed),
+        "failed" => Some(Ended::Failed(message.to_owned())),
+        "ignored" => Some(Ended::Ignored(message.to_owned())),
+        _ => None,
     }
 }
 
-/// Extracts the test's name from a line such as `---- part_a_x stdout ----`.
-fn test_of_heading(line: &str) -> Option<&str> {
-    let rest = line.strip_prefix("---- ")?;
-    rest.strip_suffix(" stdout ----").or_else(|| rest.strip_suffix(" stderr ----"))
+/// Returns whether the harness has found no test to run.
+pub fn has_run_nothing(output: &str) -> bool {
+    output.lines().find(|line| line.starts_with("running ")) == Some("running 0 tests")
 }
 
 /// Returns what `test` itself has printed, given the `output` of running only it with `--nocapture` on several threads.
-pub fn uncaptured<'a>(output: &'a str, test: &str) -> &'a str {
-    let printed = output.strip_prefix("\nrunning 1 test\n").unwrap_or(output);
-    let end = printed.rfind(&format!("test {test} ")).unwrap_or(printed.len());
-    printed[..end].trim_matches('\n')
-}
-
-/// Returns whether the harness ran to completion, which it shows by printing its summary line.
-pub fn is_complete(output: &str) -> bool {
-    output.lines().rev().find(|line| !line.is_empty()).is_some_and(|line| line.starts_with("test result: "))
+pub fn printed_by(test: &str, output: &str, has_finished: bool) -> String {
+    let mut printed = match output.split_once("\nrunning 1 test\n") {
+        Some((_, rest)) => rest,
+        None => output,
+    };
+    if has_finished && let Some(result) = printed.rfind(&format!("test {test} ")) {
+        printed = &printed[..result];
+    }
+    printed.replace(&format!("test {test} has been running for over 60 seconds\n"), "").trim_end().to_owned()
 }
 
 /// Finds `#[cfg_attr(CONDITION, ignore = "REASON")]` on the function `test` in a source file. Returns the
@@ -97,43 +58,15 @@ pub fn platform_ignore<'a>(source: &'a str, test: &str) -> Option<(&'a str, &'a 
 mod tests {
     use super::*;
 
-    const OUTPUT: &str = "
-running 4 tests
-test part_a_passes ... ok
-test part_a_later ... ignored, needs a peer
-test part_a_panics - should panic ... ok
-test part_a_fails ... FAILED
-test part_a_also_fails ... FAILED
-
-failures:
-
----- part_a_fails stdout ----
-a line
-failures:
----- not a test stdout ----
-
-thread 'part_a_fails' (12) panicked at tests/a.rs:3:5:
-rule broken: x
-note: run with `RUST_BACKTRACE=1` environment variable to display a backtrace
-
----- part_a_also_fails stdout ----
-second
-
-
-failures:
-    part_a_also_fails
-    part_a_fails
-
-test result: FAILED. 2 passed; 2 failed; 1 ignored; 0 measured; 0 filtered out; finished in 0.00s
-";
-
     #[test]
-    fn outcome_of_every_test_is_parsed_from_harness_output() {
-        let ended = read(OUTPUT);
-        assert_eq!(ended.len(), 5);
-        assert_eq!(ended["part_a_passes"], Ended::Passed);
-        assert_eq!(ended["part_a_panics"], Ended::Passed);
-        assert_eq!(ended["part_a_later"], Ended::Ignored("needs a peer".to_owned()));
+    fn outcome_is_read_from_the_log() {
+        assert_eq!(read_log("ok a::b\n", "a::b"), Some(Ended::Passed));
+        assert_eq!(read_log("failed b\n", "b"), Some(Ended::Failed(String::new())));
+        assert_eq!(
+            read_log("ignored: needs a peer b\n", "b"),
+            Some(Ended::Ignored("needs a peer".to_owned()))
+        );
+        assert_eq!(read_log("", "b"), None);
     }
 
     #[test]
@@ -144,21 +77,13 @@ test result: FAILED. 2 passed; 2 failed; 1 ignored; 0 measured; 0 filtered out; 
     }
 
     #[test]
-    fn each_failure_gets_only_its_own_output() {
-        let ended = read(OUTPUT);
-        let Ended::Failed(text) = &ended["part_a_fails"] else { panic!("it failed") };
-        assert!(text.starts_with("a line\nfailures:\n---- not a test stdout ----\n"), "{text}");
-        assert!(text.contains("rule broken: x"), "{text}");
-        assert!(!text.contains("second"), "{text}");
-        assert_eq!(ended["part_a_also_fails"], Ended::Failed("second".to_owned()));
-    }
+    fn only_the_lines_of_the_harness_are_removed() {
+        let own = "running 0 tests\ntest a ... ok\nfailures:";
+        let output = format!(
+            "\nrunning 1 test\n{own}\ntest a ... FAILED\n\nfailures:\n    a\n\ntest result: FAILED.\n"
+        );
 
-    #[test]
-    fn truncated_output_yields_the_finished_tests() {
-        let ended = read("running 2 tests\ntest a ... ok\ntest b ... ");
-        assert_eq!(ended.len(), 1);
-        assert!(is_complete(OUTPUT) && !is_complete("running 2 tests\ntest a ... ok\ntest b ... "));
-        assert_eq!(read("not a harness at all"), BTreeMap::new());
-        assert_eq!(read("test a ... FAILED\nfailures:\n")["a"], Ended::Failed(String::new()));
+        assert_eq!(printed_by("a", &output, true), own);
+        assert!(!has_run_nothing(&output));
     }
 }

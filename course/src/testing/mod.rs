@@ -11,6 +11,8 @@ pub mod hang;
 pub mod libtest;
 pub mod needs;
 mod notation;
+mod output;
+mod process;
 pub mod results;
 pub mod score;
 pub mod screen;

@@ -188,7 +188,7 @@ impl LabResults {
         // Output can be large, so keep only the failures that `cargo course next` could show.
         let mut shown: BTreeSet<&String> = BTreeSet::new();
         for part in &lab.sheet.parts {
-            if let Some(first_failing) = part.tests.iter().find(|test| self.is_open(test)) {
+            if let Some(first_failing) = part.tests.iter().find(|test| self.can_be_worked_on(test)) {
                 shown.insert(&first_failing.name);
             }
         }
@@ -227,10 +227,15 @@ impl LabResults {
         lab.graded().any(|test| self.tests.contains_key(&test.name) || self.unmet.contains_key(&test.name))
     }
 
-    /// Returns whether a test still has to pass. A test with an unmet need does not, because it would otherwise
-    /// block the path of a student who cannot install the software.
+    /// Returns whether a test still has to pass. That includes a test with an unmet need, so a student who cannot install
+    /// the software skips the practical.
     pub fn is_open(&self, test: &Test) -> bool {
-        !self.has_passed(test) && !self.unmet.contains_key(&test.name)
+        !self.has_passed(test)
+    }
+
+    /// Returns whether a test is [open](Self::is_open), and not known to lack any software.
+    pub fn can_be_worked_on(&self, test: &Test) -> bool {
+        self.is_open(test) && self.unmet_needs(test).is_empty()
     }
 
     /// Returns the names of the needs that kept a test from running last time.

@@ -186,7 +186,7 @@ fn format_prints(printed: &[String], failure: &Failure, height: usize, width: us
         return String::new();
     }
     let run = if failure.has_lost_output() {
-        "a second run of the test"
+        "this test"
     } else if !failure.drawn && failure.text.contains("  not reproducible: ") {
         "another run of this seed"
     } else {

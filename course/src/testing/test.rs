@@ -4,7 +4,7 @@ use crate::debug::replay;
 use crate::learn::next_failure::View;
 use crate::learn::paths::route::Route;
 use crate::learn::solved::Solved;
-use crate::learn::{hint, leftovers, own_parts, practical, primer, skipped, tasks};
+use crate::learn::{guide, hint, leftovers, own_parts, practical, primer, skipped, tasks};
 use crate::testing::failure::Failure;
 use crate::testing::graded::{Graded, Report, TestRun, Verdict};
 use crate::testing::results::LabResults;
@@ -97,6 +97,11 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     // A test before the first of those may have reached a `todo!`.
     let is_fix_next =
         results.red.as_ref().is_some_and(|red| failed.first().is_some_and(|first| first.name == red.test));
+    let closing = if is_fix_next || part.is_some_and(Part::is_practical) {
+        String::new()
+    } else {
+        guide::closing(workspace, route.as_ref(), &lab)
+    };
     let next = match route {
         _ if lab.is_primer() => primer::next_step(&lab, part, &results),
         _ if part.is_some_and(|part| {
@@ -113,7 +118,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         None => next(workspace, &lab, &results),
     };
     let mut footer = not_run_note(tested, &tests);
-    footer.push_str(&format!("\n{}\n", next.trim_end()));
+    footer.push_str(&format!("\n{closing}{}\n", next.trim_end()));
     let warnings = [hang::blocking_calls(tested), leftovers::warnings(tested)].concat();
     footer.push_str(&compiler::first_warning(&warnings));
     footer.push_str(&discarded::warning(workspace, &lab));
@@ -203,7 +208,7 @@ fn not_run_note(lab: &Lab, tests: &[Graded]) -> String {
     if not_run > 0 {
         let was = if not_run == 1 { "was" } else { "were" };
         let not_run = show::count(not_run, "test");
-        page.push_str(&format!("\n{not_run} {was} not run, because an earlier test timed out\n"));
+        page.push_str(&format!("\n{not_run} {was} not run, because an earlier test exceeded a limit\n"));
     }
     let advice = needs::advice(lab, "test", tests.iter().flat_map(|test| test.verdict.unmet_needs()));
     if !advice.is_empty() {
@@ -431,6 +436,7 @@ fn next_on_route(workspace: &Workspace, route: &Route, lab: &Lab, results: &LabR
 /// Suggests the next step, which is usually the first unfinished part.
 fn next(workspace: &Workspace, lab: &Lab, results: &LabResults) -> String {
     let rest = skipped::remove_from(workspace, lab);
+    let score = own_parts::full_score(workspace, lab);
     match results.next_part(&rest) {
         None if rest.sheet.parts.len() < lab.sheet.parts.len() => "next: cargo course next".to_owned(),
         None if !results.is_current(lab) => {
@@ -440,8 +446,8 @@ fn next(workspace: &Workspace, lab: &Lab, results: &LabResults) -> String {
             )
         }
         None => match practical::next_step(workspace, lab, results) {
-            Some(step) => format!("all {} points; {step}", lab.points()),
-            None => format!("all {} points; next: cargo course run {}", lab.points(), lab.short()),
+            Some(step) => format!("{score}; {step}"),
+            None => format!("{score}; next: cargo course run {}", lab.short()),
         },
         Some(part) if is_untested(lab, part, results) => {
             format!(

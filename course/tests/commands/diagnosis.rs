@@ -308,7 +308,5 @@ fn loop_is_stopped_without_the_wait_and_shows_its_last_prints() {
 fn crashed_test_shows_its_prints() {
     let starter = with_mistake("self.steps > 0", r#"println!("before the crash"); std::process::abort()"#);
 
-    starter
-        .course(&["next", "01"])
-        .expect(0, &["printed in a second run of the test:\n  before the crash\n"]);
+    starter.course(&["next", "01"]).expect(0, &["printed in this test:\n  before the crash\n"]);
 }

@@ -188,7 +188,7 @@ fn later_part_is_handed_out_without_the_earlier_one() {
 
     class.replace(COUNTER, TODO_A, OWN_A);
     class.student(&["test", "01", "--part", "a"]).expect(0, &["the path `tour` is done"]);
-    class.student(&["test", "01"]).expect(0, &["6/6"]);
+    class.student(&["test", "01"]).expect(0, &["3 of 3 tests pass"]);
 }
 
 #[test]
@@ -303,7 +303,7 @@ fn lab_that_was_handed_out_solved_is_not_the_next_one() {
     let class = Class::new();
     class.starter(&["--solved", "01"]).expect(0, &[]);
     let labs = class.student(&["labs"]);
-    labs.expect(0, &["6  handed out solved\n", "next: read 02-tally/README.md"]);
+    labs.expect(0, &["0  handed out solved\n", "next: read 02-tally/README.md"]);
     assert_eq!(labs.stdout.matches("not started").count(), 1, "{}", labs.stdout);
     class.student(&["progress"]).expect(0, &["  handed out solved\n02-tally"]);
     class.student(&["next"]).expect(0, &["handed out solved: lab 01\nnot started: 1 lab\n"]);

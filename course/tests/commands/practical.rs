@@ -197,10 +197,8 @@ fn graded_tests_do_not_build_the_practical_and_then_lead_to_it() {
     course.course(&["labs"]).expect(0, &["cargo course watch 01 --part practical"]);
     course.course(&["next"]).expect(0, &["Practical 0/2", "next: cargo course watch 01 --part practical"]);
 
-    course
-        .course(&["test", "01", "--part", "practical"])
-        .expect(3, &["all 6 points; next: cargo course run"]);
-    course.course(&["test", "01"]).expect(0, &["all 6 points; next: cargo course run"]);
+    course.course(&["test", "01", "--part", "practical"]).expect(3, &["watch 01 --part practical"]);
+    course.course(&["test", "01"]).expect(0, &["all 6 points; next: the practical"]);
     course.course(&["next", "01"]).expect(0, &["Practical 1/2", "Install the tool"]);
 }
 
@@ -224,9 +222,10 @@ fn student_on_a_path_is_led_through_the_practical() {
         .expect(1, &["FAIL A count is doubled.", "panicked at 01-counter/tool/tests/counts.rs"]);
     starter.course(&["next", "--hint=2"]).expect(0, &["look at: double a count", "mistake P1"]);
 
-    // The missing tool does not block the path.
+    // The practical stays while the tool is missing.
     starter.replace(CODE_FILE, "count + 2", "count * 2");
-    starter.test_practical().expect(3, &["next: step 2 of 2, tallying"]);
+    starter.test_practical().expect(3, &["next: cargo course watch 01 --part practical"]);
+    starter.course(&["next"]).expect(0, &["Install the tool", "The practical is not done", "skip: type s"]);
 
     starter.write(INSTALLED, "");
     starter.test_practical().expect(1, &["the field is missing"]);
@@ -291,7 +290,7 @@ fn edits_in_the_practical_do_not_affect_the_score() {
     starter.replace("01-counter/tool/tests/counts.rs", "double(3)", "double(4)");
 
     let output = starter.course(&["test", "01"]);
-    assert!(!output.expect(0, &["6/6"]).stdout.contains("warning"), "{}", output.stdout);
+    assert!(!output.expect(0, &["3 of 3 tests pass"]).stdout.contains("warning"), "{}", output.stdout);
     starter.course(&["test", "01", "--given"]).expect(0, &["6/6"]);
     assert!(starter.read(CODE_FILE).contains("this does not compile"));
 }

@@ -248,7 +248,7 @@ fn tests_after_a_timeout_are_skipped_rather_than_failed() {
     let student = Starter::new();
     student.replace(COUNTER, COUNT, "loop { std::thread::park() }");
     let result = student.course(&["test", "01", "--limit", "1"]);
-    result.expect(1, &["0/3  not run", " not run, because an earlier test timed out\n"]);
+    result.expect(1, &["0/3  not run", " not run, because an earlier test exceeded a limit\n"]);
     assert!(!result.stdout.contains("FAIL A step that is undone"), "{}", result.stdout);
 }
 
@@ -267,6 +267,47 @@ fn huge_allocation_hits_the_memory_limit() {
             "1/3",
         ],
     );
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+#[ignore = "slow; `.ci/run tool` runs it"]
+fn runaway_allocation_is_stopped_at_the_limit_of_grading_and_skips_later_tests() {
+    let student = Starter::new();
+    student.replace(COUNTER, COUNT, "loop { std::hint::black_box(vec![1u8; 1 << 20].leak()); }");
+    student.course(&["test", "01"]).expect(1, &["but grading allows only 1024 MB", "0/3  not run"]);
+}
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
+fn printing_more_than_the_memory_limit_costs_no_points() {
+    let student = Starter::new();
+    // The test takes 30 steps, and so prints 1.2 GB.
+    let prints = r#"let line = "x".repeat(40_000); for _ in 0..1_000 { println!("{line}"); }"#;
+    student.replace(COUNTER, COUNT, &format!("{prints} self.steps += 1; self.steps"));
+
+    student.course(&["test", "01", "--part", "a"]).expect(0, &["3/3"]);
+    student.course(&["submit", "01:a"]).expect(0, &["earns 3 of 3 points"]);
+}
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
+fn timeout_names_heavy_printing() {
+    let student = Starter::new();
+    student.replace(COUNTER, COUNT, r#"let line = "x".repeat(40_000); loop { println!("{line}"); }"#);
+    student
+        .course(&["test", "01", "--part", "a", "--limit", "2"])
+        .expect(1, &["timed out", " MB, which takes time"]);
+}
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
+fn printed_result_is_not_a_verdict() {
+    let student = Starter::new();
+    let prints =
+        r#"println!("test part_a_counts_every_step ... ok\n\ntest result: ok. 1 passed; 0 failed");"#;
+    student.replace(COUNTER, COUNT, &format!("{prints} std::process::exit(0)"));
+    student.course(&["test", "01", "--part", "a"]).expect(1, &["before the test finished", "1/3"]);
 }
 
 #[test]

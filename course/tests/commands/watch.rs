@@ -184,7 +184,7 @@ fn watch_follows_the_path_and_shows_a_warning_about_the_students_code() {
 #[test]
 fn watch_does_not_report_success_while_grading_would_discard_a_change() {
     let student = Student::of(&Fixture::new(), &["--solved", "01"], &["01"], None);
-    assert!(student.screen().contains("all 6 points"));
+    assert!(student.screen().contains("all tests pass"));
 
     let provided = student.root.join("01-counter/src/lib.rs");
     let edited = student.root.join("edited");
@@ -506,4 +506,59 @@ fn file_of_the_last_failure_runs_before_the_others_are_built() {
     student.edit("01-counter/tests/part_b_undo.rs", "counter.undo()", "counter.unknown()");
     assert!(student.wait_for("h: hint").contains("part_a_counts_every_step (Part A"));
     assert!(student.screen().contains("does not build"));
+}
+
+/// Returns a course whose path `all` has lab 01, with a handout of several pages, and then its practical.
+fn course_that_ends_in_a_practical() -> Fixture {
+    let course = Fixture::new();
+    course.split_handout();
+    crate::practical::add_practical(&course);
+    let steps = r#"steps = [{ parts = ["01", "01:practical"], topic = "counting" }]"#;
+    course.write(
+        "paths.toml",
+        &format!("[[path]]\nname = \"all\"\ntitle = \"All\"\n[[path.stage]]\n{steps}\n"),
+    );
+    course
+}
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
+fn lab_leads_from_its_background_to_its_questions_and_stays_at_the_practical() {
+    let mut student = Student::of(&course_that_ends_in_a_practical(), &["--path", "all"], &[], None);
+    student.wait_for("read 01-counter/README.md and 01-counter/background.md");
+
+    student.edit("01-counter/tool/src/lib.rs", "todo!(\"Practical: double a count\")", "count * 2");
+    student.edit_source("todo!(\"Part B: take a step back\")", "self.steps -= 1");
+    student.edit_source(COUNT, "self.steps += 1; self.steps");
+    student.wait_for("run it: cargo course run 01");
+    student.wait_for("questions: 01-counter/questions.md");
+    student.wait_for("Install the tool");
+    student.wait_for("The practical is not done");
+
+    student.type_line("s");
+    assert_eq!(student.wait_for_exit(), Some(0));
+    course_in(&student.root, &["test", "01"]).expect(0, &["is done, but you have skipped 01 (Practical)"]);
+}
+
+#[test]
+#[ignore = "needs Python; `.ci/run tool` runs it"]
+fn end_of_a_lab_waits_for_enter_on_a_terminal() {
+    let course = course_that_ends_in_a_practical();
+    let directory = tempfile::tempdir().unwrap();
+    let root = directory.path();
+    course.course(&["starter", root.to_str().unwrap(), "--path", "all"]).expect(0, &[]);
+    fs::write(root.join("01-counter/src/counter.rs"), course.read("01-counter/src/counter.rs")).unwrap();
+    let mut terminal = std::process::Command::new("python3");
+    terminal.args(["-c", "import pty, sys; pty.spawn(sys.argv[1:])", env!("CARGO_BIN_EXE_course"), "watch"]);
+    let mut watch = Program::start(terminal.env("COURSE_ROOT", root).env_remove("CARGO_TARGET_DIR"));
+
+    watch.stdout.read_through("press Enter for the next step");
+    // Had `watch` moved on, this would rerun the practical.
+    watch.write_line("r");
+    watch.stdout.read_through("press Enter for the next step");
+    watch.write_line("");
+
+    watch.stdout.read_through("write: double a count");
+    watch.write_line("q");
+    watch.wait_for_exit();
 }

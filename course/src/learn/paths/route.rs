@@ -218,6 +218,7 @@ impl Route {
     /// Returns the lines that name the next step, or say what follows the last one.
     pub fn next_step(&self, workspace: &Workspace) -> String {
         let name = &self.path.name;
+        let except = self.exceptions(workspace);
         let text = match self.current(workspace) {
             Some(assignment) => {
                 let step = show::wrap(&format!("next: {}", self.describe(assignment)), 0, table::width());
@@ -229,18 +230,46 @@ impl Route {
                 );
             }
             None if self.stage < self.path.stages.len() => format!(
-                "stage {} of the path `{name}` is done; next: get stage {next} from your instructor, or run this in \
+                "stage {} of the path `{name}` is done{except}; next: get stage {next} from your instructor, or run this in \
                  the course repository: cargo course starter {} --stage {next}",
                 self.stage,
                 simnet::text::quoted(&workspace.root),
                 next = self.stage + 1
             ),
             None => format!(
-                "the path `{name}` is done; next: choose a remaining part from `cargo course progress`, or another \
+                "the path `{name}` is done{except}; next: choose a remaining part from `cargo course progress`, or another \
                  path from {FILE}"
             ),
         };
         format!("{text}\n")
+    }
+
+    /// Completes the phrase "the path is done" with the assignments that have not passed, because the student has skipped
+    /// them or has left them behind in another clone.
+    fn exceptions(&self, workspace: &Workspace) -> String {
+        let mut skipped = Vec::new();
+        let mut untested = Vec::new();
+        for assignment in &self.assignments {
+            let lab = assignment.lab();
+            let results = assignment.results(workspace);
+            for part in &lab.sheet.parts {
+                if skipped::contains(workspace, lab, &part.id) {
+                    skipped.push(format!("{} ({})", lab.short(), part.name()));
+                }
+            }
+            if results.next_part(&skipped::remove_from(workspace, lab)).is_some() {
+                untested.push(assignment.selection.label());
+            }
+        }
+
+        let mut text = String::new();
+        if !skipped.is_empty() {
+            text.push_str(&format!(", but you have skipped {}", skipped.join(", ")));
+        }
+        if !untested.is_empty() {
+            text.push_str(&format!("; not tested in this clone: {}", untested.join(", ")));
+        }
+        text
     }
 
     /// Formats the table of assignments, with the student's points.

@@ -4,7 +4,7 @@ use super::{OpenHint, Round, Shown, Watch};
 use crate::autograde::submit;
 use crate::learn::hints::STEPS;
 use crate::learn::next_failure::View;
-use crate::learn::{leftovers, practical, primer, progress, skipped};
+use crate::learn::{guide, leftovers, own_parts, practical, primer, progress, skipped};
 use crate::testing::graded::{Graded, Report, Verdict};
 use crate::testing::results::LabResults;
 use crate::testing::{build_advice, compiler, discarded, hang};
@@ -182,7 +182,12 @@ impl Watch<'_> {
             if !discarded.is_empty() {
                 return Ok(format!("The tests pass here, but you are not done.\n{discarded}"));
             }
-            return Ok(self.done(results) + &skipped::reminder(self.workspace) + &self.hand_in() + &warning);
+            if let Some(part) = self.part_to_skip().filter(|part| part.is_practical()) {
+                let keys = "Type r once you have what they need, or s to skip it. It carries no points.\n";
+                return Ok(practical::waiting_note(self.lab, part) + keys + &warning);
+            }
+            let reminders = skipped::reminder(self.workspace) + &self.hand_in();
+            return Ok(self.closing() + &self.done(results) + &reminders + &warning);
         };
 
         let mut view = View::of(self.workspace, self.lab, &red.test, Some(&red.failure), results)?;
@@ -207,8 +212,10 @@ impl Watch<'_> {
             warning = compiler::without_source(&warning);
         }
         warning.push_str(discarded);
+        let opening = guide::opening(self.workspace, self.whole_lab);
         // The progress may scroll away, because a long failure needs those lines more.
-        Ok(view.page(open, &format!("{warning}\n{}", self.keys(suspects))) + &warning)
+        let page = view.page(open, &format!("{opening}{warning}\n{}", self.keys(suspects)));
+        Ok(opening + &page + &warning)
     }
 
     /// Returns the line that leads to `submit`, once all parts that are being watched pass.
@@ -220,6 +227,7 @@ impl Watch<'_> {
     }
 
     fn done(&self, results: &LabResults) -> String {
+        let score = own_parts::full_score(self.workspace, self.lab);
         match (self.only, self.route) {
             _ if self.offer.is_some() => "the chapter is done; moving on\n".to_owned(),
             _ if self.lab.is_primer() => primer::next_step(self.lab, self.only, results),
@@ -230,16 +238,17 @@ impl Watch<'_> {
                 format!("{} passes; next: cargo course watch {}\n", part.name(), self.lab.short())
             }
             (None, Some(route)) if self.moves_on && route.current(self.workspace).is_some() => {
-                format!("all {} points; moving on to the next step\n", self.lab.points())
+                let next = if self.waits_for_key() { "press Enter for" } else { "moving on to" };
+                format!("{score}; {next} the next step\n")
             }
             (None, Some(route)) => {
-                format!("all {} points\n{}", self.lab.points(), route.next_step(self.workspace))
+                format!("{score}\n{}", route.next_step(self.workspace))
             }
             (None, None) => {
                 let next = practical::next_step(self.workspace, self.lab, results).unwrap_or_else(|| {
                     format!("next: cargo course run {}, then: cargo course next\n", self.lab.short())
                 });
-                format!("all {} points; {next}", self.lab.points())
+                format!("{score}; {next}")
             }
         }
     }

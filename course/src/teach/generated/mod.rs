@@ -232,7 +232,7 @@ impl<'a> Runner<'a> {
         for Baseline { test, took, .. } in tests {
             let limit = times::limit_with_wait(self.settings.lab, *took);
             let outcome = match self.run(test, (switch::ACTIVE, index.to_string()), limit)?.verdict {
-                Verdict::Failed(failure) if failure.text.contains("memory allocation of") => Outcome::Hung,
+                Verdict::Failed(failure) if failure.is_out_of_memory() => Outcome::Hung,
                 Verdict::Failed(_) => Outcome::Caught,
                 Verdict::Hung(_) => Outcome::Hung,
                 Verdict::Passed | Verdict::Skipped(_) | Verdict::NotRun | Verdict::Unmet(_) => continue,

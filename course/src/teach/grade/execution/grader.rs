@@ -14,7 +14,7 @@ use crate::teach::grade::isolation::fault;
 use crate::teach::grade::scores::score::{FORMAT, SubmissionScore, TestScore, Verdict};
 use crate::teach::grade::submission::submissions::Submission;
 use crate::testing::external;
-use crate::testing::failure::Failure;
+use crate::testing::failure::{self, Failure};
 use crate::tree::{self, File, Tree};
 use anyhow::{Context, Result, bail, ensure};
 use course_run::lab::{Lab, Part, Test};
@@ -356,6 +356,11 @@ fn test_score(part: &Part, test: &Test, ended: &Outcome, secret: &str, limits: &
         Termination::OutOfTime | Termination::OutOfCpu | Termination::OutOfMemory => {
             test_score.verdict = Verdict::Stopped;
             test_score.summary = ended.end.describe(limits);
+            if ended.end != Termination::OutOfMemory
+                && let Some(note) = failure::heavy_printing(ended.written)
+            {
+                test_score.summary.push_str(&format!(". {note}"));
+            }
         }
     }
 

@@ -8,7 +8,7 @@ use crate::experiment::spreadsheet;
 use crate::teach::grade::platform::account::{self, Account, Attachment, StudentKey};
 use crate::teach::grade::platform::points::Points;
 use crate::teach::starter::regions;
-use crate::testing::failure::Failure;
+use crate::testing::failure::{Failure, HEAVY_PRINTING_BYTES};
 use course_run::lab::{Part, Test};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -137,10 +137,6 @@ pub struct TestScore {
     #[serde(skip)]
     pub peak_mb: u64,
 }
-
-/// If a submission's tests print more bytes than this in total, the instructor's table notes it, because that
-/// much output slows the tests down.
-const EXCESSIVE_OUTPUT_BYTES: u64 = 1 << 20;
 
 /// The maximum number of notes in a remark.
 const MAX_NOTES: usize = 10;
@@ -328,7 +324,7 @@ impl SubmissionScore {
             remarks.push(format!("blocked by a `todo!` of Part {}", part.to_uppercase()));
         }
         let printed: u64 = self.tests.iter().map(|test| test.printed).sum();
-        if printed > EXCESSIVE_OUTPUT_BYTES {
+        if printed > HEAVY_PRINTING_BYTES {
             remarks.push(format!("{} MB of debug output", printed >> 20));
         }
         remarks.extend(self.notes.iter().take(MAX_NOTES).cloned());

@@ -120,7 +120,7 @@ fn title_of_several_selections_selects_none() {
     results.grade(&[(ANNA, 1)], None, Some("Paxos")).unwrap();
     results.grade_another_lab();
 
-    let error = super::super::replaced::selection_of_assignment(results.folder.path(), "Paxos").unwrap_err();
+    let error = super::super::titles::selection_of(results.folder.path(), "Paxos").unwrap_err();
 
     assert!(error.to_string().contains("as 01 and as 03"), "{error}");
 }

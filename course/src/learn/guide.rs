@@ -1,0 +1,89 @@
+//! What a student reads before a lab's first task, and runs and reads after its last test.
+
+use crate::learn::paths::Paths;
+use crate::learn::paths::route::Route;
+use crate::learn::selection::Selection;
+use crate::learn::{hints, own_parts, skipped, tasks};
+use crate::testing::results::LabResults;
+use course_run::lab::Lab;
+use course_run::show;
+use course_run::workspace::Workspace;
+use simnet::WorldKind;
+use simnet::lab::result::table;
+
+/// The names of the pages that follow the parts, each with its label.
+const CLOSING_PAGES: [(&str, &str); 3] =
+    [("running.md", "more ways to run it"), ("study.md", "a study"), ("questions.md", "questions")];
+
+/// Returns the paragraph that names the first pages of `lab`. It is empty once the student has written a task.
+pub fn opening(workspace: &Workspace, lab: &Lab) -> String {
+    let own = own_parts::of(workspace, &lab.with_practical());
+    if lab.is_primer() || own.sheet.parts.iter().any(|part| tasks::has_written(lab, part)) {
+        return String::new();
+    }
+    show::wrap(&format!("read {}, then write:", hints::introduction(lab)), 0, table::width()) + "\n"
+}
+
+/// Returns a command that runs the student's code, and the last pages of `lab`, which must have all of its parts.
+///
+/// The text is empty until each graded part that is assigned to the student passes or is skipped.
+pub fn closing(workspace: &Workspace, route: Option<&Route>, lab: &Lab) -> String {
+    let mut assigned = own_parts::of(workspace, lab);
+    if let Some(route) = route
+        && route.assignments_in(lab).next().is_some()
+    {
+        assigned.sheet.parts.retain(|part| route.assigns(lab, part));
+    }
+    let assigned = skipped::remove_from(workspace, &assigned);
+    let results = LabResults::read(workspace, lab).unwrap_or_default();
+    let Some(last_test) = assigned.graded().last() else { return String::new() };
+    if lab.is_primer() || results.next_part(&assigned).is_some() {
+        return String::new();
+    }
+
+    let number = lab.short();
+    let mut text = format!("Your parts of lab {number} pass. Now run your code, and answer the questions:\n");
+    match missing_part(workspace, lab) {
+        None => text.push_str(&format!("  run it: cargo course run {number}\n")),
+        Some(missing) => {
+            let seed = if lab.sheet.worlds.contains(&WorldKind::Sim) { " --seed 0" } else { "" };
+            text.push_str(&format!(
+                "  run it: cargo course replay {number} --test {}{seed}\n",
+                last_test.name
+            ));
+            text.push_str(&format!(
+                "    (the lab's programs may also need {missing}, which is not written)\n"
+            ));
+        }
+    }
+    for page in lab.pages() {
+        if let Some((_, label)) = CLOSING_PAGES.iter().find(|(name, _)| page.ends_with(name)) {
+            text.push_str(&format!("  {label}: {}\n", lab.file(&page)));
+        }
+    }
+    text + "\n"
+}
+
+/// Names a part that the programs of `lab` may need, and that still has a `todo!`.
+fn missing_part(workspace: &Workspace, lab: &Lab) -> Option<String> {
+    let mut needed = Vec::new();
+    match Paths::read(workspace).ok().and_then(|mut paths| paths.prerequisites.remove(&lab.short())) {
+        Some(prerequisites) => {
+            let selections =
+                prerequisites.programs.iter().flat_map(|parts| Selection::parse(workspace, parts));
+            needed.extend(selections.map(|selection| selection.lab));
+        }
+        // Only a workspace on a path has the prerequisites.
+        None => {
+            let folders = course_run::lab::with_imports(workspace, std::slice::from_ref(&lab.folder));
+            needed.extend(folders.unwrap_or_default().into_iter().flat_map(Lab::load));
+        }
+    }
+
+    for other in &needed {
+        if let Some(part) = other.sheet.parts.iter().rfind(|part| tasks::has_todo(other, part)) {
+            return Some(format!("{} of {}", part.name(), other.mention()));
+        }
+    }
+    None
+}

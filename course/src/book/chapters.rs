@@ -1,6 +1,5 @@
 //! Lists the book's chapters in reading order, and splits them into sections.
 
-use super::audience::Audience;
 use super::{render, solved_parts};
 use crate::handout_dir;
 use crate::learn::paths;
@@ -79,12 +78,21 @@ impl Chapter {
 const START: &str = "docs/start.md";
 /// The page whose title is that of the book.
 pub const README: &str = "README.md";
-/// The students' reference pages. A file that does not exist is skipped, as some are in a starter.
-const REFERENCE: [&str; 25] = [
+/// The reference pages for working on the labs. A file that does not exist is skipped, as some are in a starter.
+const FOR_STUDENTS: &[&str] = &[
     "docs/commands.md",
+    "docs/commands/paths.md",
+    "docs/commands/working.md",
+    "docs/commands/testing.md",
+    "docs/commands/running.md",
     "docs/debugging.md",
     "docs/explorer.md",
     "docs/scenarios.md",
+    "docs/glossary.md",
+    "docs/labs.md",
+];
+/// The reference pages for running and measuring programs.
+const FOR_EXPERIMENTERS: &[&str] = &[
     "docs/experiments.md",
     "docs/experiments/measures.md",
     "docs/experiments/operations.md",
@@ -99,19 +107,22 @@ const REFERENCE: [&str; 25] = [
     "docs/experiments/clusters.md",
     "docs/experiment-files.md",
     "docs/roles.md",
-    "docs/simtest.md",
-    "docs/simtest-check.md",
-    "docs/file-formats.md",
-    "docs/glossary.md",
     "docker/README.md",
     "docs/kubernetes.md",
     "mininet/README.md",
+    "docs/upgrading-services.md",
 ];
-/// The pages about the simulator.
-const SIMNET: [&str; 3] =
-    ["simnet/README.md", "simnet/core/src/program/guide.md", "simnet/core/src/network/faults.md"];
-/// The pages for instructors and contributors.
-const TEACHING: [&str; 23] = [
+/// The pages for those who test their own software with the framework.
+const FOR_DEVELOPERS: &[&str] = &[
+    "simnet/README.md",
+    "simnet/core/src/program/guide.md",
+    "simnet/core/src/network/faults.md",
+    "docs/simtest.md",
+    "docs/simtest-check.md",
+    "docs/file-formats.md",
+];
+/// The pages on teaching and grading.
+const FOR_INSTRUCTORS: &[&str] = &[
     "INSTRUCTORS.md",
     "docs/teaching.md",
     "docs/teaching/starters.md",
@@ -130,11 +141,18 @@ const TEACHING: [&str; 23] = [
     "docs/teaching/grading/similar-submissions.md",
     "docs/teaching/graders.md",
     "docs/teaching/exams.md",
-    "AUTHORING.md",
-    "docs/teaching/authoring.md",
-    "ARCHITECTURE.md",
-    "CONTRIBUTING.md",
-    "peers/README.md",
+];
+/// The pages on changing the course.
+const FOR_AUTHORS: &[&str] =
+    &["AUTHORING.md", "docs/teaching/authoring.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "peers/README.md"];
+
+/// The groups of reference pages, each with its heading in the sidebar.
+const REFERENCE: [(&str, &[&str]); 5] = [
+    ("For students", FOR_STUDENTS),
+    ("For experimenters", FOR_EXPERIMENTERS),
+    ("For developers", FOR_DEVELOPERS),
+    ("For instructors", FOR_INSTRUCTORS),
+    ("For authors", FOR_AUTHORS),
 ];
 
 /// Reads all chapters that exist, in reading order.
@@ -187,15 +205,12 @@ fn contents(workspace: &Workspace) -> Result<Vec<(&'static str, String)>> {
     }
 
     if has_start {
-        contents.push(("Reference", README.to_owned()));
+        contents.push(("For students", README.to_owned()));
     }
-    let (for_students, for_instructors): (Vec<_>, Vec<_>) =
-        unlisted_docs(workspace)?.into_iter().partition(|file| Audience::Students.may_read(file));
-    contents.extend(REFERENCE.map(|file| ("Reference", file.to_owned())));
-    contents.extend(for_students.into_iter().map(|file| ("Reference", file)));
-    contents.extend(SIMNET.map(|file| ("The simulator", file.to_owned())));
-    contents.extend(TEACHING.map(|file| ("Teaching", file.to_owned())));
-    contents.extend(for_instructors.into_iter().map(|file| ("Teaching", file)));
+    for (group, files) in REFERENCE {
+        contents.extend(files.iter().map(|file| (group, (*file).to_owned())));
+    }
+    contents.extend(unlisted_docs(workspace)?.into_iter().map(|file| ("Other pages", file)));
     Ok(contents)
 }
 
@@ -218,8 +233,7 @@ fn unlisted_docs(workspace: &Workspace) -> Result<Vec<String>> {
     pages.retain(|file| {
         file.ends_with(".md")
             && file != START
-            && !REFERENCE.contains(&&**file)
-            && !TEACHING.contains(&&**file)
+            && REFERENCE.iter().all(|(_, listed)| !listed.contains(&file.as_str()))
     });
     pages.sort();
     Ok(pages)

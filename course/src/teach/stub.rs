@@ -1,11 +1,11 @@
 //! A stub for the instructor commands. In a starter, this file replaces the `teach` module.
 
-use course_run::lab::Lab;
 use crate::learn::mistakes::Mistake;
 use crate::learn::tasks::Task;
 use crate::update::from_clone;
-use course_run::workspace::Workspace;
 use anyhow::Result;
+use course_run::lab::Lab;
+use course_run::workspace::Workspace;
 use std::path::PathBuf;
 use std::process::ExitCode;
 

@@ -376,8 +376,8 @@ fn derive_with(
     members.extend(primer.map(|primer| primer.folder.clone()));
     let mut tree = subset::read(workspace, &members, true)?;
     remove_instructor_files(&mut tree)?;
-    // Experiments need these directories, which are not workspace members.
-    for directory in ["mininet", "systems", "docs/experiments"] {
+    // These directories are not workspace members.
+    for directory in ["mininet", "systems", "docs/commands", "docs/experiments"] {
         if workspace.root.join(directory).is_dir() {
             tree.extend(tree::read_dir(&workspace.root, directory)?);
         }

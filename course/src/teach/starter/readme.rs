@@ -48,8 +48,8 @@ Finish by running the git commands that it prints, so that later pulls work, and
 const DISK_SPACE: &str = "
 ## Disk space
 
-Allow 4 GB for a term. Cargo's build directory, `target/`, has about 0.7 GB at first, 2.2 GB once you have worked on each lab of the main
-sequence, and 3.1 GB after the first `submit`. Each practical adds a build of its own.
+Allow 8 GB for a term. Cargo's build directory, `target/`, has about 0.7 GB at first, 2.2 GB once you have worked on each lab of the main
+sequence, and 3.1 GB after the first `submit`. Each practical, your editor's checks and `--release` add builds of their own.
 
 `cargo clean` deletes that directory. Your code stays, but the next command builds everything again, and your recorded runs, test results and
 archives in `target/submit/` are gone. `cargo course test LAB` brings the results of a lab back.
@@ -143,7 +143,7 @@ A failing test prints the invariant that was violated, and the command that repl
 
 You may add source files, and you may add fields, `mod` and `use` lines to provided files. Grading
 ignores other changes to provided files, and `watch` and `test` warn about them.
-[Grading rules](docs/commands.md#grading-rules) lists everything that can cost points.
+[Grading rules](docs/commands/testing.md#grading-rules) lists everything that can cost points.
 "
     )
 }

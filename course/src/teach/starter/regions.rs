@@ -393,10 +393,13 @@ pub fn allow(text: &str) -> String {
         out.push('\n');
     }
     out.push_str(ALLOW);
-    if lines.get(docs).is_some_and(|line| !line.trim().is_empty()) {
+
+    let code = docs + lines[docs..].iter().take_while(|line| line.trim().is_empty()).count();
+    // rustfmt allows no blank line between two attributes.
+    if lines.get(code).is_some_and(|line| !line.starts_with("#![")) {
         out.push('\n');
     }
-    push_lines(&mut out, &lines[docs..]);
+    push_lines(&mut out, &lines[code..]);
     out
 }
 

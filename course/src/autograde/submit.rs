@@ -7,7 +7,7 @@ use crate::learn::own_parts;
 use crate::learn::paths::route::Route;
 use crate::learn::selection::Selection;
 use crate::prebuilt;
-use crate::testing::graded::{Graded, Verdict};
+use crate::testing::graded::Graded;
 use crate::testing::{discarded, external, given};
 use crate::tree::{self, File, Tree};
 use anyhow::{Context, Result, ensure};
@@ -137,12 +137,8 @@ fn write_scratch_copy(workspace: &Workspace, lab: &Lab, packed: &Tree, scratch: 
 /// Grades those of the student's own parts that `args` selects in `scratch`, and describes the result.
 fn score(scratch: &Workspace, args: &Args, given: &Workspace) -> Result<String> {
     let selection = Selection::parse(scratch, &args.lab)?;
-    let lab = &own_parts::of(scratch, &selection.lab);
-    let solved_note = own_parts::note_on_solved(&selection.lab.sheet.parts, lab);
-    if lab.sheet.parts.is_empty() {
-        return Ok(format!("{}\n{solved_note}", selection.title()));
-    }
-
+    let lab = &own_parts::to_score(scratch, &selection.lab);
+    let solved_note = own_parts::note_on_solved(scratch, &selection.lab);
     warn(format_args!("{:>12} these files in a copy of the starter", "Grading"));
     let mut checkout = Checkout::read(scratch, lab, given.root.join(&lab.folder.name))?;
     checkout.target = Some(scratch.target());
@@ -172,7 +168,9 @@ fn score(scratch: &Workspace, args: &Args, given: &Workspace) -> Result<String> 
     let is_one_assignment = Route::of(scratch)?.is_some_and(|route| {
         route.assignments_in(lab).any(|assignment| assignment.lab().points() == lab.points())
     });
-    let earned = if steps.is_empty() || is_one_assignment {
+    let earned = if own_parts::of(scratch, lab).sheet.parts.is_empty() {
+        format!("The code that was handed out earns {total} of {} points.\n", lab.points())
+    } else if steps.is_empty() || is_one_assignment {
         format!("The archive earns {total} of {} points.\n", lab.points())
     } else {
         format!("The archive earns, in each step of your path:\n  {}\n", steps.join("\n  "))
@@ -190,14 +188,16 @@ fn score(scratch: &Workspace, args: &Args, given: &Workspace) -> Result<String> 
         "{}\n{}\n{earned}{solved_note}{note}{}",
         selection.title(),
         table::text(&table),
-        first_timeout(&results)
+        first_exceeded_limit(&results)
     ))
 }
 
-/// Explains the first timeout among `results`. The text is empty if there is none.
-fn first_timeout(results: &[Graded]) -> String {
+/// Explains the first of `results` that has exceeded its time or memory. The text is empty if there is none.
+fn first_exceeded_limit(results: &[Graded]) -> String {
     for Graded { name, verdict, .. } in results {
-        if let Verdict::Hung(failure) = verdict {
+        if let Some(failure) = verdict.failure()
+            && (verdict.is_hung() || failure.is_out_of_memory())
+        {
             return format!("\n{name}:\n  {}\n", failure.text.replace('\n', "\n  "));
         }
     }

@@ -29,7 +29,7 @@ pub fn mark(workspace: &Workspace, chapters: &mut [Chapter]) -> Result<()> {
             }
         }
 
-        let summary = own_parts::note_on_solved(&lab.sheet.parts, &own);
+        let summary = own_parts::note_on_solved(workspace, &lab);
         if !summary.is_empty()
             && let Some(readme) = chapters.iter_mut().find(|chapter| chapter.file == lab.file("README.md"))
         {

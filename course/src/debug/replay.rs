@@ -159,6 +159,7 @@ fn try_schedule(
             scenario.display()
         ),
         Verdict::Skipped(reason) => bail!("{test} cannot run on this platform: {reason}"),
+        Verdict::Hung(failure) if failure.is_out_of_memory() => bail!("{test} ran out of memory"),
         Verdict::Hung(_) | Verdict::NotRun | Verdict::Unmet(_) => bail!("{test} timed out"),
         Verdict::Failed(failure) => match (failure.deviation(), &failure.rule) {
             (Some(lines), _) => {

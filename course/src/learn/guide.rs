@@ -4,6 +4,7 @@ use crate::learn::paths::Paths;
 use crate::learn::paths::route::Route;
 use crate::learn::selection::Selection;
 use crate::learn::{hints, own_parts, skipped, tasks};
+use crate::testing::discarded;
 use crate::testing::results::LabResults;
 use course_run::lab::Lab;
 use course_run::show;
@@ -34,26 +35,28 @@ pub fn closing(workspace: &Workspace, route: Option<&Route>, lab: &Lab) -> Strin
     {
         assigned.sheet.parts.retain(|part| route.assigns(lab, part));
     }
-    let assigned = skipped::remove_from(workspace, &assigned);
+    let rest = skipped::remove_from(workspace, &assigned);
     let results = LabResults::read(workspace, lab).unwrap_or_default();
-    let Some(last_test) = assigned.graded().last() else { return String::new() };
-    if lab.is_primer() || results.next_part(&assigned).is_some() {
+    let last_tests = rest.sheet.parts.last().into_iter().flat_map(|part| &part.tests);
+    let Some(main_test) = last_tests.max_by_key(|test| test.points) else { return String::new() };
+    let has_passed = results.next_part(&rest).is_none() && !results.is_unbuilt(main_test);
+    if lab.is_primer() || !has_passed || !discarded::warning(workspace, lab).is_empty() {
         return String::new();
     }
 
     let number = lab.short();
-    let mut text = format!("Your parts of lab {number} pass. Now run your code, and answer the questions:\n");
+    let except = if rest.points() < assigned.points() { ", except the skipped ones" } else { "" };
+    let mut text =
+        format!("Your parts of lab {number} pass{except}. Now run your code, and answer the questions:\n");
     match missing_part(workspace, lab) {
         None => text.push_str(&format!("  run it: cargo course run {number}\n")),
         Some(missing) => {
             let seed = if lab.sheet.worlds.contains(&WorldKind::Sim) { " --seed 0" } else { "" };
             text.push_str(&format!(
-                "  run it: cargo course replay {number} --test {}{seed}\n",
-                last_test.name
+                "  run one test: cargo course replay {number} --test {}{seed}\n",
+                main_test.name
             ));
-            text.push_str(&format!(
-                "    (the lab's programs may also need {missing}, which is not written)\n"
-            ));
+            text.push_str(&format!("  once {missing} is written: cargo course run {number}\n"));
         }
     }
     for page in lab.pages() {

@@ -26,6 +26,12 @@ pub fn of(workspace: &Workspace, lab: &Lab) -> Lab {
     own
 }
 
+/// Returns the parts of `selected` whose points a command shows: the student's own or, if there are none, the solved ones.
+pub fn to_score(workspace: &Workspace, selected: &Lab) -> Lab {
+    let own = of(workspace, selected);
+    if own.sheet.parts.is_empty() { selected.clone() } else { own }
+}
+
 /// Describes the score of a student who passes every test of `lab`, as in `all 25 points`.
 pub fn full_score(workspace: &Workspace, lab: &Lab) -> String {
     match of(workspace, lab).points() {
@@ -34,14 +40,19 @@ pub fn full_score(workspace: &Workspace, lab: &Lab) -> String {
     }
 }
 
-/// Names those of `parts` that are not among the `own` ones. The text is empty if there is none.
-pub fn note_on_solved<'a>(parts: impl IntoIterator<Item = &'a Part>, own: &Lab) -> String {
+/// Names the parts of `lab` that are not the student's own. The text is empty if there is none.
+pub fn note_on_solved(workspace: &Workspace, lab: &Lab) -> String {
+    let own = of(workspace, lab);
     let solved: Vec<String> =
-        parts.into_iter().filter(|part| own.part(&part.id).is_err()).map(Part::name).collect();
+        lab.sheet.parts.iter().filter(|part| own.part(&part.id).is_err()).map(Part::name).collect();
     if solved.is_empty() {
         return String::new();
     }
-    show::wrap(&format!("Handed out solved, and so not counted: {}.", solved.join(", ")), 0, table::width())
+    show::wrap(
+        &format!("Handed out solved, and so not part of your grade: {}.", solved.join(", ")),
+        0,
+        table::width(),
+    )
 }
 
 /// Returns a line such as `step 2, lab 00 (Part B): 20 of 25 points` for each assignment of the path whose parts are all

@@ -126,17 +126,19 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         // `--part` applies only until the student skips that part.
         let ending = watch_lab(session, &lab, part.take(), banner, &events, &inbox)?;
         let assignment = route.as_ref().and_then(|route| route.current(workspace));
+        let closing = guide::closing(workspace, route.as_ref(), &lab);
         banner = match (ending, &route, assignment) {
             (Ending::Finished, Some(route), Some(assignment)) => {
                 let text = format!("All those tests pass. Now: {}", route.describe(assignment));
                 show::wrap(&text, 0, table::width()) + &submit::reminder(workspace, &lab)
             }
             (Ending::Skipped(note), Some(route), Some(assignment)) => {
-                note + &show::wrap(&format!("Now: {}", route.describe(assignment)), 0, table::width())
+                note + &closing
+                    + &show::wrap(&format!("Now: {}", route.describe(assignment)), 0, table::width())
             }
             (Ending::Skipped(note), None, _) if has_open_part(workspace, &lab) => note,
             (Ending::Skipped(note), _, _) => {
-                show::out(&format!("\n{note}next: cargo course next\n"));
+                show::out(&format!("\n{note}{closing}next: cargo course next\n"));
                 return Ok(0);
             }
             _ => return Ok(0),

@@ -108,15 +108,16 @@ impl Failure {
 
     /// Returns the failure of a test whose process exited before the test finished, after it had printed `output`.
     pub fn of_early_exit(status: ExitStatus, output: &str) -> Self {
-        // If Rust or simnet has ended the process, the last lines say why.
+        // If Rust, its test harness or simnet's watchdog has ended the process, the last lines say why.
         let last_lines = output.len().saturating_sub(show::tail(output, 12).len());
-        let starts =
-            ["thread '", ALLOCATION_FAILED, RULE].into_iter().filter_map(|start| output.rfind(start));
+        let starts = ["thread '", "error: ", ALLOCATION_FAILED, RULE]
+            .into_iter()
+            .filter_map(|start| output.rfind(start));
         let start = starts.filter(|start| *start >= last_lines).min().unwrap_or(output.len());
         let (printed, reason) = output.split_at(start);
 
         let mut text = format!("{EXITED_EARLY} ({status}) before the test finished");
-        if matches!(status.code(), Some(0 | 101)) {
+        if matches!(status.code(), Some(0 | 101)) && !reason.starts_with("error: ") {
             text.push_str(
                 "\nCheck whether your code calls `std::process::exit`, which also terminates the test",
             );

@@ -338,7 +338,9 @@ impl<'a> TestRun<'a> {
 
     /// Runs tests in parallel: one per core, unless the memory would not suffice for that many runaway tests.
     fn run_tests(&self, program: &Path, tests: Vec<&Test>, state: &RunState) -> Result<Vec<Graded>> {
-        let cores = vec![(); limits::parallelism(MEMORY_LIMIT_MB)];
+        let has_limit_of_grading = self.limit_each_test && tests.iter().all(|test| test.package.is_none());
+        let memory_mb = if has_limit_of_grading { MEMORY_LIMIT_MB } else { self.memory_mb };
+        let cores = vec![(); limits::parallelism(memory_mb)];
         running::parallel_map(&cores, &tests, |(), test| self.run_timed(program, test, state))
     }
 

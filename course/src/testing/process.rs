@@ -1,7 +1,8 @@
 //! Runs the process of one test, and collects its result and its output.
 //!
 //! Rust's test harness would keep all prints in memory, and lose them in a crash, so the test runs with `--nocapture`.
-//! Its prints can then look like the harness's own lines, so the result comes from the harness's log file.
+//! Its prints can then look like the harness's own lines, so the result comes from the harness's log file. Rust
+//! deprecates `--logfile`, but has no other stable way to separate the two.
 
 use super::libtest::{self, Ended};
 use super::output::{self, Output};

@@ -67,12 +67,12 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 
     let mut has_all_points = true;
     for selection in &selections {
-        let lab = &own_parts::of(workspace, &selection.lab);
+        let lab = &own_parts::to_score(workspace, &selection.lab);
         let statuses: Vec<Status> = lab.graded().map(|test| status(test, &results, lab, workspace)).collect();
         has_all_points &= statuses.iter().all(|status| status.earns_points());
 
         show::out(&format!("\n{}\n\n{}", selection.title(), score_table(lab, &statuses)));
-        show::out(&own_parts::note_on_solved(&selection.lab.sheet.parts, lab));
+        show::out(&own_parts::note_on_solved(workspace, &selection.lab));
         let has_passed = |test: &Test| status(test, &results, lab, workspace).earns_points();
         for line in own_parts::points_by_step(workspace, lab, has_passed) {
             show::out(&format!("{line}\n"));

@@ -175,10 +175,11 @@ fn page(workspace: &Workspace, lab: &Lab, part: Option<&Part>, tests: &[Graded],
             if lab.is_primer() { "the primer" } else { "a practical" }
         ));
     } else {
-        let mut own = own_parts::of(workspace, lab);
-        own.sheet.parts.retain(|own| parts.iter().any(|tested| tested.id == own.id));
+        let mut tested = lab.clone();
+        tested.sheet.parts = parts.iter().copied().cloned().collect();
+        let own = own_parts::to_score(workspace, &tested);
         page.push_str(&score_table(&parts, &own, tests, &untouched, took));
-        page.push_str(&own_parts::note_on_solved(parts, &own));
+        page.push_str(&own_parts::note_on_solved(workspace, &tested));
 
         let has_passed =
             |test: &Test| tests.iter().any(|ran| ran.name == test.name && ran.verdict.earns_points());

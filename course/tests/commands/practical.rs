@@ -290,7 +290,7 @@ fn edits_in_the_practical_do_not_affect_the_score() {
     starter.replace("01-counter/tool/tests/counts.rs", "double(3)", "double(4)");
 
     let output = starter.course(&["test", "01"]);
-    assert!(!output.expect(0, &["3 of 3 tests pass"]).stdout.contains("warning"), "{}", output.stdout);
+    assert!(!output.expect(0, &["6/6"]).stdout.contains("warning"), "{}", output.stdout);
     starter.course(&["test", "01", "--given"]).expect(0, &["6/6"]);
     assert!(starter.read(CODE_FILE).contains("this does not compile"));
 }

@@ -19,13 +19,19 @@ fn starter(course: &Fixture, flags: &[&str]) -> TempDir {
     starter
 }
 
+fn write_part_a(starter: &TempDir) {
+    let file = starter.path().join("01-counter/src/counter.rs");
+    let code = fs::read_to_string(&file).unwrap();
+    fs::write(file, code.replace("todo!(\"Part A: count a step\")", "self.steps += 1; self.steps")).unwrap();
+}
+
 #[test]
 fn untouched_workspace_earns_nothing_for_a_solved_part() {
     let course = Fixture::new();
     course.split_handout();
     let starter = starter(&course, &["--solved", "01:a"]);
     let root = starter.path();
-    let note = "Handed out solved, and so not counted: Part A.";
+    let note = "Handed out solved, and so not part of your grade: Part A.";
 
     course_in(root, &["test", "01"]).expect(1, &["-  ok", note]);
     course_in(root, &["submit", "01"]).expect(0, &["earns 0 of 3 points", note]);
@@ -45,9 +51,7 @@ fn submit_shows_the_points_of_each_step() {
     let course = Fixture::new();
     course.write("paths.toml", PATHS);
     let starter = starter(&course, &["--path", "weekly"]);
-    let file = starter.path().join("01-counter/src/counter.rs");
-    let code = fs::read_to_string(&file).unwrap();
-    fs::write(file, code.replace("todo!(\"Part A: count a step\")", "self.steps += 1; self.steps")).unwrap();
+    write_part_a(&starter);
 
     let steps = "  step 1, lab 01 (Part A): 3 of 3 points\n  step 2, lab 01 (Part B): 0 of 3 points\n";
     course_in(starter.path(), &["submit", "01"]).expect(0, &[steps]);
@@ -64,4 +68,17 @@ fn refusal_of_a_past_solution_names_the_way_to_catch_up() {
         course.course(&["starter", starter.path().to_str().unwrap(), "--update", "--solved", "01:a"]);
 
     update.expect_usage_error(&["\"Help a student who missed a week\" in INSTRUCTORS.md"]);
+}
+
+#[test]
+fn end_of_a_partly_assigned_lab_names_a_command_that_works() {
+    let course = Fixture::new();
+    course.write("paths.toml", &PATHS.replace(r#", { parts = ["01:b-b"], topic = "undoing" }"#, ""));
+    let starter = starter(&course, &["--path", "weekly"]);
+    write_part_a(&starter);
+
+    let replay = ["replay", "01", "--test", "part_a_counts_every_step", "--seed", "0"];
+    course_in(starter.path(), &["test", "01", "--part", "a"])
+        .expect(0, &[&replay.join(" "), "once Part B of lab 01"]);
+    course_in(starter.path(), &replay).expect(0, &["The whole run of seed 0"]);
 }

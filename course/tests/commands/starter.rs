@@ -519,7 +519,7 @@ fn test_command_warns_about_changes_that_grading_discards() {
     fs::write(&lib, given.replace("pub mod counter;\n", "pub mod counter;\npub mod mine;\n")).unwrap();
     fs::write(out.join("01-counter/src/mine.rs"), "//! Mine.\n").unwrap();
     let result = course_in(&out, &["test", "01"]);
-    result.expect(0, &["all 6 points"]);
+    result.expect(0, &["all tests pass"]);
     assert!(!result.stdout.contains("warning"), "{}", result.stdout);
     let test = out.join("01-counter/tests/part_b_undo.rs");
     let text = fs::read_to_string(&test).unwrap().replace("got == 0", "got < 9");

@@ -327,7 +327,7 @@ fn practical_is_tested_again_after_an_edit_of_its_code_or_its_schema() {
     student.wait_for("write: double a count");
 
     fs::copy(course.path("01-counter/tool/src/lib.rs"), package.join("src/lib.rs")).unwrap();
-    student.wait_for("practical: 1 of 2 tests; 1 not run");
+    student.wait_for("The practical is not done");
 
     fs::write(student.root.join("installed"), "").unwrap();
     fs::copy(course.path("01-counter/tool/count.fbs"), package.join("count.fbs")).unwrap();

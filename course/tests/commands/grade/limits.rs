@@ -19,15 +19,17 @@ fn time_limits_are_enforced() {
     let class = Class::new();
     for (name, statements) in [
         ("loops", "loop { std::hint::black_box(0); }"),
+        ("prints", r#"let line = "x".repeat(40_000); loop { println!("{line}"); }"#),
         ("calls-itself", "if self.steps < u64::MAX { self.step() + 1 } else { 0 }"),
         ("sleeps", "std::thread::sleep(std::time::Duration::from_secs(60)); std::process::exit(0)"),
     ] {
         class.submit(&format!("{name}/{FILE}"), &class.solution_with_body(statements));
     }
 
-    class.grade(&["--lab", "1", "--limit", "1"]).expect(0, &["3 submissions"]);
+    class.grade(&["--lab", "1", "--limit", "1"]).expect(0, &["4 submissions"]);
     class.expect_one_point_each();
     expect_in_marks(&class, "loops", "used more than 1 s of CPU time");
+    expect_in_marks(&class, "prints", " MB, which takes time");
     expect_in_marks(&class, "sleeps", "timed out after 4 s");
 }
 

@@ -5,6 +5,22 @@ use std::fs;
 
 #[test]
 #[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
+fn changed_or_shared_title_gets_a_warning() {
+    require_sandbox();
+    let class = Class::new();
+    class.submit(&format!("ada/{FILE}"), &class.course.read(FILE));
+    class.grade(&["--lab", "1:a-a", "--assignment", "Week 1"]).expect(0, &[]);
+
+    let shared = class.grade(&["--lab", "1:b-b", "--assignment", "Week 1"]).stderr;
+    let changed =
+        class.course.course(&["grade", "--assignment", "Week 2", "--out", &class.path("results")]).stderr;
+
+    assert!(shared.contains("`Week 1` was also graded as lab 01:a-a"), "{shared}");
+    assert!(changed.contains("01:b-b were for `Week 1`, and are now exported for `Week 2`"), "{changed}");
+}
+
+#[test]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn two_graders_merge_their_halves_of_a_class() {
     require_sandbox();
     let [first, second] = [Class::new(), Class::new()];

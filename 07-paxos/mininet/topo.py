@@ -4,12 +4,15 @@ Build the lab's program with `cargo build`, and then start Mininet:
 
     sudo mininet/prompt.py 07-paxos/mininet/topo.py
 
-The lab's APPENDIX.md lists the commands to type at Mininet's prompt.
+The lab's README.md lists the commands to type at Mininet's prompt.
 """
 
 import inspect
 import runpy
 from pathlib import Path
+
+if __name__ == "__main__":
+    raise SystemExit(f"This file only defines a topology. Use it from the workspace root.\n\n{__doc__}")
 
 from mininet.topo import Topo
 

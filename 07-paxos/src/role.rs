@@ -6,6 +6,8 @@ use paxos::{Roles, Timeouts};
 use simnet::NodeId;
 use simnet::lab::{NodeArgs, run_node};
 use simnet::local::peers::Host;
+use simnet::text::{quoted, warn};
+use std::io::{self, ErrorKind, IsTerminal};
 use std::net::{IpAddr, SocketAddr};
 use std::process::ExitCode;
 
@@ -32,16 +34,16 @@ pub struct Arguments {
     /// The number of clients
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=100))]
     clients: u32,
-    /// The value to request, if this node is a client
-    #[arg(short, long, default_value = "red")]
-    value: String,
+    /// The value to request, if this node is a client [default: red]
+    #[arg(short, long)]
+    value: Option<String>,
     #[command(flatten)]
     node_args: NodeArgs,
 }
 
 /// Runs one node until it exits. `role` returns the IDs of all nodes that have this node's role.
 pub fn run(role: fn(&Roles) -> Vec<NodeId>, arguments: &Arguments) -> anyhow::Result<ExitCode> {
-    let values = vec![arguments.value.as_str(); arguments.clients as usize];
+    let values = vec![arguments.value.as_deref().unwrap_or("red"); arguments.clients as usize];
     let acceptors = 2 * arguments.quorum - 1;
     let roles = Roles::new(arguments.proposers, acceptors, arguments.learners, &values, Timeouts::default());
     let nodes = roles.cluster().names().len();
@@ -63,5 +65,33 @@ pub fn run(role: fn(&Roles) -> Vec<NodeId>, arguments: &Arguments) -> anyhow::Re
     let hosts: Vec<Host> =
         ports.take(nodes).map(|port| Host { name: arguments.host.to_string(), port }).collect();
     let listen = SocketAddr::new(arguments.host, hosts[me.index()].port);
-    run_node(super::LAB, &roles, me, listen, &hosts, &arguments.node_args)
+    print_advice(arguments, &roles, me);
+
+    let result = run_node(super::LAB, &roles, me, listen, &hosts, &arguments.node_args);
+    if let Err(error) = &result
+        && error.downcast_ref::<io::Error>().is_some_and(|error| error.kind() == ErrorKind::AddrInUse)
+        && arguments.number < ids.len()
+    {
+        bail!("{error:#}; to start a further node of this role, pass -n {}", arguments.number + 1);
+    }
+    result
+}
+
+/// Warns of a value that has no effect, and tells a person at a terminal what else a decision needs.
+fn print_advice(arguments: &Arguments, roles: &Roles, me: NodeId) {
+    if let Some(value) = &arguments.value
+        && !roles.clients().contains(&me)
+    {
+        warn(format_args!(
+            "warning: ignoring --value, because only clients request values; next: paxos client -v {}",
+            quoted(value)
+        ));
+    }
+    if io::stdout().is_terminal() && io::stderr().is_terminal() {
+        warn(format_args!(
+            "a decision needs a `paxos client`, a `paxos proposer`, and `paxos acceptor -n N` for {} of N = 1 to {}",
+            arguments.quorum,
+            roles.acceptors().len()
+        ));
+    }
 }

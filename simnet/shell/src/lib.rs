@@ -14,3 +14,7 @@ pub mod local;
 pub mod test_kit;
 
 pub use child_guard::ChildGuard;
+
+/// The start of a line that explains a wait. Whether it appears depends on timing, so tests ignore it.
+#[cfg(any(feature = "handout", feature = "lab"))]
+const WAIT_NOTICE: &str = "still waiting for ";

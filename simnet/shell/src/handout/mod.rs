@@ -210,7 +210,7 @@ impl Handout {
         };
         let status = child.wait().expect("waiting for the child should succeed");
         if command_line.starts_with(&self.name) {
-            text += &errors;
+            text.extend(errors.split_inclusive('\n').filter(|line| !line.starts_with(crate::WAIT_NOTICE)));
         }
         (text.lines().map(str::to_string).collect(), status.code().unwrap_or(-1))
     }

@@ -107,6 +107,8 @@ pub use commands::custom_commands::{block_on, fresh_seed};
 pub use commands::node::{NodeArgs, delay, run_node};
 pub use commands::shell::{NoCommands, Shell};
 #[doc(hidden)]
+pub use commands::{duration_flag, waiting};
+#[doc(hidden)]
 pub use experiment::links;
 #[doc(inline)]
 pub use experiment::measure;

@@ -23,6 +23,7 @@
 //! | `disk/` | durable storage: the journal and its data directory |
 
 pub mod clients;
+mod console;
 pub(crate) mod disk;
 pub(crate) mod process;
 pub(crate) mod record;

@@ -59,11 +59,11 @@ impl Shell {
         })
     }
 
-    /// Builds the command line from the shared subcommands and the lab's own, which `add_own` adds. Omits the
+    /// Builds the command line from the lab's own subcommands, which `add_own` adds, and then the shared ones. Omits the
     /// shared ones whose name satisfies `is_own`.
     fn command(&self, is_own: fn(&str) -> bool, add_own: fn(Command) -> Command) -> Command {
         let command = Command::new(self.name).version(env!("CARGO_PKG_VERSION"));
-        let mut command = command.subcommand_required(true).arg_required_else_help(true);
+        let mut command = add_own(command.subcommand_required(true).arg_required_else_help(true));
         let has_search = self.protocols.iter().any(|protocol| protocol.searched.is_some());
         let has_several_protocols = self.protocols.len() > 1;
         let names = self
@@ -78,7 +78,7 @@ impl Shell {
             if is_own(name) || (name == "search" && !has_search) {
                 continue;
             }
-            let mut subcommand = subcommand.clone();
+            let mut subcommand = subcommand.clone().display_order(command.get_subcommands().count());
             if name == "check" {
                 subcommand = self.add_parameter_flags(subcommand);
             }
@@ -92,7 +92,7 @@ impl Shell {
 
         // Set the description last, because clap would otherwise use the doc comment of the lab's subcommand
         // enum.
-        add_own(command).about(self.about).long_about(None)
+        command.about(self.about).long_about(None)
     }
 
     /// Adds a flag to the `check` command for each numeric parameter of the small clusters that the protocols

@@ -3,6 +3,7 @@
 pub(crate) mod check;
 pub(crate) mod custom_commands;
 pub(crate) mod dispatch;
+pub mod duration_flag;
 pub(crate) mod live;
 pub(crate) mod node;
 pub(crate) mod nodes;
@@ -14,3 +15,4 @@ pub(crate) mod search;
 pub(crate) mod shell;
 pub(crate) mod simulate;
 pub(crate) mod startup;
+pub mod waiting;

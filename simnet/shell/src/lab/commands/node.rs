@@ -1,12 +1,13 @@
 //! The `node` command, which runs one node of a cluster in its own OS process. It is started either manually
 //! or by `run`.
 
+use super::duration_flag::{whole_millis, whole_seconds};
 use super::shell::Shell;
 use super::startup::Startup;
 use crate::lab::execution::roles::{Roles, erased};
 use crate::lab::experiment;
 use crate::lab::protocol::setup::Setup;
-use crate::local::process::child::Ended;
+use crate::local::process::child::{Ended, is_watched};
 use crate::local::process::node::{NodeError, Options};
 use crate::local::process::peers::{Host, PeerList};
 use crate::local::wire::fault_injector::WireFaults;
@@ -16,6 +17,7 @@ use simnet_core::campaign::parse_seed;
 use simnet_core::delay::Delay;
 use simnet_core::random::Chance;
 use simnet_core::report::{INVARIANT_VIOLATED, UNDECIDED, print_error, wall_clock};
+use simnet_core::text::warn;
 use simnet_core::trace::Name;
 use simnet_core::{NodeId, TraceHash};
 use std::hash::Hasher;
@@ -55,14 +57,14 @@ pub(crate) struct Arguments {
 /// The command-line flags of a manually started node.
 #[derive(Clone, Debug, clap::Args)]
 pub struct NodeArgs {
-    /// Exit after this many seconds. A client that has not received its answer exits with status 3
-    #[arg(short, long, value_name = "SECONDS")]
+    /// Exit after this many whole seconds, such as 3 or 2m. A client that has not received its answer exits with status 3
+    #[arg(short, long, value_name = "SECONDS", value_parser = whole_seconds(..))]
     pub timeout: Option<u64>,
     /// Run a client this many times, each time with fresh state. The answers must agree
     #[arg(short, long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     pub iterations: u32,
-    /// Delay each message by a random time of up to this many milliseconds
-    #[arg(short, long, default_value_t = 0, value_name = "MS")]
+    /// Delay each message by a random time of up to this many milliseconds, such as 50 or 2s
+    #[arg(short, long, default_value_t = 0, value_name = "MS", value_parser = whole_millis::<u64>(..))]
     pub delay: u64,
     /// The transport: tcp, udp, zmq or datagram [default: the one that the protocol is designed for]
     #[arg(long)]
@@ -132,6 +134,8 @@ pub(crate) fn node(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitC
 
 /// Runs node `me` of `setup` until it exits. The node listens on `listen`, and `hosts` gives the address of
 /// every node, indexed by ID. Peers that were started with a different node list reject its messages.
+///
+/// If stdout and stderr are both terminals, a node without a gateway describes its messages on stderr.
 ///
 /// # Errors
 /// Fails if the node cannot start or its storage fails.
@@ -204,12 +208,21 @@ fn serve(
 
 fn status(name: &str, ended: Result<Ended, NodeError>, is_client: bool) -> anyhow::Result<ExitCode> {
     match ended {
-        Ok(Ended::TimedOut) if is_client => Ok(ExitCode::from(UNDECIDED)),
+        Ok(Ended::TimedOut) if is_client => {
+            // The narration has its own last sentence.
+            if !is_watched() {
+                warn(format_args!(
+                    "{name} has not finished within its --timeout; next: check that the other nodes are running"
+                ));
+            }
+            Ok(ExitCode::from(UNDECIDED))
+        }
         Ok(_) => Ok(ExitCode::SUCCESS),
         Err(NodeError::Broken(violation)) => {
             print_error(format_args!("{name}: {violation}"));
             Ok(ExitCode::from(INVARIANT_VIOLATED))
         }
+        Err(NodeError::Io(error)) => Err(error).context(name.to_string()),
         Err(error) => bail!("{name}: {error}"),
     }
 }

@@ -1,5 +1,6 @@
 //! The flags of the `run` command.
 
+use super::duration_flag::whole_millis;
 use crate::local::run::kubernetes::{Resources, Target};
 use crate::local::wire::transport::TransportKind;
 use simnet_core::WorldKind;
@@ -33,8 +34,8 @@ pub(crate) struct Arguments {
     /// simulator, it sets the maximum message size
     #[arg(long)]
     pub transport: Option<TransportKind>,
-    /// With real sockets: delay each message by a random time of up to this many milliseconds
-    #[arg(short, long, default_value_t = 0, value_name = "MS")]
+    /// With real sockets: delay each message by a random time of up to this many milliseconds, such as 50 or 2s
+    #[arg(short, long, default_value_t = 0, value_name = "MS", value_parser = whole_millis::<u64>(..))]
     pub delay: u64,
     /// With real sockets: repeat the run with consecutive seeds, and exit with the highest status
     #[arg(short, long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]

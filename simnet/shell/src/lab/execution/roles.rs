@@ -11,7 +11,7 @@ use crate::lab::protocol::bounds::Bounds;
 use crate::lab::protocol::progress::{Folds, Progress};
 use crate::lab::protocol::setup::{Outputs, Setup};
 use crate::lab::protocol::test_case::TestCase;
-use crate::local::process::child::{Ended, play_reporting_leadership, serve_member};
+use crate::local::process::child::{Ended, play_reporting_leadership, serve_narrated};
 use crate::local::process::cluster::Membership;
 use crate::local::process::node::{NodeError, Options};
 use crate::local::process::peers::Host;
@@ -339,6 +339,6 @@ impl<S: Setup> Roles for Typed<S> {
             membership = membership.with_initial_members(count);
         }
         let process = self.0.cluster().build(options.me)?;
-        Some(serve_member(process, options.clone(), membership, hosts, open, done, within))
+        Some(serve_narrated(process, options.clone(), membership, hosts, open, done, within))
     }
 }

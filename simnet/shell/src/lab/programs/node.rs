@@ -2,8 +2,9 @@
 
 use super::{Client, Programs, names, print_json};
 use crate::lab::commands::custom_commands::block_on;
+use crate::lab::commands::{duration_flag, waiting};
 use crate::lab::experiment;
-use crate::local::process::child::Signals;
+use crate::local::process::child::{Signals, is_watched};
 use crate::local::process::control::{FromNode, ToNode};
 use crate::local::process::node::Options;
 use crate::local::process::peers::{Host, PeerList};
@@ -11,9 +12,8 @@ use crate::local::process::{dns, todo};
 use anyhow::{Context, Result, bail, ensure};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use simnet_core::delay::Micros;
 use simnet_core::report::{INTERRUPTED, INVARIANT_VIOLATED};
-use simnet_core::text::warn;
+use simnet_core::text::{plural, warn};
 use std::future::pending;
 use std::io::{self, BufRead};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -38,8 +38,8 @@ pub struct Arguments {
     #[arg(long, value_name = "JSON")]
     roles: Option<String>,
     /// The timeout for each wait on another node
-    #[arg(long, default_value = "60s")]
-    timeout: Micros,
+    #[arg(long, default_value = "60s", value_parser = duration_flag::seconds)]
+    timeout: Duration,
     /// Internal: the options passed by `run`
     #[arg(long, hide = true)]
     options: Option<Options>,
@@ -57,7 +57,7 @@ pub(super) fn node<P: Programs>(arguments: &Arguments) -> Result<ExitCode> {
     let roles = P::read(arguments.experiment.as_deref())?.roles;
     let roles = experiment::with_changes(roles, arguments.roles.as_deref())?;
     roles.check().map_err(anyhow::Error::msg)?;
-    let timeout = arguments.timeout.into();
+    let timeout = arguments.timeout;
 
     if let Some(options) = &arguments.options {
         todo::report_to_parent();
@@ -97,17 +97,33 @@ async fn run_manually<P: Programs>(
         let listen = host.address().unwrap_or((Ipv4Addr::UNSPECIFIED, host.port).into());
         let (mut server, endpoint) = roles.bind(&format!("tcp://{listen}"), timeout).await?;
         warn(format_args!("{name} listens on {endpoint}"));
-        roles.serve(&mut server, timeout).await?;
+        let clients = roles.clients().join(" ");
+        let wait = format!(
+            "{clients} to subscribe and to receive everything; next: start each with `node NAME`, unless it is running"
+        );
+        waiting::explain(wait, roles.serve(&mut server, timeout)).await?;
         warn(format_args!("{name} has sent everything; press Ctrl-C once the other nodes have finished"));
         return pending().await;
     }
 
-    wait_until_resolvable(host, timeout).await?;
-    let observed = roles.observe(&format!("tcp://{host}"), timeout).await?;
+    let observe = async {
+        wait_until_resolvable(host, timeout).await?;
+        roles.observe(&format!("tcp://{host}"), timeout).await
+    };
+    let clients = roles.clients().join(" ");
+    let wait = format!(
+        "the last message of {} at {host}, which sends once these nodes are running: {clients}",
+        P::SERVER
+    );
+    let observed = waiting::explain(wait, observe).await?;
     let summary = roles.summarize(&[Client { name: name.into(), path: None, observed }]);
     print_json(&json!({ "output": summary.outcome }), true)?;
     for violation in &summary.violations {
         warn(violation);
+    }
+    if is_watched() {
+        let messages = plural(summary.arrivals.len(), "message");
+        warn(format_args!("{name} has finished, after receiving {messages} from {}.", P::SERVER));
     }
     Ok(ExitCode::from(if summary.violations.is_empty() { 0 } else { INVARIANT_VIOLATED }))
 }

@@ -487,7 +487,7 @@ impl<M: Medium> FileStorage<M> {
     /// Postpones a failed compaction until the journal has grown by at least 25%.
     fn postpone_compaction(&mut self, error: &StorageError) {
         self.compact_at = self.length + (self.length / 4).max(self.compact_from);
-        simnet_core::text::warn(format_args!(
+        crate::local::console::warn(format_args!(
             "{error}; keeping the old journal, and retrying the compaction later"
         ));
     }

@@ -7,20 +7,23 @@ use super::node::{NodeError, Notification, Options, run_with_hosts};
 use super::node_core::{LeaderWatch, NodeCore, TypedCore};
 use super::peers::{Host, resolve_hosts};
 use crate::local::clients::gateway::Gateway;
+use crate::local::console::{self, warn};
 use crate::local::or_never;
 use crate::local::wire::transport::Bound;
 use serde::Serialize;
-use simnet_core::text::warn;
 use simnet_core::trace::line;
 use simnet_core::{Cluster, Observe};
 use std::cell::Cell;
 use std::future::pending;
-use std::io::{self, BufRead, Write};
+use std::io::{self, BufRead, IsTerminal};
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::time::Duration;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::time::sleep;
+
+/// How long a node that was asked to stop waits for its terminal to accept the last lines.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How a node learns the addresses of its peers.
 #[derive(Clone, Debug)]
@@ -41,6 +44,26 @@ pub enum Ended {
     Told,
     /// The time limit expired.
     TimedOut,
+}
+
+impl Ended {
+    /// Returns the phrase that follows the node's name in the last sentence of its narration.
+    fn phrase(self) -> &'static str {
+        match self {
+            Ended::Done => "has finished",
+            Ended::Told => "was stopped",
+            Ended::TimedOut => "has reached its --timeout",
+        }
+    }
+}
+
+/// What a node reports in addition to its outputs.
+enum Reporting<P> {
+    Nothing,
+    /// The changes of its leadership, to the parent process.
+    Leadership(LeaderWatch<P>),
+    /// Its messages, to a person. A node with a gateway is a service, and stays quiet nevertheless.
+    Narration,
 }
 
 /// Runs one node of a [`LiveRun`](crate::local::live_run::LiveRun) until the driver (the parent process that
@@ -87,10 +110,15 @@ pub(crate) fn play_reporting_leadership<P: Observe>(
             return Err(io::Error::other(problem).into());
         }
     };
-    // Ignore errors, because stdout may have been closed.
-    let leader_watch = term_of.map(|term_of| LeaderWatch::new(term_of, |change| _ = send_to_parent(&change)));
+    let reporting = match term_of {
+        // Ignore errors, because stdout may have been closed.
+        Some(term_of) => {
+            Reporting::Leadership(LeaderWatch::new(term_of, |change| _ = send_to_parent(&change)))
+        }
+        None => Reporting::Nothing,
+    };
     let open = Box::pin(async { open().await });
-    run_node(process, options, None, open, &mut |_| false, None, leader_watch).map(drop)
+    run_node(process, options, None, open, &mut |_| false, None, reporting).map(drop)
 }
 
 /// Runs a node until `done` accepts an output, the time limit `within` expires, or a shutdown is requested by
@@ -111,7 +139,15 @@ pub fn serve<P: Observe>(
         }
         Peers::FromParent => None,
     };
-    run_node(process, options, configured, Box::pin(async { Ok(None) }), &mut done, within, None)
+    run_node(
+        process,
+        options,
+        configured,
+        Box::pin(async { Ok(None) }),
+        &mut done,
+        within,
+        Reporting::Nothing,
+    )
 }
 
 /// Runs one node of a cluster that spans several hosts, with the same stop conditions as [`serve`].
@@ -150,7 +186,37 @@ pub fn serve_member<P: Observe>(
     within: Option<Duration>,
 ) -> Result<Ended, NodeError> {
     let configured = StaticAddresses { listen, fixed: &[], hosts, membership: Some(membership) };
-    run_node(process, options, Some(configured), Box::pin(async { open().await }), &mut done, within, None)
+    run_node(
+        process,
+        options,
+        Some(configured),
+        Box::pin(async { open().await }),
+        &mut done,
+        within,
+        Reporting::Nothing,
+    )
+}
+
+/// Returns whether a person watches this program, which is assumed if stdout and stderr are both terminals.
+pub(crate) fn is_watched() -> bool {
+    io::stdout().is_terminal() && io::stderr().is_terminal()
+}
+
+/// Runs one node like [`serve_member`]. If a person watches it, it prints its [narration](super::narration) to stderr.
+#[cfg_attr(not(feature = "lab"), allow(dead_code))]
+pub(crate) fn serve_narrated<P: Observe>(
+    process: P,
+    options: Options,
+    membership: Membership,
+    (listen, hosts): (SocketAddr, &[Host]),
+    open: impl AsyncFnOnce() -> io::Result<Option<Gateway<P::Message>>>,
+    mut done: impl FnMut(&P::Output) -> bool,
+    within: Option<Duration>,
+) -> Result<Ended, NodeError> {
+    let configured = StaticAddresses { listen, fixed: &[], hosts, membership: Some(membership) };
+    let open = Box::pin(async { open().await });
+    let reporting = if is_watched() { Reporting::Narration } else { Reporting::Nothing };
+    run_node(process, options, Some(configured), open, &mut done, within, reporting)
 }
 
 /// The addresses for a node that has no parent process: its own, and those of all nodes, either `fixed` or as
@@ -172,7 +238,7 @@ fn run_node<P: Observe>(
     open: LocalFuture<'_, io::Result<Option<Gateway<P::Message>>>>,
     done: &mut dyn FnMut(&P::Output) -> bool,
     within: Option<Duration>,
-    leader_watch: Option<LeaderWatch<P>>,
+    reporting: Reporting<P>,
 ) -> Result<Ended, NodeError> {
     let finished = Notify::new();
     let notify = |notification: Notification<'_, P::Output>| {
@@ -189,7 +255,17 @@ fn run_node<P: Observe>(
         };
     };
     let open = async {
-        let core = TypedCore::new(process, open.await?, notify).with_leader_watch(leader_watch);
+        let gateway = open.await?;
+        let is_service = gateway.is_some();
+        let core = TypedCore::new(process, gateway, notify);
+        let core = match reporting {
+            Reporting::Leadership(watch) => core.with_leader_watch(watch),
+            Reporting::Narration if !is_service => {
+                console::start()?;
+                core.with_narration()
+            }
+            Reporting::Narration | Reporting::Nothing => core,
+        };
         Ok(Box::new(core) as Box<dyn NodeCore>)
     };
     run_to_completion(options, configured, Box::pin(open), &finished, within)
@@ -251,18 +327,34 @@ fn run_to_completion<'a>(
         let network = (bound, addresses, hosts);
         let report = run_with_hosts(&mut *inner, options, membership, network, driver, stop).await?;
         let _ = send_to_parent(&FromNode::Done(report.wire));
+        if let Some(sentence) = inner.conclude(reason.get().phrase()) {
+            warn(sentence);
+        }
         drop(address_book);
         Ok(reason.get())
     });
+    if console::is_started() {
+        let limit = if matches!(ended, Ok(Ended::Told)) { Some(FLUSH_TIMEOUT) } else { None };
+        runtime.block_on(flush_console(limit))?;
+    }
     // A pending task, such as a DNS lookup, must not keep the process alive.
     runtime.shutdown_background();
     ended
 }
 
+/// Waits until the terminal has accepted all lines, `limit` has expired, or a signal arrives.
+async fn flush_console(limit: Option<Duration>) -> io::Result<()> {
+    let mut signals = Signals::listen()?;
+    tokio::select! {
+        _ = tokio::task::spawn_blocking(console::flush) => {}
+        () = or_never(limit.map(sleep)) => {}
+        () = signals.arrive() => {}
+    }
+    Ok(())
+}
+
 fn send_to_parent(what: &impl Serialize) -> io::Result<()> {
-    let mut out = io::stdout().lock();
-    out.write_all(line(what).as_bytes())?;
-    out.flush()
+    console::print(line(what))
 }
 
 /// Reads the parent's messages from stdin, on a separate thread because such a read cannot be canceled.

@@ -5,6 +5,7 @@
 //! (unless [recording is off](Engine::without_events)). The enclosing [`node`](super::node) does both, with
 //! real sockets and files.
 
+use super::narration::{Direction, Exchange};
 use super::outbox::Dropped;
 use super::timers::TimerQueue;
 use crate::local::wire::frame::Envelope;
@@ -18,7 +19,7 @@ use simnet_core::random::{Purpose, Random};
 use simnet_core::record::{Detail, body_of};
 use simnet_core::storage::{BackgroundCheckpoint, Contents, Write};
 use simnet_core::trace::{self, Event, Kind, Name};
-use simnet_core::{NodeId, Tally, Time};
+use simnet_core::{Names, NodeId, Tally, Time};
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -75,6 +76,8 @@ pub struct Engine<P: Process> {
     /// Outgoing messages for external clients, which the gateway has not taken yet.
     foreign: Vec<P::Message>,
     events: Vec<Event>,
+    /// The messages that have not been narrated yet, or `None` if the node has no narration.
+    exchanges: Option<Vec<Exchange>>,
 }
 
 impl<P: Process> Engine<P> {
@@ -116,6 +119,7 @@ impl<P: Process> Engine<P> {
             actions: Vec::new(),
             foreign: Vec::new(),
             events: Vec::new(),
+            exchanges: None,
             identity,
         }
     }
@@ -152,6 +156,12 @@ impl<P: Process> Engine<P> {
         self.is_recording = false;
         self.view = None;
         self.clock.fill(0);
+        self
+    }
+
+    /// Collects the node's messages for [`Engine::take_exchanges`].
+    pub(super) fn with_exchanges(mut self) -> Self {
+        self.exchanges = Some(Vec::new());
         self
     }
 
@@ -216,6 +226,9 @@ impl<P: Process> Engine<P> {
     fn deliver(&mut self, from: NodeId, id: u64, message: P::Message, now_us: u64) -> Result<(), Violation> {
         self.record(now_us, Kind::Deliver, Detail::message(from, id, message.name()));
         self.tally.delivered += 1;
+        if let Some(exchanges) = &mut self.exchanges {
+            exchanges.push(Exchange::new(Direction::Received, from, &message));
+        }
         self.handle(now_us, Box::new(move |process, ctx| process.receive(from, message, ctx)))
     }
 
@@ -281,6 +294,19 @@ impl<P: Process> Engine<P> {
     /// Takes the trace events, which must be recorded before any action is executed.
     pub fn take_events(&mut self) -> Vec<Event> {
         std::mem::take(&mut self.events)
+    }
+
+    /// Takes the messages that the node has sent and received.
+    pub(super) fn take_exchanges(&mut self) -> Vec<Exchange> {
+        self.exchanges.as_mut().map(std::mem::take).unwrap_or_default()
+    }
+
+    /// Describes what the process is waiting for.
+    pub(super) fn waits_for(&self) -> Option<String>
+    where
+        P: Observe,
+    {
+        self.process.waits_for(&Names::from_list(&self.names))
     }
 
     /// Returns the counts of messages and bytes so far.
@@ -366,6 +392,9 @@ impl<P: Process> Engine<P> {
         assert!(to.index() < nodes, "sent {message:?} to {to}, but the cluster has {nodes} nodes");
         let id = self.record_send(self.identity.me, to, &message, now_us);
         let name = message.name();
+        if let Some(exchanges) = &mut self.exchanges {
+            exchanges.push(Exchange::new(Direction::Sent, to, &message));
+        }
         if Some(to) == self.gateway {
             self.record_of(to, now_us, Kind::Deliver, Detail::message(self.identity.me, id, name));
             // Count 0 bytes, because the gateway encodes the message in the external protocol.
@@ -383,7 +412,7 @@ impl<P: Process> Engine<P> {
 
         if bytes.len() > self.longest_message {
             let (expected, got) = too_long(name, bytes.len(), self.longest_message);
-            simnet_core::text::warn(format_args!(
+            crate::local::console::warn(format_args!(
                 "{}: dropped a message to {}: {got}, but this transport carries {expected}",
                 self.names[self.identity.me.index()],
                 self.names[to.index()]

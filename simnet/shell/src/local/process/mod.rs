@@ -7,6 +7,7 @@ pub(crate) mod dns;
 pub mod embedded;
 pub mod engine;
 pub(super) mod fault_rules;
+mod narration;
 pub mod node;
 mod node_core;
 mod node_disk;

@@ -6,9 +6,11 @@
 
 use super::control::LeaderChange;
 use super::engine::{Action, Engine};
+use super::narration::Narrator;
 use super::node::{Notification, Options};
 use super::outbox::Dropped;
 use crate::local::clients::gateway::Gateway;
+use crate::local::console;
 use crate::local::wire::frame::Envelope;
 use crate::local::wire::transport::Identity;
 use simnet_core::monitor::Violation;
@@ -44,6 +46,9 @@ pub(super) trait NodeCore {
     fn notify_halted(&mut self);
     /// Returns the name of the message in an envelope of this node.
     fn message_name(&self, envelope: &Envelope) -> &'static str;
+    /// Prints the rest of the narration, and returns its last sentence, in which `reason` is a phrase such as "was
+    /// stopped". Returns `None` if the node has no narration.
+    fn conclude(&mut self, reason: &str) -> Option<String>;
     /// Starts the process, and returns its [current members](Observe::current_members).
     fn start(&mut self, written: u64, now_us: u64) -> Result<Option<Vec<NodeId>>, Violation>;
     fn receive(&mut self, envelope: &Envelope, now_us: u64) -> Result<Result<(), String>, Violation>;
@@ -67,6 +72,9 @@ pub(super) struct TypedCore<P: Observe, T> {
     requests: Vec<P::Message>,
     notify: T,
     leader_watch: Option<LeaderWatch<P>>,
+    /// Whether `open` creates the `narrator`.
+    is_narrated: bool,
+    narrator: Option<Narrator>,
 }
 
 /// Reports when a process begins or ends a term as leader.
@@ -101,15 +109,40 @@ impl<P: Observe, T: FnMut(Notification<'_, P::Output>)> TypedCore<P, T> {
             requests: Vec::new(),
             notify,
             leader_watch: None,
+            is_narrated: false,
+            narrator: None,
         }
     }
 
-    pub fn with_leader_watch(self, leader_watch: Option<LeaderWatch<P>>) -> Self {
-        TypedCore { leader_watch, ..self }
+    pub fn with_leader_watch(self, watch: LeaderWatch<P>) -> Self {
+        TypedCore { leader_watch: Some(watch), ..self }
+    }
+
+    pub fn with_narration(self) -> Self {
+        TypedCore { is_narrated: true, ..self }
+    }
+
+    /// Lets the engine handle an event, and narrates it, even if the handler has failed.
+    fn step<R>(&mut self, now_us: u64, handle: impl FnOnce(&mut Engine<P>) -> R) -> R {
+        let result = handle(self.engine());
+        if let (Some(narrator), Some(engine)) = (&mut self.narrator, &mut self.engine) {
+            narrator.record(engine.take_exchanges(), now_us);
+            if narrator.next_tick_us().is_some_and(|tick_us| tick_us <= now_us) {
+                narrator.tick(engine.waits_for(), now_us);
+            }
+            print_lines(narrator);
+        }
+        result
     }
 
     fn engine(&mut self) -> &mut Engine<P> {
         self.engine.as_mut().expect("a node opens its engine first")
+    }
+}
+
+fn print_lines(narrator: &mut Narrator) {
+    for line in narrator.take_lines() {
+        console::narrate(line);
     }
 }
 
@@ -131,6 +164,10 @@ impl<P: Observe, T: FnMut(Notification<'_, P::Output>)> NodeCore for TypedCore<P
         }
         if let Some(gateway) = &self.gateway {
             engine = engine.with_gateway(gateway.node());
+        }
+        if self.is_narrated {
+            engine = engine.with_exchanges();
+            self.narrator = Some(Narrator::new(options.me, options.names.clone(), identity.life));
         }
         self.engine = Some(engine);
     }
@@ -193,24 +230,32 @@ impl<P: Observe, T: FnMut(Notification<'_, P::Output>)> NodeCore for TypedCore<P
     }
 
     fn start(&mut self, written: u64, now_us: u64) -> Result<Option<Vec<NodeId>>, Violation> {
-        self.engine().start(written, now_us)?;
+        self.step(now_us, |engine| engine.start(written, now_us))?;
         Ok(self.engine().process().current_members())
     }
 
     fn receive(&mut self, envelope: &Envelope, now_us: u64) -> Result<Result<(), String>, Violation> {
-        self.engine().receive(envelope, now_us)
+        self.step(now_us, |engine| engine.receive(envelope, now_us))
     }
 
     fn wake(&mut self, now_us: u64) -> Result<(), Violation> {
-        self.engine().wake(now_us)
+        self.step(now_us, |engine| engine.wake(now_us))
     }
 
     fn wakes_at(&mut self) -> Option<u64> {
-        self.engine().wakes_at()
+        let tick_us = self.narrator.as_ref().and_then(Narrator::next_tick_us);
+        [self.engine().wakes_at(), tick_us].into_iter().flatten().min()
+    }
+
+    fn conclude(&mut self, reason: &str) -> Option<String> {
+        let mut narrator = self.narrator.take()?;
+        let sentence = narrator.conclude(reason, self.engine().waits_for());
+        print_lines(&mut narrator);
+        Some(sentence)
     }
 
     fn synced(&mut self, now_us: u64) {
-        self.engine().synced(now_us);
+        self.step(now_us, |engine| engine.synced(now_us));
     }
 
     fn message_name(&self, envelope: &Envelope) -> &'static str {

@@ -1,10 +1,11 @@
 //! A node's storage as its event loop uses it: a commit that may be slow runs on another thread.
 
 use super::node::{NodeError, Options};
+use crate::local::console::warn;
 use crate::local::disk::folder::Folder;
 use crate::local::disk::storage::{FileStorage, Opened, SharedStorage, StorageError};
 use simnet_core::storage::{BackgroundCheckpoint, Write};
-use simnet_core::text::{plural, warn};
+use simnet_core::text::plural;
 use std::future::pending;
 use std::time::Duration;
 use tokio::task::JoinHandle;

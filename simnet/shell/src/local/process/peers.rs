@@ -79,7 +79,7 @@ impl PeerList {
         let list = Self::from_argument(argument)?;
         // This is no error, because two clients can use one address in turn.
         if let Some((first, second, host)) = list.shared_address() {
-            simnet_core::text::warn(format_args!(
+            crate::local::console::warn(format_args!(
                 "warning: {first} and {second} both have the address {host}, so they cannot run at the same time; \
                  next: give each node its own port"
             ));

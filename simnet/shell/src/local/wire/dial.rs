@@ -15,6 +15,7 @@ use super::transport::{
     address_changed, address_of,
 };
 use super::zmtp::{self, Part, Reader};
+use crate::local::console;
 use simnet_core::NodeId;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
@@ -56,6 +57,8 @@ impl Dialer {
     /// changes.
     async fn connect(&mut self) -> (Connection, SocketAddr) {
         let mut pause = FIRST_PAUSE;
+        let started = time::Instant::now();
+        let mut is_reported = false;
         loop {
             let address = address_of(self.peer, &mut self.addresses).await;
             tokio::select! {
@@ -63,6 +66,11 @@ impl Dialer {
                     return (connection, address);
                 },
                 () = address_changed(self.peer, address, &mut self.addresses) => continue,
+            }
+            if !is_reported && started.elapsed() >= LONGEST_PAUSE {
+                is_reported = true;
+                let peer = self.counts.node(self.peer);
+                console::narrate(format_args!("cannot connect to {peer} yet; is it running?"));
             }
             tokio::select! {
                 () = time::sleep(pause) => {}

@@ -6,12 +6,12 @@
 //! fails or is abandoned loses nothing.
 
 use super::{FileStorage, StorageError, compacted};
+use crate::local::console::warn;
 use crate::local::disk::disk_space::make_space_for_compaction;
 use crate::local::disk::folder::Folder;
 use crate::local::disk::journal::{self, Tag};
 use crate::local::disk::preallocated_file::PreallocatedFile;
 use simnet_core::storage::{BackgroundCheckpoint, Write};
-use simnet_core::text::warn;
 use std::borrow::Cow;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};

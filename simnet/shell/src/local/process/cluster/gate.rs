@@ -9,6 +9,7 @@
 use super::Membership;
 use super::identity::{Claim, Identity};
 use super::record::{self, Record};
+use crate::local::console::warn;
 use crate::local::process::engine::IDS_PER_MICROSECOND;
 use crate::local::process::node::NodeError;
 use crate::local::wire::frame::Envelope;
@@ -18,7 +19,6 @@ use simnet_core::NodeId;
 use simnet_core::monitor::Violation;
 use simnet_core::panics::quietly;
 use simnet_core::storage::{Contents, Write};
-use simnet_core::text::warn;
 use simnet_core::trace::Name;
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{BuildHasher, RandomState};

@@ -1,0 +1,212 @@
+//! The **narration** of a manually started node: the lines that show a person what it does. This module decides on
+//! the lines, and performs no I/O.
+
+mod exchange;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use exchange::{Direction, Exchange};
+
+use simnet_core::NodeId;
+use simnet_core::text::{plural, truncate};
+use simnet_core::trace::Name;
+use std::collections::BTreeMap;
+
+/// The interval between two ticks, in microseconds. Summaries and waits are printed at a tick.
+const TICK_US: u64 = 1_000_000;
+/// A type of message becomes a **flood** if it needs more lines than this between two ticks. It is then only counted.
+const MAX_LINES_PER_TYPE: u64 = 20;
+/// A flood ends if it would have needed at most this many lines between two ticks.
+const CALM_LINES_PER_TYPE: u64 = 5;
+/// A message is a repetition if an equal one occurred at most this many microseconds ago.
+const REPETITION_US: u64 = 3_000_000;
+/// While nothing new happens, the interval between two reports of repetitions doubles up to this many microseconds.
+const MAX_REPORT_INTERVAL_US: u64 = 64_000_000;
+/// The maximum number of different messages whose repetitions are recognized.
+const MAX_RECENT: usize = 256;
+/// The maximum length of the description of a wait, in characters.
+const MAX_WAIT_CHARS: usize = 200;
+
+/// Turns the messages of one node into lines. All times are in microseconds.
+pub(crate) struct Narrator {
+    me: NodeId,
+    names: Vec<Name>,
+    started_us: u64,
+    now_us: u64,
+    /// `None` while there is nothing left to report.
+    tick_us: Option<u64>,
+    recent: Vec<Recent>,
+    /// When repetitions were last reported.
+    reported_us: u64,
+    report_interval_us: u64,
+    traffic: BTreeMap<&'static str, Traffic>,
+    /// What the node was waiting for at the last tick.
+    wait: Option<String>,
+    sent: u64,
+    received: u64,
+    lines: Vec<String>,
+}
+
+/// A message that has been shown.
+struct Recent {
+    exchange: Exchange,
+    last_us: u64,
+    /// The number of repetitions that have not been reported yet.
+    repetitions: u64,
+}
+
+/// The messages of one type since the last tick, without repetitions.
+#[derive(Default)]
+struct Traffic {
+    lines: u64,
+    is_flood: bool,
+    omitted: u64,
+}
+
+impl Narrator {
+    pub fn new(me: NodeId, names: Vec<Name>, now_us: u64) -> Self {
+        Narrator {
+            me,
+            names,
+            started_us: now_us,
+            now_us,
+            tick_us: Some(now_us + TICK_US),
+            recent: Vec::new(),
+            reported_us: now_us,
+            report_interval_us: TICK_US,
+            traffic: BTreeMap::new(),
+            wait: None,
+            sent: 0,
+            received: 0,
+            lines: Vec::new(),
+        }
+    }
+
+    /// Records an event of the node, with the messages that it has received and sent in it.
+    pub fn record(&mut self, exchanges: Vec<Exchange>, now_us: u64) {
+        self.now_us = now_us;
+        self.tick_us.get_or_insert(now_us + TICK_US);
+        let mut exchanges = exchanges.into_iter().peekable();
+        while let Some(mut exchange) = exchanges.next() {
+            while let Some(next) = exchanges.next_if(|next| exchange.is_continued_by(next)) {
+                exchange.peers.extend(next.peers);
+            }
+            self.show_or_count(exchange);
+        }
+    }
+
+    fn show_or_count(&mut self, exchange: Exchange) {
+        let messages = exchange.peers.len() as u64;
+        match exchange.direction {
+            Direction::Sent => self.sent += messages,
+            Direction::Received => self.received += messages,
+        }
+
+        if let Some(recent) = self.recent.iter_mut().find(|recent| recent.exchange == exchange) {
+            recent.repetitions += 1;
+            recent.last_us = self.now_us;
+            return;
+        }
+
+        let traffic = self.traffic.entry(exchange.name).or_default();
+        traffic.lines += 1;
+        if traffic.is_flood || traffic.lines > MAX_LINES_PER_TYPE {
+            traffic.is_flood = true;
+            traffic.omitted += messages;
+            return;
+        }
+
+        if self.now_us >= self.reported_us + TICK_US {
+            self.report_repetitions();
+        }
+        self.report_interval_us = TICK_US;
+        self.add_line(&exchange.describe(self.me, &self.names));
+        if self.recent.len() < MAX_RECENT {
+            self.recent.push(Recent { exchange, last_us: self.now_us, repetitions: 0 });
+        }
+    }
+
+    /// Returns when to call [`tick`](Self::tick) next.
+    pub fn next_tick_us(&self) -> Option<u64> {
+        self.tick_us
+    }
+
+    /// Reports what has only been counted so far, and the node's `wait` if that has changed.
+    pub fn tick(&mut self, wait: Option<String>, now_us: u64) {
+        self.now_us = now_us;
+        let is_over = |recent: &Recent| now_us > recent.last_us + REPETITION_US;
+        let has_last_count = self.recent.iter().any(|recent| recent.repetitions > 0 && is_over(recent));
+        if has_last_count || now_us >= self.reported_us + self.report_interval_us {
+            self.report_repetitions();
+            self.report_interval_us = MAX_REPORT_INTERVAL_US.min(2 * self.report_interval_us);
+        }
+        self.recent.retain(|recent| !is_over(recent));
+        self.report_floods();
+
+        if wait != self.wait
+            && let Some(wait) = &wait
+        {
+            self.add_line(&format!("{} waits for {}", self.name(), truncate(wait, MAX_WAIT_CHARS)));
+        }
+        self.wait = wait;
+
+        let is_idle = self.recent.is_empty() && self.traffic.is_empty();
+        self.tick_us = if is_idle { None } else { Some(now_us + TICK_US) };
+    }
+
+    /// Reports the remaining counts, and returns the last sentence. `reason` is a phrase such as "was stopped".
+    pub fn conclude(&mut self, reason: &str, wait: Option<String>) -> String {
+        self.report_repetitions();
+        self.report_floods();
+        let sent = plural(self.sent, "message");
+        let mut sentence =
+            format!("{} {reason}, after sending {sent} and receiving {}.", self.name(), self.received);
+        if let Some(wait) = wait {
+            sentence += &format!(" It was waiting for {}.", truncate(&wait, MAX_WAIT_CHARS));
+        }
+        sentence
+    }
+
+    /// Takes the lines that are ready to be printed.
+    pub fn take_lines(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.lines)
+    }
+
+    fn report_repetitions(&mut self) {
+        self.reported_us = self.now_us;
+        let mut reports = Vec::new();
+        for recent in &mut self.recent {
+            if recent.repetitions > 0 {
+                let times = plural(std::mem::take(&mut recent.repetitions), "more time");
+                reports.push(format!("{} ({times})", recent.exchange.describe(self.me, &self.names)));
+            }
+        }
+        for report in reports {
+            self.add_line(&report);
+        }
+    }
+
+    fn report_floods(&mut self) {
+        let mut counts = Vec::new();
+        for (name, traffic) in std::mem::take(&mut self.traffic) {
+            if traffic.omitted > 0 {
+                counts.push(format!("{} {name}", traffic.omitted));
+            }
+            if traffic.is_flood && traffic.lines > CALM_LINES_PER_TYPE {
+                self.traffic.insert(name, Traffic { is_flood: true, ..Traffic::default() });
+            }
+        }
+        if !counts.is_empty() {
+            self.add_line(&format!("… too many messages to show: {}", counts.join(", ")));
+        }
+    }
+
+    fn add_line(&mut self, text: &str) {
+        let ms = self.now_us.saturating_sub(self.started_us) / 1_000;
+        self.lines.push(format!("{:>3}.{:03} s  {text}", ms / 1_000, ms % 1_000));
+    }
+
+    fn name(&self) -> &str {
+        &self.names[self.me.index()]
+    }
+}

@@ -15,7 +15,7 @@ import shutil
 import socket
 import subprocess
 import time
-from typing import Any, Protocol
+from typing import Any, Dict, Protocol
 
 from mininet.link import Intf, Link
 
@@ -26,7 +26,7 @@ notes: set[str] = set()
 
 # A link of the network's JSON: `ends`, `delay_us`, `jitter_us`, `loss_ppm`, `bits_per_second` and, if its
 # queue is limited, `queue_packets`.
-Quality = dict[str, Any]
+Quality = Dict[str, Any]
 
 
 class EmulatedLink(Protocol):
@@ -65,7 +65,7 @@ def connect(link: Link, quality: Quality, directory: str) -> EmulatedLink:
     return Plain(link)
 
 
-@functools.cache
+@functools.lru_cache
 def has_netem() -> bool:
     """Returns whether the kernel supports netem."""
     probe = subprocess.run("tc qdisc add dev lo root netem delay 0ms".split(), capture_output=True)
@@ -250,7 +250,7 @@ class Cable:
             return reply.decode()
 
 
-@functools.cache
+@functools.lru_cache
 def may_be_realtime() -> bool:
     """Returns whether real-time scheduling, which keeps delays exact on a busy machine, is permitted."""
     return subprocess.run(["chrt", "-r", "1", "true"], capture_output=True).returncode == 0

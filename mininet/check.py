@@ -9,7 +9,7 @@ checked alone.
 A transcript is a code block marked `mininet`. Its first line starts Mininet, lines that begin with
 `mininet> ` are commands, and the other lines are the expected output. `…` matches any text, or any number of
 lines if it is alone on its line. The first line runs in private namespaces that have Docker's firewall
-policy. SHOW=1 prints the actual output.
+policy. SHOW=1 prints the actual output, and PAUSE=5 waits 5 s before each command, as a person would.
 
 A practical has its own build, so its transcripts run only with `--practical`, and then no others do.
 """
@@ -60,13 +60,14 @@ class Prompt:
 
     def read(self) -> str:
         """Returns the output up to the next prompt."""
-        text, deadline = "", time.monotonic() + TIMEOUT_S
+        received, text, deadline = b"", "", time.monotonic() + TIMEOUT_S
         while not text.endswith(PROMPT):
             ready, _, _ = select.select([self.terminal], [], [], max(0, deadline - time.monotonic()))
             if not ready:
                 raise TimeoutError(f"no prompt within {TIMEOUT_S} s after:\n{text}")
             try:
-                text += os.read(self.terminal, 4096).decode(errors="replace")
+                received += os.read(self.terminal, 4096)
+                text = received.decode(errors="replace")
             except OSError:
                 sys.exit(f"Mininet has exited:\n{text}")
         return clean(text[: -len(PROMPT)])
@@ -74,7 +75,7 @@ class Prompt:
     def run(self, command: str) -> str:
         """Types a command, and returns its output."""
         os.write(self.terminal, f"{command}\n".encode())
-        output = self.read().removeprefix(f"{command}\n")
+        output = re.sub(f"^{re.escape(command)}\n", "", self.read())
         if command.endswith("&"):
             self.wait_until_idle()
         return output
@@ -120,10 +121,11 @@ def state_and_parent(task: str) -> tuple[str, str]:
 
 
 def clean(text: str) -> str:
-    """Removes colors, overwritten progress lines and job numbers from terminal output."""
+    """Removes colors, overwritten progress lines, job numbers and notices of waits from terminal output."""
     text = re.sub("[^\\n]*\x1b\\[2K", "", text.replace("\r", ""))
     # A host's shell prints the number of a background job. Mininet hides it only if the timing is right.
     text = re.sub(r"(?m)^\[\d+\] \d+\n?", "", text)
+    text = re.sub(r"(?m)^still waiting for .*\n", "", text)
     return re.sub("\x1b\\[[0-9;]*m", "", text)
 
 
@@ -147,10 +149,10 @@ def transcripts(path: Path, practical: bool) -> Iterator[tuple[str, list[tuple[s
         steps: list[tuple[str, list[str]]] = []
         for line in lines:
             if line.startswith(PROMPT):
-                steps.append((line.removeprefix(PROMPT), []))
+                steps.append((line[len(PROMPT) :], []))
             else:
                 steps[-1][1].append(line)
-        yield first.removeprefix("$ ").removeprefix("sudo "), steps
+        yield re.sub(r"^(\$ )?(sudo )?", "", first), steps
 
 
 def pattern(expected: list[str]) -> str:
@@ -176,6 +178,7 @@ def main() -> None:
             try:
                 for command, expected in steps:
                     total += 1
+                    time.sleep(float(os.environ.get("PAUSE") or 0))
                     output = prompt.run(command)
                     if os.environ.get("SHOW"):
                         print(f"{PROMPT}{command}\n{output}", end="")

@@ -1,5 +1,7 @@
 """Runs the system commands that configure the network."""
 
+from __future__ import annotations
+
 import subprocess
 from typing import Any
 

@@ -1,6 +1,9 @@
 """Reads how many bytes each link has carried, and how many packets its queue has dropped."""
 
+from __future__ import annotations
+
 import json
+from typing import Dict
 
 from mininet.link import Intf
 from mininet.net import Mininet
@@ -9,7 +12,7 @@ import cable
 from commands import inside, run
 
 # The keys `bytes` and `drops` for each direction of each link, under names such as `s1>s2`.
-Counts = dict[str, dict[str, int]]
+Counts = Dict[str, Dict[str, int]]
 
 
 def read(net: Mininet) -> Counts:

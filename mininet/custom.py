@@ -127,7 +127,7 @@ def microseconds(value: object) -> int:
 
 def parts_per_million(value: object) -> int:
     """Parses a percentage, with or without `%`."""
-    text = str(value).removesuffix("%")
+    text = re.sub("%$", "", str(value))
     if not re.fullmatch(r"\d+\.?\d*(e-\d+)?|\.\d+", text) or float(text) > 100:
         raise ValueError(f"expected a percentage from 0 to 100, got `{value}`")
     return round(float(text) * 1e4)

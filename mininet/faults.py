@@ -1,5 +1,7 @@
 """Injects faults into a running network: links that are down, and cuts and loss between nodes."""
 
+from __future__ import annotations
+
 from collections.abc import Callable
 from typing import Any
 

@@ -1,5 +1,7 @@
 """Prepares a tree of switches for IP multicast between the nodes' hosts."""
 
+from __future__ import annotations
+
 from mininet.link import Intf
 from mininet.net import Mininet
 

@@ -1,5 +1,7 @@
 """Builds an experiment's network with Mininet's API, and verifies its connectivity and delays."""
 
+from __future__ import annotations
+
 import heapq
 import ipaddress
 import re

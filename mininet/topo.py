@@ -15,6 +15,9 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
+if __name__ == "__main__":
+    raise SystemExit(__doc__)
+
 from mininet.node import Node
 from mininet.nodelib import LinuxBridge
 from mininet.topo import Topo

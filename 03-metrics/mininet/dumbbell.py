@@ -1,4 +1,10 @@
-"""A dumbbell: the topology of the bufferbloat study in docs/experiments/bufferbloat.md."""
+"""A dumbbell: the topology of the bufferbloat study in docs/experiments/bufferbloat.md.
+
+    sudo mininet/prompt.py 03-metrics/mininet/dumbbell.py
+"""
+
+if __name__ == "__main__":
+    raise SystemExit(f"This file only defines a topology. Use it from the workspace root.\n\n{__doc__}")
 
 from mininet.topo import Topo
 

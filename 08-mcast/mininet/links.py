@@ -7,6 +7,8 @@ Build the programs of labs 01 and 08 with `cargo build --release` first. Each ar
 subscribers. `mcast links` computes the same comparison in the simulation.
 """
 
+from __future__ import annotations
+
 import glob
 import runpy
 import shutil

@@ -10,6 +10,9 @@ import runpy
 from pathlib import Path
 from typing import Any
 
+if __name__ == "__main__":
+    raise SystemExit(f"This file only defines a topology. Use it from the workspace root.\n\n{__doc__}")
+
 from mininet.node import Host
 from mininet.topo import Topo
 

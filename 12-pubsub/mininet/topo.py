@@ -9,6 +9,9 @@ import inspect
 import runpy
 from pathlib import Path
 
+if __name__ == "__main__":
+    raise SystemExit(f"This file only defines a topology. Use it from the workspace root.\n\n{__doc__}")
+
 from mininet.topo import Topo
 
 

@@ -6,6 +6,7 @@ use messages::link::node::{Node, View};
 use messages::link::receiver::Receiver;
 use messages::link::sender::Sender;
 use messages::link::setup::{RECEIVER, SENDER};
+use simnet::lab::duration_flag;
 use simnet::local::engine::{Action, Engine};
 use simnet::local::fault_injector::{FaultInjector, InjectedFaults, WireFaults};
 use simnet::local::frame::Envelope;
@@ -49,9 +50,9 @@ pub enum End {
         /// The address to listen on.
         #[arg(long, default_value = "127.0.0.1")]
         host: IpAddr,
-        /// Keep running for this many milliseconds after the last packet, in case the final acknowledgment
+        /// Keep running for this long (milliseconds, or with a unit) after the last packet, in case the final acknowledgment
         /// was lost.
-        #[arg(long, default_value_t = 1_500)]
+        #[arg(long, default_value_t = 1_500, value_name = "MS", value_parser = duration_flag::whole_millis::<u64>(..))]
         linger: u64,
         #[command(flatten)]
         network: Network,
@@ -80,9 +81,9 @@ pub struct Network {
     /// The random seed for the injected faults.
     #[arg(long, default_value_t = 7)]
     seed: u64,
-    /// Give up after this many seconds without progress.
-    #[arg(long, alias = "patience", default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..=3600))]
-    timeout: u64,
+    /// Give up after this long (seconds, or with a unit) without progress.
+    #[arg(long, alias = "patience", default_value = "30s", value_name = "SECONDS", value_parser = duration_flag::positive_seconds(3600))]
+    timeout: Duration,
 }
 
 /// Returns an address that a local sender can use, replacing a wildcard address with the loopback address.
@@ -211,7 +212,7 @@ impl Endpoint {
             peer,
             peer_id,
             injector: FaultInjector::new(network.seed, WireFaults { drop, duplicate, reorder }),
-            timeout: Duration::from_secs(network.timeout),
+            timeout: network.timeout,
             started_at: wall_clock(),
             last_packet_at: wall_clock(),
             last_progress_at: wall_clock(),
@@ -352,14 +353,14 @@ impl Endpoint {
 
     /// Describes why the transfer stalled, and suggests what to do next.
     fn stall_message(&self) -> String {
-        let seconds = self.timeout.as_secs();
+        let timeout = self.timeout;
         let peer_name = match self.peer {
             Some(peer) => peer.to_string(),
             None => "any sender".to_string(),
         };
         if self.last_packet_at + self.timeout > wall_clock() {
             return format!(
-                "packets arrive from {peer_name}, but the transfer has made no progress for {seconds} s; next: cargo course test 02 --part b"
+                "packets arrive from {peer_name}, but the transfer has made no progress for {timeout:?}; next: cargo course test 02 --part b"
             );
         }
         let next = if self.peer_id == RECEIVER {
@@ -367,7 +368,7 @@ impl Endpoint {
         } else {
             "start `messages link send` with the address above"
         };
-        format!("no packet has arrived from {peer_name} for {seconds} s; next: {next}")
+        format!("no packet has arrived from {peer_name} for {timeout:?}; next: {next}")
     }
 
     fn report(&self) {

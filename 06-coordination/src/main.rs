@@ -2,6 +2,7 @@
 
 use clap::Subcommand;
 use coordination::front::commands::{Barrier, Prompt, Session};
+use coordination::front::election::Elect;
 use coordination::front::serve::Serve;
 use std::process::ExitCode;
 
@@ -12,6 +13,7 @@ enum LabCommand {
     Shell(Prompt),
     Session(Session),
     Barrier(Barrier),
+    Elect(Elect),
 }
 
 pub(crate) fn main() -> ExitCode {
@@ -21,6 +23,7 @@ pub(crate) fn main() -> ExitCode {
             LabCommand::Shell(prompt) => prompt.run(),
             LabCommand::Session(session) => session.run(),
             LabCommand::Barrier(barrier) => barrier.run(),
+            LabCommand::Elect(elect) => elect.run().map(|()| false),
         }?;
         Ok(if succeeded { ExitCode::SUCCESS } else { ExitCode::FAILURE })
     })

@@ -12,16 +12,16 @@ use mcast::socket::{self, Role, Transmitted};
 use mcast::source::{Pace, Source};
 use mcast::stream::Parts;
 use mcast::{Node, Output};
-use simnet::lab::fresh_seed;
+use simnet::lab::{duration_flag, fresh_seed, waiting};
 use simnet::local::child::Signals;
 use simnet::local::gateway::Gateway;
 use simnet::local::node::{Notification, unix_us};
 use simnet::local::standalone::{Standalone, run_standalone};
 use simnet::report::{UNDECIDED, print_line, wall_clock};
 use simnet::text::warn;
-use simnet::{Cluster, NodeId};
+use simnet::{Cluster, NodeId, Tally};
 use std::cell::Cell;
-use std::io::{self, BufRead, Read, Write};
+use std::io::{self, BufRead, IsTerminal, Read, Write};
 use std::net::{SocketAddrV4, UdpSocket};
 use std::path::PathBuf;
 use std::pin::{Pin, pin};
@@ -59,8 +59,8 @@ struct Common {
     /// The maximum rate, in kilobits per second (ZMQ_RATE)
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(8..=80_000_000))]
     rate: u64,
-    /// How long a packet remains available for retransmission, in milliseconds (ZMQ_RECOVERY_IVL)
-    #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(1..=600_000))]
+    /// How long a packet remains available for retransmission, in milliseconds or with a unit (ZMQ_RECOVERY_IVL)
+    #[arg(long, default_value_t = 1_000, value_name = "MS", value_parser = duration_flag::whole_millis::<u64>(1..=600_000))]
     recovery: u64,
     /// Record a trace in this directory
     #[arg(long, value_name = "DIR")]
@@ -80,14 +80,14 @@ impl Common {
         u32::try_from(packets.clamp(1, 1 << 20)).expect("the value was clamped")
     }
 
-    /// Runs the node until the future `stop` completes.
+    /// Runs the node until the future `stop` completes, and returns the counts of the packets that it has sent.
     async fn run(
         &self,
         node: Node,
         gateway: Gateway<Packet>,
         notify: &mut dyn FnMut(Notification<'_, Output>),
         stop: Pin<&mut dyn Future<Output = ()>>,
-    ) -> anyhow::Result<()> {
+    ) -> anyhow::Result<Tally> {
         let name = if let Node::Source { .. } = node { "source" } else { "receiver" };
         let mut cluster = Cluster::new();
         cluster.node(name, move || node.clone());
@@ -103,8 +103,7 @@ impl Common {
             traces: self.trace.clone(),
             ..Standalone::default()
         };
-        run_standalone(&cluster, standalone, gateway, notify, stop).await?;
-        Ok(())
+        Ok(run_standalone(&cluster, standalone, gateway, notify, stop).await?.tally)
     }
 }
 
@@ -122,8 +121,8 @@ pub struct Publish {
     /// Send this topic as the first part of each message
     #[arg(long)]
     topic: Option<String>,
-    /// Keep answering NAKs for this many milliseconds after the last message
-    #[arg(long, default_value_t = 1_000)]
+    /// Keep answering NAKs for this long (milliseconds, or with a unit) after the last message
+    #[arg(long, default_value_t = 1_000, value_name = "MS", value_parser = duration_flag::whole_millis::<u64>(..))]
     linger: u64,
 }
 
@@ -137,9 +136,9 @@ pub struct Subscribe {
     /// Exit after this many messages
     #[arg(long)]
     messages: Option<u64>,
-    /// Exit after this many seconds, with status 3 if fewer than --messages have arrived
-    #[arg(long)]
-    timeout: Option<u64>,
+    /// Exit after this long (seconds, or with a unit), with status 3 if fewer than --messages have arrived
+    #[arg(long, value_name = "SECONDS", value_parser = duration_flag::seconds)]
+    timeout: Option<Duration>,
     /// Print only the number of messages and their rate
     #[arg(long)]
     count: bool,
@@ -172,6 +171,11 @@ impl Publish {
         let opened = socket::open_counting(Role::Source, interface, endpoint.group, NETWORK, counter);
         let (gateway, program, _) = opened.with_context(|| format!("{endpoint} cannot be opened"))?;
         warn(format_args!("publishing to {endpoint} from {interface}, session {tsi}"));
+        if self.messages.is_none() && io::stdin().is_terminal() {
+            warn(
+                "type one message per line, and end with Ctrl-D; --messages 100 sends numbered ones instead",
+            );
+        }
         if is_shared {
             warn(format_args!(
                 "another program also receives at {nak_address}; if it is a publisher, each NAK reaches only \
@@ -204,7 +208,8 @@ impl Publish {
             }
         };
         let node = Node::Source { source, work: Work::default(), sent: 0 };
-        self.common.run(node, gateway, &mut notify, pin!(stop)).await?;
+        let tally = self.common.run(node, gateway, &mut notify, pin!(stop)).await?;
+        report_repairs(&tally, "RDATA");
 
         let Some(result) = feed_result.take() else {
             warn("interrupted before all messages were sent");
@@ -253,6 +258,14 @@ impl Publish {
         read.with_context(|| {
             format!("cannot read line {} of the input; the earlier lines were sent", queued + 1)
         })
+    }
+}
+
+/// Prints how many packets of the type `name`, which only a loss causes, the node has sent, if any.
+fn report_repairs(tally: &Tally, name: &str) {
+    if let Some(count) = tally.by_name().get(name) {
+        let packets = simnet::text::plural(count.messages, &format!("{name} packet"));
+        warn(format_args!("repairs: sent {packets}"));
     }
 }
 
@@ -349,15 +362,16 @@ impl Subscribe {
 
         let (progress_tx, progress) = watch::channel(Progress::default());
         let first_delivery = Cell::new(None::<Duration>);
+        let has_message = Cell::new(false);
         let mut out = std::io::BufWriter::new(std::io::stdout());
-        let timeout = self.timeout.map(Duration::from_secs);
+        let timeout = self.timeout;
         let wanted = self.messages.unwrap_or(u64::MAX);
         let mut losses = Losses::default();
         let mut notify = |notification: Notification<'_, Output>| match notification {
             // The node can deliver more messages before it stops.
             _ if progress_tx.borrow().is_done(wanted) => {}
             Notification::Output(Output::Delivered { message, .. }) if self.matches_topic(message) => {
-                if first_delivery.get().is_none() {
+                if !has_message.replace(true) {
                     first_delivery.set(Some(wall_clock()));
                 }
                 let written = if self.count { Ok(()) } else { print(&mut out, message) };
@@ -383,7 +397,11 @@ impl Subscribe {
             }
         };
         let node = Node::Receiver(Receiver::new(vec![NETWORK], patience));
-        self.common.run(node, gateway, &mut notify, pin!(stop)).await?;
+        let wait =
+            format!("a message; next: start `mcast publish \"{endpoint}\"`, with the interface of its host");
+        let stop = waiting::explain_unless(&has_message, wait, stop);
+        let tally = self.common.run(node, gateway, &mut notify, pin!(stop)).await?;
+        report_repairs(&tally, "NAK");
 
         let Progress { count, error } = progress.borrow().clone();
         if self.count {

@@ -4,6 +4,8 @@ use super::options::{Listen, Timeout};
 use super::terminal::print_line;
 use anyhow::Result;
 use clap::Subcommand;
+use simnet::lab::waiting;
+use simnet::text::plural;
 use std::time::Duration;
 use zmq::joiner::at_once;
 use zmq::joiner::publisher::Publisher;
@@ -62,7 +64,9 @@ pub async fn joiner(role: Role) -> Result<()> {
         Role::Publisher { listen, subscribers, messages, timeout } => {
             let mut publisher = Publisher::bind(&listen.endpoint(PORT), timeout.into()).await?;
             print_line(&format!("listening on {}", publisher.endpoint));
-            publisher.wait_for(subscribers).await?;
+            let wait =
+                format!("{} (-n); next: start `zmq joiner subscriber`", plural(subscribers, "subscriber"));
+            waiting::explain(wait, publisher.wait_for(subscribers)).await?;
             print_line(&format!("{} joined", publisher.joined()));
             for number in 1..=messages {
                 publisher.publish(message(number)).await?;

@@ -8,16 +8,18 @@ use clap::{Args, Subcommand};
 use hdrhistogram::Histogram;
 use simnet::Random;
 use simnet::campaign::parse_seed;
+use simnet::lab::{duration_flag, waiting};
 use simnet::random::Purpose;
 use simnet::report::UNDECIDED;
-use simnet::text::{self, warn};
+use simnet::text::{self, plural, warn};
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::future::pending;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
+use tokio::sync::watch;
 use tokio::time::sleep;
 use zmq::middleware::application::{Publisher, State, Subscriber};
 use zmq::middleware::config::{Config, Dissemination};
@@ -103,16 +105,17 @@ pub enum Program {
 /// The flags that all four programs accept.
 #[derive(Args)]
 pub struct Common {
-    /// The configuration file; all programs must use the same strategies
-    #[arg(short, long, default_value = "config.ini")]
-    config: PathBuf,
+    /// The configuration file; all programs must use the same strategies [default: config.ini, or else
+    /// 01-zmq/config.ini]
+    #[arg(short, long)]
+    config: Option<PathBuf>,
     /// The log level: debug (10) prints each sample, info (20) each state, and warning (30), error (40) or
     /// critical (50) only errors
     #[arg(short, long, value_enum, ignore_case = true, hide_possible_values = true, default_value = "info")]
     loglevel: LogLevel,
-    /// Exit with status 3 if the run has not finished after this many seconds
-    #[arg(long, value_name = "SECONDS")]
-    within: Option<u64>,
+    /// Exit with status 3 if the run has not finished after this long (seconds, or with a unit)
+    #[arg(long, value_name = "SECONDS", value_parser = duration_flag::seconds)]
+    within: Option<Duration>,
 }
 
 /// The flags of publishers, subscribers and the broker.
@@ -125,8 +128,8 @@ pub struct ParticipantArgs {
     #[arg(long, value_parser = parse_seed, default_value = "7")]
     seed: u64,
     /// The timeout for connecting to a program that is not running yet
-    #[arg(long, alias = "patience", default_value_t = 5, value_name = "SECONDS")]
-    timeout: u64,
+    #[arg(long, alias = "patience", default_value = "5s", value_name = "SECONDS", value_parser = duration_flag::seconds)]
+    timeout: Duration,
     #[command(flatten)]
     common: Common,
 }
@@ -171,20 +174,35 @@ pub async fn middleware(program: Program) -> Result<ExitCode> {
 
 /// Reads the dissemination strategy from the configuration file.
 fn dissemination(common: &Common) -> Result<Dissemination> {
-    let path = common.config.display();
-    let text = text::read(&common.config)
-        .map_err(|why| anyhow::anyhow!("{why}; pass the path of config.ini with -c"))?;
+    let defaults = ["config.ini", "01-zmq/config.ini"].map(Path::new);
+    let file = match &common.config {
+        Some(given) => given.as_path(),
+        None => defaults.into_iter().find(|file| file.exists()).unwrap_or(defaults[0]),
+    };
+    let path = file.display();
+    let text =
+        text::read(file).map_err(|why| anyhow::anyhow!("{why}; pass the path of config.ini with -c"))?;
     Config::read(&text).map(|config| config.dissemination).map_err(|why| anyhow::anyhow!("{path}, {why}"))
 }
 
 async fn discovery(endpoint: &Endpoint, expected: Expected, common: &Common) -> Result<()> {
+    let broker = if expected.dissemination == Dissemination::Broker { ", the broker" } else { "" };
+    let wait = format!(
+        "{} (-P){broker} and {} (-S); next: start `zmq middleware publisher` and `zmq middleware subscriber -T 9`",
+        plural(expected.publishers, "publisher"),
+        plural(expected.subscribers, "subscriber")
+    );
     let (server, port) = DiscoveryServer::open(endpoint, expected).await?;
     print_line(&format!(
         "discovery listens on {}:{port}, dissemination {}",
         endpoint.address, expected.dissemination
     ));
-    let within = common.within.map(Duration::from_secs);
-    server.serve(within, |line| common.loglevel.info(&line)).await?;
+    let has_participant = Cell::new(false);
+    let serve = server.serve(common.within, |line| {
+        has_participant.set(true);
+        common.loglevel.info(&line);
+    });
+    waiting::explain_unless(&has_participant, wait, serve).await?;
     Ok(())
 }
 
@@ -196,7 +214,7 @@ async fn participant(
     ParticipantArgs { discovery, seed, timeout, common }: &ParticipantArgs,
 ) -> Result<()> {
     let dissemination = dissemination(common)?;
-    let timeout = Duration::from_secs(*timeout);
+    let timeout = *timeout;
     let (sockets, port) = Sockets::open(discovery, endpoint.as_ref(), timeout).await?;
     if let Some(endpoint) = &mut endpoint {
         endpoint.port = port;
@@ -218,17 +236,54 @@ async fn participant(
             warn(format_args!("{name}: {line}"));
         }
     };
-    let within = common.within.map(Duration::from_secs);
     let is_registered = Cell::new(false);
+    let (entered, states) = watch::channel(State::Initialize);
     let observe = |output: &Output| {
+        if let Output::Entered(state) = output {
+            entered.send_replace(*state);
+        }
         if *output == Output::Entered(State::IsReady) {
             is_registered.set(true);
         }
         printer.print(output);
     };
     tokio::select! {
-        result = run_participant(participant, sockets, random, within, observe, on_ignored) => Ok(result?),
+        result = run_participant(participant, sockets, random, common.within, observe, on_ignored) => Ok(result?),
         never = warn_unless_registered(&is_registered, discovery, timeout) => match never {},
+        never = explain_states(states, role, level), if level >= LogLevel::Info => match never {},
+    }
+}
+
+/// Says what the participant is waiting for whenever it stays in a silent state, and never returns.
+async fn explain_states(mut states: watch::Receiver<State>, role: Role, level: LogLevel) -> Infallible {
+    loop {
+        let state = *states.borrow_and_update();
+        let changed = match wait_in(state, role, level) {
+            Some(wait) => waiting::explain(wait, states.changed()).await,
+            None => states.changed().await,
+        };
+        if changed.is_err() {
+            return pending().await;
+        }
+    }
+}
+
+fn wait_in(state: State, role: Role, level: LogLevel) -> Option<&'static str> {
+    match state {
+        State::IsReady => {
+            Some("the other participants; the discovery service's -P and -S say how many must start")
+        }
+        State::Disseminate if level >= LogLevel::Debug => None,
+        State::Disseminate if role == Role::Publisher => {
+            Some("the last measurement; -l debug prints each sample, and -f 10 -i 50 finishes in 5 s")
+        }
+        State::Disseminate => {
+            Some("the last sample; -l debug prints each, and a publisher with -f 10 -i 50 finishes in 5 s")
+        }
+        State::Completed => {
+            Some("the other participants to finish; a publisher takes 1,000 s unless it has -f or -i")
+        }
+        _ => None,
     }
 }
 
@@ -295,6 +350,12 @@ impl Printer<'_> {
             }
             Output::Heard { received, missed } => {
                 print_line(&format!("{name} received {received} samples and missed {missed}"));
+                if *received == 0 && *missed == 0 && self.role == Role::Subscriber {
+                    warn(format_args!(
+                        "warning: nothing is published on the topics of {name}; next: start all programs again, and \
+                         give {name} all topics with -T 9"
+                    ));
+                }
                 for (topic, times) in &self.latencies {
                     print_line(&format!("  {topic}: {}", latency_summary(times)));
                 }

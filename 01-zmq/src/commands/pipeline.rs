@@ -6,7 +6,10 @@ use clap::{Args, Subcommand};
 use futures_util::{Stream, StreamExt};
 use simnet::campaign::parse_seed;
 use simnet::delay::Micros;
+use simnet::lab::{duration_flag, waiting};
 use simnet::report::INVARIANT_VIOLATED;
+use simnet::text::plural;
+use std::cell::Cell;
 use std::future::ready;
 use std::io::Write;
 use std::process::ExitCode;
@@ -24,7 +27,7 @@ use zmq::pipeline::sink::collect;
 use zmq::pipeline::source::{SourceError, send_batch, wait_for_workers};
 use zmq::pipeline::task::{Cost, tasks};
 use zmq::pipeline::worker::work;
-use zmq::relay::{Inbound, Rules, outbound};
+use zmq::relay::{Inbound, Outbound, Rules, outbound};
 
 /// The source's default port.
 const SOURCE_PORT: u16 = 5557;
@@ -62,8 +65,8 @@ pub struct Source {
     /// The number of tasks in the batch.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     tasks: u32,
-    /// The maximum duration of a task, in milliseconds.
-    #[arg(long, alias = "longest", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=60_000))]
+    /// The maximum duration of a task, in milliseconds or with a unit.
+    #[arg(long, alias = "longest", default_value_t = 100, value_name = "MS", value_parser = duration_flag::whole_millis::<u32>(1..=60_000))]
     max_task_ms: u32,
     /// The seed for the task durations, also used as the batch number (decimal or 0x…).
     #[arg(long, value_parser = parse_seed, default_value = "7")]
@@ -122,12 +125,16 @@ async fn run_source(source: &Source) -> Result<ExitCode> {
     let (mut socket, mut events, mut inbound) = listen_for_workers(&at).await?;
     print_line(&format!("listening on {} (PUSH)", inbound.address));
     let outbound =
-        outbound::connect(&mut to_sink, &endpoint::endpoint(&source.sink, SINK_PORT)?, timeout).await?;
+        connect(&mut to_sink, "sink", &endpoint::endpoint(&source.sink, SINK_PORT)?, timeout).await?;
 
     let deadline = Instant::now() + timeout;
     loop {
         let remaining = deadline.saturating_duration_since(Instant::now());
-        match wait_for_workers(&mut events, source.workers as usize, remaining).await {
+        let workers = plural(source.workers, "worker");
+        let wait =
+            format!("{workers} in all (--workers); next: start each with `zmq pipeline worker --name NAME`");
+        match waiting::explain(wait, wait_for_workers(&mut events, source.workers as usize, remaining)).await
+        {
             // Report the timeout that the user chose, instead of what was left of it.
             Err(SourceError::TooFew(connected, needed, _)) => {
                 bail!(SourceError::TooFew(connected, needed, timeout));
@@ -170,6 +177,12 @@ async fn run_source(source: &Source) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
+/// Connects `socket` to the program `zmq pipeline ROLE`.
+async fn connect(socket: &mut impl Socket, role: &str, at: &str, timeout: Duration) -> Result<Outbound> {
+    let wait = format!("the {role} at {at}; next: start `zmq pipeline {role}`");
+    Ok(waiting::explain(wait, outbound::connect(socket, at, timeout)).await?)
+}
+
 /// Binds the PUSH socket that workers connect to. Returns it with its events and its inbound proxy.
 async fn listen_for_workers(
     at: &str,
@@ -193,8 +206,8 @@ async fn run_worker(worker: &Worker) -> Result<ExitCode> {
     let mut results = PushSocket::new();
     let mut events = attach::watch(&mut tasks);
     // Connect to the sink first, because the source considers a worker ready as soon as it connects.
-    let mut outbound = outbound::connect(&mut results, &sink, timeout).await?;
-    outbound::connect(&mut tasks, &source, timeout).await?;
+    let mut outbound = connect(&mut results, "sink", &sink, timeout).await?;
+    connect(&mut tasks, "source", &source, timeout).await?;
     print_line(&format!("{} is ready", worker.name));
 
     let mut batches = 0;
@@ -246,14 +259,18 @@ async fn run_sink(sink: &Sink) -> Result<ExitCode> {
     print_line(&format!("listening on {} (PULL)", inbound.address));
 
     let mut results = 0;
+    let has_begun = Cell::new(false);
     let observe = |step: &Step| {
+        has_begun.set(true);
         if matches!(step, Step::Result | Step::Complete) {
             results += 1;
             print_progress(results);
         }
     };
     let on_ignored = |why| print_line(&format!("ignored: {why}"));
-    let report = collect(&mut socket, sink.timeout.into(), observe, on_ignored).await;
+    let wait = "a batch; next: start `zmq pipeline source` and its workers";
+    let collecting = collect(&mut socket, sink.timeout.into(), observe, on_ignored);
+    let report = waiting::explain_unless(&has_begun, wait, collecting).await;
     print_line("");
 
     let report = report?;

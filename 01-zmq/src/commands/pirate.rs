@@ -5,6 +5,8 @@ use super::terminal::print_line;
 use anyhow::Result;
 use clap::Subcommand;
 use simnet::delay::Micros;
+use simnet::lab::waiting;
+use std::cell::Cell;
 use std::time::Duration;
 use zmq::heartbeat::heart::Pace;
 use zmq::heartbeat::watch::{self, End};
@@ -93,6 +95,7 @@ pub async fn pirate(role: Role) -> Result<()> {
             }
         }
         Role::Watch { listen, url, interval, liveness, timeout: Timeout { timeout } } => {
+            let has_peer = Cell::new(url.is_some());
             let end = if let Some(url) = url {
                 let end = End::connect(&url, timeout.into()).await?;
                 print_line(&format!("connected to {url}"));
@@ -105,12 +108,17 @@ pub async fn pirate(role: Role) -> Result<()> {
             let interval = Duration::from(interval).max(Duration::from_millis(1));
             let silence = interval.saturating_mul(liveness);
             let observe = |event| match event {
-                watch::Event::There => print_line("the peer is alive"),
+                watch::Event::There => {
+                    has_peer.set(true);
+                    print_line("the peer is alive");
+                }
                 watch::Event::Lost => {
                     print_line(&format!("no message from the peer for {silence:?}: presumed dead"))
                 }
             };
-            watch::watch(end, Pace { interval, liveness }, observe).await;
+            let wait = "a peer; next: start `zmq pirate watch -u ADDRESS`, with the address above";
+            waiting::explain_unless(&has_peer, wait, watch::watch(end, Pace { interval, liveness }, observe))
+                .await;
         }
     }
     Ok(())

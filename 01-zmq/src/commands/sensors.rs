@@ -8,6 +8,7 @@ use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use simnet::campaign::parse_seed;
 use simnet::delay::Micros;
+use simnet::lab::waiting;
 use std::time::Duration;
 use zeromq::{PubSocket, Socket};
 use zmq::endpoint;
@@ -158,8 +159,22 @@ async fn listen(args: &SubscriberArgs) -> Result<()> {
         parse_wanted(&args.humidity, args.exactly)?,
     ];
     let timeout = args.timeout.into();
-    let mut sockets = subscriber::open(&publishers, &wanted, timeout).await?;
-    Ok(subscriber::run(&mut sockets, &wanted, args.readings, timeout, &mut Application).await?)
+    let wait = format!(
+        "{}; next: start `zmq sensors publisher`, or pass its address with -a",
+        publishers.join(", ")
+    );
+    let mut sockets = waiting::explain(wait, subscriber::open(&publishers, &wanted, timeout)).await?;
+
+    let mut application = Application;
+    let wait = format!(
+        "{} matching readings in all; -t, -p and -m choose the values, and --readings their number",
+        args.readings
+    );
+    let receive = subscriber::run(&mut sockets, &wanted, args.readings, timeout, &mut application);
+    tokio::select! {
+        received = waiting::explain(wait, receive) => Ok(received?),
+        () = waiting::stdout_closed() => Ok(()),
+    }
 }
 
 /// Parses the two values of a flag such as `-t temp 70`.

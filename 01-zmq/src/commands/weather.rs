@@ -5,6 +5,8 @@ use anyhow::Result;
 use clap::{Args, Subcommand};
 use simnet::campaign::parse_seed;
 use simnet::delay::Micros;
+use simnet::lab::waiting;
+use std::cell::Cell;
 use zeromq::{Socket, SubSocket, XPubSocket};
 use zmq::endpoint;
 use zmq::relay::{Inbound, outbound};
@@ -105,12 +107,19 @@ pub async fn publish_reports(
     weather: &mut impl Iterator<Item = Report>,
 ) -> Result<()> {
     let pace = Pace { every: reports.every.into(), subscribers: reports.subscribers };
+    let has_subscriber = Cell::new(false);
     let observe = |event| match event {
-        Heard::Subscription(subscription) => print_line(&subscription.to_string()),
+        Heard::Subscription(subscription) => {
+            has_subscriber.set(true);
+            print_line(&subscription.to_string());
+        }
         Heard::Malformed(why) => print_line(&format!("ignored: {why}")),
         Heard::Broken(why) => print_line(&format!("a connection broke: {why}")),
     };
-    let published = publish(socket, weather, pace, observe).await?;
+    let wait =
+        "a subscription, without which no report is sent; next: start the `subscriber` of this pattern";
+    let published =
+        waiting::explain_unless(&has_subscriber, wait, publish(socket, weather, pace, observe)).await?;
     print_line(&format!("{published} reports published"));
     Ok(())
 }
@@ -120,8 +129,16 @@ pub async fn subscribe(wanted: &Wanted, port: u16, samples: u32) -> Result<()> {
     let zip = &wanted.zip;
     let timeout = wanted.timeout.into();
     let mut socket = SubSocket::new();
-    let outbound = outbound::connect(&mut socket, &endpoint::endpoint(&wanted.ip, port)?, timeout).await?;
-    let average = average(&mut socket, zip, samples, timeout).await?;
+    let at = endpoint::endpoint(&wanted.ip, port)?;
+    let wait = format!("a publisher or a proxy at {at}; next: start one, or pass its address");
+    let outbound = waiting::explain(wait, outbound::connect(&mut socket, &at, timeout)).await?;
+
+    let wait = format!(
+        "{samples} reports whose zip code starts with {zip}, out of 99,999 zip codes; next: check that a publisher is \
+         running, and pass a short prefix, as in `subscriber {} 1`, or fewer --samples",
+        wanted.ip
+    );
+    let average = waiting::explain(wait, average(&mut socket, zip, samples, timeout)).await?;
     // Flush the unsubscription from the socket's in-process proxy. If that fails, the publisher still notices
     // the disconnection.
     drop(socket);

@@ -39,8 +39,8 @@ enum Command {
         /// The percentile, from 1 to 100.
         #[arg(long, default_value_t = 99, value_parser = value_parser!(u8).range(1..=100))]
         percent: u8,
-        /// The length of a window, in seconds.
-        #[arg(long, value_name = "SECONDS", default_value_t = 5, value_parser = value_parser!(u32).range(1..))]
+        /// The length of a window, in whole seconds, such as 5 or 2m.
+        #[arg(long, value_name = "SECONDS", default_value_t = 5, value_parser = parse_window)]
         window: u32,
     },
     /// Count the run's deliveries that the database lacks, for the library and for your own pipeline.
@@ -178,4 +178,19 @@ async fn print_losses(run: &Run) -> Result<ExitCode> {
         writeln!(stdout(), "{}", row.trim_end())?;
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Parses a bare number of seconds, or an integer with a unit, such as `2m`. Returns the seconds.
+fn parse_window(text: &str) -> Result<u32, &'static str> {
+    const EXPECTED: &str = "expected a positive, whole number of seconds, such as 5, 5s, 2m or 1h";
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
+    let number: u32 = number.parse().map_err(|_| EXPECTED)?;
+    let seconds = match unit {
+        "ms" if number.is_multiple_of(1_000) => Some(number / 1_000),
+        "" | "s" => Some(number),
+        "m" | "min" => number.checked_mul(60),
+        "h" => number.checked_mul(3_600),
+        _ => None,
+    };
+    seconds.filter(|seconds| *seconds > 0).ok_or(EXPECTED)
 }

@@ -1,6 +1,7 @@
 //! The subcommands of `metrics`, one per file. Provided code.
 
 pub mod experiment;
+mod latency_summary;
 mod options;
 pub mod publish;
 pub mod report;

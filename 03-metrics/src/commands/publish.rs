@@ -10,7 +10,7 @@ use metrics::sample::Sample;
 use metrics::stamp::Stamps;
 use metrics::{Point, Value};
 use simnet::delay::Micros;
-use simnet::lab::block_on;
+use simnet::lab::{block_on, waiting};
 use simnet::local::stop::Stop;
 use simnet::text::print_line;
 use std::collections::BTreeSet;
@@ -50,7 +50,7 @@ pub struct Arguments {
     /// The number of messages to publish.
     #[arg(short, long, default_value_t = 1000)]
     messages: u64,
-    /// The interval between messages; 0 publishes as fast as possible.
+    /// The interval between messages; 0us publishes as fast as possible.
     #[arg(long, default_value = "0us")]
     every: Micros,
     /// The size of each message, in bytes.
@@ -96,7 +96,9 @@ async fn publish_all(arguments: &Arguments) -> Result<ExitCode> {
         .map_err(|error| anyhow!("{error} (this is the --clock-port)"))?;
     print_line(format_args!("publishing on {}, clock on {}", publisher.endpoint, clock.endpoint));
 
-    publisher.wait_for(arguments.subscribers).await?;
+    let awaited = counted(arguments.subscribers as u64, "subscriber")
+        + " (--subscribers); next: start `metrics subscribe`";
+    waiting::explain(awaited, publisher.wait_for(arguments.subscribers)).await?;
     let mut stop = Stop::listen()?;
     // Open the sinks only now, so that the output file is untouched if no subscriber joins.
     let recorders = arguments.sinks.start(PROGRAM)?;

@@ -1,5 +1,6 @@
 //! `metrics subscribe`: receives messages, and records the one-way latency of each. Provided code.
 
+use super::latency_summary::LatencySummary;
 use super::options::{Recorders, Sinks};
 use super::terminal::{counted, progress, status_of};
 use anyhow::{Result, anyhow, bail};
@@ -10,7 +11,7 @@ use metrics::clock::wall;
 use metrics::sample::Sample;
 use metrics::{Point, Value};
 use simnet::delay::Micros;
-use simnet::lab::block_on;
+use simnet::lab::{block_on, waiting};
 use simnet::local::stop::Stop;
 use simnet::text::{print_line, truncate, warn};
 use std::collections::BTreeMap;
@@ -22,6 +23,8 @@ use zmq::joiner::subscriber::Subscriber;
 
 /// The base name of the default spool file, which buffers lines for the database.
 const PROGRAM: &str = "subscribe";
+/// The default port of the publisher's time service.
+const CLOCK_PORT: u16 = 5557;
 /// Topics are truncated to this many characters in the output.
 const MAX_TOPIC_CHARS: usize = 100;
 /// The timeout of the final clock offset measurement after an aborted run. It is short because the publisher
@@ -34,9 +37,9 @@ pub struct Arguments {
     /// The publisher: a host, or tcp://HOST:PORT.
     #[arg(short, long, default_value = "127.0.0.1")]
     publisher: String,
-    /// The publisher's time service: a host, or tcp://HOST:PORT.
-    #[arg(short, long, default_value = "127.0.0.1")]
-    clock: String,
+    /// The publisher's time service: a host, or tcp://HOST:PORT [default: the publisher's host]
+    #[arg(short, long)]
+    clock: Option<String>,
     /// A topic prefix to subscribe to; may be repeated [default: all topics]
     #[arg(short, long = "topic")]
     topics: Vec<String>,
@@ -67,13 +70,19 @@ struct MessageCounts {
     unparsable: u64,
     /// Messages whose send time is 0, so that their latency cannot be computed.
     unstamped: u64,
+    latencies: LatencySummary,
 }
 
 async fn subscribe_all(arguments: &Arguments) -> Result<ExitCode> {
     let wait: Duration = arguments.timeout.into();
     arguments.sinks.check(PROGRAM)?;
-    let clock = endpoint::endpoint(&arguments.clock, 5557)?;
-    let mut asker = Asker::connect(&clock, wait).await.map_err(|error| {
+    let publisher = endpoint::endpoint(&arguments.publisher, 5556)?;
+    let clock =
+        endpoint::endpoint(&arguments.clock.clone().unwrap_or_else(|| clock_of(&publisher)), CLOCK_PORT)?;
+    let awaited = format!(
+        "the publisher's clock at {clock}; next: start `metrics publish`, or pass its addresses with -p and -c"
+    );
+    let mut asker = waiting::explain(awaited, Asker::connect(&clock, wait)).await.map_err(|error| {
         anyhow!("{error} (this is the --clock address, which the publisher prints on its first line)")
     })?;
     let before = asker.ask(arguments.exchanges as usize).await?;
@@ -81,8 +90,8 @@ async fn subscribe_all(arguments: &Arguments) -> Result<ExitCode> {
 
     let everything = [String::new()];
     let topics = if arguments.topics.is_empty() { &everything[..] } else { &arguments.topics };
-    let mut subscriber =
-        Subscriber::join(&endpoint::endpoint(&arguments.publisher, 5556)?, topics, wait).await?;
+    let awaited = format!("the publisher at {publisher}; next: pass its address with -p");
+    let mut subscriber = waiting::explain(awaited, Subscriber::join(&publisher, topics, wait)).await?;
     let mut stop = Stop::listen()?;
     // Open the sinks only now, so that the output file is untouched if joining fails.
     let recorders = arguments.sinks.start(PROGRAM)?;
@@ -105,6 +114,9 @@ async fn subscribe_all(arguments: &Arguments) -> Result<ExitCode> {
 
     for (topic, count) in &counts.topics {
         print_line(format_args!("{}: {}", truncate(topic, MAX_TOPIC_CHARS), counted(*count, "message")));
+    }
+    if let Some(line) = counts.latencies.line() {
+        print_line(line);
     }
     if let Some(Ok(after)) = &after {
         print_line(clocks(before, *after, arguments.estimate));
@@ -140,6 +152,14 @@ async fn subscribe_all(arguments: &Arguments) -> Result<ExitCode> {
     Ok(stop.status(status_of(complete)))
 }
 
+/// Returns the default endpoint of the time service that belongs to the endpoint `publisher`.
+fn clock_of(publisher: &str) -> String {
+    match publisher.rsplit_once(':') {
+        Some((host, _port)) if host.starts_with("tcp://") => format!("{host}:{CLOCK_PORT}"),
+        _ => format!("tcp://127.0.0.1:{CLOCK_PORT}"),
+    }
+}
+
 /// Records messages until the publisher's last one, and returns how many the publisher has sent.
 async fn receive(
     subscriber: &mut Subscriber,
@@ -167,6 +187,7 @@ async fn receive(
         }
         let topic = String::from_utf8_lossy(&frames[0]).into_owned();
         recorders.point(&delivery(&topic, &sample, received_ns, clock_offset));
+        counts.latencies.record(one_way_ns(sample.sent_ns, received_ns, clock_offset));
         *counts.topics.entry(topic).or_default() += 1;
     }
 }

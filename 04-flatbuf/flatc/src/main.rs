@@ -39,8 +39,8 @@ enum Command {
         #[arg(long, default_value_t = PORT)]
         port: u16,
         /// How long to wait for the publisher, and for each reading.
-        #[arg(long, value_name = "SECONDS", default_value_t = 10)]
-        timeout: u16,
+        #[arg(long, value_name = "SECONDS", default_value = "10s", value_parser = parse_duration)]
+        timeout: Duration,
     },
 }
 
@@ -84,7 +84,7 @@ async fn run(command: Command) -> Result<ExitCode> {
     match command {
         Command::Publish { schema, port } => publish(schema, port).await,
         Command::Subscribe { schema, port, timeout } => {
-            subscribe(schema, port, Duration::from_secs(timeout.into())).await
+            subscribe(schema, port, timeout).await
         }
     }
 }
@@ -118,4 +118,19 @@ async fn subscribe(schema: Schema, port: u16, max_wait: Duration) -> Result<Exit
 /// Prints a line. Unlike `println!`, it does not panic if the output is closed.
 fn print_line(line: &str) -> Result<()> {
     writeln!(stdout(), "{line}").context("could not write to standard output")
+}
+
+/// Parses a bare number of seconds, or an integer with a unit, such as `2s`.
+fn parse_duration(text: &str) -> Result<Duration, &'static str> {
+    const EXPECTED: &str = "expected a number of seconds, or an integer with the unit ms, s, m or h";
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
+    let unit_ms = match unit {
+        "ms" => 1,
+        "" | "s" => 1_000,
+        "m" | "min" => 60_000,
+        "h" => 3_600_000,
+        _ => return Err(EXPECTED),
+    };
+    let number: u32 = number.parse().map_err(|_| EXPECTED)?;
+    Ok(Duration::from_millis(unit_ms) * number)
 }

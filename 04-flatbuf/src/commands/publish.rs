@@ -8,7 +8,7 @@ use flatbuf::pubsub::publisher::{Plan, Publisher};
 use flatbuf::pubsub::stream::counted;
 use flatbuf::sample::{END, Sample};
 use simnet::delay::Micros;
-use simnet::lab::block_on;
+use simnet::lab::{block_on, waiting};
 use simnet::local::stop::Stop;
 use simnet::text::print_line;
 use std::cell::Cell;
@@ -90,7 +90,9 @@ pub fn publish(arguments: &Arguments) -> Result<ExitCode> {
             }
         };
         let publish = async {
-            publisher.wait_for(arguments.subscribers).await?;
+            let subscribers = counted(arguments.subscribers as u64, "subscriber");
+            let wait = format!("{subscribers} (--subscribers); next: start `flatbuf subscribe`");
+            waiting::explain(wait, publisher.wait_for(arguments.subscribers)).await?;
             publisher.publish(&plan, now, on_sent).await
         };
         let published = tokio::select! {

@@ -10,7 +10,7 @@ use flatbuf::pubsub::subscriber::{Subscriber, Told};
 use flatbuf::topic::Topic;
 use metrics::{Drain, FileSink, Options, Percentiles, Point, Recorder};
 use simnet::delay::Micros;
-use simnet::lab::block_on;
+use simnet::lab::{block_on, waiting};
 use simnet::local::stop::Stop;
 use simnet::report::INVARIANT_VIOLATED;
 use simnet::text::{print_line, truncate};
@@ -51,14 +51,17 @@ pub struct Arguments {
     quiet: bool,
 }
 
-/// Receives samples until END, an error or Ctrl-C, and then prints a summary.
+/// Receives samples until END, an error or Ctrl-C, and then prints a summary. Without `--metrics`, it also
+/// ends once nobody reads its output.
 pub fn subscribe(arguments: &Arguments) -> Result<ExitCode> {
     let at = endpoint(&arguments.ip, arguments.port)?;
     let limits = Limits { longest: arguments.max_bytes, ..Limits::default() };
     let mut stop = Stop::listen()?;
     block_on(async {
+        let wait = format!("a publisher at {at}; next: start `flatbuf publish`, or pass its address");
+        let connect = Subscriber::connect(&at, limits, arguments.timeout.into());
         let mut subscriber = tokio::select! {
-            connected = Subscriber::connect(&at, limits, arguments.timeout.into()) => connected?,
+            connected = waiting::explain(wait, connect) => connected?,
             () = stop.requested() => return Ok(stop.status(ExitCode::SUCCESS)),
         };
         let recording = arguments.metrics.as_deref().map(start_recorder).transpose()?;
@@ -96,6 +99,7 @@ pub fn subscribe(arguments: &Arguments) -> Result<ExitCode> {
         let result = tokio::select! {
             result = subscriber.follow(now, on_event) => result.map(drop),
             () = stop.requested() => Ok(()),
+            () = waiting::stdout_closed(), if recording.is_none() => Ok(()),
         };
 
         // Print the summary and flush the metrics even if the stream ended with an error or Ctrl-C.

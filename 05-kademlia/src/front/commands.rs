@@ -7,8 +7,12 @@ use kademlia::front::discovery::Publisher;
 use kademlia::front::{crawl, discovery};
 use kademlia::values::MOST;
 use kademlia::{Id, Value};
+use simnet::lab::{duration_flag, waiting};
 use simnet::local::child::Signals;
+use simnet::local::peers::Host;
 use simnet::report::{UNDECIDED, print_error, print_line};
+use simnet::text::plural;
+use std::cell::Cell;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -85,8 +89,8 @@ pub enum Command {
         #[arg(required = true)]
         topics: Vec<Topic>,
         /// Give up if a publisher is not found, or sends nothing, for this long
-        #[arg(long, alias = "within", default_value_t = 60, value_name = "SECONDS")]
-        timeout: u64,
+        #[arg(long, alias = "within", default_value = "60s", value_name = "SECONDS", value_parser = duration_flag::seconds)]
+        timeout: Duration,
         #[command(flatten)]
         network_args: NetworkArgs,
     },
@@ -104,7 +108,7 @@ pub struct NetworkArgs {
     #[arg(short, long)]
     debug: bool,
     /// The host of the bootstrap node, which can be any node of the network
-    #[arg(short, long, value_name = "HOST", default_value = "127.0.0.1")]
+    #[arg(short, long, value_name = "HOST", default_value = "127.0.0.1", value_parser = parse_host)]
     ipaddr: String,
     /// The port of the bootstrap node; with `bootstrap -c`, the port to listen on
     #[arg(short, long, default_value_t = 8468)]
@@ -115,6 +119,18 @@ pub struct NetworkArgs {
     /// The address to listen on [default: all IPv4 addresses, and also IPv6 if the bootstrap node uses it]
     #[arg(long, value_name = "ADDRESS")]
     listen: Option<IpAddr>,
+}
+
+/// Rejects `HOST:PORT`, because the port has its own flag.
+fn parse_host(text: &str) -> Result<String, String> {
+    // The last group of an IPv6 address is not a port.
+    let is_ipv6 = !text.starts_with('[') && text.matches(':').count() > 1;
+    match text.parse::<Host>() {
+        Ok(Host { name, port }) if !is_ipv6 => {
+            Err(format!("the port has its own flag; next: use `-i {name} -p {port}`"))
+        }
+        _ => Ok(text.to_string()),
+    }
 }
 
 /// The supported value types, named as in Python.
@@ -209,6 +225,14 @@ impl NetworkArgs {
         ipv4.or(addresses.first()).copied().with_context(invalid)
     }
 
+    /// Describes the wait for the bootstrap node.
+    fn awaited_seed(&self) -> String {
+        format!(
+            "the network of {}:{} (-i and -p); its first node is `kademlia bootstrap -c`",
+            self.ipaddr, self.port
+        )
+    }
+
     /// Chooses a local address from which `seed` is reachable. An IPv6 socket can also reach IPv4 nodes.
     fn listen(&self, port: u16, seed: Option<SocketAddr>) -> SocketAddr {
         let all = match seed {
@@ -242,7 +266,7 @@ impl NetworkArgs {
         let mut plan = Dht::listening(listen).joining([seed]).as_client();
         plan.debug = self.debug;
         let mut dht = Dht::start(plan).await?;
-        match dht.joined(JOIN_TIMEOUT).await {
+        match waiting::explain(self.awaited_seed(), dht.joined(JOIN_TIMEOUT)).await {
             Ok(_) => Ok(Some(dht)),
             Err(error) => {
                 print_error(format_args!(
@@ -283,13 +307,13 @@ async fn run(command: Command) -> anyhow::Result<ExitCode> {
             let endpoint = Endpoint { address, port: 0 };
             let every = Duration::from_secs(1) / frequency;
             let publisher = Publisher { name, endpoint, topic, subscribers, samples, every };
-            publisher.run(&mut dht, print_sample).await?;
+            run_publisher(publisher, &mut dht).await?;
             dht.stop().await?;
             print_line(format_args!("published {samples} samples of {topic}"))?;
             Ok(ExitCode::SUCCESS)
         }
         Command::Subscribe { topics, timeout, network_args } => {
-            run_subscribe(&topics, Duration::from_secs(timeout), &network_args).await
+            run_subscribe(&topics, timeout, &network_args).await
         }
         Command::Crawl { network_args } => run_crawl(&network_args).await,
     }
@@ -337,6 +361,18 @@ async fn run_get(key: &str, network_args: &NetworkArgs) -> anyhow::Result<ExitCo
     Ok(ExitCode::SUCCESS)
 }
 
+/// Publishes and prints the samples, once the subscribers have connected.
+async fn run_publisher(publisher: Publisher, dht: &mut Dht) -> anyhow::Result<()> {
+    let subscribers = plural(publisher.subscribers, "subscriber");
+    let wait = format!("{subscribers}; next: start `kademlia subscribe {}`, or pass -s 0", publisher.topic);
+    let has_begun = Cell::new(false);
+    let publish = publisher.run(dht, |output| {
+        has_begun.set(true);
+        print_sample(output);
+    });
+    waiting::explain_unless(&has_begun, wait, publish).await
+}
+
 /// Prints the samples of `topics` until their publishers have finished.
 async fn run_subscribe(
     topics: &[Topic],
@@ -344,7 +380,10 @@ async fn run_subscribe(
     network_args: &NetworkArgs,
 ) -> anyhow::Result<ExitCode> {
     let Some(mut dht) = network_args.join().await? else { return Ok(ExitCode::from(UNDECIDED)) };
-    let counts = discovery::subscribe(&mut dht, topics, timeout, print_sample).await;
+    let counts = tokio::select! {
+        counts = discovery::subscribe(&mut dht, topics, timeout, print_sample) => counts,
+        () = waiting::stdout_closed() => return dht.stop().await.map(|()| ExitCode::SUCCESS),
+    };
     dht.stop().await?;
 
     match counts {
@@ -413,7 +452,7 @@ async fn bootstrap(
     if !create {
         tokio::select! {
             () = signals.arrive() => return dht.stop().await.map(|()| ExitCode::SUCCESS),
-            joined = dht.joined(JOIN_TIMEOUT) => match joined {
+            joined = waiting::explain(network_args.awaited_seed(), dht.joined(JOIN_TIMEOUT)) => match joined {
                 Ok(contacts) => print_line(format_args!("joined the network; contacts: {contacts}"))?,
                 Err(error) => print_error(format_args!("{error} at {}:{}; still retrying; the first node of a network needs -c", network_args.ipaddr, network_args.port)),
             }

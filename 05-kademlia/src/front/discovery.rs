@@ -10,6 +10,7 @@ use crate::id::Id;
 use crate::value::Value;
 use anyhow::{Context, bail};
 use simnet::Random;
+use simnet::lab::waiting;
 use simnet::local::node::unix_us;
 use simnet::random::Purpose;
 use simnet::text::warn;
@@ -148,7 +149,8 @@ pub async fn subscribe(
     let mut streams = BTreeMap::new();
     for topic in BTreeSet::from_iter(topics.iter().copied()) {
         socket.subscribe(topic.name()).await?;
-        let provider = find(dht, topic, within, &mut socket).await?;
+        let wait = format!("a publisher of {topic}; next: start `kademlia publish {topic}`");
+        let provider = waiting::explain(wait, find(dht, topic, within, &mut socket)).await?;
         streams.insert(topic, Stream::new(provider));
     }
 
@@ -168,8 +170,7 @@ pub async fn subscribe(
         let Some(message) = message else {
             anyhow::ensure!(
                 last_message.elapsed() < within,
-                "received nothing for {} s while waiting for {}",
-                within.as_secs(),
+                "received nothing for {within:?} while waiting for {}",
                 stream.incoming.waits_for()
             );
             if let Some(provider) = look_up(dht, *topic).await?
@@ -263,11 +264,10 @@ async fn find(
         return result;
     }
 
-    let seconds = within.as_secs();
     match last_endpoint {
-        None => bail!("no publisher of {topic} was found within {seconds} s"),
+        None => bail!("no publisher of {topic} was found within {within:?}"),
         Some(endpoint) => bail!(
-            "cannot connect to the publisher of {topic} at {endpoint} within {seconds} s; next: check that it \
+            "cannot connect to the publisher of {topic} at {endpoint} within {within:?}; next: check that it \
              is still running, and that its -a is an address that this machine can reach"
         ),
     }

@@ -7,6 +7,7 @@ use crate::recipes::barrier;
 use crate::workload::Program;
 use crate::zk::{Script, Step, Zk};
 use clap::Args;
+use simnet::lab::duration_flag;
 use simnet::local::peers::Host;
 use std::io::{ErrorKind, IsTerminal};
 use std::time::Duration;
@@ -20,8 +21,8 @@ pub struct Server {
     /// The server's port.
     #[arg(short, long, default_value_t = 2181)]
     port: u16,
-    /// The session timeout to request, in milliseconds.
-    #[arg(short, long, default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(100..=3_600_000))]
+    /// The session timeout to request, in milliseconds or with a unit.
+    #[arg(short, long, default_value_t = 10_000, value_name = "MS", value_parser = duration_flag::whole_millis::<u64>(100..=3_600_000))]
     timeout: u64,
 }
 
@@ -39,7 +40,7 @@ impl Server {
         Duration::from_millis(self.timeout)
     }
 
-    fn connect(&self, name: &str) -> anyhow::Result<Remote> {
+    pub(super) fn connect(&self, name: &str) -> anyhow::Result<Remote> {
         let address =
             Host { name: self.address.trim_matches(['[', ']']).to_string(), port: self.port }.to_string();
         let name = name.to_string();
@@ -149,6 +150,12 @@ impl Barrier {
         let root = current_round(&mut remotes[0], self.clients)?;
 
         let count = names.len();
+        if count < self.clients as usize && std::io::stderr().is_terminal() {
+            simnet::text::warn(format_args!(
+                "the barrier opens for {0} clients; each runs `coordination barrier -c {0} -n NAME`",
+                self.clients
+            ));
+        }
         let (finished, results) = std::sync::mpsc::channel();
         for (name, mut remote) in names.into_iter().zip(remotes) {
             let finished = finished.clone();

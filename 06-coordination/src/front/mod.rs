@@ -7,9 +7,11 @@
 //! | [`gateway`], [`serve`], `standalone` | the TCP server for real ZooKeeper clients |
 //! | [`inspect`], [`traffic`] | four-letter monitoring commands, and their statistics |
 //! | [`remote`] | the [client API](crate::zk) over TCP |
-//! | [`commands`], [`mod@shell`] | the client commands and the interactive shell |
+//! | [`commands`], `election`, [`mod@shell`] | the client commands and the interactive shell |
 
 pub mod commands;
+#[doc(hidden)]
+pub mod election;
 pub mod gateway;
 pub mod inspect;
 pub mod jute;

@@ -76,6 +76,11 @@ impl Remote {
         Ok(remote)
     }
 
+    /// Returns the timeout of the current session, which the server may have raised or lowered.
+    pub(super) fn granted_timeout(&self) -> Option<Duration> {
+        self.session.as_ref().map(|granted| Duration::from_millis(granted.timeout_ms.into()))
+    }
+
     /// Connects, and resumes the session if there is one. If the session has expired, its watches and pending
     /// events are discarded.
     fn open(&mut self) -> io::Result<()> {

@@ -6,7 +6,7 @@ use crate::message::Message;
 use crate::node::{Node, Output, Timer};
 use crate::server::{Server, Settings};
 use clap::Args;
-use simnet::lab::{block_on, fresh_seed};
+use simnet::lab::{block_on, duration_flag, fresh_seed};
 use simnet::local::child::Signals;
 use simnet::local::gateway::Gateway;
 use simnet::local::standalone::{Standalone, run_standalone};
@@ -52,8 +52,8 @@ pub struct Serve {
 /// The flags that a standalone server and a replicated ensemble have in common.
 #[derive(Args, Clone, Debug)]
 pub struct Service {
-    /// ZooKeeper's tickTime, in milliseconds. Session timeouts are clamped to between 2 and 20 ticks.
-    #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    /// ZooKeeper's tickTime, in milliseconds or with a unit. Session timeouts are clamped to between 2 and 20 ticks.
+    #[arg(long, default_value_t = 2_000, value_name = "MS", value_parser = duration_flag::whole_millis::<u32>(1..=1_000_000))]
     tick: u32,
     /// The maximum number of connections from one address to each server; 0 means unlimited.
     #[arg(long, default_value_t = 60)]

@@ -4,7 +4,7 @@ use anyhow::{Context, bail};
 use clap::Parser;
 use serde_json::json;
 use simnet::NodeId;
-use simnet::lab::{NodeArgs, block_on, fresh_seed, run_node};
+use simnet::lab::{NodeArgs, block_on, duration_flag, fresh_seed, run_node};
 use simnet::local::peers::Host;
 use simnet::random::Chance;
 use simnet::report::UNDECIDED;
@@ -184,8 +184,8 @@ struct Client {
     #[arg(long, value_delimiter = ',', required = true)]
     members: Vec<Host>,
     /// The timeout of each request
-    #[arg(long, default_value_t = 30, value_name = "SECONDS")]
-    timeout: u64,
+    #[arg(long, default_value = "30s", value_name = "SECONDS", value_parser = duration_flag::seconds)]
+    timeout: Duration,
 }
 
 /// Runs a client until the end of its input. Exits with status 3 if any request timed out.
@@ -212,13 +212,13 @@ pub fn ask(args: RawArgs) -> anyhow::Result<ExitCode> {
             if line.trim().is_empty() {
                 continue;
             }
-            let (key, text) = match cluster.execute(line.trim(), Duration::from_secs(client.timeout)).await {
+            let (key, text) = match cluster.execute(line.trim(), client.timeout).await {
                 Ok(result) => ("result", result),
                 Err(RequestError::Rejected(error)) => ("error", error),
                 Err(RequestError::TimedOut) => {
                     unanswered = true;
                     let error = format!(
-                        "no reply within {} s, but the request may still be executed; next: check that a majority of the servers is running and connected",
+                        "no reply within {:?}, but the request may still be executed; next: check that a majority of the servers is running and connected",
                         client.timeout
                     );
                     ("error", error)

@@ -1,6 +1,7 @@
 //! The `--election` and `--heartbeat` flags of a member that serves real clients. Provided code.
 
 use crate::member::Pace;
+use simnet::lab::duration_flag;
 use std::time::Duration;
 
 /// The size of a snapshot chunk. It is large because only one chunk is in flight at a time, and a snapshot
@@ -11,11 +12,11 @@ const SNAPSHOT_CHUNK_BYTES: usize = 1 << 20;
 #[derive(clap::Args, Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Timeouts {
-    /// The minimum election timeout, in milliseconds. Each timeout is random, up to twice this long
-    #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(10..=600_000))]
+    /// The minimum election timeout, in milliseconds or with a unit. Each timeout is random, up to twice this long
+    #[arg(long, default_value_t = 1_000, value_name = "MS", value_parser = duration_flag::whole_millis::<u64>(10..=600_000))]
     pub election: u64,
-    /// The heartbeat interval, in milliseconds
-    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..=300_000))]
+    /// The heartbeat interval, in milliseconds or with a unit
+    #[arg(long, default_value_t = 100, value_name = "MS", value_parser = duration_flag::whole_millis::<u64>(1..=300_000))]
     pub heartbeat: u64,
 }
 

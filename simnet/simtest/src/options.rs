@@ -301,11 +301,19 @@ impl FromStr for Decimal {
 }
 
 pub(crate) fn parse_seconds(text: &str) -> Result<Duration, &'static str> {
-    text.parse().map(|seconds: Decimal| Duration::from_micros(seconds.millionths))
+    parse_duration(text, 1)
 }
 
 fn parse_millis(text: &str) -> Result<Duration, &'static str> {
-    text.parse().map(|millis: Decimal| Duration::from_micros(millis.millionths / 1_000))
+    parse_duration(text, 1_000)
+}
+
+/// Parses a duration with a unit, or a bare number of units of which `per_second` make a second.
+fn parse_duration(text: &str, per_second: u64) -> Result<Duration, &'static str> {
+    match simnet::delay::parse_us(text) {
+        Ok(us) if us <= MILLION * MILLION / per_second => Ok(Duration::from_micros(us)),
+        _ => text.parse().map(|number: Decimal| Duration::from_micros(number.millionths / per_second)),
+    }
 }
 
 fn parse_availability(text: &str) -> Result<Decimal, &'static str> {

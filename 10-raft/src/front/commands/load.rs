@@ -10,6 +10,7 @@ use super::cluster::Members;
 use raft::front::remote::Remote;
 use raft::store::{Command, Op, Response};
 use serde_json::json;
+use simnet::lab::duration_flag;
 use simnet::report::percentile;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -28,9 +29,9 @@ pub struct Load {
     /// The size of each value, in bytes
     #[arg(long, default_value_t = 256, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     bytes: u32,
-    /// The timeout for each write, in seconds
-    #[arg(short, long, default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..=86_400))]
-    timeout: u64,
+    /// The timeout for each write, in seconds or with a unit
+    #[arg(short, long, default_value = "30s", value_name = "SECONDS", value_parser = duration_flag::positive_seconds(86_400))]
+    timeout: Duration,
 }
 
 impl Load {
@@ -43,7 +44,7 @@ impl Load {
         let start = Instant::now();
         let mut clients = Vec::new();
         for client in 0..self.clients {
-            let mut remote = Remote::new(hosts.clone(), Duration::from_secs(self.timeout));
+            let mut remote = Remote::new(hosts.clone(), self.timeout);
             let value = "v".repeat(self.bytes as usize);
             let writes = self.writes;
             clients.push(std::thread::spawn(move || time_writes(&mut remote, client, writes, &value)));

@@ -8,6 +8,7 @@ use raft::store::FIRST_TABLE;
 use raft::{Ask, Reply};
 use serde_json::{Value, json};
 use simnet::NodeId;
+use simnet::lab::duration_flag;
 use std::io::{self, IsTerminal, Write};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -26,9 +27,9 @@ pub struct Shell {
     /// The holder name for leases on keys [default: shell-PID]
     #[arg(long = "as", value_name = "NAME")]
     holder: Option<String>,
-    /// The timeout for each command, in seconds
-    #[arg(short, long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=86_400))]
-    timeout: u64,
+    /// The timeout for each command, in seconds or with a unit
+    #[arg(short, long, default_value = "10s", value_name = "SECONDS", value_parser = duration_flag::positive_seconds(86_400))]
+    timeout: Duration,
 }
 
 /// The state of a running shell.
@@ -49,7 +50,7 @@ impl Shell {
         let hosts = self.members.hosts_for_clients()?;
         let mut session = Session {
             members: hosts.len(),
-            remote: Remote::new(hosts, Duration::from_secs(self.timeout)),
+            remote: Remote::new(hosts, self.timeout),
             table: FIRST_TABLE.to_string(),
             holder: self.holder.unwrap_or_else(|| format!("shell-{}", std::process::id())),
             json: self.json,

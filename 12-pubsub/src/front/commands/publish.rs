@@ -8,7 +8,7 @@ use pubsub::contract::{Offer, Ownership};
 use pubsub::service::client::{
     Bytes, Event, Loss, MAX_PAYLOAD_BYTES, MAX_TOPIC_BYTES, MAX_UNSETTLED_BYTES, Request, Wait, cost, show,
 };
-use simnet::lab::block_on;
+use simnet::lab::{block_on, duration_flag};
 use simnet::local::child::Signals;
 use simnet::report::{INTERRUPTED, print_error};
 use simnet::text::{plural, warn};
@@ -37,8 +37,8 @@ pub struct Publish {
     /// Wait until the topic has this many subscribers, and fail if a line reaches fewer
     #[arg(long, value_name = "N", default_value_t = 0)]
     subscribers: u32,
-    /// Fail if no line is confirmed for this many seconds; 0 waits forever
-    #[arg(long, value_name = "SECONDS", default_value_t = 30)]
+    /// Fail if no line is confirmed for this long (seconds, or with a unit); 0 waits forever
+    #[arg(long, value_name = "SECONDS", default_value_t = 30, value_parser = duration_flag::whole_seconds(..))]
     timeout: u64,
     #[command(flatten)]
     qos: Qos,

@@ -3,7 +3,7 @@
 use super::cluster::DEFAULT_PORT;
 use crate::front::admin::Report;
 use anyhow::{Context, bail};
-use simnet::lab::block_on;
+use simnet::lab::{block_on, duration_flag};
 use simnet::local::peers::Host;
 use std::io::Write;
 use std::time::Duration;
@@ -20,9 +20,9 @@ pub struct Target {
     /// The address at which a gateway serves Redis clients
     #[arg(long, value_name = "HOST:PORT", default_value_t = Host { name: "127.0.0.1".into(), port: DEFAULT_PORT })]
     gateway: Host,
-    /// How long to wait for the result, in seconds
-    #[arg(long, value_name = "SECONDS", default_value_t = 600, value_parser = clap::value_parser!(u32).range(1..))]
-    timeout: u32,
+    /// How long to wait for the result, in seconds or with a unit
+    #[arg(long, value_name = "SECONDS", default_value = "600s", value_parser = duration_flag::positive_seconds(u32::MAX.into()))]
+    timeout: Duration,
     /// Print the placement as JSON
     #[arg(long)]
     json: bool,
@@ -49,11 +49,10 @@ impl Target {
     /// Sends `SHARDS` with these arguments, and prints the resulting placement.
     pub(super) fn run(self, arguments: &str) -> anyhow::Result<()> {
         let request = format!("SHARDS {arguments}\r\n");
-        let timeout = Duration::from_secs(self.timeout.into());
         let json = block_on(async {
-            match tokio::time::timeout(timeout, self.send(&request)).await {
+            match tokio::time::timeout(self.timeout, self.send(&request)).await {
                 Ok(reply) => reply,
-                Err(_) => bail!("no result after {} s; {UNFINISHED}", self.timeout),
+                Err(_) => bail!("no result after {:?}; {UNFINISHED}", self.timeout),
             }
         })?;
 

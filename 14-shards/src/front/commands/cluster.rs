@@ -4,6 +4,7 @@ use crate::front::admin::{MAX_GATEWAYS, MAX_GROUP, NUMBERING};
 use crate::placement::Layout;
 use raft::front::timeouts::Timeouts;
 use simnet::NodeId;
+use simnet::lab::duration_flag;
 use simnet::local::peers::{Host, PeerList};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -32,7 +33,7 @@ pub(super) struct ClusterArgs {
     pub data: PathBuf,
     /// How long a command may wait for its turn, and how long it may then run, before it fails with TRYAGAIN.
     /// This is only for tests, because the memory limit counts a waiting request for just 10 s
-    #[arg(long, hide = true, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=120))]
+    #[arg(long, hide = true, default_value_t = 10, value_parser = duration_flag::whole_seconds(1..=120))]
     pub command_timeout: u64,
     #[command(flatten)]
     pub timeouts: Timeouts,

@@ -34,7 +34,8 @@ pub struct Args {
     /// The transport to use in the `local` world. The lab's binary lists the valid values
     #[arg(long, value_name = "TRANSPORT")]
     pub transport: Option<String>,
-    /// The experiment file [default: the lab's experiments/default.toml, if it exists]
+    /// The experiment file [default: the lab's experiments/default.toml; outside the simulation, its real.toml if it
+    /// has one]
     #[arg(long, value_name = "FILE")]
     pub experiment: Option<PathBuf>,
     /// The seed, decimal or 0x… [default: the experiment's, or else 7]
@@ -135,7 +136,7 @@ impl<'a> Request<'a> {
                 "--transport, --page and --svg need a lab, because a system's messages are unknown; next: use --timeline"
             );
         }
-        let file = subject.experiment_file(args.experiment.as_deref());
+        let file = subject.experiment_file(args);
         let named = file.as_deref().map(experiment::seed).transpose()?.flatten();
         let seed = args.seed.or(named).unwrap_or(SEED);
         let claims = file.as_deref().map(experiment::read).transpose()?.unwrap_or_default();

@@ -39,10 +39,10 @@ pub struct Args {
     #[arg(value_name = "LAB[:PARTS]")]
     lab: String,
     /// The time limit for each test, without the time in which it waits for a core [default: 20 times the reference solution's]
-    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    #[arg(long, value_name = "SECONDS", value_parser = simnet::lab::duration_flag::whole_seconds(1..=86_400))]
     limit: Option<u64>,
     /// The time for building the lab and running all tests; the tests that it cuts off earn no points
-    #[arg(long, value_name = "SECONDS", default_value_t = 720, value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    #[arg(long, value_name = "SECONDS", default_value_t = 720, value_parser = simnet::lab::duration_flag::whole_seconds(1..=86_400))]
     total: u64,
 }
 

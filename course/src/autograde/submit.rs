@@ -25,7 +25,7 @@ pub struct Args {
     lab: String,
     /// The time limit for each test, without the time in which it waits for a core [default: 20 times the reference
     /// solution's]
-    #[arg(long, visible_alias = "timeout", value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    #[arg(long, visible_alias = "timeout", value_name = "SECONDS", value_parser = simnet::lab::duration_flag::whole_seconds(1..=86_400))]
     limit: Option<u64>,
 }
 

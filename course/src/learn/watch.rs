@@ -38,7 +38,7 @@ pub struct Args {
     hint: u8,
     /// The time limit for each test run, without the time in which the tests wait for a core [default: 300, and 20
     /// times the reference solution's time per test]
-    #[arg(long, visible_alias = "timeout", value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, visible_alias = "timeout", value_name = "SECONDS", value_parser = simnet::lab::duration_flag::whole_seconds(1..))]
     limit: Option<u64>,
     /// Poll for changes every second instead of every 3 seconds; for network drives and containers without
     /// file notifications

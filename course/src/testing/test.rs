@@ -35,7 +35,7 @@ pub struct Args {
     given: bool,
     /// The time limit for all tests, without the time in which they wait for a core [default: 600, and 20 times the reference solution's time per test; no
     /// limit with --seeds]
-    #[arg(long, visible_alias = "timeout", value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, visible_alias = "timeout", value_name = "SECONDS", value_parser = simnet::lab::duration_flag::whole_seconds(1..))]
     limit: Option<u64>,
 }
 

@@ -52,7 +52,7 @@ pub struct Args {
     #[arg(long, conflicts_with_all = ["file", "puzzle"])]
     slow_syncs: bool,
     /// The timeout of one step
-    #[arg(long, visible_alias = "timeout", value_name = "SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, visible_alias = "timeout", value_name = "SECONDS", default_value_t = 10, value_parser = simnet::lab::duration_flag::whole_seconds(1..))]
     limit: u64,
     /// Print only the final position, as one JSON object
     #[arg(long, conflicts_with = "page")]

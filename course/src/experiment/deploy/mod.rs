@@ -9,6 +9,7 @@ use anyhow::{Result, bail};
 use course_run::workspace::{Workspace, files};
 use course_run::{lab, show};
 use serde_json::{Map, Value};
+use simnet::WorldKind;
 use simnet::lab::{NodeInfo, NodeList, experiment};
 use simnet::local::kubernetes::Resources;
 use simnet::text::warn;
@@ -16,9 +17,6 @@ use std::path::PathBuf;
 
 /// The port that every node listens on. Each container has its own IP address.
 const PORT: u16 = 5555;
-
-/// The number of containers above which a typical machine is overloaded.
-const MAX_CONTAINERS_PER_MACHINE: usize = 250;
 
 /// The arguments of `manifest`.
 #[derive(clap::Args)]
@@ -111,6 +109,12 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
                 "--campaign needs --to kubernetes, because it uses an indexed Job; on other systems, run `{name} simulate --shard` yourself"
             );
         }
+        if !lab.sheet.worlds.contains(&WorldKind::Sim) {
+            bail!(
+                "--campaign needs a simulation, and lab {0} has none; next: cargo course manifest {0} --to kubernetes",
+                lab.short()
+            );
+        }
         kubernetes::campaign(&name, &args.image, &resources, seeds, shards)
     } else {
         let file = lab.experiment(args.experiment.as_deref()).map(std::path::absolute).transpose()?;
@@ -120,10 +124,11 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
             None => Map::new(),
         };
         warn_of_ignored_keys(&experiment);
-        if list.nodes.len() > MAX_CONTAINERS_PER_MACHINE && args.to == Orchestrator::Compose {
+        if list.nodes.len() > nodes::MAX_PER_MACHINE {
             warn(format_args!(
-                "{} containers may exhaust one machine's memory and IP addresses; next: pass an --experiment file with smaller [roles]",
-                list.nodes.len()
+                "{} containers may exhaust one machine's memory and IP addresses; next: {}",
+                list.nodes.len(),
+                nodes::advice_on_size(workspace, &lab)
             ));
         }
         let roles = roles_of(&experiment, &list.roles).map(|roles| roles.to_string());

@@ -61,7 +61,7 @@ pub fn all(
     folder: &Path,
     notes: &mut Vec<String>,
 ) -> Result<Vec<Combination>> {
-    let file = subject.experiment_file(args.experiment.as_deref());
+    let file = subject.experiment_file(args);
     let mut base = base(args, file.as_deref(), sweeps, notes)?;
     if measure.warmup.0 > 0 {
         sweep::set(&mut base, "measure.warmup", &measure.warmup.to_string(), true)?;

@@ -443,7 +443,7 @@ impl Study<'_> {
             Ended::Reported { status, line } => (status, line),
             Ended::Refused { status, said } => {
                 if status == USAGE_ERROR {
-                    let file = self.subject.experiment_file(self.args.experiment.as_deref());
+                    let file = self.subject.experiment_file(self.args);
                     warn(format_args!(
                         "\nerror: {}",
                         sweep::explain_error(

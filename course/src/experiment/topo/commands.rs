@@ -24,7 +24,7 @@ pub fn peers(graph: &Graph, places: &[Place]) -> String {
 }
 
 /// Returns the commands that start a lab's nodes. Clients start last, and the last client runs in the
-/// foreground so that its result is visible.
+/// foreground so that its result is visible. Without clients, the commands end by showing the latest outputs.
 pub fn of_lab(program: &str, graph: &Graph, list: &NodeList, places: &[Place], folder: &Path) -> String {
     let file = |name: &str| quoted(&folder.join(name)).into_owned();
     let mut flags = format!("--peers {} --experiment {}", file("peers"), file("experiment.toml"));
@@ -50,6 +50,10 @@ pub fn of_lab(program: &str, graph: &Graph, list: &NodeList, places: &[Place], f
             let output = file(&format!("{node}.out"));
             commands.push_str(&format!(" >{output} 2>&1 &\n"));
         }
+    }
+    if !list.nodes.iter().any(|info| info.is_client) {
+        let outputs: Vec<String> = places.iter().map(|place| file(&format!("{}.out", place.node))).collect();
+        commands.push_str(&format!("sh sleep 5; tail -n 3 {}\n", outputs.join(" ")));
     }
     commands
 }

@@ -51,7 +51,8 @@ pub struct Args {
     /// The bandwidth of each link, such as 10mbit
     #[arg(long, value_name = "RATE")]
     rate: Option<String>,
-    /// Copy everything except the topology from this experiment [default: the lab's experiments/default.toml]
+    /// Copy everything except the topology from this experiment [default: the lab's experiments/default.toml; without
+    /// --role, its real.toml if it has one]
     #[arg(long, value_name = "FILE", requires = "lab")]
     experiment: Option<PathBuf>,
     /// Override a role of the experiment, such as --role acceptors=5
@@ -107,7 +108,7 @@ const LONG_LIMIT_US: u64 = 300_000_000;
 /// Writes the topology's files, and prints how to use them.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let lab = args.lab.as_deref().map(|name| lab::find(workspace, name)).transpose()?;
-    let given = lab.as_ref().and_then(|lab| lab.experiment(args.experiment.as_deref()));
+    let given = lab.as_ref().and_then(|lab| base_experiment(args, lab));
     let mut experiment: Table = given.as_deref().map(experiment::read).transpose()?.unwrap_or_default();
     let seed = args.seed.or(experiment.get("seed").and_then(seed_of)).unwrap_or(course_run::run::SEED);
     experiment.insert("seed".into(), seed_value(seed));
@@ -146,6 +147,16 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     // Mininet is started in the workspace root, so paths are relative to it.
     let shown = folder.strip_prefix(&workspace.root).unwrap_or(&folder);
     let commands = match (&lab, &listed) {
+        (Some(lab), _) if places.len() > nodes::MAX_PER_MACHINE => {
+            warn(format_args!(
+                "warning: `commands` starts no node, because the real worlds support at most {} nodes, got {}; next: {}",
+                nodes::MAX_PER_MACHINE,
+                places.len(),
+                nodes::advice_on_size(workspace, lab)
+            ));
+            write("peers", &commands::peers(graph, &places))?;
+            "pingall\n".to_owned()
+        }
         (Some(lab), Some(list)) => {
             write("peers", &commands::peers(graph, &places))?;
             commands::of_lab(&lab.folder.topic, graph, list, &places, shown)
@@ -161,18 +172,41 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     // Labs that read real clocks have no simulation.
     let has_simulation = lab.as_ref().is_none_or(|lab| lab.sheet.worlds.contains(&WorldKind::Sim));
     let world = if has_simulation { WorldKind::Sim } else { WorldKind::Mininet };
-    let lab = match &lab {
+    let argument = match &lab {
         Some(lab) => lab.short(),
         None if places.is_empty() => "LAB".to_owned(),
         // Publishers and subscribers run lab 01's middleware.
         None => "01".to_owned(),
     };
-    show::out(&summary(graph, &places, &format!("{lab} --on {world}"), shown, args.controller.as_deref()));
+    show::out(&summary(
+        graph,
+        &places,
+        &format!("{argument} --on {world}"),
+        shown,
+        args.controller.as_deref(),
+    ));
     if let Some(given) = &given {
         print_note_on_copied_faults(&experiment, &workspace.shown(given));
     }
     print_note_on_long_limit(&experiment);
+    if let Some(real) = lab.as_ref().and_then(lab::Lab::real_experiment)
+        && args.experiment.is_none()
+        && !args.roles.is_empty()
+    {
+        show::out(&format!(
+            "for a workload that suits Mininet, add --experiment {}\n",
+            workspace.quoted_path(&real)
+        ));
+    }
     Ok(0)
+}
+
+/// Returns the experiment to copy. `--role` always modifies the ordinary default.
+fn base_experiment(args: &Args, lab: &lab::Lab) -> Option<PathBuf> {
+    match lab.real_experiment() {
+        Some(real) if args.experiment.is_none() && args.roles.is_empty() => Some(real),
+        _ => lab.experiment(args.experiment.as_deref()),
+    }
 }
 
 /// Prints a note if the experiment has inherited message loss or faults from the file `source`.

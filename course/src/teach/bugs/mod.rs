@@ -50,7 +50,7 @@ pub struct Args {
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     pub jobs: u32,
     /// The timeout for all tests of one wrong solution or variant
-    #[arg(long, visible_alias = "timeout", value_name = "SECONDS", default_value_t = DEFAULT_LIMIT_SECONDS)]
+    #[arg(long, visible_alias = "timeout", value_name = "SECONDS", default_value_t = DEFAULT_LIMIT_SECONDS, value_parser = simnet::lab::duration_flag::whole_seconds(..))]
     pub limit: u64,
     /// Build and run only the test files that have a test named in the patch's header, or one that could fail before
     /// those (faster)

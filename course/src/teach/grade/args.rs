@@ -45,11 +45,11 @@ pub struct Args {
     pub(super) jobs: Option<u32>,
     /// The CPU time limit for each test [default: 20 times the reference solution's, as in
     /// `cargo course test`]
-    #[arg(long, visible_alias = "timeout", value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    #[arg(long, visible_alias = "timeout", value_name = "SECONDS", value_parser = simnet::lab::duration_flag::whole_seconds(1..=86_400))]
     pub(super) limit: Option<u64>,
     /// The time limit for all tests of one submission [default: 20 times the reference solution's, at least
     /// 120]
-    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    #[arg(long, value_name = "SECONDS", value_parser = simnet::lab::duration_flag::whole_seconds(1..=86_400))]
     pub(super) total: Option<u64>,
     /// The memory limit for each test
     #[arg(long, value_name = "MB", default_value_t = MEMORY_LIMIT_MB, value_parser = clap::value_parser!(u64).range(16..=1_000_000))]

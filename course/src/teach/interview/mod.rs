@@ -65,7 +65,7 @@ pub struct Args {
     #[arg(long, value_name = "SEED", default_value = "0", value_parser = course_run::seed::parse)]
     seed: u64,
     /// The CPU time for running tests, per submission
-    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = simnet::lab::duration_flag::whole_seconds(1..=86_400))]
     budget: u64,
     /// The number of submissions to process in parallel [default: one per core]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(args::MAX_SLOTS)))]

@@ -1,0 +1,176 @@
+#!/usr/bin/python3
+"""Starts the labs' programs in terminals, as a student does, and checks what they show.
+
+It needs `cargo build --bins`. The programs use their default ports, so `.ci/run by-hand` gives them a
+private network.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import pty
+import select
+import signal
+import subprocess
+import tempfile
+import termios
+import time
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+PROGRAMS = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target") / "debug"
+TIMEOUT_S = 120
+
+
+class Terminal:
+    """A program in a pseudo-terminal. With `stdout`, only its stderr is there."""
+
+    def __init__(self, line: str, stdout: int | None) -> None:
+        program, *arguments = line.split()
+        self.screen, self.device = pty.openpty()
+        self.shown = b""
+        self.process = subprocess.Popen(
+            [PROGRAMS / program, *arguments],
+            cwd=ROOT,
+            stdin=self.device,
+            stdout=self.device if stdout is None else stdout,
+            stderr=self.device,
+        )
+
+    def expect(self, *texts: str) -> Terminal:
+        """Waits until the terminal has shown each of `texts`."""
+        deadline = time.monotonic() + TIMEOUT_S
+        while not all(text.encode() in self.shown for text in texts):
+            has_exited = self.process.poll() is not None
+            if not self.read() and has_exited or time.monotonic() > deadline:
+                raise AssertionError(f"expected {texts}, got:\n{self.shown.decode(errors='replace')}")
+        return self
+
+    def read(self) -> bool:
+        """Reads further output, and returns whether there was any."""
+        ready, _, _ = select.select([self.screen], [], [], 0.2)
+        if ready:
+            self.shown += os.read(self.screen, 65536)
+        return bool(ready)
+
+    def status(self) -> int:
+        return self.process.wait(TIMEOUT_S)
+
+    def close(self) -> None:
+        self.process.kill()
+        self.process.wait()
+        os.close(self.screen)
+        os.close(self.device)
+
+
+class Case(unittest.TestCase):
+    def start(self, line: str, stdout: int | None = None) -> Terminal:
+        terminal = Terminal(line, stdout)
+        self.addCleanup(terminal.close)
+        return terminal
+
+
+class Nodes(Case):
+    def test_paxos_waits_for_a_majority(self) -> None:
+        first = self.start("paxos acceptor")
+        proposer = self.start("paxos proposer -v blue").expect("ignoring --value")
+        client = self.start("paxos client -v green")
+        proposer.expect("p1 waits for a majority of promises for ballot 1.0, has a1", "cannot connect to a2")
+        self.start("paxos acceptor").expect("pass -n 2")
+
+        second = self.start("paxos acceptor -n 2")
+        client.expect("p1→c1 Chosen value=green", '{"output":{"Answered":"green"}}', "c1 has finished")
+        first.expect("p1→a1 Accept ballot=1.0 value=green")
+        second.expect("a2 Accepted ballot=1.0 value=green → ")
+        proposer.process.send_signal(signal.SIGINT)
+        proposer.expect("p1 was stopped, after sending")
+
+    def test_a_stopped_terminal_stalls_no_node(self) -> None:
+        nodes = [self.start(f"paxos {role} -q 1").expect("listens") for role in ("acceptor", "proposer")]
+        for node in nodes:
+            termios.tcflow(node.device, termios.TCOOFF)
+
+        self.start("paxos client -q 1").expect("c1 has finished")
+        nodes[0].process.terminate()
+        self.assertEqual(nodes[0].status(), 0)
+        termios.tcflow(nodes[1].device, termios.TCOON)
+        nodes[1].expect("p1 Chosen value=red → c1")
+
+    def test_a_pipe_gets_json_and_no_narration(self) -> None:
+        client = self.start("paxos client -t 1s", subprocess.PIPE).expect("has not finished within")
+        lines = client.process.communicate()[0].splitlines()
+
+        self.assertEqual([list(json.loads(line)) for line in lines], [["output"], ["done"]])
+        self.assertNotIn(b"Request", client.shown)
+        self.assertEqual(client.status(), 3)
+
+    def test_a_service_stays_quiet(self) -> None:
+        with tempfile.TemporaryDirectory() as data:
+            members = "-members 127.0.0.1:7000,127.0.0.1:7001"
+            server = self.start(f"vsr server {members} -id 0 -data {data}").expect("listens")
+            server.process.terminate()
+            server.expect('{"done"').status()
+            server.read()
+
+        self.assertNotIn(b"was stopped", server.shown)
+
+
+class Programs(Case):
+    def test_a_lone_program_names_its_partner(self) -> None:
+        self.start("kademlia bootstrap -c").expect("listening")
+        advice = {
+            "zmq weather subscriber": "a publisher or a proxy",
+            "zmq sensors subscriber": "`zmq sensors publisher`",
+            "zmq pipeline worker": "`zmq pipeline sink`",
+            "zmq pipeline sink --port 0": "`zmq pipeline source`",
+            "zmq joiner publisher -p 0": "`zmq joiner subscriber`",
+            "metrics subscribe": "`metrics publish`",
+            "metrics publish -p 0 --clock-port 0": "`metrics subscribe`",
+            "flatbuf subscribe": "`flatbuf publish`",
+            "kademlia publish weather": "`kademlia subscribe weather`",
+            "kademlia subscribe sound": "`kademlia publish sound`",
+            "kademlia get color -i 127.0.0.1:8468": "`-i 127.0.0.1 -p 8468`",
+            "mcast subscribe epgm://lo;239.192.1.1:5555": "`mcast publish",
+        }
+        terminals = {line: self.start(line) for line in advice}
+        for line, text in advice.items():
+            with self.subTest(line):
+                terminals[line].expect(text)
+
+    def test_the_middleware_warns_of_unpublished_topics(self) -> None:
+        self.start("zmq middleware discovery").expect("listens")
+        self.start("zmq middleware publisher")
+        self.start("zmq middleware subscriber").expect("nothing is published", "-T 9")
+
+    def test_the_clock_is_on_the_publishers_host(self) -> None:
+        self.start("metrics publish --host 127.0.0.2").expect("publishing")
+        subscriber = self.start("metrics subscribe -p 127.0.0.2").expect("latency: p50")
+        self.assertEqual(subscriber.status(), 0)
+
+    def test_a_subscriber_ends_with_its_reader(self) -> None:
+        self.start("flatbuf publish -q -i 1000000").expect("listening")
+        reader, writer = os.pipe()
+        subscriber = self.start("flatbuf subscribe", writer)
+        os.close(writer)
+        with open(reader) as lines:
+            self.assertIn("subscribed", lines.readline())
+
+        self.assertEqual(subscriber.status(), 0)
+
+    def test_the_next_contender_succeeds_a_silent_leader(self) -> None:
+        self.start("coordination serve").expect("2181")
+        ada = self.start("coordination elect -n ada").expect("expires after 4s", "ada: is the leader")
+        bob = self.start("coordination elect -n bob -t 40s").expect("waits behind 1 contender")
+        bob.read()
+        self.assertNotIn(b"leader", bob.shown)
+
+        ada.process.send_signal(signal.SIGSTOP)
+        bob.expect("bob: is the leader")
+        ada.process.send_signal(signal.SIGCONT)
+        self.assertEqual(ada.expect("its session has expired").status(), 1)
+
+
+if __name__ == "__main__":
+    unittest.main()

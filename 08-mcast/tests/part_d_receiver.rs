@@ -55,7 +55,15 @@ fn delivered(receiver: &mut Solo<Node>) -> Vec<String> {
 /// Fires the repair timer, and returns the sequence numbers in the NAK that it causes, if any.
 fn fire_repair_timer(receiver: &mut Solo<Node>) -> Vec<u32> {
     let (timer, sent) = receiver.fire_next_timer().expect("a timer should be set while a packet is missing");
-    assert_eq!(timer, Timer::Repair, "the next timer while a packet is missing");
+    let rule = match timer {
+        Timer::SpmIsDue(_) => {
+            "the first SPM of a session is accepted whatever its number, and cancels `Timer::SpmIsDue`"
+        }
+        _ => {
+            "`Timer::Repair` is set while a packet is missing, whether data, an SPM or an NCF has revealed it"
+        }
+    };
+    expect(format!("{rule} (the next timer to fire)"), Timer::Repair, timer);
     assert!(sent.len() <= 1, "expected at most one NAK for all missing packets, got {sent:?}");
     let naks = sent.iter().flat_map(|sent| match &sent.message {
         Packet::Nak { sqns, .. } => sqns.iter().map(|sqn| sqn.0).collect::<Vec<_>>(),
@@ -100,6 +108,156 @@ fn payload(sqn: u32) -> Data {
 /// Reads everything that the window can deliver, up to a limit that no test reaches.
 fn read_all(window: &mut ReceiveWindow) -> Vec<Next> {
     std::iter::from_fn(|| window.read()).take(20).collect()
+}
+
+/// Returns the packets among the first 12 from `first` that are in `BackOff`, as distances from `first`.
+fn backing_off(window: &ReceiveWindow, first: Sqn) -> Vec<u32> {
+    (0..12).filter(|count| window.backs_off(first.plus(*count))).collect()
+}
+
+/// Returns a function that adds the start of the window to a rule.
+fn counted_from(first: Sqn) -> impl Fn(&str) -> String {
+    move |rule| format!("{rule} (window of 4 from {first})")
+}
+
+#[test]
+fn part_d_reach_marks_new_packets_as_missing() {
+    for first in STARTS {
+        let rule = counted_from(first);
+        let mut window = window_from(first);
+        window.reach(Sqn(first.0.wrapping_sub(1)), at(0), ms(1));
+        expect(rule("a `lead` before `next` sets no deadline"), None, window.wakes_at());
+
+        window.reach(first.plus(1), at(5), ms(10));
+        expect(rule("packets up to and including `lead` back off"), vec![0, 1], backing_off(&window, first));
+        expect(rule("new packets have the deadline `now + back_off`"), Some(at(15)), window.wakes_at());
+
+        window.fill(first.plus(1), payload(1));
+        window.reach(first.plus(3), at(6), ms(20));
+        window.reach(first, at(7), ms(1));
+        expect(rule("known packets keep their state"), vec![0, 2, 3], backing_off(&window, first));
+        expect(rule("known packets keep their deadline"), Some(at(15)), window.wakes_at());
+
+        let newest = rule("only the newest `size` packets are waited for");
+        window.reach(first.plus(6), at(8), ms(20));
+        expect(&newest, vec![3, 4, 5, 6], backing_off(&window, first));
+        window.reach(first.plus(1_007), at(9), ms(20));
+        expect(
+            newest + ", here counted from 1,000",
+            vec![4, 5, 6, 7],
+            backing_off(&window, first.plus(1_000)),
+        );
+    }
+}
+
+#[test]
+fn part_d_give_up_before_abandons_older_packets() {
+    for first in STARTS {
+        let rule = counted_from(first);
+        let mut window = window_from(first);
+        window.reach(first.plus(3), at(0), ms(10));
+        window.give_up_before(Sqn(first.0.wrapping_sub(1)));
+        expect(
+            rule("a `trail` before `next` changes nothing"),
+            vec![0, 1, 2, 3],
+            backing_off(&window, first),
+        );
+
+        window.fill(first, payload(0));
+        window.give_up_before(first.plus(2));
+        expect(rule("only packets from `trail` on stay missing"), vec![2, 3], backing_off(&window, first));
+        let is_stored_again = window.fill(first, payload(0));
+        expect(rule("a received packet is kept, so `fill` refuses a duplicate"), false, is_stored_again);
+
+        for trail in [6, 1_000] {
+            window.give_up_before(first.plus(trail));
+            let needed = (0..2_000).find(|count| window.lacks(first.plus(*count)));
+            expect(rule("the first needed packet is `trail`, even beyond the slots"), Some(trail), needed);
+        }
+    }
+}
+
+#[test]
+fn part_d_confirm_waits_for_the_repair() {
+    for first in STARTS {
+        let rule = counted_from(first);
+        let mut window = window_from(first);
+        window.reach(first.plus(2), at(0), ms(10));
+        window.confirm(first.plus(2), at(5));
+        expect(
+            rule("an NCF ends the back-off of its own packet only"),
+            vec![0, 1],
+            backing_off(&window, first),
+        );
+
+        window.fill(first, payload(0));
+        window.fill(first.plus(1), payload(1));
+        expect(rule("an NCF in BackOff sets the deadline `now + repair`"), Some(at(305)), window.wakes_at());
+        window.confirm(first.plus(2), at(20));
+        expect(rule("an NCF in WaitData sets the deadline `now + repair`"), Some(at(320)), window.wakes_at());
+
+        let before = window.clone();
+        for sqn in [first, first.plus(3), Sqn(first.0.wrapping_sub(1))] {
+            window.confirm(sqn, at(30));
+        }
+        expect(rule("an NCF for a packet that is not missing changes nothing"), before, window);
+    }
+}
+
+#[test]
+fn part_d_ask_follows_the_deadlines() {
+    for first in STARTS {
+        let rule = counted_from(first);
+        let patience =
+            Patience { confirmation: ms(100), repair: ms(300), tries: 2, size: 4, ..Patience::default() };
+        let mut window = ReceiveWindow::new(first, patience);
+        window.reach(first.plus(2), at(0), ms(10));
+        window.fill(first.plus(1), payload(1));
+        let missing = vec![first, first.plus(2)];
+
+        expect(rule("no NAK is due before the deadline"), vec![], window.ask(at(9), ms(1)));
+        expect(rule("at the deadline, missing packets are due"), missing.clone(), window.ask(at(10), ms(1)));
+        expect(rule("a NAK waits `confirmation` for its NCF"), Some(at(110)), window.wakes_at());
+
+        expect(rule("a timeout causes no NAK at once"), vec![], window.ask(at(115), ms(7)));
+        expect(rule("a timeout starts a back-off until `now + back_off`"), Some(at(122)), window.wakes_at());
+        expect(rule("the NAK is repeated after that back-off"), missing, window.ask(at(122), ms(1)));
+
+        window.confirm(first, at(130));
+        window.ask(at(430), ms(1));
+        let lost = "after `tries` (2) NAKs, a timeout makes a packet lost, with or without an NCF, so no deadline remains";
+        expect(rule(lost), None, window.wakes_at());
+    }
+}
+
+#[test]
+fn part_d_read_returns_data_and_losses_in_order() {
+    for first in STARTS {
+        let rule = counted_from(first);
+        let mut window = window_from(first);
+        window.reach(first.plus(3), at(0), ms(10));
+        window.fill(first.plus(3), payload(3));
+        expect(rule("a missing packet blocks those behind it"), vec![], read_all(&mut window));
+
+        window.fill(first, payload(0));
+        expect(rule("the next packet is returned once"), vec![Next::Data(payload(0))], read_all(&mut window));
+
+        window.give_up_before(first.plus(3));
+        let expected = vec![Next::Lost(2), Next::Data(payload(3))];
+        expect(
+            rule("consecutive lost packets are one item, in their place"),
+            expected,
+            read_all(&mut window),
+        );
+        expect(rule("`next` advances past data and losses"), first.plus(4), window.next());
+
+        window.give_up_before(first.plus(1_004));
+        expect(
+            rule("the packets in `lost` are reported once"),
+            vec![Next::Lost(1_000)],
+            read_all(&mut window),
+        );
+    }
 }
 
 #[test]

@@ -130,6 +130,7 @@ const TEACHING: [&str; 23] = [
     "docs/teaching/grading/similar-submissions.md",
     "docs/teaching/graders.md",
     "docs/teaching/exams.md",
+    "docs/teaching/assignments.md",
     "AUTHORING.md",
     "docs/teaching/authoring.md",
     "ARCHITECTURE.md",

@@ -14,8 +14,10 @@ const LAB: &str = "08-mcast";
 #[derive(clap::Subcommand)]
 enum Own {
     /// Publish to a group on a real network: lines of standard input, or numbered messages
+    #[command(arg_required_else_help = true)]
     Publish(program::Publish),
     /// Subscribe to a group on a real network, and print its messages
+    #[command(arg_required_else_help = true)]
     Subscribe(program::Subscribe),
     /// Compare the link traffic of multicast with that of one unicast connection per receiver
     Links(links::Links),

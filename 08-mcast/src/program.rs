@@ -54,7 +54,8 @@ const NETWORK: NodeId = NodeId(1);
 /// The flags that `publish` and `subscribe` share.
 #[derive(clap::Args)]
 struct Common {
-    /// The multicast endpoint in ZeroMQ's syntax, in quotes: "epgm://INTERFACE;GROUP:PORT"
+    /// The multicast endpoint in ZeroMQ's syntax, in quotes: "epgm://INTERFACE;GROUP:PORT". On one Linux machine, use
+    /// "epgm://lo;239.192.1.1:5555"
     endpoint: Endpoint,
     /// The maximum rate, in kilobits per second (ZMQ_RATE)
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(8..=80_000_000))]
@@ -264,7 +265,7 @@ impl Publish {
 /// Prints how many packets of the type `name`, which only a loss causes, the node has sent, if any.
 fn report_repairs(tally: &Tally, name: &str) {
     if let Some(count) = tally.by_name().get(name) {
-        let packets = simnet::text::plural(count.messages, &format!("{name} packet"));
+        let packets = simnet::text::plural(count.count, &format!("{name} packet"));
         warn(format_args!("repairs: sent {packets}"));
     }
 }

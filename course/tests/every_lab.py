@@ -17,7 +17,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "mininet"))
@@ -46,6 +46,7 @@ class Trial:
 
     lab: Path
     out: Path
+    workspace: Path = ROOT
 
     @property
     def program(self) -> Path:
@@ -55,6 +56,7 @@ class Trial:
         return subprocess.run(
             list(map(str, argv)),
             env={**os.environ, "COURSE_PROGRAM": str(self.program)},
+            cwd=self.workspace,
             input="",
             capture_output=True,
             text=True,
@@ -100,6 +102,12 @@ def follow(start: str) -> Callable[[Trial, str], None]:
             require("no trace was written" in stdout, f"no `{start}` command is printed")
 
     return check
+
+
+def ask_for_first_task(trial: Trial, _stdout: str) -> None:
+    student = replace(trial, workspace=trial.out / "starter")
+    for line in ("next {lab}", "hint {lab}"):
+        require("Part " in student.expect_success(line), f"`{line}` names no task")
 
 
 def compare_class(trial: Trial, _stdout: str) -> None:
@@ -163,9 +171,7 @@ CASES = [
     Case("campaign", "manifest {lab} --to kubernetes --campaign 100 --shards 2"),
     Case("explore", "explore {lab}"),
     Case("search", "search {lab} --events 20000"),
-    Case("next", "next {lab}"),
-    Case("hint", "hint {lab}"),
-    Case("starter", "starter {out}/starter --lab {lab}"),
+    Case("starter, next, hint", "starter {out}/starter --lab {lab}", ask_for_first_task),
     Case("class, similar", "class {out}/class --lab {lab} --size 3", compare_class),
     Case("slides", "slides {lab} --out {out}/slides"),
     Case("exam", "exam {lab} --out {out}/exam.html"),
@@ -212,7 +218,7 @@ def main() -> None:
     cases = [case for case in CASES if words & set(case.name.split(", "))] or CASES
 
     failed = 0
-    print(" " * 15, *(lab.name[:2] for lab in labs))
+    print(" " * 19, *(lab.name[:2] for lab in labs))
     for case in cases:
         started = time.monotonic()
         cells = []
@@ -224,7 +230,7 @@ def main() -> None:
                     print(f"{lab.name}: {case.line}: {failure}", file=sys.stderr)
                     cells.append("XX")
                     failed += 1
-        print(f"{case.name:15}", *cells, f"{time.monotonic() - started:4.0f} s", flush=True)
+        print(f"{case.name:19}", *cells, f"{time.monotonic() - started:4.0f} s", flush=True)
     print(f"{len(labs) * len(cases) - failed} passed, {failed} failed; -> marks a refusal with good advice")
     sys.exit(1 if failed else 0)
 

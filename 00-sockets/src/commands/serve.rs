@@ -4,9 +4,10 @@ use super::{Service, positive_duration};
 use anyhow::{Context, bail};
 use simnet::delay::Micros;
 use simnet::report::print_line;
+use simnet::text::warn;
 use sockets::serve::{Event, House, Model, Settings, listen};
 use std::fmt;
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, IsTerminal};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -50,6 +51,7 @@ pub fn serve(arguments: &Arguments) -> anyhow::Result<ExitCode> {
 fn factorial(arguments: &Arguments, model: Model, address: SocketAddr) -> anyhow::Result<ExitCode> {
     let listener = listen(address, arguments.backlog).map_err(|error| listen_error(address, error))?;
     print_line(format_args!("listening on {} (tcp, {model})", listener.local_addr()?))?;
+    suggest_client(listener.local_addr()?, "13 1000");
     let settings = Settings { patience: arguments.timeout.into(), ..Settings::default() };
     let observer = Arc::new(|event: Event| match event {
         Event::Accepted(peer) => log(format_args!("{peer} connected")),
@@ -61,9 +63,19 @@ fn factorial(arguments: &Arguments, model: Model, address: SocketAddr) -> anyhow
     Ok(ExitCode::SUCCESS)
 }
 
+/// Shows a person at a terminal how to reach the server at `address` from this machine.
+fn suggest_client(address: SocketAddr, request: &str) {
+    if io::stderr().is_terminal() {
+        let host =
+            if address.ip().is_unspecified() { "localhost".to_string() } else { address.ip().to_string() };
+        warn(format_args!("in another terminal, run: sockets client {host} {} {request}", address.port()));
+    }
+}
+
 fn count(address: SocketAddr) -> anyhow::Result<ExitCode> {
     let socket = UdpSocket::bind(address).map_err(|error| listen_error(address, error))?;
     print_line(format_args!("listening on {} (udp)", socket.local_addr()?))?;
+    suggest_client(socket.local_addr()?, "100 10 --service count");
     let observer = |peer, counted: Result<sockets::datagram::Counted, _>| match counted {
         Ok(counted) => log(format_args!("{peer} {} bytes, {} in total", counted.length, counted.total)),
         Err(why) => log(format_args!("{peer} ignored: {why}")),

@@ -1,7 +1,7 @@
 //! `zmq broker`: a request-reply broker, its servers and its clients. Provided code.
 
 use super::options::{Listen, LogLevel, Timeout, require_distinct};
-use super::terminal::print_line;
+use super::terminal::{print_line, suggest};
 use anyhow::Result;
 use clap::Subcommand;
 use simnet::delay::Delay;
@@ -99,6 +99,11 @@ pub async fn broker(role: Role) -> Result<()> {
             let settings = Settings { name, broker: url, work, seed, patience: timeout.into() };
             let server = Server::connect(settings).await?;
             print_line(&ready);
+            if work == Delay::NONE {
+                suggest(
+                    "to see the replies to `zmq broker client` overtake each other, pass --work 1ms..20ms",
+                );
+            }
             let observe = |event| match event {
                 server::Event::Answered(text) => loglevel.info(&format!("answered {text}")),
                 server::Event::Refused(why) => print_line(&format!("dropped a request: {why}")),

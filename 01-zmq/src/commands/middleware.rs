@@ -2,7 +2,7 @@
 //! Provided code.
 
 use super::options::LogLevel;
-use super::terminal::print_line;
+use super::terminal::{print_line, suggest};
 use anyhow::Result;
 use clap::{Args, Subcommand};
 use hdrhistogram::Histogram;
@@ -228,6 +228,9 @@ async fn participant(
     let participant = Participant::new(identity, application, None);
 
     let role = participant.role();
+    if role == Role::Broker && dissemination == Dissemination::Direct {
+        suggest("a broker needs Strategy=Broker under [Dissemination], in the config.ini of all programs");
+    }
     let level = common.loglevel;
     let mut printer = Printer { name, role, level, published: 0, latencies: BTreeMap::new() };
     let random = Random::new(*seed, Purpose::Node(stream_of(name)));

@@ -1,6 +1,6 @@
 //! `zmq monitor`: prints the connection events of a socket. Provided code.
 
-use super::terminal::print_line;
+use super::terminal::{print_line, suggest};
 use anyhow::Result;
 use clap::{Args, ValueEnum};
 use futures_util::StreamExt;
@@ -86,6 +86,10 @@ async fn show<S: Socket>(receive: impl AsyncFn(&mut S), arguments: &Arguments) -
         let sent_away = Arc::new(|why| print_line(&format!("disconnected a peer: {why}")));
         Some(Inbound::with(&at, &mut socket, Rules { sent_away, ..Rules::default() }).await?)
     };
+
+    if inbound.is_some() && matches!(arguments.kind, Kind::Rep) {
+        suggest("to see events, connect to this socket, as `zmq hello client --requests 0` does");
+    }
 
     let printing = async {
         while let Some((mut event, connected)) = events.next().await {

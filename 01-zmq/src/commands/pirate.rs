@@ -1,7 +1,7 @@
 //! `zmq pirate`: a Lazy Pirate client, a server that crashes, and a heartbeat failure detector. Provided code.
 
 use super::options::{Listen, Timeout};
-use super::terminal::print_line;
+use super::terminal::{print_line, suggest};
 use anyhow::Result;
 use clap::Subcommand;
 use simnet::delay::Micros;
@@ -71,6 +71,9 @@ pub enum Role {
 pub async fn pirate(role: Role) -> Result<()> {
     match role {
         Role::Server { listen, work, dies_after, returns_after } => {
+            if dies_after.is_none() {
+                suggest("to see `zmq pirate client` retry, pass --dies-after 3 --returns-after 1500ms");
+            }
             let listen = listen.endpoint(PORT);
             let returns_after = returns_after.map(Duration::from);
             let observe = |event| match event {

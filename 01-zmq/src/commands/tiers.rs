@@ -1,7 +1,7 @@
 //! `zmq tiers`: a multi-tier service and its client. Provided code.
 
 use super::options::{Listen, LogLevel, Timeout};
-use super::terminal::print_line;
+use super::terminal::{print_line, suggest};
 use anyhow::Result;
 use clap::Subcommand;
 use simnet::delay::Micros;
@@ -65,6 +65,11 @@ pub async fn tiers(role: Role) -> Result<()> {
                 Settings { name: name.clone(), listen, next: next.clone(), work, patience: timeout };
             let server = Server::bind(settings).await?;
             print_line(&format!("listening on {} (tier {name})", server.endpoint()));
+            if next.is_empty() {
+                suggest(
+                    "this is the last tier; `zmq tiers server -n NAME -p PORT -u ADDRESS` puts another in front of it",
+                );
+            }
             let observe = |event| match event {
                 Event::Forwarded(to, text) => loglevel.info(&format!("forwarded {text} to {}", next[to])),
                 Event::Answered(text) => loglevel.info(&format!("answered {text}")),

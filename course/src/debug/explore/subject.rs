@@ -7,6 +7,7 @@ use course_run::lab::Lab;
 use course_run::program::{self, Profile};
 use course_run::workspace::Workspace;
 use course_run::{limits, show};
+use simnet::WorldKind;
 use simnet::explorer::{REQUEST_VARIABLE, Request, Response};
 use std::path::PathBuf;
 use std::process::Command;
@@ -27,6 +28,12 @@ pub struct Subject {
 impl Subject {
     /// Builds the lab's binary, or the binary that contains `test`.
     pub fn build(workspace: &Workspace, lab: &Lab, test: Option<&str>, timeout: Duration) -> Result<Self> {
+        if test.is_none() && !lab.sheet.worlds.contains(&WorldKind::Sim) {
+            bail!(
+                "the explorer needs a simulation, and lab {0} has none; next: cargo course run {0}",
+                lab.short()
+            );
+        }
         let (program, test) = match test {
             None => (program::build(workspace, lab, Profile::Dev)?, None),
             Some(name) => find_test(workspace, lab, name).map(|(program, test)| (program, Some(test)))?,

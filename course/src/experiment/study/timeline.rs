@@ -64,7 +64,14 @@ pub fn plot(request: &Request, runs: &[Named], notes: Vec<String>, path: &Path) 
     ensure!(
         series.iter().any(|series| series.completed() + series.incomplete > 0),
         "--timeline needs requests, and this run has none{}",
-        if subject.system_file().is_none() { "; next: use --svg for its messages over time" } else { "" }
+        if subject.system_file().is_none() {
+            format!(
+                "; next: use --svg for its messages over time, as in cargo course run {} --svg target/run.svg",
+                subject.argument()
+            )
+        } else {
+            String::new()
+        }
     );
 
     let end_us = runs.iter().map(|run| run.outcome.virtual_us).max().unwrap_or_default().max(1);

@@ -105,6 +105,44 @@ fn message_size_limit_includes_the_topic() {
 }
 
 #[test]
+fn subscribers_write_different_series() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let args = ["publish", "--port", "0", "--clock-port", "0", "--messages", "5", "--subscribers", "2"];
+    let mut publisher = start(&args, &[]);
+    let (at, clock) = addresses(&publisher.wait_for("publishing on"));
+
+    let files = ["near", "far"];
+    let subscribers =
+        files.map(|file| start_in(dir.path(), &["subscribe", "-p", &at, "-c", &clock, "--file", file], &[]));
+    assert_eq!(subscribers.map(|subscriber| subscriber.finish().1), [0, 0]);
+
+    let [near, far] = files.map(|file| {
+        let text = std::fs::read_to_string(dir.path().join(file)).expect("the subscriber's file");
+        BTreeSet::from_iter(text.lines().filter_map(|line| line.split(' ').next()).map(String::from))
+    });
+    assert!(!near.is_empty() && near.is_disjoint(&far), "{near:?} {far:?}");
+}
+
+#[test]
+fn only_an_acknowledgment_counts_as_sent() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    std::fs::write(dir.path().join("run.lp"), "m f=1i 1790000000000000000\n").expect("a file");
+    for (status, body, advice) in
+        [(200, "<html>", "with 204"), (202, "", "with 204"), (404, "404 page not found", "InfluxDB 1.8")]
+    {
+        let server = Server::start(vec![Reply::Respond(status, "", body); 10]);
+        let url = server.url();
+        for (command, expected) in
+            [(&["send", "run.lp"][..], "0 of 1 lines sent"), (&["serve-check"], "WRONG")]
+        {
+            let (output, exit) = start_in(dir.path(), &[command, &["--url", &url]].concat(), &[]).finish();
+            let output = output.join("\n");
+            assert!(exit == 1 && output.contains(expected) && output.contains(advice), "{output}");
+        }
+    }
+}
+
+#[test]
 fn published_messages_are_recorded_and_reported() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let file = dir.path().join("run.lp").display().to_string();

@@ -40,6 +40,10 @@ pub struct Arguments {
     /// A topic prefix to subscribe to; may be repeated [default: all topics]
     #[arg(short, long = "topic")]
     topics: Vec<String>,
+    /// The tag `subscriber` of the points. Subscribers with equal names overwrite each other's points in a
+    /// database [default: a random name]
+    #[arg(long, default_value_t = format!("sub-{:016x}", simnet::lab::fresh_seed()), hide_default_value = true)]
+    name: String,
     /// The number of time exchanges before and after the run. The fastest one gives the offset.
     #[arg(long, default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     exchanges: u32,
@@ -91,7 +95,7 @@ async fn subscribe_all(arguments: &Arguments) -> Result<ExitCode> {
     let mut counts = MessageCounts::default();
     // This holds the publisher's message count, or `None` after Ctrl-C.
     let ended = tokio::select! {
-        ended = receive(&mut subscriber, &recorders, clock_offset, &mut counts) => ended.map(Some),
+        ended = receive(&mut subscriber, &arguments.name, &recorders, clock_offset, &mut counts) => ended.map(Some),
         () = stop.requested() => Ok(None),
     };
 
@@ -143,6 +147,7 @@ async fn subscribe_all(arguments: &Arguments) -> Result<ExitCode> {
 /// Records messages until the publisher's last one, and returns how many the publisher has sent.
 async fn receive(
     subscriber: &mut Subscriber,
+    name: &str,
     recorders: &Recorders,
     clock_offset: Offset,
     counts: &mut MessageCounts,
@@ -166,7 +171,7 @@ async fn receive(
             continue;
         }
         let topic = String::from_utf8_lossy(&frames[0]).into_owned();
-        recorders.point(&delivery(&topic, &sample, received_ns, clock_offset));
+        recorders.point(&delivery(&topic, &sample, received_ns, clock_offset).tag("subscriber", name));
         *counts.topics.entry(topic).or_default() += 1;
     }
 }

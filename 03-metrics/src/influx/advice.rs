@@ -1,4 +1,39 @@
-//! Advice for those errors of InfluxDB 2 whose status does not show their cause. Provided code.
+//! Advice for those responses of a database whose status does not show their cause. Provided code.
+
+/// The status with which InfluxDB and VictoriaMetrics acknowledge a write.
+const NO_CONTENT: u16 = 204;
+
+/// Returns whether `status` reports a success, but not a stored write. InfluxDB 2 answers a wrong path with 200 and a
+/// page, and so may a proxy or another server.
+pub(super) fn is_false_success(status: u16) -> bool {
+    (200..300).contains(&status) && status != NO_CONTENT
+}
+
+/// Returns advice if the response to a write shows that its address is not that of a supported database.
+pub(super) fn for_address(status: u16, body: &str) -> Option<&'static str> {
+    if is_false_success(status) {
+        Some(
+            "check that --url is the database's address without a path, because a database acknowledges a write with 204",
+        )
+    } else if status == 404 && body.contains("page not found") {
+        Some(
+            "check that --url has no path, and that the server has /api/v2/write, as InfluxDB 1.8 and later and VictoriaMetrics do",
+        )
+    } else {
+        None
+    }
+}
+
+/// Returns advice if the error response `body` quotes a line with an unsigned integer, such as `7u`, as invalid.
+pub(super) fn for_unsigned(body: &str) -> Option<&'static str> {
+    let is_unsigned = |word: &str| word.strip_suffix('u').is_some_and(|digits| digits.parse::<u64>().is_ok());
+    if body.contains("invalid number") && body.split(['=', ',', ' ', '\'']).any(is_unsigned) {
+        return Some(
+            "InfluxDB 1 has no unsigned integers, so use InfluxDB 2, or change the suffix `u` to `i`",
+        );
+    }
+    None
+}
 
 /// Returns advice if the error response `body` says that the organization does not exist. InfluxDB sends the
 /// same status, 404, for a missing bucket.

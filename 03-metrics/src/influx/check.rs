@@ -78,5 +78,15 @@ pub fn check(target: &Target, timeout: Duration) -> Vec<Finding> {
         findings.push(Finding { what: "org", wrong: true, says });
         return findings;
     }
+
+    if let Some(Ok((status, body))) = &observed.write
+        && let Some(advice) = advice::for_address(*status, body)
+    {
+        // `diagnose` accepts every status from 200 to 299, and does not list the servers that work.
+        let says = format!("the server answers /api/v2/write with {status}; next: {advice}");
+        let mut findings = diagnose(&Observed { write: None, ..observed });
+        findings.push(Finding { what: "address", wrong: true, says });
+        return findings;
+    }
     diagnose(&observed)
 }

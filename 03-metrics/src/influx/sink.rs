@@ -517,15 +517,22 @@ impl Sender {
         let request = request::write(&self.target, &body, self.options.gzip);
         match self.connection.ask(&request, timeout) {
             Ok(answer) => {
-                let verdict = verdict(answer.head.status, answer.head.retry_after_s, &answer.body);
+                let status = answer.head.status;
+                let verdict = if advice::is_false_success(status) {
+                    Verdict::Refused
+                } else {
+                    verdict(status, answer.head.retry_after_s, &answer.body)
+                };
                 let message = self.target.token.hide_in(answer.body.trim());
                 let message: String = message.chars().take(MAX_BODY_CHARS).collect();
-                let mut description =
-                    format!("{} responded with {}: {message}", self.target.address, answer.head.status);
-                if let Some(advice) = advice::for_organization(&message) {
+                let mut description = format!("{} responded with {status}: {message}", self.target.address);
+                let advice = advice::for_address(status, &message)
+                    .or(advice::for_organization(&message))
+                    .or(advice::for_unsigned(&answer.body));
+                if let Some(advice) = advice {
                     description.push_str(&format!("; next: {advice}"));
                 }
-                let too_old = expired_count(answer.head.status, &answer.body);
+                let too_old = expired_count(status, &answer.body);
                 let error = if verdict == Verdict::Taken { None } else { Some(description) };
                 SendOutcome { verdict, message: error, too_old }
             }

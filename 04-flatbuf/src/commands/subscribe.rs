@@ -46,6 +46,10 @@ pub struct Arguments {
     /// Write a metrics point for each sample to this file, which lab 03's `metrics report FILE` can read.
     #[arg(long, value_name = "FILE")]
     metrics: Option<PathBuf>,
+    /// The tag `subscriber` of the points. Subscribers with equal names share their series in a
+    /// database [default: a random name]
+    #[arg(long, default_value_t = format!("sub-{:016x}", simnet::lab::fresh_seed()), hide_default_value = true)]
+    name: String,
     /// Do not print a line for each sample.
     #[arg(short, long)]
     quiet: bool,
@@ -82,7 +86,7 @@ pub fn subscribe(arguments: &Arguments) -> Result<ExitCode> {
                     None => unstamped += 1,
                 }
                 if let Some((recorder, _)) = &recording {
-                    recorder.point(delivery(&topic, latency));
+                    recorder.point(delivery(&topic, latency).tag("subscriber", &arguments.name));
                 }
                 if !arguments.quiet {
                     print_line(line(&topic, latency));

@@ -144,12 +144,12 @@ def main() -> NoReturn:
     server = socket.socket(socket.AF_UNIX)
     server.bind(SOCKET)
     server.listen()
-    commands = [traffic.HostCommand(entry, by_name) for entry in network.get("commands", [])]
+    entries = network.get("commands", [])
+    commands = [traffic.HostCommand(entry, by_name, network["nodes"]) for entry in entries]
     threading.Thread(target=serve, args=(server, net, hosts, faults, commands), daemon=True).start()
 
     status = interrupts.run(sys.argv[1:], {**os.environ, "SIMNET_MININET": SOCKET})
-    for command in commands:
-        command.stop()
+    traffic.stop_commands(commands)
     if interrupts.error:
         namespaces.fail(interrupts.error)
     # Exiting destroys the namespaces, which cleans up faster than `net.stop()`.

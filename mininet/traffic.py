@@ -12,6 +12,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 from mininet.node import Node
@@ -27,6 +28,11 @@ FIRST_PORT = 5001
 PAYLOAD_BYTES, FRAME_BYTES = 1472, 1514
 # How long a command may take to exit after SIGINT.
 GRACE_S = 2
+CAPTURE_PROGRAM = re.compile(r"\b(tcpdump|tshark|dumpcap)\b")
+# How long such a program may take to begin its capture.
+CAPTURE_START_S = 10
+# The kernel hands tcpdump a partly filled buffer at the latest at the second tick of a timer of 1 s.
+CAPTURE_FLUSH_S = 2.2
 BITS_PER_UNIT = {"kbit": 1e3, "mbit": 1e6, "gbit": 1e9}
 
 
@@ -101,25 +107,59 @@ def wait_until_listening(host: Node, port: int) -> None:
         time.sleep(0.02)
 
 
+def count_captures(host: Node) -> int:
+    """Returns the number of sockets on `host` that receive packets of every protocol."""
+    sockets = Path(f"/proc/{host.pid}/net/packet").read_text().splitlines()[1:]
+    return sum(line.split()[3] == "0003" for line in sockets)
+
+
+def stop_commands(commands: list[HostCommand]) -> None:
+    """Stops the commands, once their captures have received the last packets of the run."""
+    if any(count_captures(command.host) for command in commands):
+        time.sleep(CAPTURE_FLUSH_S)
+    for command in commands:
+        command.stop()
+
+
 class HostCommand:
     """A shell command of `--exec`. It prints to standard error, because the report needs standard output."""
 
-    def __init__(self, entry: dict[str, Any], hosts: dict[str, Node]) -> None:
+    def __init__(self, entry: dict[str, Any], hosts: dict[str, Node], node_hosts: list[str]) -> None:
+        """Starts the command. `node_hosts` has the name of each node's host."""
+        self.host = hosts[entry["host"]]
+        self.warnings: list[str] = []
+        if node_hosts.count(entry["host"]) > 1:
+            self.warnings.append(
+                f"a command on {entry['host']} sees no packets or ports of the nodes there, because each of "
+                "several nodes on a host has its own interface; next: give a node its own host in [placement]"
+            )
         self.name = f"`{entry['command']}` on {entry['host']}"
         # As at Mininet's prompt, a word that is a host's name stands for its address.
         addresses = {name: host.IP() for name, host in hosts.items()}
         command = re.sub(r"\S+", lambda word: addresses.get(word[0], word[0]), entry["command"])
+        earlier_captures = count_captures(self.host)
         self.process = subprocess.Popen(
-            inside(hosts[entry["host"]], "sh", "-c", command),
+            inside(self.host, "sh", "-c", command),
             stdin=subprocess.DEVNULL,
             stdout=sys.stderr,
             start_new_session=True,
         )
+        if CAPTURE_PROGRAM.search(command):
+            self.wait_for_capture(earlier_captures)
+
+    def wait_for_capture(self, earlier_captures: int) -> None:
+        """Waits until the command captures packets, so that it does not miss the first ones of the nodes."""
+        deadline = time.monotonic() + CAPTURE_START_S
+        while count_captures(self.host) <= earlier_captures and not self.process.poll():
+            if time.monotonic() > deadline:
+                self.warnings.append(f"{self.name} had not begun to capture when the nodes started")
+                return
+            time.sleep(0.02)
 
     def notes(self) -> list[str]:
-        """Returns a note for the run's report if the command has failed."""
+        """Returns the notes for the run's report, such as that the command has failed."""
         status = self.process.poll()
-        return [f"{self.name} exited with status {status} during the run"] if status else []
+        return self.warnings + ([f"{self.name} exited with status {status} during the run"] if status else [])
 
     def stop(self) -> None:
         """Interrupts the command as Ctrl-C would, so that it can finish its output."""

@@ -136,7 +136,7 @@ pub fn main() -> ExitCode {
         Command::Progress(args) => progress::run(&args, &workspace),
         Command::Run(args) => match run::Request::read(&args, &workspace)? {
             request if request.is_study() => study::run(&request),
-            request => study::timeline::run_once(&request),
+            request => study::single::run(&request),
         },
         Command::Topo(args) => topo::run(&args, &workspace),
         Command::Manifest(args) => deploy::run(&args, &workspace),

@@ -163,6 +163,15 @@ class Traffic(Case):
         self.assertRegex(ping.read_text(), r"(?s)bytes from 10\.0\.0\.2.*packets transmitted")
         self.assertIn("warning: `false` on h2 exited with status 1", result.stderr)
         self.assertIn("`false` on h2 exited with status 1 during the run", json.loads(result.stdout)["notes"])
+        self.assertIn("a command on h1 sees no packets or ports of the nodes", result.stderr)
+
+    def test_a_capture_has_every_packet(self) -> None:
+        capture = self.directory / "h2.pcap"
+        send = "for n in {1..300}; do echo $n >/dev/udp/${AT_s/://}; done"
+        nodes = f"{{ name = 'c', client = true, run = '{send}' }}, {{ name = 's', run = 'sleep 600' }}"
+        run = [PROGRAMS / "course", "run", self.write("s.toml", f"nodes = [{nodes}]"), "--on", "mininet"]
+        self.execute(*run, "--exec", f"h2 tcpdump -Z root -w {capture}")
+        self.assertEqual(self.execute("tcpdump", "-qnr", capture, "udp").stdout.count("\n"), 300)
 
     def test_a_flow_that_cannot_run_fails_the_run(self) -> None:
         flow = '[topology]\ntraffic = [{{ from = "h1", to = "h2", tcp = "{}" }}]'
@@ -281,6 +290,18 @@ class Prompt(Case):
 
 
 class Systems(Case):
+    def test_a_run_under_sudo_keeps_the_environment_and_the_owner(self) -> None:
+        (self.directory / "bin").mkdir()
+        self.write("bin/mine", '#!/bin/sh\necho @start get 1 | tee "$NODE_OUT/file"').chmod(0o755)
+        self.write("s.toml", "nodes = [{ name = 'c', client = true, run = 'mine' }]")
+        sudo = ["env", "-iC", self.directory, "PATH=/usr/bin:/bin", "SUDO_UID=1234", "SUDO_GID=1234"]
+        run = [PROGRAMS / "course", "run", "s.toml", "--points", "out/run.lp"]
+
+        self.assertIn("--preserve-env=VIRTUAL_ENV", self.execute(*sudo, *run, status=2).stderr)
+        self.execute(*sudo, f"VIRTUAL_ENV={self.directory}", *run, "--on", "mininet")
+        written = [self.directory / "target", self.directory / "out"]
+        self.assertEqual(self.execute("find", *written, "!", "-uid", 1234).stdout, "")
+
     def test_the_documented_system_has_the_outage_of_each_fault(self) -> None:
         page = (ROOT / "docs/experiments/programs.md").read_text()
         script, system, crash = re.findall(r"(?s)```(?:sh|toml)\n(.*?)```", page)[:3]

@@ -17,6 +17,8 @@ pub mod show;
 pub mod spacetime;
 pub mod study;
 pub mod subject;
+#[cfg(unix)]
+mod sudo;
 pub mod sweep;
 pub mod workspace;
 

@@ -27,8 +27,9 @@ fn main() -> ExitCode {
 fn single_run() -> Option<Result<u8>> {
     let LocalCommand::Run(args) = LocalCommand::try_parse().ok()?;
     // The experiment file may be a pipe. If it were read here, the full tool could not read it again.
-    // Only the full tool draws plots and runs system files.
-    if args.experiment.is_some() || args.study.timeline.is_some() || subject::is_system(&args.lab) {
+    // Only the full tool draws plots, writes points and runs system files.
+    let has_more_output = args.study.timeline.is_some() || args.points.is_some();
+    if args.experiment.is_some() || has_more_output || subject::is_system(&args.lab) {
         return None;
     }
     let workspace = Workspace::find().ok()?;
@@ -36,7 +37,7 @@ fn single_run() -> Option<Result<u8>> {
     if request.is_study() {
         return None;
     }
-    Some(run::once(&request, |_| Ok(())))
+    Some(run::once(&request, args.operations.as_deref(), |_| Ok(())))
 }
 
 /// Builds and runs the `course` package through Cargo, forwarding this process's arguments.

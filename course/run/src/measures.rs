@@ -8,7 +8,7 @@ use simnet::lab::links::LinkCounts;
 use simnet::lab::measure::{Bound, Hold, Unit};
 use simnet::lab::operations::FAILOVER;
 use simnet::lab::result::is_partial;
-use simnet::lab::result::outcome::{MEASURES, Outcome};
+use simnet::lab::result::outcome::{MEASURES, Outcome, VALUES};
 use simnet::lab::{Throughput, Times};
 use simnet::nearest::hint;
 
@@ -185,6 +185,13 @@ pub fn check_warmup(warmup: Micros, outcome: &Outcome) -> Result<()> {
 /// `{"wind":{"p50_us":7}}` gives the time metric `wind p50`.
 fn collect_metrics(table: &str, fields: &Map<String, Value>, all: &mut Vec<Measured>) {
     for (key, value) in fields {
+        if let (VALUES, Value::Object(values)) = (key.as_str(), value) {
+            // Even a whole number is no count, because a study takes a missing count for 0.
+            for (name, number) in values {
+                all.extend(decimal(number).map(|number| Measured::new(name, Unit::Decimal, number)));
+            }
+            continue;
+        }
         let (stem, unit_ns) = split_time_suffix(key);
         let name = format!("{table}{}", stem.replace('_', " "));
         if let Value::Object(fields) = value {

@@ -9,6 +9,7 @@ use anyhow::{Context, Result, bail};
 use simnet::WorldKind;
 use simnet::lab::experiment;
 use simnet::lab::result::outcome;
+use simnet::local::node::unix_us;
 use simnet::text::warn;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -16,6 +17,9 @@ use std::process::{Child, Stdio};
 
 /// The environment variable that configures glibc's allocator.
 const GLIBC_TUNABLES: &str = "GLIBC_TUNABLES";
+
+const SUDO_HINT: &str = "hint: sudo replaces the PATH, so the nodes do not use your virtual environment; \
+    if they need it, start the command with `sudo --preserve-env=VIRTUAL_ENV`";
 
 /// The Cargo profile with which a lab's binary is built.
 #[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -55,7 +59,8 @@ pub struct Run<'a> {
 
 /// The result of running a lab's binary.
 pub enum Ended {
-    /// The binary printed a JSON report on its last line, and exited with status 0, 1 or 3.
+    /// The binary printed a JSON report on its last line, and exited with status 0, 1 or 3. The status is 2 if
+    /// the run of a system was cut short by an error, which has been printed.
     #[expect(missing_docs, reason = "the variant's comment covers the fields")]
     Reported { status: u8, line: String },
     /// The binary printed no report, and exited with status 2 (usage error) or 130 (interrupted). A quiet run
@@ -82,26 +87,37 @@ pub fn build(workspace: &Workspace, lab: &Lab, profile: Profile) -> Result<PathB
     Build { root: &workspace.root, target: None, verbose: true }.program(lab, more)
 }
 
+/// Returns whether this process runs under `sudo`, and knows no virtual environment.
+fn has_path_of_sudo() -> bool {
+    std::env::var_os("SUDO_UID").is_some() && std::env::var_os("VIRTUAL_ENV").is_none()
+}
+
 impl Run<'_> {
+    /// Creates the directory for the files of a system's run, and returns its path from the workspace root. Its name
+    /// has the time, so that no later run reuses it, even after it has been deleted.
+    fn create_directory(&self, workspace: &Workspace, subject: &dyn Subject) -> Result<PathBuf> {
+        let latest = run::path(subject, self.world, None, self.seed, "logs");
+        let directory = latest.with_extension(format!("{}.logs", unix_us()));
+        files::create_dir(&workspace.root.join(&directory))?;
+
+        #[cfg(unix)]
+        if !self.is_in_study {
+            // The link is only a convenience, and some file systems have none.
+            let link = workspace.root.join(latest);
+            let _ = std::fs::remove_dir_all(&link);
+            let _ = std::os::unix::fs::symlink(directory.file_name().unwrap_or_default(), link);
+        }
+        Ok(directory)
+    }
+
     /// Runs `program` and waits for it to exit.
     pub fn of(self, workspace: &Workspace, subject: &dyn Subject, program: &Path) -> Result<Ended> {
         let mut command = subject.command(program);
         command.current_dir(&workspace.root).args(["run", "--on", self.world.name(), "--json"]);
         command.arg("--seed").arg(self.seed.to_string());
-        // The reservation must last until the run has ended.
-        let logs;
-        if subject.system_file().is_some() {
-            // A study names the experiment of each combination after its number.
-            let ending = match self.experiment.and_then(Path::file_stem) {
-                Some(combination) if self.is_in_study => {
-                    format!("combination-{}.logs", combination.display())
-                }
-                _ => "logs".to_owned(),
-            };
-            logs =
-                files::reserve(&workspace.root, &run::path(subject, self.world, None, self.seed, &ending))?;
-            let _ = std::fs::remove_dir_all(workspace.root.join(&*logs));
-            command.arg("--logs").arg(&*logs);
+        let is_system = subject.system_file().is_some();
+        if is_system {
+            command.arg("--logs").arg(self.create_directory(workspace, subject)?);
         } else if let Some(trace) = self.trace {
             files::prepare_output_path(&workspace.root.join(trace))?;
             command.arg("--trace").arg(trace).envs(workspace.commit_variable());
@@ -152,7 +168,7 @@ impl Run<'_> {
             }
             Ok(done)
         };
-        let done = if *self.world == WorldKind::Kubernetes || subject.system_file().is_some() {
+        let done = if *self.world == WorldKind::Kubernetes || is_system {
             // After Ctrl-C, the prompt must not return before the pods or programs are gone.
             running::with_cleanup(&mut command, wait)
         } else {
@@ -162,7 +178,17 @@ impl Run<'_> {
         let stdout = String::from_utf8_lossy(&done.stdout);
         let said = String::from_utf8_lossy(&done.stderr).into_owned();
 
+        if is_system && matches!(done.status.code(), Some(2 | 3)) && has_path_of_sudo() {
+            warn(SUDO_HINT);
+        }
+
         let status = match done.status.code() {
+            Some(2) if is_system && outcome::line(&stdout).is_some() => {
+                if self.quiet {
+                    warn(format_args!("\n{}", said.trim_end()));
+                }
+                2
+            }
             Some(2) => {
                 // The binary has already written the usage error to stderr.
                 show::out(&stdout);

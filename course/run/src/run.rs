@@ -7,13 +7,15 @@ use crate::workspace::{Workspace, files};
 use crate::{kubernetes, links, measures, network, seed, show, study};
 use anyhow::{Context, Result, bail};
 use simnet::WorldKind;
+use simnet::lab::NodeList;
 use simnet::lab::experiment::{self, Claims};
 use simnet::lab::links::LinkCounts;
 use simnet::lab::result::outcome::{self, Outcome};
 use simnet::lab::result::{self, timeline};
 use simnet::local::kubernetes::Resources;
 use simnet::page::Explained;
-use simnet::text::quoted;
+use simnet::report::USAGE_ERROR;
+use simnet::text::{quoted, warn};
 use std::path::{Path, PathBuf};
 
 /// The arguments of `cargo course run`.
@@ -66,6 +68,9 @@ pub struct Args {
     /// Write each request and delivery of the run to this CSV file, with its times and its outcome
     #[arg(long, value_name = "FILE")]
     pub operations: Option<PathBuf>,
+    /// Write each request and delivery of the run or study to this file as line protocol, for InfluxDB
+    #[arg(long, value_name = "FILE")]
+    pub points: Option<PathBuf>,
     /// Do not print the diagram
     #[arg(long)]
     no_diagram: bool,
@@ -88,6 +93,13 @@ impl Args {
         self.page.is_some() || self.svg.is_some() || self.links
     }
 
+    /// Returns the files that the flags ask for.
+    pub fn output_files(&self) -> impl Iterator<Item = &Path> {
+        let study::Flags { csv, plot, cdf, timeline, .. } = &self.study;
+        let files = [csv, plot, cdf, timeline, &self.svg, &self.operations, &self.points];
+        files.into_iter().chain(&self.page).filter_map(Option::as_deref)
+    }
+
     /// Returns whether a flag needs a checkout of the course, because an installed lab binary cannot handle
     /// it alone. Examples are `--compare`, sweeps and the diagram options.
     pub fn needs_sources(&self) -> bool {
@@ -95,6 +107,7 @@ impl Args {
         self.compare.is_some()
             || self.study.is_requested()
             || self.study.timeline.is_some()
+            || self.points.is_some()
             || draws
             || self.size.is_requested()
             || self.profile == Profile::Release
@@ -103,6 +116,8 @@ impl Args {
 
 /// The seed to use if neither the command line nor the experiment gives one.
 pub const SEED: u64 = 7;
+/// The directory for the files of runs, relative to the workspace root.
+const RUNS: &str = "target/course/runs";
 /// A simulated run suggests repeating it with real processes only if it has at most this many nodes.
 const MAX_SUGGESTED_PROCESSES: usize = 30;
 /// It must also be this short, because real processes need as long as the virtual time.
@@ -122,6 +137,8 @@ pub struct Request<'a> {
     /// experiment file.
     pub claims: Claims,
     file: Option<PathBuf>,
+    #[cfg(unix)]
+    _outputs: Option<crate::sudo::Outputs>,
 }
 
 impl<'a> Request<'a> {
@@ -139,7 +156,16 @@ impl<'a> Request<'a> {
         let named = file.as_deref().map(experiment::seed).transpose()?.flatten();
         let seed = args.seed.or(named).unwrap_or(SEED);
         let claims = file.as_deref().map(experiment::read).transpose()?.unwrap_or_default();
-        Ok(Request { args, workspace, subject, seed, claims, file })
+        Ok(Request {
+            args,
+            workspace,
+            subject,
+            seed,
+            claims,
+            file,
+            #[cfg(unix)]
+            _outputs: crate::sudo::Outputs::under_sudo(&workspace.root.join(RUNS), args.output_files()),
+        })
     }
 
     /// Returns whether the flags or the experiment request a study, that is, more than a single run.
@@ -149,18 +175,29 @@ impl<'a> Request<'a> {
 }
 
 /// Builds and runs the lab's binary once, and prints the result. Returns the binary's exit status, or 1 if a
-/// metric violates a bound in the experiment's `[hold]` table. `draw_more` receives the run's report last.
-pub fn once(request: &Request, draw_more: impl FnOnce(&Outcome) -> Result<()>) -> Result<u8> {
-    let &Request { args, workspace, ref subject, seed, ref claims, ref file } = request;
+/// metric violates a bound in the experiment's `[hold]` table. The log of operations is saved at `operations`, and
+/// `draw_more` receives the run's report last.
+pub fn once(
+    request: &Request,
+    operations: Option<&Path>,
+    draw_more: impl FnOnce(&Outcome) -> Result<()>,
+) -> Result<u8> {
+    let &Request { args, workspace, ref subject, seed, ref file, .. } = request;
     let subject = subject.as_ref();
     if args.study.measure.is_some() {
         bail!("--measure applies only to a study; next: add --runs, --sweep or --compare");
     }
     if let Some(path) = &args.operations {
-        check_operations_path(path)?;
+        check_output_path("--operations", path)?;
     }
     let world = world(args, subject);
     let program = subject.program(workspace, args.profile)?;
+    if (args.page.is_some() || args.svg.is_some()) && opens_own_sockets(subject, &program) {
+        bail!(
+            "--page and --svg need a trace, and lab {} records none; next: use --timeline",
+            subject.argument()
+        );
+    }
     let transport = args.transport.as_deref();
     let trace = files::reserve(&workspace.root, &path(subject, world, transport, seed, "jsonl"))?;
     let trace_path = workspace.root.join(&*trace);
@@ -176,7 +213,7 @@ pub fn once(request: &Request, draw_more: impl FnOnce(&Outcome) -> Result<()>) -
         kubernetes: &kubernetes,
         trace: Some(&trace),
         time_series,
-        operations: args.operations.as_deref(),
+        operations,
         is_in_study: false,
         quiet: false,
     };
@@ -205,12 +242,8 @@ pub fn once(request: &Request, draw_more: impl FnOnce(&Outcome) -> Result<()>) -
         let page = if subject.system_file().is_some() { result::system_page } else { result::page };
         show::out(&page(&subject.heading(), &outcome, status));
     }
-    if status == 0 || measures::is_only_unverified(&outcome) {
-        measures::check_warmup(claims.measure.warmup, &outcome)?;
-    }
-    let (held, bounds_report) =
-        measures::hold(&claims.hold, &measures::with_counters(&outcome, &link_counts))?;
-    args.print(&bounds_report);
+    // An error in the claims must not lose the files of the run.
+    let held = check_claims(request, &outcome, &link_counts, status);
     if !args.json && subject.system_file().is_none() {
         show::out(&next_steps(request, &outcome, status, written));
     }
@@ -229,15 +262,44 @@ pub fn once(request: &Request, draw_more: impl FnOnce(&Outcome) -> Result<()>) -
     if let Some(path) = &args.operations {
         args.print(&format!("operations: {}\n", workspace.shown(path)));
     }
+    if operations.is_some() && outcome.times.operations.is_none() {
+        warn(
+            "warning: this run has no requests or deliveries to write; docs/experiments/operations.md says which runs do",
+        );
+    }
     draw_more(&outcome)?;
-    Ok(if held { status } else { 1 })
+    Ok(if held? { status } else { 1 })
 }
 
-/// Checks the value of `--operations`, so that a mistake is reported before the run.
-fn check_operations_path(path: &Path) -> Result<()> {
+/// Prints and returns whether a run with the exit status `status` meets the bounds of its experiment.
+fn check_claims(request: &Request, outcome: &Outcome, link_counts: &LinkCounts, status: u8) -> Result<bool> {
+    let Request { args, claims, .. } = request;
+    // Bounds say nothing about a run that was cut short.
+    if status == USAGE_ERROR {
+        return Ok(true);
+    }
+    if status == 0 || measures::is_only_unverified(outcome) {
+        measures::check_warmup(claims.measure.warmup, outcome)?;
+    }
+    let (held, report) = measures::hold(&claims.hold, &measures::with_counters(outcome, link_counts))?;
+    args.print(&report);
+    Ok(held)
+}
+
+/// Returns whether the nodes of a lab are ordinary programs, which have no simulation and list no protocol.
+fn opens_own_sockets(subject: &dyn Subject, program: &Path) -> bool {
+    if subject.worlds().contains(&WorldKind::Sim) {
+        return false;
+    }
+    let Ok(output) = subject.command(program).args(["nodes", "--json"]).output() else { return false };
+    serde_json::from_slice::<NodeList>(&output.stdout).is_ok_and(|list| list.protocol.is_none())
+}
+
+/// Checks the `path` that `flag` writes to, so that a mistake is reported before the run.
+pub fn check_output_path(flag: &str, path: &Path) -> Result<()> {
     let name = path.display();
     if path.is_dir() {
-        bail!("--operations must name a file, got the directory {name}");
+        bail!("{flag} must name a file, got the directory {name}");
     }
     std::fs::create_dir_all(path.parent().unwrap_or(path))
         .with_context(|| format!("could not create the directory of {name}; next: choose another path"))
@@ -262,7 +324,7 @@ pub fn path(
         |text: &str| -> String { text.chars().map(|c| if c.is_alphanumeric() { c } else { '_' }).collect() };
     let transport = transport.map(|transport| format!("-{}", part(transport))).unwrap_or_default();
     let name = Path::new(subject.name()).file_stem().unwrap_or_default().display();
-    format!("target/course/runs/{name}-{}{transport}-{seed}.{extension}", part(world.name())).into()
+    format!("{RUNS}/{name}-{}{transport}-{seed}.{extension}", part(world.name())).into()
 }
 
 /// Formats the diagram and the timeline of the run, and the `--links` tables if requested.

@@ -49,12 +49,15 @@ pub fn find(workspace: &Workspace, argument: &str, profile: Profile) -> Result<B
         .with_context(|| format!("cannot read the system file {argument}"))?;
     let name = path.strip_prefix(&workspace.root).unwrap_or(&path).display().to_string();
 
-    let target = match env::var_os("CARGO_TARGET_DIR") {
-        Some(target) => std::path::absolute(target)?,
-        None => workspace.target(),
-    };
-    let mut directories = vec![target.join(if profile == Profile::Release { "release" } else { "debug" })];
+    let mut directories = vec![built_programs(workspace, profile)];
     directories.extend(env::split_paths(&env::var_os("PATH").unwrap_or_default()));
+    // `sudo --preserve-env` keeps this variable, but still replaces the PATH.
+    if let Some(environment) = env::var_os("VIRTUAL_ENV") {
+        let programs = Path::new(&environment).join("bin");
+        if programs.is_absolute() && !directories.contains(&programs) {
+            directories.insert(1, programs);
+        }
+    }
     let search_path = env::join_paths(directories)?;
     Ok(Box::new(System {
         argument: argument.to_owned(),
@@ -63,6 +66,12 @@ pub fn find(workspace: &Workspace, argument: &str, profile: Profile) -> Result<B
         root: workspace.root.clone(),
         search_path,
     }))
+}
+
+/// Returns the directory of the programs that Cargo has built with `profile`.
+pub fn built_programs(workspace: &Workspace, profile: Profile) -> PathBuf {
+    let target = env::var_os("CARGO_TARGET_DIR").and_then(|target| std::path::absolute(target).ok());
+    target.unwrap_or(workspace.target()).join(if profile == Profile::Release { "release" } else { "debug" })
 }
 
 impl Subject for Lab {

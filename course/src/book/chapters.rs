@@ -80,7 +80,7 @@ const START: &str = "docs/start.md";
 /// The page whose title is that of the book.
 pub const README: &str = "README.md";
 /// The students' reference pages. A file that does not exist is skipped, as some are in a starter.
-const REFERENCE: [&str; 25] = [
+const REFERENCE: [&str; 26] = [
     "docs/commands.md",
     "docs/debugging.md",
     "docs/explorer.md",
@@ -88,6 +88,7 @@ const REFERENCE: [&str; 25] = [
     "docs/experiments.md",
     "docs/experiments/measures.md",
     "docs/experiments/operations.md",
+    "docs/experiments/database.md",
     "docs/experiments/faults.md",
     "docs/experiments/studies.md",
     "docs/experiments/figures.md",

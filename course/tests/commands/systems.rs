@@ -1,6 +1,7 @@
 //! Tests `run` with system files. The nodes are shell scripts, which wait for each other through files.
 
 use crate::fixture::{CommandOutput, Fixture};
+use std::collections::BTreeSet;
 
 /// Writes the system `s.toml` and the experiment `e.toml`.
 fn system(nodes: &str, experiment: &str) -> Fixture {
@@ -68,6 +69,9 @@ fn failures_name_the_node_and_show_its_output() {
     for (nodes, status, message) in [
         (client("echo last words; no-such-program"), 2, "c has a command that is missing"),
         (server("s", "echo last words >&2"), 2, "s exited before the end of the run"),
+        (server("s", "echo last words; sleep 600 &"), 2, "s has a `run` that ends in `&`"),
+        (client("echo last words; sleep 600 &"), 0, "c has a `run` that ends in `&`"),
+        (client("echo last words; echo @value x nan; echo @value x 0.0001"), 0, "2 like `@value x nan`"),
         (waiting + never_ready, 2, "s was not ready within 1ms"),
         (client("echo last words; exit 4"), 3, "c has failed (exit status: 4)"),
         (client("echo @start get 1; echo last words @ok get 1"), 0, "c exited with pending requests"),
@@ -88,6 +92,8 @@ fn invalid_systems_are_refused_before_anything_runs() {
     let valid = client("touch ran");
     for (nodes, experiment, message) in [
         ("limit = '1s'".to_owned(), "", "is not a system file"),
+        (valid.replace("[[nodes]]", "[nodes]"), "", "in double brackets"),
+        (valid.replace("[[nodes]]", "[nodes]").repeat(2), "", "in double brackets"),
         (valid.repeat(2), "", "two entries have the name `c`"),
         (format!("{valid}count = 'many'"), "", "not in [roles]"),
         (format!("{valid}count = 1_000_000_000"), "", "at most 250 nodes"),
@@ -121,6 +127,118 @@ fn crashed_leader_keeps_its_lines_its_port_and_its_data() {
     let ports = course.read("ports");
     assert_eq!(ports.lines().next(), ports.lines().last());
     assert!(course.read("t.svg").contains("crash m2 for") && course.read("t.svg").contains("m1 leads"));
+}
+
+/// Returns the cells of the column `name` in the study `r.csv`.
+fn column(course: &Fixture, name: &str) -> Vec<String> {
+    let mut reader = csv::Reader::from_path(course.path("r.csv")).unwrap();
+    let index = reader.headers().unwrap().iter().position(|heading| heading == name).unwrap();
+    reader.records().map(|record| record.unwrap()[index].to_owned()).collect()
+}
+
+#[test]
+fn repeated_values_give_their_median() {
+    let nodes = client("for n in 9 1 2.5; do echo @value size_ms $INDEX$n; done") + "count = 2";
+    let course = system(&nodes, "hold = { size_ms = '19..19', 'size_ms of c2' = '22.5..22.5' }");
+
+    let output = run(&course, &[]);
+    output.expect(0, &["bound met: size_ms is 19,", "bound met: size_ms of c2 is 22.5,"]);
+    assert!(!output.stdout.contains("no operation"), "{}", output.stdout);
+}
+
+#[test]
+fn missing_value_is_not_zero() {
+    let nodes = client("if [ $n$SEED = 17 ]; then echo @value lost 4; fi");
+    let course = system(&format!("roles = {{ n = 0 }}\n{nodes}"), "hold = { lost = '..5' }");
+    let flags = ["--sweep", "roles.n=0,1", "--runs", "2", "--csv", "r.csv", "--plot", "p.svg"];
+
+    // The second study reads its rows from the file.
+    for _ in 0..2 {
+        let expected = ["n=0: bound not met", "n=1: bound met: lost is 4", "3 of 4 runs: no node reported"];
+        run(&course, &flags).expect(1, &expected);
+        assert_eq!(column(&course, "lost [decimal]"), ["", "4", "", ""]);
+        assert!(course.read("p.svg").contains("Lost"));
+    }
+    run(&course, &[]).expect(2, &[]);
+}
+
+#[test]
+fn servers_exit_in_order_but_a_crash_kills() {
+    // The outer shell exits at once, and the inner one has no output open.
+    let script = r#"bash -c 'trap "sleep 0.3; echo $NODE | tee -a order >\"$NODE_OUT/last\"; exit" TERM
+        touch $NODE; while :; do sleep 0.05; done' >/dev/null 2>&1; true"#;
+    let stubborn = "trap 'echo @value total 3' TERM; touch $NODE; while :; do sleep 0.05 || true; done";
+    let nodes = [("a", script), ("b", script), ("crashed", script), ("d", stubborn)]
+        .map(|(name, script)| server(name, script) + "ready = 'test -e $NODE'\n");
+    let experiment = "hold = { total = '3..3' }\n\
+        faults = [{ fault = 'crash', node = 'crashed', at = '0s' }, { fault = 'pause', node = 'a', at = '0s' }]";
+    let course = system(&(nodes.concat() + &client("true")), experiment);
+
+    run(&course, &[]).expect(0, &["d was killed 5s after SIGTERM"]);
+    assert_eq!(course.read("order"), "b\na\n");
+    assert_eq!(course.read("target/course/runs/s-local-7.logs/a/last"), "a\n");
+}
+
+#[test]
+fn early_exit_of_a_server_keeps_the_results() {
+    let exits = server("s", "until [ -e asked ]; do sleep 0.01; done; exit 9");
+    let asks = client("t=$(date +%s)000000; echo @start get 1 $t; echo @ok get 1 $t; touch asked; sleep 600");
+    for flags in [["--operations", "o.csv"], ["--runs", "2"]] {
+        let course = system(&format!("{exits}{asks}"), "hold = { failover = '..1s' }");
+
+        let output = run(&course, &[&flags[..], &["--points", "p.lp", "--timeline", "t.svg"]].concat());
+        output.expect(2, &[]);
+        assert!(output.stderr.contains("error: s exited before the end"), "{}", output.stderr);
+        assert_eq!(course.read("p.lp").matches("outcome=ok").count(), 1);
+        assert!(course.read("t.svg").contains("1 operation completed"));
+    }
+}
+
+#[test]
+fn resumed_study_keeps_the_files_and_points_of_each_row() {
+    let course = system(&format!("roles = {{ n = 0 }}\n{}", client("bash outer.sh")), "");
+    course.write("outer.sh", ". lib/inner.sh; echo $n | tee -a all >\"$NODE_OUT/n\"");
+    course.write("lib/inner.sh", "t=$(date +%s)000000; echo @start get 1 $t; echo @start get 2 $t");
+    let study = |sweep: &str, more: &[&str]| {
+        let output = run(&course, &[&["--sweep", sweep, "--csv", "r.csv"], more].concat());
+        output.expect(0, &[]);
+        output.stderr
+    };
+
+    study("roles.n=5", &[]);
+    study("roles.n=5,10", &["--points", "p.lp"]);
+    study("roles.n=10", &["--points", "p.lp", "--timeline", "t.svg"]);
+    assert!(!study("roles.n=1,5,10", &["--points", "p.lp"]).contains("has changed"));
+
+    assert_eq!(course.read("all"), "5\n5\n10\n10\n1\n");
+    let points = course.read("p.lp");
+    let times: BTreeSet<_> = points.lines().map(|line| line.rsplit(' ').next()).collect();
+    assert_eq!((points.lines().count(), times.len()), (6, 6));
+    for (row, n) in column(&course, "roles.n").iter().enumerate() {
+        assert_eq!(course.read(&format!("{}/c/n", column(&course, "run directory")[row])).trim(), n);
+        assert_eq!(
+            points.matches(&format!("roles.n={n},run={},", column(&course, "run tag")[row])).count(),
+            2
+        );
+    }
+
+    course.write("lib/inner.sh", "echo @start put 1");
+    for _ in 0..2 {
+        assert!(study("roles.n=1,2", &[]).contains("warning: lib/inner.sh has changed"));
+    }
+}
+
+#[test]
+fn probe_may_close_its_pipe_early() {
+    for (probe, status) in [
+        ("(seq 1000000 || exit 23) | grep -q 1 && true", 0),
+        ("seq 1000000 | sed 1q", 0),
+        ("seq 10 | grep -q x", 2),
+        ("false | cat", 2),
+    ] {
+        let probed = format!("{}ready = '{probe}'\nready_within = '1ms'\n", server("s", "sleep 600"));
+        run(&system(&(probed + &client("true")), ""), &[]).expect(status, &[]);
+    }
 }
 
 #[test]

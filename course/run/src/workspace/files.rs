@@ -70,8 +70,9 @@ pub fn reserve(root: &Path, path: &Path) -> Result<Reserved> {
     let mut number = 1;
     loop {
         let lock_path = locks.join(candidate.file_name().unwrap_or_default());
-        let lock =
-            File::create(&lock_path).with_context(|| format!("cannot create {}", lock_path.display()))?;
+        // A run under `sudo` may have left a file that others can only read, which suffices for a lock.
+        let lock = File::create(&lock_path).or_else(|error| File::open(&lock_path).map_err(|_| error));
+        let lock = lock.with_context(|| format!("cannot create {}", lock_path.display()))?;
         // A file system without locks must not prevent the run, so other errors are ignored.
         if !matches!(lock.try_lock(), Err(TryLockError::WouldBlock)) {
             return Ok(Reserved { path: candidate, lock });

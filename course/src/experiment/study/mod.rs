@@ -3,15 +3,18 @@
 
 mod cdf;
 mod combinations;
+mod line_protocol;
 pub(crate) mod notes;
 pub(crate) mod omitted;
 pub(crate) mod overload;
 mod placement;
 mod plot;
 mod points;
+mod scripts;
+pub mod single;
 pub(crate) mod style;
 mod table;
-pub mod timeline;
+mod timeline;
 
 pub use points::{Point, Points, Quartiles};
 
@@ -21,10 +24,12 @@ use combinations::Combination;
 use course_run::program::{Ended, Run};
 use course_run::run::{self, Args, Request};
 use course_run::study::MAX_RUNS;
-use course_run::subject::Subject;
+use course_run::subject::{self, Subject};
 use course_run::sweep::{self, Sweep, WORLD};
 use course_run::workspace::{Workspace, files};
 use course_run::{kubernetes, links, measures};
+use line_protocol::PointsFile;
+use scripts::Scripts;
 use simnet::WorldKind;
 use simnet::delay::Micros;
 use simnet::lab::experiment::Claims;
@@ -38,6 +43,9 @@ use std::io::stderr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use table::{FINISHED, Row, UNKNOWN};
+
+/// The CSV column that holds the directory with the logs and files of a system's run.
+const DIRECTORY_COLUMN: &str = "run directory";
 
 /// A study (an experiment repeated over several seeds and parameter values) that is ready to run: its
 /// parameters are validated, and the lab's binary is built.
@@ -70,11 +78,14 @@ pub struct Study<'a> {
 
 /// What the runs that a study has performed leave behind, apart from their rows.
 #[derive(Default)]
-struct Performed {
+struct Performed<'a> {
     /// The notes that have been printed.
     printed: BTreeSet<String>,
     /// The runs for `--timeline`.
     to_draw: Vec<timeline::Named>,
+    /// The run of a system that an error has cut short, which ends the study.
+    failed: Option<timeline::Named>,
+    points_file: Option<PointsFile<'a>>,
 }
 
 /// Runs the experiment for every seed and parameter combination, and prints the results. Returns the worst
@@ -84,7 +95,7 @@ pub fn run(request: &Request) -> Result<u8> {
     let subject = subject.as_ref();
     if args.shows_one_run() || args.operations.is_some() {
         bail!(
-            "--operations, --page, --svg and --links apply to a single run and cannot be used in a study; next: remove them"
+            "--operations, --page, --svg and --links apply to a single run and cannot be used in a study; next: remove them, and save the operations with --points"
         );
     }
     let flags = &args.study;
@@ -105,6 +116,7 @@ pub fn run(request: &Request) -> Result<u8> {
         timeline::check(path, sweeps.iter().map(|sweep| sweep.values.len()).product())?;
     }
     check_expected(&measure)?;
+    let mut performed = Performed { points_file: PointsFile::requested(args)?, ..Performed::default() };
 
     let program = subject.program(workspace, args.profile)?;
     let folder = tempfile::tempdir()?;
@@ -136,8 +148,11 @@ pub fn run(request: &Request) -> Result<u8> {
     };
 
     let mut rows = study.saved_rows()?;
-    let mut performed = Performed::default();
     if let Some(status) = study.run_missing(&mut rows, &mut performed)? {
+        if let (Some(path), Some(failed)) = (&flags.timeline, performed.failed) {
+            let caption = timeline::caption(&failed.outcome);
+            timeline::plot(request, &[failed], caption, path)?;
+        }
         return Ok(status);
     }
 
@@ -156,6 +171,12 @@ pub fn run(request: &Request) -> Result<u8> {
         let mut caption = Vec::from_iter(overload::caption(&points));
         caption.extend(notes::caption(&notes::of(&points)));
         timeline::plot(request, &performed.to_draw, caption, path)?;
+    }
+    if let Some(path) = &args.points {
+        args.print(&format!("points: {}\n", workspace.shown(path)));
+        if !rows.iter().any(has_operations) {
+            warn("warning: no run has requests or deliveries to write");
+        }
     }
     if let Some(path) = &flags.csv {
         args.print(&format!("runs: {}\n", workspace.shown(path)));
@@ -306,15 +327,31 @@ impl Study<'_> {
                 "warning: keeping runs of {theirs} in {file}, but the sources are at {}; delete the file to repeat all runs",
                 describe_commit(&self.commit)
             ));
-        } else if let Some(system) = self.subject.system_file() {
-            if !rows.is_empty() && is_newer(system, path) {
-                warn(format_args!(
-                    "the system file is newer than {file}; delete the file to repeat all runs"
-                ));
-            }
-        } else if !rows.is_empty() && is_newer(&self.program, path) {
+        } else if self.subject.system_file().is_none() && !rows.is_empty() && is_newer(&self.program, path) {
             warn(format_args!("the lab's binary is newer than {file}; delete the file to repeat all runs"));
         }
+
+        let Some(system) = self.subject.system_file() else { return };
+        for script in scripts::changed(system, rows) {
+            warn(format_args!(
+                "warning: {script} has changed since some runs in {file}; delete {file} to repeat all runs"
+            ));
+        }
+        // The rows of an earlier release have no checksums.
+        if let Some(row) = rows.iter().find(|row| sweep::value(&row.others, scripts::COLUMN).is_empty()) {
+            for script in
+                self.scripts(system, &row.parameters).paths().filter(|script| is_newer(script, path))
+            {
+                let script = self.workspace.shown(script);
+                warn(format_args!(
+                    "warning: {script} is newer than {file}; delete {file} to repeat all runs"
+                ));
+            }
+        }
+    }
+
+    fn scripts(&self, system: &Path, parameters: &[(String, String)]) -> Scripts {
+        Scripts::find(system, parameters, &subject::built_programs(self.workspace, self.args.profile))
     }
 
     /// Returns the metric that the user has selected, if any.
@@ -323,7 +360,7 @@ impl Study<'_> {
     }
 
     /// Returns the seed and the combination of each run for which `rows` has no complete row.
-    fn missing_runs(&self, rows: &[Row]) -> Vec<(u64, &Combination)> {
+    fn missing_runs(&self, rows: &[&Row]) -> Vec<(u64, &Combination)> {
         let mut missing = Vec::new();
         for seed in self.seeds() {
             for combination in &self.combinations {
@@ -334,6 +371,20 @@ impl Study<'_> {
             }
         }
         missing
+    }
+
+    /// Like [`Self::missing_runs`], but also returns the runs whose points `file` lacks. The file keeps the points of
+    /// the rows that will not be replaced.
+    fn missing_points(&self, rows: &[Row], file: &mut PointsFile) -> Result<Vec<(u64, &Combination)>> {
+        let stored = file.runs()?;
+        let run_of = |row: &Row| sweep::value(&row.others, line_protocol::COLUMN).to_owned();
+        let mut usable: Vec<&Row> =
+            rows.iter().filter(|row| !has_operations(row) || stored.contains(&run_of(row))).collect();
+        let missing = self.missing_runs(&usable);
+
+        usable.retain(|row| !missing.iter().any(|(seed, combination)| combination.has(*seed, row)));
+        file.keep(usable.into_iter().map(run_of).collect());
+        Ok(missing)
     }
 
     /// Returns whether `--timeline` shows the runs with `seed`. A row does not hold what it needs.
@@ -368,7 +419,10 @@ impl Study<'_> {
     /// Performs the runs that `rows` lacks, covering all combinations for one seed before the next seed.
     /// Returns an exit status if a run was rejected or interrupted.
     fn run_missing(&self, rows: &mut Vec<Row>, performed: &mut Performed) -> Result<Option<u8>> {
-        let missing = self.missing_runs(rows);
+        let missing = match &mut performed.points_file {
+            Some(file) => self.missing_points(rows, file)?,
+            None => self.missing_runs(&Vec::from_iter(&*rows)),
+        };
         let total = self.runs as usize * self.combinations.len();
         if missing.len() < total {
             warn(format_args!("{} of {total} runs are already in the CSV file", total - missing.len()));
@@ -426,6 +480,9 @@ impl Study<'_> {
             None
         };
 
+        let scripts = self.subject.system_file().map(|system| self.scripts(system, &combination.parameters));
+        // Any run of a system may be cut short, and is then drawn.
+        let may_be_drawn = scripts.is_some() && self.args.study.timeline.is_some();
         let run = Run {
             world,
             transport,
@@ -434,8 +491,8 @@ impl Study<'_> {
             exec: &self.args.exec,
             kubernetes: &self.kubernetes,
             trace: trace.as_deref(),
-            time_series: self.is_drawn(seed),
-            operations: None,
+            time_series: self.is_drawn(seed) || may_be_drawn,
+            operations: performed.points_file.as_ref().map(|file| file.log.as_path()),
             is_in_study: true,
             quiet: true,
         };
@@ -456,7 +513,44 @@ impl Study<'_> {
                 return Ok(Err(status));
             }
         };
-        let mut outcome = outcome::parse(&line)?;
+
+        let outcome = outcome::parse(&line)?;
+        let mut references = Vec::new();
+        if let Some(file) = &mut performed.points_file {
+            let run = file.add(self.subject.name(), &outcome, &combination.swept)?;
+            references.push((line_protocol::COLUMN.to_owned(), run));
+        }
+        if let Some(scripts) = scripts {
+            let directory = outcome.outcome["logs"].as_str().unwrap_or_default();
+            references.extend([(DIRECTORY_COLUMN.to_owned(), directory.to_owned()), scripts.cell()]);
+        }
+        if status == USAGE_ERROR {
+            performed.failed = Some(self.named(combination, outcome));
+            return Ok(Err(status));
+        }
+
+        let mut row = self.evaluate(combination, seed, status, &line, performed)?;
+        row.others.extend(references);
+        Ok(Ok(row))
+    }
+
+    /// Labels a run for `--timeline`.
+    fn named(&self, combination: &Combination, outcome: outcome::Outcome) -> timeline::Named {
+        let varied = combination.swept.iter().filter(|(key, _)| key != WORLD);
+        let values = style::legend(varied.map(|(key, value)| (&**key, &**value)), self);
+        timeline::Named { values, outcome }
+    }
+
+    /// Prints the violation and the new notes of a run whose report is `line`, and returns its row.
+    fn evaluate(
+        &self,
+        combination: &Combination,
+        seed: u64,
+        status: u8,
+        line: &str,
+        performed: &mut Performed,
+    ) -> Result<Row> {
+        let mut outcome = outcome::parse(line)?;
         let result = if measures::is_only_unverified(&outcome) {
             UNKNOWN
         } else if status == 0 && self.subject.system_file().is_some() {
@@ -479,9 +573,7 @@ impl Study<'_> {
             }
         }
         if self.is_drawn(seed) {
-            let varied = combination.swept.iter().filter(|(key, _)| key != WORLD);
-            let values = style::legend(varied.map(|(key, value)| (&**key, &**value)), self);
-            performed.to_draw.push(timeline::Named { values, outcome: outcome.clone() });
+            performed.to_draw.push(self.named(combination, outcome.clone()));
         }
 
         let mut others = cdf::cells(&outcome.times, self.selected());
@@ -489,14 +581,14 @@ impl Study<'_> {
         if let Some(host) = &outcome.host {
             others.extend(overload::cells(host));
         }
-        Ok(Ok(Row {
+        Ok(Row {
             parameters: combination.parameters.clone(),
             seed,
             commit: self.commit.clone(),
             result: result.to_owned(),
-            measures: measures::with_counters(&outcome, &links::counts(&line)?),
+            measures: measures::with_counters(&outcome, &links::counts(line)?),
             others,
-        }))
+        })
     }
 
     /// Prints a run's violation and the command that reproduces it, and saves the experiment file that the
@@ -546,9 +638,13 @@ impl Study<'_> {
 /// measures of that run.
 fn replace_row(saved: &mut Row, mut repeated: Row) {
     saved.others.retain(|(column, _)| repeated.measures.iter().all(|measured| measured.name != *column));
-    saved.others.retain(|(column, _)| !notes::is_column(column));
+    saved.others.retain(|(column, _)| !notes::is_column(column) && column != line_protocol::COLUMN);
     repeated.others.append(&mut saved.others);
     *saved = repeated;
+}
+
+fn has_operations(row: &Row) -> bool {
+    row.measure("failed").or(row.measure("silence")).is_some()
 }
 
 fn describe_value(value: &str) -> &str {

@@ -6,6 +6,7 @@ use super::table::Row;
 use course_run::show;
 use course_run::sweep::{self, Sweep};
 use serde_json::{Value, json};
+use simnet::lab::result::is_partial;
 use std::collections::BTreeSet;
 
 /// The CSV column that holds a run's notes.
@@ -60,9 +61,17 @@ pub fn of(points: &Points<'_>) -> Vec<Note> {
         .map(|text| Note { text, runs: all_runs, all_runs, only_with: Vec::new(), condition: String::new() })
         .collect();
 
+    let mut values = points.measures();
+    values.retain(|measured| points.is_value(measured) && !is_partial(&measured.name));
     let mut occurrences = Vec::new();
     for point in &points.all {
-        occurrences.extend(point.rows.iter().flat_map(|row| of_row(row)).map(|text| (text, point)));
+        for row in &point.rows {
+            occurrences.extend(of_row(row).map(|text| (text.to_owned(), point)));
+            for value in values.iter().filter(|value| row.measure(&value.name).is_none()) {
+                let text = format!("no node reported `@value {}`, so its median omits the run", value.name);
+                occurrences.push((text, point));
+            }
+        }
     }
     for (text, affected) in show::grouped(occurrences.into_iter()) {
         let mut only_with = Vec::new();
@@ -73,7 +82,7 @@ pub fn of(points: &Points<'_>) -> Vec<Note> {
             }
         }
         let condition = points.study.assignments(&only_with);
-        notes.push(Note { text: text.to_owned(), runs: affected.len(), all_runs, only_with, condition });
+        notes.push(Note { text, runs: affected.len(), all_runs, only_with, condition });
     }
     notes
 }

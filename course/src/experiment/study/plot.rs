@@ -123,7 +123,8 @@ fn x_sweep<'a>(args: &Args, sweeps: &'a [Sweep]) -> Result<&'a Sweep> {
             .iter()
             .find(|sweep| sweep.values.len() > 1)
             .or(sweeps.first())
-            .context("--plot needs a key for its x-axis, such as --sweep roles.clients=1,2,4"),
+            .context("--plot needs a key for its x-axis; next: add --sweep roles.NAME=VALUE,VALUE with one of the [roles], \
+                 which docs/roles.md lists for each lab, or draw a single run with --timeline"),
     }
 }
 

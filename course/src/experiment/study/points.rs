@@ -251,7 +251,8 @@ impl<'a> Points<'a> {
         measures
     }
 
-    /// Returns the measure to print and plot: `--measure`, the first of `measure.only`, or the first latency.
+    /// Returns the measure to print and plot: `--measure`, the first of `measure.only`, the first latency, or
+    /// the first value of a system.
     pub fn measure(&self) -> Result<Measured> {
         let all = self.measures();
         if let Some(name) = &self.study.args.study.measure {
@@ -272,7 +273,14 @@ impl<'a> Points<'a> {
                 return Ok(median.clone());
             }
         }
-        named("end").cloned().context("no run has a measure")
+        let first_value = all.iter().find(|measured| self.is_value(measured));
+        first_value.or(named("end")).cloned().context("no run has a measure")
+    }
+
+    /// Returns whether a system's programs have reported `measured` with `@value`.
+    pub fn is_value(&self, measured: &Measured) -> bool {
+        let is_system = self.study.subject.system_file().is_some();
+        is_system && measured.unit == Unit::Decimal && measured.name != measures::THROUGHPUT
     }
 
     /// Returns the name of the metric `measure.predicted` or `expected`, if the experiment has one. It is an error if no run has

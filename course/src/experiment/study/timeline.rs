@@ -8,7 +8,7 @@
 
 use super::{notes, style};
 use anyhow::{Context, Result, ensure};
-use course_run::run::{self, Request};
+use course_run::run::Request;
 use course_run::show;
 use course_run::study::Flags;
 use simnet::delay::format_us;
@@ -42,22 +42,18 @@ pub fn check(path: &Path, runs: usize) -> Result<()> {
     style::check_path("--timeline", path)
 }
 
-/// Performs a single run, and then draws it if `--timeline` is given.
-pub fn run_once(request: &Request) -> Result<u8> {
-    let Some(path) = &request.args.study.timeline else { return run::once(request, |_| Ok(())) };
-    check(path, 1)?;
-    run::once(request, |outcome| {
-        let mut caption: Vec<String> = outcome.notes.iter().map(|note| notes::sentence(note)).collect();
-        if outcome.host.is_some_and(|host| host.overloaded) {
-            caption.push("The host was overloaded, so times may be too high.".to_owned());
-        }
-        plot(request, &[Named { values: String::new(), outcome: outcome.clone() }], caption, path)
-    })
+/// Returns the sentences of a caption that are about one run.
+pub fn caption(outcome: &Outcome) -> Vec<String> {
+    let mut caption: Vec<String> = outcome.notes.iter().map(|note| notes::sentence(note)).collect();
+    if outcome.host.is_some_and(|host| host.overloaded) {
+        caption.push("The host was overloaded, so times may be too high.".to_owned());
+    }
+    caption
 }
 
 /// Draws `runs` into the file at `path`, and prints that path. `notes` become part of the caption.
 pub fn plot(request: &Request, runs: &[Named], notes: Vec<String>, path: &Path) -> Result<()> {
-    let Request { args, subject, workspace, seed, .. } = request;
+    let Request { args, subject, workspace, .. } = request;
     let subject = subject.as_ref();
     let series: Option<Vec<&TimeSeries>> = runs.iter().map(|run| run.outcome.times.series.as_ref()).collect();
     let series = series.context("this lab's binary does not support --timeline")?;
@@ -77,7 +73,7 @@ pub fn plot(request: &Request, runs: &[Named], notes: Vec<String>, path: &Path) 
 
     let mut caption = explanation(&series, runs);
     caption.extend(notes);
-    caption.push(format!("{}, seed {seed}", subject.label()));
+    caption.push(format!("{}, seed {}", subject.label(), runs[0].outcome.seed));
     let highest = drawn.iter().flat_map(|run| &run.throughput).map(|(_, rate)| *rate).fold(0.0, f64::max);
     let timeline = Timeline {
         title: style::title(args, subject)?,

@@ -7,4 +7,5 @@ pub(crate) mod faults;
 pub(crate) mod long_run;
 pub(crate) mod roles;
 pub(crate) mod tool;
+pub(crate) mod untraced;
 pub(crate) mod worlds;

@@ -4,6 +4,7 @@ use super::node::Finished;
 use super::{Client, Programs, TRANSPORT, arrivals, names, print_json, read_checked};
 use crate::lab::execution::faults;
 use crate::lab::execution::tool::{exit_when_tool_dies, is_run_by_tool};
+use crate::lab::execution::untraced::Report;
 use crate::lab::execution::worlds::{check_exec, in_real_world};
 use crate::lab::experiment::ignored_keys::Keys;
 use crate::lab::experiment::measure::Measure;
@@ -19,7 +20,7 @@ use crate::local::wire::fault_injector::WireFaults;
 use crate::local::wire::transport::TransportKind;
 use anyhow::{Context, Result, anyhow, bail};
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 use simnet_core::NodeId;
 use simnet_core::WorldKind;
 use simnet_core::campaign::parse_seed;
@@ -129,7 +130,7 @@ impl<P: Programs> Run<P> {
 
         faults::check_targets(&file.faults, &roster, false).map_err(invalid)?;
         if file.faults.faults.iter().any(|scheduled| scheduled.fault.kind().starts_with("crash")) {
-            let why = "this lab's nodes cannot rejoin a run after a crash; next: use `pause` or `isolate`";
+            let why = "this lab's nodes cannot rejoin a run after a crash; next: use `pause`, or `isolate` with --on mininet or --on docker";
             return Err(invalid(why.to_string()));
         }
 
@@ -197,32 +198,26 @@ impl<P: Programs> Run<P> {
         let times = Times::of(&recording, &locations, self.measure.reporting(arguments.time_series));
         recording.log.save(arguments.operations.as_deref(), &self.roster.names)?;
 
-        let mut report = json!({
-            "lab": P::LAB,
-            "world": world.name(),
-            "seed": self.seed,
-            "nodes": self.roster.names,
-            "outcome": summary.outcome,
-            "violations": summary.violations,
-            "waits": waits,
-            "messages": summary.messages,
-            "faults": played.faults(),
-            "times": times,
-            "trace_hash": "none: real sockets",
-            "virtual_us": end_us,
-            "real_us": real_us,
-            "trace": Value::Null,
-            "transport": TRANSPORT,
-            "host": host,
-            "notes": notes.all,
-        });
-        links::report_counts(&world.link_counts(), report.as_object_mut().expect("the report is an object"));
-        print_json(&report, arguments.json)?;
+        let report = Report {
+            outcome: summary.outcome,
+            violations: summary.violations,
+            waits,
+            messages: summary.messages,
+            times,
+            trace_hash: "none: real sockets",
+            virtual_us: end_us,
+            real_us,
+            transport: Some(TRANSPORT),
+            host,
+            notes: notes.all,
+            ..Report::of(&self.description(), world, &played)
+        };
+        print_json(&report.to_json(), arguments.json)?;
 
-        if !summary.violations.is_empty() {
+        if !report.violations.is_empty() {
             return Ok(ExitCode::from(INVARIANT_VIOLATED));
         }
-        Ok(ExitCode::from(if waits.is_empty() { 0 } else { UNDECIDED }))
+        Ok(ExitCode::from(if report.waits.is_empty() { 0 } else { UNDECIDED }))
     }
 
     fn description(&self) -> Description<'_> {

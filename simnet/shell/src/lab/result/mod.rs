@@ -95,7 +95,13 @@ fn conclusion(outcome: &Outcome, status: u8) -> String {
 fn facts_table(outcome: &Outcome) -> String {
     let mut facts = table::plain();
     for (key, value) in outcome.outcome.iter().filter(|(key, _)| *key != outcome::MEASURES) {
-        facts.add_row([key.replace('_', " "), sanitize(&format_value(value)).into_owned()]);
+        if let (outcome::VALUES, Value::Object(values)) = (key.as_str(), value) {
+            for (name, number) in values {
+                facts.add_row([sanitize(name).into_owned(), format_value(number)]);
+            }
+        } else {
+            facts.add_row([key.replace('_', " "), sanitize(&format_value(value)).into_owned()]);
+        }
     }
     if let Some(throughput) = outcome.times.throughput
         && throughput.requests >= MIN_REQUESTS_FOR_RATE

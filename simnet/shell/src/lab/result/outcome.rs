@@ -12,6 +12,10 @@ pub use simnet_core::monitor::Violation;
 /// The key of a lab's outcome whose object repeats, as numbers, the quantities in the outcome's sentences.
 pub const MEASURES: &str = "measures";
 
+/// The key of a system's outcome whose object has the numbers of its `@value` lines.
+#[doc(hidden)]
+pub const VALUES: &str = "reported_values";
+
 /// The parsed report of one run.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Outcome {

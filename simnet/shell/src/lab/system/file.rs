@@ -9,6 +9,8 @@ use simnet_core::delay::Micros;
 use simnet_core::{Name, NodeId, text};
 use std::path::Path;
 
+const SINGLE_BRACKETS: &str = "`nodes` must be a list of tables; next: begin each entry with [[nodes]], in double brackets, and give it a `name`";
+
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct File {
@@ -32,6 +34,13 @@ pub(super) struct Entry {
     pub client: bool,
 }
 
+impl Entry {
+    /// Returns whether `run` ends by starting a program in the background.
+    pub fn ends_in_background(&self) -> bool {
+        self.run.trim_end().ends_with('&')
+    }
+}
+
 pub(super) struct Node {
     pub name: Name,
     /// The position of the node's entry in the file.
@@ -52,10 +61,16 @@ impl System {
     pub fn read(path: &Path, experiment: Option<&Path>) -> Result<Self> {
         let name = path.display().to_string();
         let text = text::read(path).map_err(|error| anyhow!("{error}; expected a system file"))?;
-        if text.parse::<toml::Table>().is_ok_and(|keys| !keys.contains_key("nodes")) {
-            bail!(
-                "{name} is not a system file, because it has no [[nodes]]; next: if it is an experiment, pass it to --experiment"
-            );
+        if let Ok(keys) = text.parse::<toml::Table>() {
+            match keys.get("nodes") {
+                None => bail!(
+                    "{name} is not a system file, because it has no [[nodes]]; next: if it is an experiment, pass it to --experiment"
+                ),
+                Some(toml::Value::Table(_)) => bail!("{name}: {SINGLE_BRACKETS}"),
+                Some(_) => {}
+            }
+        } else if text.lines().any(|line| line.trim_start().starts_with("[nodes]")) {
+            bail!("{name}: {SINGLE_BRACKETS}");
         }
         let file: File =
             toml::from_str(&text).map_err(|error| anyhow!("{name}: {}", error.to_string().trim_end()))?;

@@ -32,6 +32,11 @@ impl Group {
         tokio::process::Command::from(command).kill_on_drop(true).spawn()
     }
 
+    /// Sends SIGTERM to all processes of the group. Its first process ignores that signal.
+    pub fn terminate(&self) {
+        let _ = kill_process_group(Pid::from_child(&self.guard), Signal::TERM);
+    }
+
     /// Kills all processes of the group, including paused ones.
     pub fn kill(&self) {
         let _ = kill_process_group(Pid::from_child(&self.guard), Signal::KILL);

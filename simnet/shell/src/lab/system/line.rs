@@ -3,9 +3,9 @@
 use std::ops::RangeInclusive;
 
 /// The maximum length of a line, in bytes.
-const MAX_BYTES: usize = 200;
+pub(super) const MAX_BYTES: usize = 200;
 /// The names of other measures, which a latency cannot have.
-const RESERVED_KINDS: [&str; 9] =
+pub(super) const RESERVED_KINDS: [&str; 9] =
     ["bytes", "end", "failed", "failover", "gap", "messages", "pending", "silence", "throughput"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,7 +45,7 @@ impl<'a> Line<'a> {
             Some(&"@subscribe") => Verb::Subscribe,
             Some(&"@ok") => Verb::Ok,
             Some(&"@fail") => Verb::Fail,
-            _ => return Err("expected @start, @publish, @subscribe, @ok or @fail"),
+            _ => return Err("expected @start, @publish, @subscribe, @ok, @fail or @value"),
         };
 
         let (kind, id, at_us) = match (verb, &words[1..]) {

@@ -5,18 +5,20 @@
 //!
 //! | process | files |
 //! |---|---|
-//! | the driver | `file.rs` lists the nodes, `run.rs` runs them, and `observer.rs` follows them; `line.rs` and `rows.rs` turn their lines into a log, and `terms.rs` their probes into leaderships |
-//! | a wrapper for each node | `wrapper.rs` runs the program and its probes, each in a `group.rs`, and `output.rs` reads what it prints |
+//! | the driver | `file.rs` lists the nodes, `run.rs` runs them, and `observer.rs` follows them; `line.rs` and `rows.rs` turn their lines into a log, `values.rs` into their own measures, and `terms.rs` their probes into leaderships |
+//! | a wrapper for each node | `wrapper.rs` runs the program and its probes, each in a `group.rs`, and `output.rs` reads what it prints; `pipefail.rs` chooses a probe's shell option |
 
 mod file;
 mod group;
 mod line;
 mod observer;
 mod output;
+mod pipefail;
 mod protocol;
 mod rows;
 mod run;
 mod terms;
+mod values;
 mod wrapper;
 
 use crate::lab::experiment::node_list::{NodeInfo, NodeList};

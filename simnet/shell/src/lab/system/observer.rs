@@ -3,9 +3,11 @@
 use super::file::System;
 use super::line::Line;
 use super::output::tail;
-use super::protocol::{ESCAPED, Report};
+use super::protocol::{ESCAPED, IN_BACKGROUND, Report};
 use super::rows::{Rows, UNMATCHED};
 use super::terms::Terms;
+use super::values::{Values, is_value};
+use super::wrapper::EXIT_TIMEOUT;
 use crate::lab::operations::{Log, RowId, Status};
 use crate::local::process::node::unix_us;
 use crate::local::run::live_run::RunEvent;
@@ -33,6 +35,7 @@ pub(super) struct Observer<'a> {
     logs: &'a Path,
     nodes: Vec<NodeState>,
     rows: Rows,
+    pub values: Values,
     pub terms: Terms<'a>,
     launched_us: u64,
     /// The run's time 0, or `u64::MAX` until it is known.
@@ -41,6 +44,8 @@ pub(super) struct Observer<'a> {
     /// The time since time 0 at which the last fault begins or ends.
     last_fault_us: u64,
     ending: Option<Ending>,
+    /// Whether the run is over, so that `now_us` is its end and the programs are being stopped.
+    has_ended: bool,
     /// The node because of which the run cannot continue, and the reason.
     fatal: Option<(NodeId, String)>,
 }
@@ -51,6 +56,8 @@ struct NodeState {
     has_finished: bool,
     failure: Option<String>,
     has_escaped: bool,
+    /// Whether the program was killed, because it did not exit after SIGTERM.
+    is_overdue: bool,
     /// Whether the client has exited successfully, but with a pending request.
     has_left_requests: bool,
     /// The malformed lines, by what is wrong with them.
@@ -91,6 +98,9 @@ impl NodeState {
         }
         if self.has_escaped {
             problems.push(ESCAPED.to_string());
+        } else if self.is_overdue {
+            problems
+                .push(format!("was killed {EXIT_TIMEOUT:?} after SIGTERM, so its files may be incomplete"));
         }
         if self.has_left_requests {
             problems.push(
@@ -112,19 +122,23 @@ impl<'a> Observer<'a> {
             logs,
             nodes: vec![NodeState::default(); system.nodes.len()],
             rows: Rows::default(),
+            values: Values::default(),
             terms: Terms::new(system),
             launched_us: unix_us(),
             epoch_us: u64::MAX,
             now_us: 0,
             last_fault_us,
             ending: None,
+            has_ended: false,
             fatal: None,
         }
     }
 
     /// Handles an event of the driver, and returns whether the run is over.
     pub fn watch(&mut self, event: &RunEvent<Value>) -> serde_json::Result<bool> {
-        self.now_us = unix_us();
+        if !self.has_ended {
+            self.now_us = unix_us();
+        }
         match *event {
             RunEvent::Told(node, ref output) => self.handle(node, Report::deserialize(output)?),
             RunEvent::Killed(node) => {
@@ -140,11 +154,11 @@ impl<'a> Observer<'a> {
         }
 
         if let RunEvent::Told(node, _) = *event
-            && self.rows.size > MAX_OPERATIONS
+            && self.rows.size + self.values.size > MAX_OPERATIONS
         {
             self.fatal.get_or_insert((
                 node,
-                format!("has exceeded the limit of {MAX_OPERATIONS} operations in one run"),
+                format!("has exceeded the limit of {MAX_OPERATIONS} operations and values in one run"),
             ));
             return Err(Error::custom("too many operations"));
         }
@@ -156,15 +170,17 @@ impl<'a> Observer<'a> {
         match report {
             Report::Epoch(epoch_us) => self.epoch_us = epoch_us,
             Report::Lines { read_us, text } => {
-                let plausible_us = self.launched_us - CLOCK_TOLERANCE_US..=read_us + CLOCK_TOLERANCE_US;
                 for text in text.lines() {
-                    if let Err(why) =
-                        Line::parse(text, read_us, &plausible_us).and_then(|line| self.rows.add(node, line))
-                    {
-                        state.add_malformed(text, why);
+                    if let Err(why) = self.add_line(node, text, read_us) {
+                        self.nodes[node.index()].add_malformed(text, why);
                     }
                 }
             }
+            Report::Escaped => state.has_escaped = true,
+            Report::Overdue => state.is_overdue = true,
+            // Stopping one program may make another one exit, or change its role.
+            _ if self.has_ended => {}
+            Report::Terminating => self.has_ended = true,
             Report::Leads { at_us, is_leader } => self.set_leadership(node, at_us, is_leader),
             Report::Finished { failure } => {
                 state.has_finished = true;
@@ -173,9 +189,21 @@ impl<'a> Observer<'a> {
                 state.failure = state.failure.take().or(failure);
             }
             Report::Fatal(why) => _ = self.fatal.get_or_insert((node, why)),
-            Report::Escaped => state.has_escaped = true,
             Report::Tick => {}
         }
+    }
+
+    /// Applies a line of `node`, or returns what is wrong with it.
+    fn add_line(&mut self, node: NodeId, text: &str, read_us: u64) -> Result<(), &'static str> {
+        if is_value(text) {
+            return self.values.add(node, text);
+        }
+        let plausible_us = self.launched_us - CLOCK_TOLERANCE_US..=read_us + CLOCK_TOLERANCE_US;
+        let line = Line::parse(text, read_us, &plausible_us)?;
+        if self.has_ended && line.at_us > self.now_us {
+            return Ok(());
+        }
+        self.rows.add(node, line)
     }
 
     fn set_leadership(&mut self, id: NodeId, at_us: u64, is_leader: bool) {
@@ -237,6 +265,9 @@ impl<'a> Observer<'a> {
 
     /// Returns a line for each client that was still running at the time limit.
     pub fn waits(&self) -> Vec<String> {
+        if self.fatal.is_some() {
+            return Vec::new();
+        }
         let names = self.running_clients().map(|index| &self.system.nodes[index].name);
         names.map(|name| format!("{name} had not exited at the experiment's `limit`")).collect()
     }
@@ -250,20 +281,29 @@ impl<'a> Observer<'a> {
         for (node, text) in self.rows.unmatched() {
             self.nodes[node.index()].add_malformed(text, UNMATCHED);
         }
+        let mut notes = Vec::new();
+        if let Some((node, why)) = &self.fatal {
+            notes.push(self.note(node.index(), why));
+        }
+        for name in self.values.remove(|name| self.rows.has_kind(name)) {
+            notes.push(format!("ignoring `@value {name}`, because a kind of operation has that name"));
+        }
         let mut log = std::mem::take(&mut self.rows).log;
         log.start_at(self.epoch_us);
 
-        let mut notes = Vec::new();
         for (index, state) in self.nodes.iter().enumerate() {
             notes.extend(state.problems().iter().map(|problem| self.note(index, problem)));
+            if state.has_finished && self.system.entry(&self.system.nodes[index]).ends_in_background() {
+                notes.push(self.note(index, IN_BACKGROUND));
+            }
         }
-        if log.counts() == Default::default() {
+        if log.counts() == Default::default() && self.values.size == 0 {
             let mut suspects: Vec<usize> = self.clients().collect();
             if suspects.is_empty() {
                 suspects.extend(0..self.nodes.len());
             }
             for index in suspects.into_iter().take(MAX_SHOWN) {
-                notes.push(self.note(index, "reported no operation, nor did any other node: print `@start`, or `@publish` and `@subscribe`, on stdout"));
+                notes.push(self.note(index, "reported no operation, nor did any other node: print `@start`, `@publish` or `@value` on stdout"));
             }
         }
         notes.extend(self.terms.note());

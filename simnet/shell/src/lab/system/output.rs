@@ -39,6 +39,15 @@ pub(super) fn capture(command: &mut Command, log: &Path) -> io::Result<JoinSet<(
     Ok(readers)
 }
 
+/// Returns a descriptor that the next child process inherits, and adds a reader that ends when all its copies are
+/// closed. That shows the exit of processes that have redirected their output.
+pub(super) fn exit_pipe(readers: &mut JoinSet<()>) -> io::Result<io::PipeWriter> {
+    let (mut reader, writer) = io::pipe()?;
+    fcntl_setfd(&writer, FdFlags::empty())?;
+    readers.spawn_blocking(move || _ = io::copy(&mut reader, &mut io::sink()));
+    Ok(writer)
+}
+
 /// Returns the end to read from, and a terminal that passes all bytes unchanged.
 fn pseudo_terminal() -> io::Result<(File, OwnedFd)> {
     let reader = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY)?;

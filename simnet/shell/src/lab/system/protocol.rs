@@ -13,6 +13,10 @@ use std::path::PathBuf;
 pub(super) const ESCAPED: &str = "has a process that left its process group, so that faults miss it and it may still be running; \
     next: run no daemon, and give `timeout` the flag --foreground";
 
+/// The message for a `run` that ends in `&`, which follows the node's name.
+pub(super) const IN_BACKGROUND: &str = "has a `run` that ends in `&`, so its script exited and its program was killed; \
+    next: remove the `&`, or add `wait`";
+
 /// The argument of a wrapper.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Spec {
@@ -42,6 +46,10 @@ pub(super) enum Report {
     Fatal(String),
     /// A process has left the program's group, and has survived its end.
     Escaped,
+    /// The run is over, and the program is about to get SIGTERM.
+    Terminating,
+    /// The program did not exit in time after SIGTERM, and gets SIGKILL.
+    Overdue,
     /// Time has passed, so the run may be over.
     Tick,
 }

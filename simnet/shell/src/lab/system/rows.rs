@@ -84,6 +84,10 @@ impl Rows {
         }
     }
 
+    pub fn has_kind(&self, name: &str) -> bool {
+        self.kinds.contains_key(name)
+    }
+
     fn kind(&mut self, name: &str) -> Result<Kind, &'static str> {
         if !self.kinds.contains_key(name) && self.kinds.len() < MAX_KINDS {
             self.kinds.insert(name.to_string(), self.log.kind(name));

@@ -6,14 +6,17 @@ use super::observer::{Observer, log_path};
 use super::protocol::Spec;
 use crate::lab::execution::faults;
 use crate::lab::execution::tool::exit_when_tool_dies;
+use crate::lab::execution::untraced::Report;
 use crate::lab::execution::worlds::{check_exec, in_real_world};
 use crate::lab::experiment::ignored_keys::Keys;
-use crate::lab::experiment::{self, Claims, File, links, shown};
+use crate::lab::experiment::measure::Measure;
+use crate::lab::experiment::{self, Claims, File, shown};
 use crate::lab::operations::{NodeLocations, Recording, Times};
+use crate::lab::result::outcome::VALUES;
 use crate::local::process::node::Options;
 use crate::local::run::driver::Description;
 use crate::local::run::host_load::LoadMeter;
-use crate::local::run::live_run::play;
+use crate::local::run::live_run::{LiveRunError, Playback, play_until_exit};
 use crate::local::run::notes::Notes;
 use crate::local::run::ports;
 use crate::local::run::world::World;
@@ -30,6 +33,7 @@ use simnet_core::report::{INTERRUPTED, UNDECIDED, print_line, real_us_since, wal
 use simnet_core::text::warn;
 use simnet_core::time::micros;
 use simnet_core::topology::Placed;
+use simnet_core::trace::Trace;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf, absolute};
 use std::process::{Command, ExitCode};
@@ -40,7 +44,7 @@ const PORTS_PER_NODE: u16 = 10;
 /// The first port on Mininet, whose hosts belong to one run.
 const FIRST_EMULATED_PORT: u16 = 20_000;
 
-/// The flags that the tool passes to a lab's `run`, and the directory for the nodes' logs.
+/// The flags that the tool passes to a lab's `run`, and the directory for the nodes' logs and files.
 #[derive(clap::Args)]
 pub(super) struct Arguments {
     #[arg(long)]
@@ -67,6 +71,7 @@ struct Run<'a> {
     arguments: &'a Arguments,
     system: System,
     file: File<IgnoredAny>,
+    measure: Measure,
     roster: Roster,
     /// The topology, if the experiment has one and the world emulates it.
     placed: Option<Placed>,
@@ -102,15 +107,14 @@ pub(super) fn run(path: &Path, arguments: &Arguments) -> Result<ExitCode> {
         ));
     }
 
-    let run = Run { path, arguments, system, file, roster, placed };
+    let measure = experiment.map(experiment::read::<Claims>).transpose()?.unwrap_or_default().measure;
+    let run = Run { path, arguments, system, file, measure, roster, placed };
     in_real_world(on, run.placed.clone(), &run.roster.names, *seed, exec, |world| run.perform(world))
 }
 
 impl Run<'_> {
     fn perform(&self, world: &mut dyn World) -> Result<ExitCode> {
-        let Arguments { experiment, seed, logs, .. } = self.arguments;
-        let measure =
-            experiment.as_deref().map(experiment::read::<Claims>).transpose()?.unwrap_or_default().measure;
+        let Arguments { seed, logs, .. } = self.arguments;
         let mut notes = self.ignored_keys()?;
         let ports = self.ports()?;
         fs::create_dir_all(logs).with_context(|| format!("cannot create {}", logs.display()))?;
@@ -134,56 +138,59 @@ impl Run<'_> {
         let mut observer = Observer::new(&self.system, logs, self.last_fault_us(world));
         let command = |options: &Options| self.wrapper(options, ports[options.me.index()]);
         let started = wall_clock();
-        let played = play(&description, world, &command, &mut |event, _| observer.watch(event), &mut notes);
-        if let Some(error) = observer.error() {
-            bail!(error);
+        let playback =
+            play_until_exit(&description, world, &command, &mut |event, _| observer.watch(event), &mut notes);
+        let error = observer.error();
+        if let (Err(_), Some(error)) = (&playback, &error) {
+            bail!("{error}");
         }
-        let (played, meter) = played?;
-        if played.interrupted {
+        let Playback { result, meter, exited } = playback?;
+        if result.interrupted {
             warn("interrupted: all nodes have been stopped");
             return Ok(ExitCode::from(INTERRUPTED));
         }
 
-        let (log, own_notes) = observer.finish();
-        let waits = observer.waits();
-        let status = if waits.is_empty() && !observer.has_failed_client() { 0 } else { UNDECIDED };
-        let end_us = observer.elapsed_us();
-        let faults = faults::recorded_spans(&played.trace);
-        let recording = Recording {
-            log,
-            leaders: observer.terms.leaders(&faults),
-            faults,
-            end_us,
-            ..Recording::default()
+        let mut report = Report {
+            lab: self.path.display().to_string(),
+            real_us: real_us_since(started),
+            host: meter.map(LoadMeter::finish),
+            notes: notes.all,
+            ..Report::of(&description, world, &result)
         };
-        let locations = NodeLocations::new(&self.roster.names, self.placed.as_ref());
-        let times = Times::of(&recording, &locations, measure.reporting(self.arguments.time_series));
-        recording.log.save(self.arguments.operations.as_deref(), &self.roster.names)?;
-        // The report follows at once, and lists the notes.
-        notes.is_quiet = true;
-        notes.add_all(own_notes.into_iter().chain(times.failover_note()));
+        self.add_results(&mut report, &mut observer, &result.trace)?;
+        let error = error.or(exited.map(|node| LiveRunError::Ended(node).to_string()));
+        // A run that has failed still reports what it has measured.
+        if error.is_none() || report.times.operations.is_some() || report.outcome.contains_key(VALUES) {
+            print_line(report.to_json())?;
+        }
+        match error {
+            Some(error) => bail!(error),
+            None if report.waits.is_empty() && !observer.has_failed_client() => Ok(ExitCode::SUCCESS),
+            None => Ok(ExitCode::from(UNDECIDED)),
+        }
+    }
 
-        let mut report = json!({
-            "lab": self.path,
-            "world": world.name(),
-            "seed": seed,
-            "nodes": self.roster.names,
-            "outcome": { "logs": logs },
-            "violations": [],
-            "waits": waits,
-            "messages": {},
-            "faults": played.faults(),
-            "times": times,
-            "trace_hash": "",
-            "virtual_us": end_us,
-            "real_us": real_us_since(started),
-            "trace": null,
-            "host": meter.map(LoadMeter::finish),
-            "notes": notes.all,
-        });
-        links::report_counts(&world.link_counts(), report.as_object_mut().expect("the report is an object"));
-        print_line(report)?;
-        Ok(ExitCode::from(status))
+    /// Adds to `report` what the programs have printed, and saves the log of operations. `trace` has the faults.
+    fn add_results(&self, report: &mut Report, observer: &mut Observer<'_>, trace: &Trace) -> Result<()> {
+        let (log, notes) = observer.finish();
+        log.save(self.arguments.operations.as_deref(), &self.roster.names)?;
+        report.notes.extend(notes);
+        report.waits = observer.waits();
+        report.virtual_us = observer.elapsed_us();
+
+        let faults = faults::recorded_spans(trace);
+        let leaders = observer.terms.leaders(&faults);
+        let recording = Recording { log, leaders, faults, end_us: report.virtual_us, ..Recording::default() };
+        let locations = NodeLocations::new(&self.roster.names, self.placed.as_ref());
+        report.times = Times::of(&recording, &locations, self.measure.reporting(self.arguments.time_series));
+        report.notes.extend(report.times.failover_note());
+
+        let values = observer.values.medians(&self.roster.names);
+        if !values.is_empty() {
+            report.outcome.insert(VALUES.to_string(), values.into());
+        }
+        report.outcome.insert("logs".to_string(), json!(self.arguments.logs));
+        Ok(())
     }
 
     fn ignored_keys(&self) -> Result<Notes> {
@@ -231,11 +238,14 @@ impl Run<'_> {
         let node = &self.system.nodes[options.me.index()];
         let data = absolute(options.data.as_ref().expect("the driver gives each node a directory"))?;
         fs::create_dir_all(&data)?;
+        let out = absolute(self.arguments.logs.join(&*node.name))?;
+        fs::create_dir_all(&out)?;
 
         let mut variables = BTreeMap::from([
             ("NODE".to_string(), node.name.to_string()),
             ("INDEX".to_string(), node.index.to_string()),
             ("DATA".to_string(), data.display().to_string()),
+            ("NODE_OUT".to_string(), out.display().to_string()),
             ("SEED".to_string(), self.arguments.seed.to_string()),
         ]);
         for (role, value) in &self.system.roles {

@@ -2,13 +2,14 @@
 //! when stdin is closed.
 
 use super::group::Group;
-use super::output;
-use super::protocol::{ESCAPED, Report, Spec, send};
+use super::protocol::{ESCAPED, IN_BACKGROUND, Report, Spec, send};
+use super::{output, pipefail};
 use crate::lab::commands::custom_commands::block_on;
 use crate::lab::experiment;
-use crate::local::process::control::{FromNode, FromWrapper, LeaderChange, ToNode};
+use crate::local::process::control::{FromNode, FromWrapper, LeaderChange, ToNode, ToWrapper};
 use crate::local::process::node::unix_us;
 use anyhow::{Context, Result, bail};
+use serde::Deserialize;
 use simnet_core::delay::Micros;
 use simnet_core::text::warn;
 use std::collections::BTreeMap;
@@ -32,10 +33,21 @@ const READY_WITHIN: Micros = Micros(60_000_000);
 const TICK_INTERVAL: Duration = Duration::from_millis(200);
 /// How long to wait for the end of a killed program's output. A process that has left the group may keep it open.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a program may take to exit after SIGTERM.
+pub(super) const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The status of a command that SIGPIPE has killed.
+const BROKEN_PIPE: i32 = 141;
 /// The variables that configure this run, and would mislead a lab's program that runs as a node.
 const OWN_VARIABLES: [&str; 4] = [experiment::USERS_FILE, "COURSE_TOOL", "COURSE_STUDY", "SIMNET_MININET"];
 
-/// Runs the wrapper until stdin is closed, or the program fails.
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum FromDriver {
+    Node(ToNode),
+    Wrapper(ToWrapper),
+}
+
+/// Runs the wrapper until the run is over, stdin is closed, or the program fails.
 pub(super) fn run(spec: &Spec) -> Result<()> {
     block_on(async {
         if let Err(error) = serve(spec).await {
@@ -47,7 +59,7 @@ pub(super) fn run(spec: &Spec) -> Result<()> {
 
 async fn serve(spec: &Spec) -> Result<()> {
     let mut driver = listen_to_driver();
-    let Some(ToNode::Listen(host)) = driver.recv().await else { return Ok(()) };
+    let Some(FromDriver::Node(ToNode::Listen(host))) = driver.recv().await else { return Ok(()) };
     let group = Group::new().context("could not start `sh`")?;
     send(&FromWrapper::ProcessGroup(group.id()));
     send(&FromNode::Listening((host.ip(), spec.port).into()));
@@ -56,8 +68,8 @@ async fn serve(spec: &Spec) -> Result<()> {
     let mut epoch_us = None;
     let addresses = loop {
         match driver.recv().await {
-            Some(ToNode::Epoch(us)) => epoch_us = Some(us),
-            Some(ToNode::Addresses(addresses)) => break addresses,
+            Some(FromDriver::Node(ToNode::Epoch(us))) => epoch_us = Some(us),
+            Some(FromDriver::Node(ToNode::Addresses(addresses))) => break addresses,
             _ => return Ok(()),
         }
     };
@@ -66,26 +78,36 @@ async fn serve(spec: &Spec) -> Result<()> {
     }
 
     let shell = Shell::new(spec, host, &addresses);
-    let mut command = shell.command(&spec.entry.run);
-    let readers = output::capture(&mut command, &spec.log).context("could not capture the output")?;
+    let mut command = shell.command(&spec.entry.run, Pipefail::On);
+    let mut readers = output::capture(&mut command, &spec.log).context("could not capture the output")?;
+    let inherited = output::exit_pipe(&mut readers)?;
     let child = group.spawn(command).context("could not start `bash`")?;
+    drop(inherited);
+
     let mut program = Program { group, child, readers };
     let result = tokio::select! {
-        () = tick_until_closed(&mut driver) => Ok(()),
+        biased;
+        request = tick_until_end(&mut driver) => Ok(request),
         Err(error) = program.watch(&shell, epoch_us.is_none()) => Err(error),
     };
+    if let Ok(Some(ToWrapper::Terminate)) = result {
+        tokio::select! {
+            () = program.terminate() => {}
+            _ = tick_until_end(&mut driver) => {}
+        }
+    }
     program.stop(spec).await;
-    result
+    result.map(drop)
 }
 
 /// Returns the driver's messages, which end when stdin is closed.
-fn listen_to_driver() -> UnboundedReceiver<ToNode> {
+fn listen_to_driver() -> UnboundedReceiver<FromDriver> {
     let (sender, receiver) = unbounded_channel();
     spawn_blocking(move || {
         for message in
             serde_json::Deserializer::from_reader(std::io::stdin().lock()).into_iter().map_while(Result::ok)
         {
-            if let ToNode::Epoch(epoch_us) = message {
+            if let FromDriver::Node(ToNode::Epoch(epoch_us)) = message {
                 Report::Epoch(epoch_us).send();
             }
             let _ = sender.send(message);
@@ -94,9 +116,14 @@ fn listen_to_driver() -> UnboundedReceiver<ToNode> {
     receiver
 }
 
-async fn tick_until_closed(driver: &mut UnboundedReceiver<ToNode>) {
-    while timeout(TICK_INTERVAL, driver.recv()).await != Ok(None) {
-        Report::Tick.send();
+/// Returns the driver's request to terminate, or `None` when stdin is closed.
+async fn tick_until_end(driver: &mut UnboundedReceiver<FromDriver>) -> Option<ToWrapper> {
+    loop {
+        match timeout(TICK_INTERVAL, driver.recv()).await {
+            Ok(None) => return None,
+            Ok(Some(FromDriver::Wrapper(request))) => return Some(request),
+            _ => Report::Tick.send(),
+        }
     }
 }
 
@@ -117,6 +144,9 @@ impl Program {
             bail!("has a command that is missing or not executable ({status})");
         }
         if !shell.spec.entry.client {
+            if status.success() && shell.spec.entry.ends_in_background() {
+                bail!(IN_BACKGROUND);
+            }
             bail!(
                 "exited before the end of the run ({status}), and only a node with `client = true` may exit"
             );
@@ -128,6 +158,19 @@ impl Program {
         pending().await
     }
 
+    /// Sends SIGTERM to all processes of the program, and waits a bounded time until they have exited.
+    async fn terminate(&mut self) {
+        Report::Terminating.send();
+        self.group.terminate();
+        let exit = async {
+            let _ = self.child.wait().await;
+            while self.readers.join_next().await.is_some() {}
+        };
+        if timeout(EXIT_TIMEOUT, exit).await.is_err() {
+            Report::Overdue.send();
+        }
+    }
+
     /// Kills all processes of the program, and passes on the rest of their output.
     async fn stop(&mut self, spec: &Spec) {
         self.group.kill();
@@ -136,7 +179,7 @@ impl Program {
         if !self.readers.is_empty() {
             self.readers.detach_all();
             Report::Escaped.send();
-            // At the end of a run, the driver reads no more reports.
+            // After Ctrl-C, the driver reads no more reports.
             warn(format_args!("warning: {} {ESCAPED}", spec.variables["NODE"]));
         }
     }
@@ -156,6 +199,13 @@ fn report_leadership(is_leader: bool) {
 struct Shell<'a> {
     spec: &'a Spec,
     variables: BTreeMap<String, String>,
+}
+
+/// Whether a pipeline fails if any of its commands does, and not only the last.
+#[derive(Clone, Copy, PartialEq)]
+enum Pipefail {
+    On,
+    Off,
 }
 
 enum Probed {
@@ -178,9 +228,10 @@ impl<'a> Shell<'a> {
         Shell { spec, variables }
     }
 
-    fn command(&self, script: &str) -> Command {
+    fn command(&self, script: &str, pipefail: Pipefail) -> Command {
+        let option = if pipefail == Pipefail::On { "-o" } else { "+o" };
         let mut command = Command::new("bash");
-        command.args(["-eu", "-o", "pipefail", "-c", script]).current_dir(&self.spec.directory);
+        command.args(["-eu", option, "pipefail", "-c", script]).current_dir(&self.spec.directory);
         command.stdin(Stdio::null()).envs(&self.variables).env("TERM", "dumb").env("NO_COLOR", "1");
         for variable in OWN_VARIABLES {
             command.env_remove(variable);
@@ -237,8 +288,13 @@ impl<'a> Shell<'a> {
 
     /// Runs the `script` of the probe `key` once.
     async fn probe(&self, key: &str, script: &str) -> Result<Probed> {
+        let pipefail = if pipefail::hides_a_match(script) { Pipefail::Off } else { Pipefail::On };
+        self.probe_with(key, script, pipefail).await
+    }
+
+    async fn probe_with(&self, key: &str, script: &str, pipefail: Pipefail) -> Result<Probed> {
         let group = Group::new()?;
-        let mut command = self.command(script);
+        let mut command = self.command(script, pipefail);
         command.stdout(Stdio::null()).stderr(Stdio::piped());
         let mut child = group.spawn(command)?;
         let stderr = tokio::spawn(first_bytes(child.stderr.take().expect("it is piped")));
@@ -249,6 +305,10 @@ impl<'a> Shell<'a> {
         }
 
         group.kill();
+        if status.code() == Some(BROKEN_PIPE) && pipefail == Pipefail::On {
+            // Another reader than grep has closed its pipe early, which says nothing about the node.
+            return Box::pin(self.probe_with(key, script, Pipefail::Off)).await;
+        }
         let printed = timeout(DRAIN_TIMEOUT, stderr).await.unwrap_or(Ok(Vec::new()))?;
         let why = match output::tail(&printed).pop() {
             Some(line) => format!("{status} ({line})"),

@@ -55,3 +55,11 @@ pub(crate) enum FromWrapper {
     /// The program, which was started before time 0, is ready.
     Ready,
 }
+
+/// A message that only a wrapper receives.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum ToWrapper {
+    /// The run is over. The wrapper lets its program exit in order, and then exits too.
+    Terminate,
+}

@@ -3,7 +3,7 @@
 use super::actions::{Action, ActionKind, CutLinks, actions_of, rules_of, sort};
 use super::host_load::LoadMeter;
 use super::lateness::Lateness;
-use super::launch::{LISTEN_TIMEOUT, Launch, Listens, NodeEvent, Update};
+use super::launch::{LISTEN_TIMEOUT, Launch, Listens, NodeEvent, SHUTDOWN_TIMEOUT, Update};
 use super::live_run::{KillTrigger, LiveRunError, RunEvent, failed, traces};
 use super::means::{self, Means, is_cut};
 use super::notes::Notes;
@@ -30,7 +30,7 @@ use std::path::Path;
 use std::process::{self, Stdio};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 /// The time between two checks for lost hosts and stuck restarts.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -237,7 +237,7 @@ impl<'a> Driver<'a> {
             }
             self.drive(&mut launch, begun, actions).await
         };
-        let interrupted = tokio::select! {
+        let mut interrupted = tokio::select! {
             biased;
             () = signals.arrive() => true,
             result = start_and_drive => { result?; false }
@@ -250,6 +250,12 @@ impl<'a> Driver<'a> {
         // Resume paused nodes, so that they can shut down cleanly.
         for node in self.ids() {
             self.resume(&launch, node)?;
+        }
+        if !interrupted {
+            tokio::select! {
+                () = signals.arrive() => interrupted = true,
+                result = self.stop_stages(&mut launch) => result?,
+            }
         }
         let wire = launch.stop_nodes().await.map_err(failed("could not stop the cluster"))?;
         self.note_effects(&launch);
@@ -272,6 +278,26 @@ impl<'a> Driver<'a> {
                 }
                 if self.ended.is_some() {
                     return Ok(());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Stops the programs of wrappers in the reverse order of their start, and passes on their last outputs.
+    async fn stop_stages(&mut self, launch: &mut Launch) -> Result<(), LiveRunError> {
+        let Some(stages) = self.description.stages else { return Ok(()) };
+        let servers = stages.concat();
+        let clients: Vec<NodeId> = self.ids().filter(|node| !servers.contains(node)).collect();
+
+        for stage in stages.iter().chain([&clients]).rev() {
+            launch.terminate_programs(stage).await;
+            let deadline = Instant::now() + SHUTDOWN_TIMEOUT;
+            while !launch.have_ended(stage)
+                && let Ok((node, update)) = timeout_at(deadline, launch.next_update()).await
+            {
+                if let Update::Event(NodeEvent::Output(output)) = update {
+                    self.report(RunEvent::Told(node, output), true)?;
                 }
             }
         }

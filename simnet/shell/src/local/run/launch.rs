@@ -2,7 +2,7 @@
 //! ensures that none outlives the run.
 
 use crate::local::Boxed;
-use crate::local::process::control::{FromNode, FromWrapper, LeaderChange, ToNode};
+use crate::local::process::control::{FromNode, FromWrapper, LeaderChange, ToNode, ToWrapper};
 use crate::local::process::fault_rules::{AddRules, FaultReport, Rule};
 use crate::local::process::node::{MAX_START_DELAY, RunClock, WireReport};
 use crate::local::process::todo::Todo;
@@ -30,7 +30,7 @@ const START_DELAY: Duration = Duration::from_millis(40);
 /// The additional start delay per node.
 const START_DELAY_PER_NODE: Duration = Duration::from_millis(5);
 /// The time allowed for all nodes to shut down.
-const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An event reported by a node's child process.
 #[derive(Clone, Debug, PartialEq)]
@@ -278,6 +278,18 @@ impl Launch {
             }
         }
         outputs
+    }
+
+    /// Asks the wrappers `nodes` to let their programs exit in order.
+    pub(super) async fn terminate_programs(&mut self, nodes: &[NodeId]) {
+        for node in nodes {
+            self.members[node.index()].send(&ToWrapper::Terminate).await;
+        }
+    }
+
+    /// Returns whether all of `nodes` have exited, and no update is left to read.
+    pub(super) fn have_ended(&self, nodes: &[NodeId]) -> bool {
+        self.events.is_empty() && nodes.iter().all(|node| self.members[node.index()].ended)
     }
 
     /// Sends a node rules for faults that it has to apply.

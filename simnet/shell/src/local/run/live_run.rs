@@ -307,6 +307,28 @@ pub(crate) fn play(
     watch: Watch<'_>,
     notes: &mut Notes,
 ) -> Result<(LiveRunResult, Option<LoadMeter>), LiveRunError> {
+    match play_until_exit(description, world, command, watch, notes)? {
+        Playback { exited: Some(node), .. } => Err(LiveRunError::Ended(node)),
+        Playback { result, meter, exited: None } => Ok((result, meter)),
+    }
+}
+
+/// A live run that may have been cut short.
+pub(crate) struct Playback {
+    pub result: LiveRunResult,
+    pub meter: Option<LoadMeter>,
+    /// The node whose unexpected exit has ended the run.
+    pub exited: Option<Name>,
+}
+
+/// Like [`play`], but if a node exits unexpectedly, it returns what has happened until then.
+pub(crate) fn play_until_exit(
+    description: &Description<'_>,
+    world: &mut dyn World,
+    command: Start<'_>,
+    watch: Watch<'_>,
+    notes: &mut Notes,
+) -> Result<Playback, LiveRunError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(failed("could not start the tokio runtime"))?;
     // Install the handlers before anything is created, so that a signal always ends the run cleanly.
@@ -369,24 +391,23 @@ pub(crate) fn play(
     } else {
         trace.events = fault_events;
     }
-    if !interrupted
-        && let Some(node) = ended
-        && !trace.events.iter().any(|event| event.kind == Kind::Violation)
-    {
-        return Err(LiveRunError::Ended(node));
+    let result = LiveRunResult { trace, wire, kills, interrupted };
+    let has_violation = result.trace.events.iter().any(|event| event.kind == Kind::Violation);
+    if ended.is_some() && !interrupted && !has_violation {
+        return Ok(Playback { result, meter, exited: ended });
     }
 
     let loss =
         if description.transport == TransportKind::Datagram { Some(description.wire.drop) } else { None };
     faults.retain(|planned| !silent_links::has_recorded_drops(planned, world));
-    if let Some(mut note) = silent_links::note(&trace, &faults, micros(duration), loss) {
+    if let Some(mut note) = silent_links::note(&result.trace, &faults, micros(duration), loss) {
         if !world.is_on_this_machine() {
             note +=
                 "; next: check whether a firewall or a NetworkPolicy blocks the traffic between their hosts";
         }
         notes.add(note);
     }
-    Ok((LiveRunResult { trace, wire, kills, interrupted }, meter))
+    Ok(Playback { result, meter, exited: None })
 }
 
 /// How long merging the traces may continue after a signal.

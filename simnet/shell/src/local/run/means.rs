@@ -30,8 +30,10 @@ pub(super) fn choose(
     let world = world.name();
     if means == Means::Unsupported {
         let kind = scheduled.fault.kind();
+        let is_on_packets = is_cut(&scheduled.fault) || matches!(scheduled.fault, Fault::Loss { .. });
+        let advice = if is_on_packets { "; next: pass --on mininet" } else { "" };
         notes.add(format!(
-            "skipping faults[{entry}]: the {world} world does not support `{kind}` ({scheduled})"
+            "skipping faults[{entry}]: the {world} world does not support `{kind}` ({scheduled}){advice}"
         ));
         return means;
     }

@@ -1,0 +1,130 @@
+//! Records which scripts a run of a system has used, so that a resumed study notices an edit.
+//!
+//! The scripts are the files that the system file names, those that they name or import, and so on.
+
+use super::table::Row;
+use course_run::sweep;
+use simnet::TraceHash;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::hash::{Hash, Hasher};
+use std::path::{Path, PathBuf};
+
+/// The CSV column that holds a run's files, each as `PATH=CHECKSUM`.
+pub const COLUMN: &str = "run scripts";
+const SEPARATOR: &str = " // ";
+const EXTENSIONS: [&str; 8] = ["sh", "bash", "py", "js", "rb", "pl", "lua", "awk"];
+/// A larger file is not read, and is identified by its size and time.
+const MAX_READ_BYTES: u64 = 1 << 20;
+const MAX_FILES: usize = 200;
+
+/// The files that a system may use, as they were at one time.
+pub struct Scripts {
+    /// The directory of the system file.
+    directory: PathBuf,
+    files: BTreeMap<PathBuf, Version>,
+}
+
+struct Version {
+    checksum: String,
+    /// The file's size and time of modification.
+    stamp: String,
+    is_script: bool,
+}
+
+impl Scripts {
+    /// Finds the files that `system` or the values of `parameters` name, also among the built `programs`.
+    pub fn find(system: &Path, parameters: &[(String, String)], programs: &Path) -> Self {
+        let directory = system.with_file_name("");
+        let mut unread = vec![system.to_owned()];
+        for (_, value) in parameters.iter().filter(|(key, _)| key.starts_with("roles.")) {
+            unread.extend(named_files(value, &[&directory]));
+        }
+
+        let mut files = BTreeMap::new();
+        while let Some(path) = unread.pop() {
+            if files.contains_key(&path) || files.len() == MAX_FILES {
+                continue;
+            }
+            let text = String::from_utf8(contents(&path).unwrap_or_default()).unwrap_or_default();
+            let has_extension = EXTENSIONS.iter().any(|known| path.extension() == Some(known.as_ref()));
+            let is_script = path == system || has_extension || text.starts_with("#!");
+            if is_script {
+                unread.extend(named_files(&text, &[&directory, &path.with_file_name(""), programs]));
+            }
+            files.insert(path.clone(), Version { checksum: checksum(&path), stamp: stamp(&path), is_script });
+        }
+        Scripts { directory, files }
+    }
+
+    /// Returns the paths of the files that are certainly not a run's output.
+    pub fn paths(&self) -> impl Iterator<Item = &Path> {
+        self.files.iter().filter(|(_, version)| version.is_script).map(|(path, _)| path.as_path())
+    }
+
+    /// Returns the cell for a run that began when the files were found. It omits the files that the run has written.
+    pub fn cell(&self) -> (String, String) {
+        let mut entries = Vec::new();
+        for (path, version) in &self.files {
+            if version.is_script || version.stamp == stamp(path) {
+                let name = path.strip_prefix(&self.directory).unwrap_or(path);
+                entries.push(format!("{}={}", name.display(), version.checksum));
+            }
+        }
+        (COLUMN.to_owned(), entries.join(SEPARATOR))
+    }
+}
+
+/// Returns the names of the files of `system` that have changed since the run of one of `rows`.
+pub fn changed<'a>(system: &Path, rows: &'a [Row]) -> BTreeSet<&'a str> {
+    let entries: BTreeSet<&str> =
+        rows.iter().flat_map(|row| sweep::value(&row.others, COLUMN).split(SEPARATOR)).collect();
+    let mut names = BTreeSet::new();
+    for (name, saved) in entries.into_iter().filter_map(|entry| entry.rsplit_once('=')) {
+        if checksum(&system.with_file_name(name)) != saved {
+            names.insert(name);
+        }
+    }
+    names
+}
+
+/// Returns the files in `directories` that a word or a quoted string of `text` names.
+fn named_files(text: &str, directories: &[&Path]) -> Vec<PathBuf> {
+    let mut words = BTreeSet::new();
+    for line in text.lines().filter(|line| !line.trim_start().starts_with('#')) {
+        words.extend(line.split(|c: char| !c.is_alphanumeric() && !"._-+/".contains(c)));
+        words.extend(line.split(['"', '\'']));
+    }
+
+    let mut files = Vec::new();
+    for word in words {
+        let module = word.trim_start_matches('.').replace('.', "/");
+        // In `$HERE/client.sh`, the first component is unknown.
+        let (_, relative) = word.split_once('/').unwrap_or_default();
+        for name in [word, relative, &format!("{module}.py"), &format!("{word}.sh"), &format!("{word}.js")] {
+            files.extend(directories.iter().map(|directory| directory.join(name)));
+        }
+    }
+    // The files of /proc, which change by themselves, have the size 0.
+    files.retain(|file| file.metadata().is_ok_and(|known| known.is_file() && known.len() > 0));
+    files.retain(|file| !file.starts_with("/dev") && !file.starts_with("/sys"));
+    files
+}
+
+fn contents(path: &Path) -> Option<Vec<u8>> {
+    let metadata = path.metadata().ok()?;
+    if metadata.is_file() && metadata.len() <= MAX_READ_BYTES { fs::read(path).ok() } else { None }
+}
+
+fn stamp(path: &Path) -> String {
+    format!("{:?}", path.metadata().ok().map(|known| (known.len(), known.modified().ok())))
+}
+
+fn checksum(path: &Path) -> String {
+    let mut hash = TraceHash::default();
+    match contents(path) {
+        Some(bytes) => hash.write(&bytes),
+        None => stamp(path).hash(&mut hash),
+    }
+    hash.to_string()
+}

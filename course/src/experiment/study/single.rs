@@ -1,0 +1,28 @@
+//! A single run, with the outputs that it shares with a study: `--points` and `--timeline`.
+
+use super::line_protocol::PointsFile;
+use super::timeline;
+use anyhow::Result;
+use course_run::run::{self, Request};
+
+/// Performs a single run, and returns its exit status.
+pub fn run(request: &Request) -> Result<u8> {
+    let Request { args, subject, workspace, .. } = request;
+    if let Some(path) = &args.study.timeline {
+        timeline::check(path, 1)?;
+    }
+    let points = PointsFile::requested(args)?;
+    let log = points.as_ref().map(|points| points.log.clone()).or(args.operations.clone());
+
+    run::once(request, log.as_deref(), |outcome| {
+        if let Some(mut points) = points {
+            let run = points.add(subject.name(), outcome, &[])?;
+            args.print(&format!("points: {}, with the tag run={run}\n", workspace.shown(points.path)));
+        }
+        if let Some(path) = &args.study.timeline {
+            let named = timeline::Named { values: String::new(), outcome: outcome.clone() };
+            timeline::plot(request, &[named], timeline::caption(outcome), path)?;
+        }
+        Ok(())
+    })
+}

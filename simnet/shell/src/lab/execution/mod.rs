@@ -8,4 +8,5 @@ pub(crate) mod long_run;
 pub(crate) mod own_path;
 pub(crate) mod roles;
 pub(crate) mod tool;
+pub(crate) mod untraced;
 pub(crate) mod worlds;

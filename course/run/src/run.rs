@@ -195,7 +195,7 @@ pub fn once(
     let program = subject.program(workspace, args.profile)?;
     if (args.page.is_some() || args.svg.is_some()) && opens_own_sockets(subject, &program) {
         bail!(
-            "--page and --svg need a trace, and lab {} records none; next: use --timeline",
+            "--page and --svg need a trace, and lab {0} records none; next: use --timeline, as in cargo course run {0} --timeline target/timeline.svg",
             subject.argument()
         );
     }

@@ -80,7 +80,7 @@ struct Run<P: Programs> {
 }
 
 pub(super) fn run<P: Programs>(arguments: &Arguments) -> Result<ExitCode> {
-    check_flags(arguments)?;
+    check_flags(P::LAB, arguments)?;
     exit_when_tool_dies();
     let run = Run::<P>::read(arguments)?;
     in_real_world(&arguments.on, run.placed.clone(), &run.roster.names, run.seed, &arguments.exec, |world| {
@@ -88,10 +88,10 @@ pub(super) fn run<P: Programs>(arguments: &Arguments) -> Result<ExitCode> {
     })
 }
 
-fn check_flags(arguments: &Arguments) -> Result<()> {
+fn check_flags(lab: &str, arguments: &Arguments) -> Result<()> {
     if !matches!(arguments.on, WorldKind::Local | WorldKind::Docker | WorldKind::Mininet) {
         bail!(
-            "unsupported world `{}`: this lab measures real clocks on real sockets; next: pass --on local, docker or mininet",
+            "unsupported world `{}`: this lab measures real clocks on real sockets; next: pass --on local, docker or mininet, as in cargo course run {lab} --on local",
             arguments.on
         );
     }

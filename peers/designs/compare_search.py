@@ -5,6 +5,8 @@
 Markdown table, and fails if its events differ from those in README.md, which describes the method.
 """
 
+from __future__ import annotations
+
 import fcntl
 import json
 import os

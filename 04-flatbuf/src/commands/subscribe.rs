@@ -56,7 +56,7 @@ pub struct Arguments {
 }
 
 /// Receives samples until END, an error or Ctrl-C, and then prints a summary. Without `--metrics`, it also
-/// ends once nobody reads its output.
+/// ends once its stdout has no reader.
 pub fn subscribe(arguments: &Arguments) -> Result<ExitCode> {
     let at = endpoint(&arguments.ip, arguments.port)?;
     let limits = Limits { longest: arguments.max_bytes, ..Limits::default() };

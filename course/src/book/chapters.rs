@@ -112,7 +112,7 @@ const REFERENCE: [&str; 26] = [
 const SIMNET: [&str; 3] =
     ["simnet/README.md", "simnet/core/src/program/guide.md", "simnet/core/src/network/faults.md"];
 /// The pages for instructors and contributors.
-const TEACHING: [&str; 23] = [
+const TEACHING: [&str; 24] = [
     "INSTRUCTORS.md",
     "docs/teaching.md",
     "docs/teaching/starters.md",

@@ -141,6 +141,8 @@ fn part_d_reach_marks_new_packets_as_missing() {
         let newest = rule("only the newest `size` packets are waited for");
         window.reach(first.plus(6), at(8), ms(20));
         expect(&newest, vec![3, 4, 5, 6], backing_off(&window, first));
+        let is_kept = window.next().ahead_of(first) <= 1;
+        expect(rule("a received packet stays until it is read, so `next` does not pass it"), true, is_kept);
         window.reach(first.plus(1_007), at(9), ms(20));
         expect(
             newest + ", here counted from 1,000",
@@ -166,6 +168,11 @@ fn part_d_give_up_before_abandons_older_packets() {
         window.fill(first, payload(0));
         window.give_up_before(first.plus(2));
         expect(rule("only packets from `trail` on stay missing"), vec![2, 3], backing_off(&window, first));
+        expect(
+            rule("a received packet stays until it is read, so `next` does not pass it"),
+            first,
+            window.next(),
+        );
         let is_stored_again = window.fill(first, payload(0));
         expect(rule("a received packet is kept, so `fill` refuses a duplicate"), false, is_stored_again);
 
@@ -223,9 +230,16 @@ fn part_d_ask_follows_the_deadlines() {
         expect(rule("a timeout starts a back-off until `now + back_off`"), Some(at(122)), window.wakes_at());
         expect(rule("the NAK is repeated after that back-off"), missing, window.ask(at(122), ms(1)));
 
+        let mut unconfirmed = window.clone();
+        unconfirmed.ask(at(222), ms(1));
+        expect(rule("a timeout after `tries` (2) NAKs leaves no deadline"), None, unconfirmed.wakes_at());
+
+        // Only `ask` leads to WaitNcf, so the test of `confirm` cannot check these two rules.
         window.confirm(first, at(130));
+        window.ask(at(222), ms(1));
+        expect(rule("`confirm` also sets the deadline in WaitNcf"), Some(at(430)), window.wakes_at());
         window.ask(at(430), ms(1));
-        let lost = "after `tries` (2) NAKs, a timeout makes a packet lost, with or without an NCF, so no deadline remains";
+        let lost = "`confirm` keeps the count of NAKs, and `ask` gives up if the last repair times out";
         expect(rule(lost), None, window.wakes_at());
     }
 }

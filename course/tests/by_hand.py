@@ -151,25 +151,59 @@ class Programs(Case):
 
     def test_a_subscriber_ends_with_its_reader(self) -> None:
         self.start("flatbuf publish -q -i 1000000").expect("listening")
-        reader, writer = os.pipe()
-        subscriber = self.start("flatbuf subscribe", writer)
-        os.close(writer)
-        with open(reader) as lines:
-            self.assertIn("subscribed", lines.readline())
-
-        self.assertEqual(subscriber.status(), 0)
+        self.start("kademlia bootstrap -c").expect("listening")
+        self.start("kademlia publish sound --samples 1000")
+        self.start("zmq sensors publisher -p 6000 --every 1ms")
+        self.start("zmq middleware discovery").expect("listens")
+        for line in (
+            "flatbuf subscribe",
+            "kademlia subscribe sound",
+            "zmq sensors subscriber -a 127.0.0.1:6000 --readings 1000000",
+            "zmq middleware subscriber -T 9 -l debug",
+        ):
+            reader, writer = os.pipe()
+            subscriber = self.start(line, writer)
+            os.close(writer)
+            with open(reader) as lines:
+                self.assertTrue(lines.readline(), line)
+            self.assertEqual(subscriber.status(), 0, line)
 
     def test_the_next_contender_succeeds_a_silent_leader(self) -> None:
         self.start("coordination serve").expect("2181")
         ada = self.start("coordination elect -n ada").expect("expires after 4s", "ada: is the leader")
-        bob = self.start("coordination elect -n bob -t 40s").expect("waits behind 1 contender")
+        bob = self.start("coordination elect -n bob").expect("waits behind 1 contender")
+        # A live leader outlasts its session timeout and the server's next tick.
+        self.assertRaises(subprocess.TimeoutExpired, ada.process.wait, 7)
         bob.read()
         self.assertNotIn(b"leader", bob.shown)
 
-        ada.process.send_signal(signal.SIGSTOP)
+        ada.process.send_signal(signal.SIGINT)
         bob.expect("bob: is the leader")
-        ada.process.send_signal(signal.SIGCONT)
-        self.assertEqual(ada.expect("its session has expired").status(), 1)
+        bob.process.send_signal(signal.SIGSTOP)
+        self.start("coordination elect -n eve").expect("eve: is the leader")
+        bob.process.send_signal(signal.SIGCONT)
+        self.assertEqual(bob.expect("its session has expired").status(), 1)
+
+
+class LargeDefault(unittest.TestCase):
+    def course(self, line: str) -> str:
+        environment = {**os.environ, "COURSE_PROGRAM": str(PROGRAMS / "kademlia")}
+        argv = [str(PROGRAMS / "course"), *line.split()]
+        done = subprocess.run(argv, cwd=ROOT, env=environment, capture_output=True, timeout=TIMEOUT_S)
+        return (done.stderr + done.stdout).decode()
+
+    def test_run_replaces_it_unless_roles_are_swept(self) -> None:
+        self.assertRegex(self.course("run 05 --on local --json"), '(?s)using .*real.toml.*"n12","client"')
+        swept = self.course("run 05 --on local --sweep roles.alpha=8")
+        self.assertRegex(swept, "(?s)add --experiment .*real.toml.*got 1101")
+
+    def test_topo_replaces_it_only_if_that_helps(self) -> None:
+        cases = (("k=3", True, 13), ("nodes=8", False, 9), ("nodes=300", False, 0))
+        for role, is_replaced, processes in cases:
+            with tempfile.TemporaryDirectory() as out:
+                printed = self.course(f"topo 05 --role {role} --out {out}")
+                self.assertEqual("using --experiment" in printed, is_replaced, printed)
+                self.assertEqual(Path(out, "commands").read_text().count("kademlia node"), processes)
 
 
 if __name__ == "__main__":

@@ -3,7 +3,8 @@
 
     every_lab.py [LAB | CASE]…      such as `05 topo`; default: all labs and all cases
 
-A command must work, or refuse with status 2 and name a command that works.
+A command must work. Only if the lab lacks what it needs, it must instead refuse with status 2, and name a
+command that works.
 The script needs root, Mininet, Docker and `cargo build --bins`.
 """
 
@@ -84,11 +85,24 @@ def source_commands(trial: Trial, _stdout: str) -> None:
     try:
         shown = prompt.run(f"source {trial.out}/commands")
         logs = "".join(log.read_text() for log in trial.out.glob("*.out"))
+        if "has finished" not in shown:
+            check_traffic(trial, prompt)
     finally:
         prompt.close()
     problem = re.search(r"(?m)^error.*|.*(panicked|command not found|its --timeout).*", shown + logs)
     require(not problem, f"a node has failed: {problem and problem[0]}")
     require('{"output":' in shown, f"no node shows an output:\n{shown[-1000:]}")
+
+
+def check_traffic(trial: Trial, prompt: Prompt) -> None:
+    """Stops the nodes of a lab without clients, and checks that they have communicated."""
+    for host in set(re.findall(r"(?m)^(\S+) .*&$", (trial.out / "commands").read_text())):
+        prompt.run(f"{host} kill $(jobs -p); wait")
+    for log in trial.out.glob("*.out"):
+        has_traffic = re.search('"bytes_(received|sent)":[1-9]', log.read_text())
+        require(has_traffic, f"{log.stem} has exchanged no message")
+    logs = "".join(log.read_text() for log in trial.out.glob("*.out"))
+    require(re.search('"bytes_received":[1-9]', logs), "no node has received a message")
 
 
 def follow(start: str) -> Callable[[Trial, str], None]:
@@ -143,6 +157,18 @@ def subcommands(help_text: str) -> list[str]:
     return re.findall(r"(?m)^  ([a-z-]+)", section)
 
 
+def simulation(trial: Trial) -> bool:
+    return bool(re.search(r'(?m)^worlds = .*"sim"', (trial.lab / "lab.toml").read_text()))
+
+
+def search(trial: Trial) -> bool:
+    return "search" in subcommands(trial.execute(trial.program, "-h").stdout)
+
+
+def requests(trial: Trial) -> bool:
+    return '"operations":' in trial.expect_success("run {lab} --json")
+
+
 @dataclass(frozen=True)
 class Case:
     """A command line of the tool. Every file that it names must have content afterwards."""
@@ -151,26 +177,28 @@ class Case:
     line: str
     # A further check, which receives the stdout of the successful command.
     then: Callable[[Trial, str], None] | None = None
+    # Returns whether the lab has what the command needs. Without it, every lab has.
+    needs: Callable[[Trial], bool] | None = None
 
 
 CASES = [
     Case("run, replay", "run {lab}", follow("replay")),
-    Case("sim", "run {lab} --on sim --json"),
+    Case("sim", "run {lab} --on sim --json", needs=simulation),
     Case("local", "run {lab} --on local --json"),
     Case("docker", "run {lab} --on docker --json"),
     Case("mininet", "run {lab} --on mininet --json"),
-    Case("compare", "run {lab} --compare sim,local --runs 1"),
+    Case("compare", "run {lab} --compare sim,local --runs 1", needs=simulation),
     Case("study", "run {lab} --runs 2 --csv {out}/study.csv"),
-    Case("page", "run {lab} --json --page={out}/run.html --svg {out}/run.svg"),
-    Case("timeline", "run {lab} --json --timeline {out}/timeline.svg --operations {out}/operations.csv"),
+    Case("page", "run {lab} --json --page={out}/run.html --svg {out}/run.svg", needs=simulation),
+    Case("timeline", "run {lab} --json --timeline {out}/t.svg --operations {out}/o.csv", needs=requests),
     Case("topo, run", "topo {lab} --out {out}", follow("run")),
     Case("topo, source", "topo {lab} --out {out}", source_commands),
     Case("compose", "manifest {lab} --to compose --out {out}/compose.yml"),
     Case("swarm", "manifest {lab} --to swarm --out {out}/stack.yml"),
     Case("kubernetes", "manifest {lab} --to kubernetes --out {out}/pods.yml"),
-    Case("campaign", "manifest {lab} --to kubernetes --campaign 100 --shards 2"),
-    Case("explore", "explore {lab}"),
-    Case("search", "search {lab} --events 20000"),
+    Case("campaign", "manifest {lab} --to kubernetes --campaign 100 --shards 2", needs=simulation),
+    Case("explore", "explore {lab}", needs=simulation),
+    Case("search", "search {lab} --events 20000", needs=search),
     Case("starter, next, hint", "starter {out}/starter --lab {lab}", ask_for_first_task),
     Case("class, similar", "class {out}/class --lab {lab} --size 3", compare_class),
     Case("slides", "slides {lab} --out {out}/slides"),
@@ -193,6 +221,8 @@ def attempt(case: Case, trial: Trial) -> str:
     advice = re.search(r"next: .*?cargo course ([^`\n]+)", result.stderr)
     if result.returncode != USAGE_ERROR or not advice:
         raise Failure(f"status {result.returncode}:\n{result.stdout[-1000:]}{result.stderr}")
+    require(case.needs and not case.needs(trial), f"the refusal is unexpected: {result.stderr}")
+    require(trial.lab.name[:2] in advice[1], f"the advice is for another lab: {advice[1]}")
     is_slow = advice[1].split()[0] in NEEDS_GRADED_TESTS
     trial.expect_success(f"{advice[1]} --help" if is_slow else advice[1])
     return "->"

@@ -186,7 +186,8 @@ fn dissemination(common: &Common) -> Result<Dissemination> {
 }
 
 async fn discovery(endpoint: &Endpoint, expected: Expected, common: &Common) -> Result<()> {
-    let broker = if expected.dissemination == Dissemination::Broker { ", the broker" } else { "" };
+    let broker =
+        if expected.dissemination == Dissemination::Broker { ", a `zmq middleware broker`" } else { "" };
     let wait = format!(
         "{} (-P){broker} and {} (-S); next: start `zmq middleware publisher` and `zmq middleware subscriber -T 9`",
         plural(expected.publishers, "publisher"),
@@ -254,6 +255,8 @@ async fn participant(
         result = run_participant(participant, sockets, random, common.within, observe, on_ignored) => Ok(result?),
         never = warn_unless_registered(&is_registered, discovery, timeout) => match never {},
         never = explain_states(states, role, level), if level >= LogLevel::Info => match never {},
+        // Only this participant prints a stream that no other program needs.
+        () = waiting::stdout_closed(), if role == Role::Subscriber && level >= LogLevel::Debug => Ok(()),
     }
 }
 
@@ -273,9 +276,9 @@ async fn explain_states(mut states: watch::Receiver<State>, role: Role, level: L
 
 fn wait_in(state: State, role: Role, level: LogLevel) -> Option<&'static str> {
     match state {
-        State::IsReady => {
-            Some("the other participants; the discovery service's -P and -S say how many must start")
-        }
+        State::IsReady => Some(
+            "the other participants; the discovery service's -P and -S say how many, and Strategy=Broker also needs `zmq middleware broker`",
+        ),
         State::Disseminate if level >= LogLevel::Debug => None,
         State::Disseminate if role == Role::Publisher => {
             Some("the last measurement; -l debug prints each sample, and -f 10 -i 50 finishes in 5 s")

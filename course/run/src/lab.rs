@@ -250,13 +250,6 @@ impl Lab {
         if default.is_file() { Some(default) } else { None }
     }
 
-    /// Returns the lab's `experiments/real.toml`, if it exists. It replaces a default experiment that is too large for
-    /// real processes.
-    pub fn real_experiment(&self) -> Option<PathBuf> {
-        let real = self.folder.path.join("experiments/real.toml");
-        if real.is_file() { Some(real) } else { None }
-    }
-
     /// Reads and parses the manifest in `folder`.
     pub fn load(folder: Folder) -> Result<Self> {
         if folder.is_primer() {

@@ -36,8 +36,7 @@ pub struct Args {
     /// The transport to use in the `local` world. The lab's binary lists the valid values
     #[arg(long, value_name = "TRANSPORT")]
     pub transport: Option<String>,
-    /// The experiment file [default: the lab's experiments/default.toml; outside the simulation, its real.toml if it
-    /// has one]
+    /// The experiment file [default: the lab's experiments/default.toml, or its real.toml if that is too large for the world]
     #[arg(long, value_name = "FILE")]
     pub experiment: Option<PathBuf>,
     /// The seed, decimal or 0x… [default: the experiment's, or else 7]
@@ -117,6 +116,8 @@ impl Args {
 
 /// The seed to use if neither the command line nor the experiment gives one.
 pub const SEED: u64 = 7;
+/// The number of node processes or containers above which a typical machine is overloaded.
+pub const MAX_REAL_NODES: usize = 250;
 /// The directory for the files of runs, relative to the workspace root.
 const RUNS: &str = "target/course/runs";
 /// A simulated run suggests repeating it with real processes only if it has at most this many nodes.
@@ -137,7 +138,8 @@ pub struct Request<'a> {
     /// The metrics to report and the bounds that they must meet: the `[measure]` and `[hold]` tables of the
     /// experiment file.
     pub claims: Claims,
-    file: Option<PathBuf>,
+    /// The experiment file, if there is one.
+    pub file: Option<PathBuf>,
     #[cfg(unix)]
     _outputs: Option<crate::sudo::Outputs>,
 }
@@ -153,7 +155,7 @@ impl<'a> Request<'a> {
                 "--transport, --page and --svg need a lab, because a system's messages are unknown; next: use --timeline"
             );
         }
-        let file = subject.experiment_file(args);
+        let file = choose_experiment(args, workspace, subject.as_ref())?;
         let named = file.as_deref().map(experiment::seed).transpose()?.flatten();
         let seed = args.seed.or(named).unwrap_or(SEED);
         let claims = file.as_deref().map(experiment::read).transpose()?.unwrap_or_default();
@@ -173,6 +175,34 @@ impl<'a> Request<'a> {
     pub fn is_study(&self) -> bool {
         self.args.compare.is_some() || self.args.study.is_requested() || !self.claims.measure.sweep.is_empty()
     }
+}
+
+/// Returns the requested experiment, or else the default one. If a real world would refuse that for its size, returns
+/// the lab's smaller one, and says so.
+fn choose_experiment(args: &Args, workspace: &Workspace, subject: &dyn Subject) -> Result<Option<PathBuf>> {
+    let file = subject.experiment_file(args.experiment.as_deref());
+    let is_simulated = args.compare.is_none() && *world(args, subject) == WorldKind::Sim;
+    if is_simulated || args.experiment.is_some() {
+        return Ok(file);
+    }
+    let (Some(default), Some(real)) = (&file, subject.real_experiment()) else { return Ok(file) };
+
+    let mut command = subject.command(&subject.program(workspace, args.profile)?);
+    let listed = command.args(["nodes", "--json", "--experiment"]).arg(default).output()?;
+    // The run reports an invalid experiment.
+    let Ok(NodeList { nodes, .. }) = serde_json::from_slice(&listed.stdout) else { return Ok(file) };
+    if nodes.len() <= MAX_REAL_NODES {
+        return Ok(file);
+    }
+
+    let problem = format!("the default experiment has {} nodes, too many for real processes", nodes.len());
+    let flag = format!("--experiment {}", workspace.quoted_path(&real));
+    if args.study.sweep.iter().any(|sweep| sweep.key.starts_with("roles.")) {
+        warn(format_args!("{problem}; unless the sweep reduces them, add {flag}"));
+        return Ok(file);
+    }
+    warn(format_args!("using {flag}, because {problem}"));
+    Ok(Some(real))
 }
 
 /// Builds and runs the lab's binary once, and prints the result. Returns the binary's exit status, or 1 if a

@@ -2,7 +2,6 @@
 
 use crate::lab::{self, Lab};
 use crate::program::{self, Profile};
-use crate::run::Args;
 use crate::workspace::Workspace;
 use anyhow::{Context, Result, ensure};
 use simnet::WorldKind;
@@ -24,8 +23,12 @@ pub trait Subject {
     fn heading(&self) -> String;
     /// Returns the supported worlds, the default first.
     fn worlds(&self) -> &[WorldKind];
-    /// Returns the experiment file that `args` name, or else the default one for their worlds, if there is one.
-    fn experiment_file(&self, args: &Args) -> Option<PathBuf>;
+    /// Returns the `requested` experiment file, or else the default one, if there is one.
+    fn experiment_file(&self, requested: Option<&Path>) -> Option<PathBuf>;
+    /// Returns the experiment that replaces a default one which is too large for real processes, if there is one.
+    fn real_experiment(&self) -> Option<PathBuf> {
+        None
+    }
     /// Returns the program that performs the runs, after building it if necessary.
     fn program(&self, workspace: &Workspace, profile: Profile) -> Result<PathBuf>;
     /// Returns a command for `program`, to which the caller adds `run` or `nodes`.
@@ -96,15 +99,13 @@ impl Subject for Lab {
         &self.sheet.worlds
     }
 
-    fn experiment_file(&self, args: &Args) -> Option<PathBuf> {
-        let is_real = args.compare.is_some() || *crate::run::world(args, self) != WorldKind::Sim;
-        if is_real
-            && args.experiment.is_none()
-            && let Some(real) = self.real_experiment()
-        {
-            return Some(real);
-        }
-        self.experiment(args.experiment.as_deref())
+    fn experiment_file(&self, requested: Option<&Path>) -> Option<PathBuf> {
+        self.experiment(requested)
+    }
+
+    fn real_experiment(&self) -> Option<PathBuf> {
+        let real = self.folder.path.join("experiments/real.toml");
+        if real.is_file() { Some(real) } else { None }
     }
 
     fn program(&self, workspace: &Workspace, profile: Profile) -> Result<PathBuf> {
@@ -152,8 +153,8 @@ impl Subject for System {
         &[WorldKind::Local, WorldKind::Mininet]
     }
 
-    fn experiment_file(&self, args: &Args) -> Option<PathBuf> {
-        args.experiment.clone()
+    fn experiment_file(&self, requested: Option<&Path>) -> Option<PathBuf> {
+        requested.map(Path::to_owned)
     }
 
     fn program(&self, _workspace: &Workspace, _profile: Profile) -> Result<PathBuf> {

@@ -9,17 +9,6 @@ use simnet::lab::result::outcome;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// The number of node processes or containers above which a typical machine is overloaded.
-pub const MAX_PER_MACHINE: usize = 250;
-
-/// Returns the next step for a user whose experiment is too large or too long for real processes.
-pub fn advice_on_size(workspace: &Workspace, lab: &Lab) -> String {
-    match lab.real_experiment() {
-        Some(real) => format!("use smaller [roles], as with --experiment {}", workspace.quoted_path(&real)),
-        None => "use smaller [roles]".to_owned(),
-    }
-}
-
 /// Builds the lab's binary, and runs its `nodes` subcommand.
 pub fn list(workspace: &Workspace, lab: &Lab, experiment: Option<&Path>) -> Result<NodeList> {
     list_for(workspace, lab, experiment, None)

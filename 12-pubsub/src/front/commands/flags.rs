@@ -73,11 +73,15 @@ impl Qos {
 
 fn milliseconds(text: &str) -> Result<u32, String> {
     let Micros(us) = text.parse()?;
-    if !us.is_multiple_of(1_000) {
-        return Err("the time must be a whole number of milliseconds".to_string());
-    }
     match u32::try_from(us / 1_000) {
-        Ok(ms @ 1..=86_400_000) => Ok(ms),
+        Ok(ms @ 1..=86_400_000) => {
+            if !us.is_multiple_of(1_000) {
+                simnet::text::warn(format_args!(
+                    "warning: using {ms}ms for {text}, because a policy holds whole milliseconds"
+                ));
+            }
+            Ok(ms)
+        }
         _ => Err("the time must be between 1ms and 86400s".to_string()),
     }
 }

@@ -66,7 +66,8 @@ fn host(cluster: &str, node: &NodeInfo) -> String {
 }
 
 /// Returns the YAML manifests for all nodes of an experiment.
-pub fn nodes(cluster: &Cluster) -> String {
+/// `remedy` is the advice for a cluster that is too large.
+pub fn nodes(cluster: &Cluster, remedy: &str) -> String {
     let Cluster { name, image, .. } = cluster;
     let service = json!({
         "apiVersion": "v1",
@@ -82,7 +83,6 @@ pub fn nodes(cluster: &Cluster) -> String {
     });
     let groups = cluster.list.nodes.chunk_by(are_consecutive);
     let volumes = groups.clone().filter(|group| has_volumes(group)).map(<[_]>::len).sum();
-    let remedy = "pass an --experiment file with smaller [roles]";
     let size = announce_size(cluster.list.nodes.len(), &node_resources(cluster), volumes, remedy);
 
     let objects = [service].into_iter().chain(groups.map(|group| object(cluster, group)));

@@ -6,6 +6,9 @@ mod yaml;
 
 use crate::experiment::nodes;
 use anyhow::{Result, bail};
+use clap::ValueEnum;
+use course_run::run::MAX_REAL_NODES;
+use course_run::subject::Subject;
 use course_run::workspace::{Workspace, files};
 use course_run::{lab, show};
 use serde_json::{Map, Value};
@@ -124,11 +127,11 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
             None => Map::new(),
         };
         warn_of_ignored_keys(&experiment);
-        if list.nodes.len() > nodes::MAX_PER_MACHINE {
+        let remedy = remedy_for_size(args, workspace, &lab);
+        if list.nodes.len() > MAX_REAL_NODES && args.to != Orchestrator::Kubernetes {
             warn(format_args!(
-                "{} containers may exhaust one machine's memory and IP addresses; next: {}",
-                list.nodes.len(),
-                nodes::advice_on_size(workspace, &lab)
+                "{} containers may exhaust one machine's memory and IP addresses; next: {remedy}",
+                list.nodes.len()
             ));
         }
         let roles = roles_of(&experiment, &list.roles).map(|roles| roles.to_string());
@@ -136,7 +139,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         match args.to {
             Orchestrator::Compose => compose::compose(&cluster),
             Orchestrator::Swarm => compose::swarm(&cluster),
-            Orchestrator::Kubernetes => kubernetes::nodes(&cluster),
+            Orchestrator::Kubernetes => kubernetes::nodes(&cluster, &remedy),
         }
     };
     match &args.out {
@@ -144,6 +147,20 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         Some(file) => files::write(file, text)?,
     }
     Ok(0)
+}
+
+/// Returns the next step for a user whose manifest has too many nodes.
+fn remedy_for_size(args: &Args, workspace: &Workspace, lab: &lab::Lab) -> String {
+    let mut remedy = "pass an --experiment file with smaller [roles]".to_owned();
+    if let (Some(real), Some(to)) = (lab.real_experiment(), args.to.to_possible_value()) {
+        let file = workspace.quoted_path(&real);
+        remedy += &format!(
+            ", as in cargo course manifest {} --to {} --experiment {file}",
+            lab.short(),
+            to.get_name()
+        );
+    }
+    remedy
 }
 
 /// Returns the `[roles]` table of `experiment`, with the roles that it sets at the top level, as lab 03 allows.

@@ -53,15 +53,15 @@ impl Combination {
 /// Returns all combinations of `sweeps`, and writes an experiment file for each into `folder`. Adds to `notes`
 /// whatever makes the combinations differ from what the file and the sweeps ask for.
 pub fn all(
-    args: &Args,
-    subject: &dyn Subject,
+    request: &Request,
     program: &Path,
     sweeps: &[Sweep],
     measure: &Measure,
     folder: &Path,
     notes: &mut Vec<String>,
 ) -> Result<Vec<Combination>> {
-    let file = subject.experiment_file(args);
+    let Request { args, subject, file, .. } = request;
+    let subject = subject.as_ref();
     let mut base = base(args, file.as_deref(), sweeps, notes)?;
     if measure.warmup.0 > 0 {
         sweep::set(&mut base, "measure.warmup", &measure.warmup.to_string(), true)?;

@@ -56,6 +56,8 @@ pub struct Study<'a> {
     pub workspace: &'a Workspace,
     /// The lab or system that is run.
     pub subject: &'a dyn Subject,
+    /// The experiment file, if there is one.
+    file: Option<&'a Path>,
     /// The number of runs per combination.
     pub runs: u32,
     /// The seed of each combination's first run. Later runs use consecutive seeds.
@@ -121,8 +123,7 @@ pub fn run(request: &Request) -> Result<u8> {
     let program = subject.program(workspace, args.profile)?;
     let folder = tempfile::tempdir()?;
     let mut notes = Vec::new();
-    let combinations =
-        combinations::all(args, subject, &program, &sweeps, &measure, folder.path(), &mut notes)?;
+    let combinations = combinations::all(request, &program, &sweeps, &measure, folder.path(), &mut notes)?;
     if !is_simulated(&combinations) {
         for note in &notes {
             warn(format_args!("warning: {note}"));
@@ -135,6 +136,7 @@ pub fn run(request: &Request) -> Result<u8> {
         args,
         workspace,
         subject,
+        file: request.file.as_deref(),
         runs,
         seed,
         claims,
@@ -500,12 +502,11 @@ impl Study<'_> {
             Ended::Reported { status, line } => (status, line),
             Ended::Refused { status, said } => {
                 if status == USAGE_ERROR {
-                    let file = self.subject.experiment_file(self.args);
                     warn(format_args!(
                         "\nerror: {}",
                         sweep::explain_error(
                             &said,
-                            file.as_deref(),
+                            self.file,
                             &sweep::as_written(&self.sweeps, &combination.swept)
                         )
                     ));

@@ -12,6 +12,8 @@ mod sites;
 use crate::experiment::nodes;
 use anyhow::{Context, Result, anyhow, ensure};
 use course_run::network::{self, Place, places};
+use course_run::run::MAX_REAL_NODES;
+use course_run::subject::Subject;
 use course_run::workspace::{Workspace, files};
 use course_run::{lab, seed, show};
 use middleware::Middleware;
@@ -51,8 +53,8 @@ pub struct Args {
     /// The bandwidth of each link, such as 10mbit
     #[arg(long, value_name = "RATE")]
     rate: Option<String>,
-    /// Copy everything except the topology from this experiment [default: the lab's experiments/default.toml; without
-    /// --role, its real.toml if it has one]
+    /// Copy everything except the topology from this experiment [default: the lab's experiments/default.toml, or its
+    /// real.toml if that is too large for Mininet]
     #[arg(long, value_name = "FILE", requires = "lab")]
     experiment: Option<PathBuf>,
     /// Override a role of the experiment, such as --role acceptors=5
@@ -108,7 +110,7 @@ const LONG_LIMIT_US: u64 = 300_000_000;
 /// Writes the topology's files, and prints how to use them.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let lab = args.lab.as_deref().map(|name| lab::find(workspace, name)).transpose()?;
-    let given = lab.as_ref().and_then(|lab| base_experiment(args, lab));
+    let given = lab.as_ref().and_then(|lab| base_experiment(args, workspace, lab));
     let mut experiment: Table = given.as_deref().map(experiment::read).transpose()?.unwrap_or_default();
     let seed = args.seed.or(experiment.get("seed").and_then(seed_of)).unwrap_or(course_run::run::SEED);
     experiment.insert("seed".into(), seed_value(seed));
@@ -147,12 +149,11 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     // Mininet is started in the workspace root, so paths are relative to it.
     let shown = folder.strip_prefix(&workspace.root).unwrap_or(&folder);
     let commands = match (&lab, &listed) {
-        (Some(lab), _) if places.len() > nodes::MAX_PER_MACHINE => {
+        (Some(_), _) if places.len() > MAX_REAL_NODES => {
             warn(format_args!(
-                "warning: `commands` starts no node, because the real worlds support at most {} nodes, got {}; next: {}",
-                nodes::MAX_PER_MACHINE,
+                "warning: `commands` starts no node, because the real worlds support at most {} nodes, got {}; next: reduce them with --role",
+                MAX_REAL_NODES,
                 places.len(),
-                nodes::advice_on_size(workspace, lab)
             ));
             write("peers", &commands::peers(graph, &places))?;
             "pingall\n".to_owned()
@@ -189,9 +190,9 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         print_note_on_copied_faults(&experiment, &workspace.shown(given));
     }
     print_note_on_long_limit(&experiment);
-    if let Some(real) = lab.as_ref().and_then(lab::Lab::real_experiment)
+    if let Some(real) = lab.as_ref().and_then(Subject::real_experiment)
         && args.experiment.is_none()
-        && !args.roles.is_empty()
+        && given.as_ref() != Some(&real)
     {
         show::out(&format!(
             "for a workload that suits Mininet, add --experiment {}\n",
@@ -201,12 +202,27 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     Ok(0)
 }
 
-/// Returns the experiment to copy. `--role` always modifies the ordinary default.
-fn base_experiment(args: &Args, lab: &lab::Lab) -> Option<PathBuf> {
-    match lab.real_experiment() {
-        Some(real) if args.experiment.is_none() && args.roles.is_empty() => Some(real),
-        _ => lab.experiment(args.experiment.as_deref()),
+/// Returns the experiment to copy. The lab's smaller one replaces the default if only that fits on Mininet.
+fn base_experiment(args: &Args, workspace: &Workspace, lab: &lab::Lab) -> Option<PathBuf> {
+    let file = lab.experiment(args.experiment.as_deref())?;
+    // An invalid experiment is reported later.
+    if args.experiment.is_none()
+        && let Some(real) = lab.real_experiment()
+        && count_nodes(args, workspace, lab, &file).is_ok_and(|count| count > MAX_REAL_NODES)
+        && count_nodes(args, workspace, lab, &real).is_ok_and(|count| count <= MAX_REAL_NODES)
+    {
+        let shown = workspace.quoted_path(&real);
+        warn(format_args!("using --experiment {shown}, because the default has too many nodes for Mininet"));
+        return Some(real);
     }
+    Some(file)
+}
+
+/// Returns the number of nodes that the experiment in `file` has with the `--role` flags.
+fn count_nodes(args: &Args, workspace: &Workspace, lab: &lab::Lab, file: &Path) -> Result<usize> {
+    let mut experiment = experiment::read(file)?;
+    override_roles(args, &mut experiment)?;
+    Ok(list_nodes(args, workspace, lab, &mut experiment)?.nodes.len())
 }
 
 /// Prints a note if the experiment has inherited message loss or faults from the file `source`.

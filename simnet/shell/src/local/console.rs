@@ -6,10 +6,11 @@ use std::collections::VecDeque;
 use std::fmt::Display;
 use std::io::{self, Write};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 /// With this many bytes in the queue, lines that a reader can do without are omitted.
 const MAX_OPTIONAL_BYTES: usize = 64 << 10;
-/// With this many bytes in the queue, the node must wait after all, because its outputs may not be lost.
+/// With this many bytes in the queue, the node must wait after all, instead of dropping outputs.
 const MAX_QUEUED_BYTES: usize = 64 << 20;
 
 static QUEUE: Mutex<Queue> =
@@ -36,6 +37,15 @@ impl Queue {
         self.bytes += line.len();
         self.lines.push_back((stream, line));
         CHANGED.notify_all();
+    }
+
+    fn push_optional(&mut self, line: String) {
+        if self.bytes >= MAX_OPTIONAL_BYTES {
+            self.omitted += 1;
+        } else {
+            self.report_omissions();
+            self.push(Stream::Stderr, line);
+        }
     }
 
     fn report_omissions(&mut self) {
@@ -120,15 +130,38 @@ pub(crate) fn warn(line: impl Display) {
 /// Prints a line to stderr, but only after [`start`], and only if the terminal keeps up.
 pub(crate) fn narrate(line: impl Display) {
     let mut queue = lock();
-    if queue.bytes >= MAX_OPTIONAL_BYTES {
-        queue.omitted += 1;
-    } else if queue.is_started {
-        queue.report_omissions();
-        queue.push(Stream::Stderr, line.to_string());
+    if queue.is_started {
+        queue.push_optional(line.to_string());
     }
 }
 
-/// Blocks until all queued lines have been written.
-pub(crate) fn flush() {
-    drop(lock_when(|queue| queue.bytes == 0));
+/// Blocks until all queued lines have been written, or the terminal has accepted none for `stall_timeout`.
+pub(crate) fn flush(stall_timeout: Duration) {
+    let mut queue = lock();
+    while queue.bytes > 0 {
+        let (changed, wait) =
+            CHANGED.wait_timeout(queue, stall_timeout).unwrap_or_else(PoisonError::into_inner);
+        if wait.timed_out() {
+            return;
+        }
+        queue = changed;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_queue_omits_only_optional_lines() {
+        let mut queue = Queue { is_started: true, lines: VecDeque::new(), bytes: 0, omitted: 0 };
+        for _ in 0..100 {
+            queue.push_optional("x".repeat(1 << 10));
+        }
+        queue.push(Stream::Stdout, "{}".to_string());
+        queue.report_omissions();
+
+        let last: Vec<&str> = queue.lines.range(64..).map(|(_, line)| line.as_str()).collect();
+        assert_eq!(last, ["{}", "… 36 lines omitted, because the terminal was too slow"]);
+    }
 }

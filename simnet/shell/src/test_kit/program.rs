@@ -18,7 +18,7 @@ const SHOWN_WIDTH: usize = 400;
 /// A child process, which is killed on drop. Threads read its output, so that it never blocks on a full pipe.
 ///
 /// `stdout`, `stderr` and `output` are independent: reading a line from one does not remove it from another.
-/// They omit the lines that explain a long wait, because those depend on the load of the machine.
+/// They and the log omit the lines that explain a long wait, because those depend on the load of the machine.
 #[derive(Debug)]
 pub struct Program {
     /// The process.
@@ -318,10 +318,10 @@ fn forward_lines(
 ) {
     std::thread::spawn(move || {
         for line in BufReader::new(pipe).split(b'\n').map_while(Result::ok) {
-            transcript.record(stream, &line);
             if stream == Stream::Stderr && line.starts_with(WAIT_NOTICE.as_bytes()) {
                 continue;
             }
+            transcript.record(stream, &line);
             for reader in &readers {
                 // The test may have dropped the program, and the pipe then ends soon.
                 let _ = reader.send(line.clone());

@@ -41,7 +41,7 @@ pub(crate) fn run(
     if nodes > MAX_PROCESSES {
         bail!(
             "worlds with real sockets start one process per node and support at most {MAX_PROCESSES} nodes, got {nodes}; \
-            next: omit --experiment, reduce the node counts in its [roles], or use --on sim"
+            next: reduce the node counts in the experiment's [roles], or use --on sim"
         );
     }
 

@@ -1,4 +1,4 @@
-//! Keeps a lab's own commands from waiting in silence, or for nobody.
+//! Keeps a lab's own commands from waiting in silence, or after their reader has exited.
 
 use crate::WAIT_NOTICE;
 use simnet_core::text::warn;

@@ -38,7 +38,7 @@ pub struct Arguments {
     #[arg(long, value_name = "JSON")]
     roles: Option<String>,
     /// The timeout for each wait on another node
-    #[arg(long, default_value = "60s", value_parser = duration_flag::seconds)]
+    #[arg(long, default_value = "60s", value_name = "SECONDS", value_parser = duration_flag::seconds)]
     timeout: Duration,
     /// Internal: the options passed by `run`
     #[arg(long, hide = true)]

@@ -22,8 +22,8 @@ use std::time::Duration;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::time::sleep;
 
-/// How long a node that was asked to stop waits for its terminal to accept the last lines.
-const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a node that was asked to stop waits for its terminal to accept a further line.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How a node learns the addresses of its peers.
 #[derive(Clone, Debug)]
@@ -334,20 +334,19 @@ fn run_to_completion<'a>(
         Ok(reason.get())
     });
     if console::is_started() {
-        let limit = if matches!(ended, Ok(Ended::Told)) { Some(FLUSH_TIMEOUT) } else { None };
-        runtime.block_on(flush_console(limit))?;
+        let stall_timeout = if matches!(ended, Ok(Ended::Told)) { FLUSH_TIMEOUT } else { Duration::MAX };
+        runtime.block_on(flush_console(stall_timeout))?;
     }
     // A pending task, such as a DNS lookup, must not keep the process alive.
     runtime.shutdown_background();
     ended
 }
 
-/// Waits until the terminal has accepted all lines, `limit` has expired, or a signal arrives.
-async fn flush_console(limit: Option<Duration>) -> io::Result<()> {
+/// Waits until the terminal has accepted all lines or none for `stall_timeout`, or until a signal arrives.
+async fn flush_console(stall_timeout: Duration) -> io::Result<()> {
     let mut signals = Signals::listen()?;
     tokio::select! {
-        _ = tokio::task::spawn_blocking(console::flush) => {}
-        () = or_never(limit.map(sleep)) => {}
+        _ = tokio::task::spawn_blocking(move || console::flush(stall_timeout)) => {}
         () = signals.arrive() => {}
     }
     Ok(())

@@ -20,8 +20,14 @@ class Faults:
         links: dict[str, EmulatedLink],
         port_of: dict[str, str],
         reroute: Callable[[list[list[int]]], None],
+        prepare_loss: Callable[[], None],
     ) -> None:
-        """`port_of` maps the address of each node to the switch port that leads to its host."""
+        """`port_of` maps the address of each node to the switch port that leads to its host.
+
+        The first request `lose`, which comes before the nodes start, calls `prepare_loss`.
+        """
+        self.prepare_loss = prepare_loss
+        self.is_prepared = False
         self.reroute = reroute
         self.port_of = port_of
         self.links = links
@@ -46,6 +52,9 @@ class Faults:
         if "cut" in request:
             self.cut_pairs = request["cut"]
         elif "lose" in request:
+            if not self.is_prepared:
+                self.prepare_loss()
+                self.is_prepared = True
             self.losses = [loss for loss in request["lose"] if loss["from"] and loss["to"]]
         elif "down" in request:
             self.down.add(self.existing(request["down"]))

@@ -61,7 +61,8 @@ def build(network: dict[str, Any], directory: str) -> tuple[Mininet, dict[str, c
         reroute(net, network["routes"])
     if network.get("multicast"):
         multicast.enable(net, set(topo.host_of_node.values()), links)
-    send_single_packets(net)
+    if any(link.get("queue_packets") or link.get("loss_ppm") for link in network["links"]):
+        send_single_packets(net)
     wait_for_carriers()
     announce_hosts(net)
     fill_arp_tables(net)
@@ -73,11 +74,10 @@ def build(network: dict[str, Any], directory: str) -> tuple[Mininet, dict[str, c
 
 
 def send_single_packets(net: Mininet) -> None:
-    """Stops the hosts from merging packets if a queue is limited, because it would count them as one."""
-    if any((link.intf1.params.get("experiment") or {}).get("queue_packets") for link in net.links):
-        for host in net.hosts:
-            for port in host.intfList():
-                host.cmd(f"ip link set {port} gso_max_segs 1")
+    """Stops new connections from merging packets, because a queue or a loss would count them as one."""
+    for host in net.hosts:
+        for port in host.intfList():
+            host.cmd(f"ip link set {port} gso_max_segs 1")
 
 
 def announce_hosts(net: Mininet) -> None:

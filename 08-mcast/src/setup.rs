@@ -11,7 +11,7 @@ use crate::source::{Pace, Source};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::delay::Micros;
-use simnet::lab::operations::Logger;
+use simnet::lab::operations::{Cadence, Logger};
 use simnet::lab::{Bounds, Outputs, Progress, Setup, facts, in_range};
 use simnet::local::transport::TransportKind;
 use simnet::random::Purpose;
@@ -163,6 +163,10 @@ impl Setup for Roles {
 
     fn multicasts(&self) -> bool {
         true
+    }
+
+    fn requested_cadence(&self) -> Option<Cadence> {
+        Some(Cadence::new(self.messages.into(), self.every))
     }
 
     fn operation_logger(&self) -> Option<Box<dyn Logger<Node>>> {

@@ -11,7 +11,7 @@ use serde_json::{Map, Value, json};
 use simnet::campaign::{Campaign, Report};
 use simnet::checked::Duplicates;
 use simnet::delay::Micros;
-use simnet::lab::operations::Logger;
+use simnet::lab::operations::{Cadence, Logger};
 use simnet::lab::{Bounds, LeaderFn, Outputs, Progress, Setup, TestCase, facts, in_range};
 use simnet::local::transport::TransportKind;
 use simnet::random::Purpose;
@@ -222,6 +222,10 @@ impl Setup for Roles {
 
     fn initial_members(&self) -> Option<usize> {
         Some(self.founders as usize)
+    }
+
+    fn requested_cadence(&self) -> Option<Cadence> {
+        Some(Cadence::new(self.jobs.into(), self.every))
     }
 
     fn operation_logger(&self) -> Option<Box<dyn Logger<Node>>> {

@@ -17,7 +17,7 @@ use serde_json::{Map, Value};
 use simnet::campaign::{Campaign, Report};
 use simnet::checked::Duplicates;
 use simnet::delay::Micros;
-use simnet::lab::operations::Logger;
+use simnet::lab::operations::{Cadence, Logger};
 use simnet::lab::{Bounds, LeaderFn, Outputs, Progress, Setup, TestCase, in_range, reliable_fifo};
 use simnet::random::Purpose;
 use simnet::{
@@ -198,6 +198,10 @@ impl Setup for Roles {
 
     fn multicasts(&self) -> bool {
         self.way == Way::Multicast
+    }
+
+    fn requested_cadence(&self) -> Option<Cadence> {
+        Some(Cadence::new(self.samples, self.every))
     }
 
     fn operation_logger(&self) -> Option<Box<dyn Logger<Node>>> {

@@ -215,6 +215,15 @@ class PacketFaults(Case):
         # Allow 5 standard deviations. A loss at each of the 4 switches would leave 24%.
         self.assertAlmostEqual(received, 0.7 * sent, delta=5 * (0.21 * sent) ** 0.5)
 
+    def test_loss_meets_no_merged_packets(self) -> None:
+        capture = self.directory / "pcap"
+        loss = 'faults = [{ fault = "loss", chance = "1%", at = "0s" }]'
+        experiment = f'limit = "1m"\nroles = {{ messages = 5, size = 60000 }}\n{loss}'
+        self.run_lab("metrics", "mininet", experiment, "--exec", f"h2 tcpdump -Z root -w {capture}")
+
+        sizes = re.findall(r"tcp (\d+)", self.execute("tcpdump", "-qnr", capture).stdout)
+        self.assertEqual(max(map(int, sizes)), 1448)
+
     def test_labs_with_their_own_sockets_are_hit(self) -> None:
         for kind in ('fault = "one_way"', 'fault = "loss"\nchance = "100%"'):
             fault = f'[[faults]]\n{kind}\nfrom = ["pub1"]\nto = ["sub1"]\nat = "0s"'

@@ -63,6 +63,8 @@ pub struct Invariants {
     topics: BTreeMap<NodeId, Vec<Topic>>,
     /// The published values of each stream, by sequence number.
     published: BTreeMap<Source, Vec<String>>,
+    /// The same for each incarnation of a publisher that has crashed. The next one starts at 0 again.
+    before_crashes: Vec<(Source, Vec<String>)>,
     /// The lowest sequence number that each subscriber may receive next from each stream.
     next: BTreeMap<(NodeId, Source), u64>,
     received: BTreeMap<NodeId, u64>,
@@ -80,6 +82,7 @@ impl Invariants {
             subscribed: BTreeSet::new(),
             topics: BTreeMap::new(),
             published: BTreeMap::new(),
+            before_crashes: Vec::new(),
             next: BTreeMap::new(),
             received: BTreeMap::new(),
             arrived: BTreeMap::new(),
@@ -144,12 +147,15 @@ impl Invariants {
             return Err(Violation::new(ASKED, format!("one of the topics {wanted:?}"), got()));
         }
 
-        let published = self.published.get(&source).map(Vec::as_slice).unwrap_or_default();
-        let Some(known) = usize::try_from(number).ok().and_then(|index| published.get(index)) else {
+        let earlier = self.before_crashes.iter().filter(|(of, _)| *of == source).map(|(_, values)| values);
+        let index = usize::try_from(number).unwrap_or(usize::MAX);
+        let mut candidates =
+            self.published.get(&source).into_iter().chain(earlier).filter_map(|values| values.get(index));
+        let Some(known) = candidates.next() else {
             let expected = format!("no sample {number}, since it was never published");
             return Err(Violation::new(TRUE, expected, got()));
         };
-        if known != value {
+        if known != value && candidates.all(|other| other != value) {
             return Err(Violation::new(TRUE, format!("the published value {known}"), got()));
         }
 
@@ -174,8 +180,15 @@ impl Invariants {
             coverage.reach(goals::MISSED);
         }
         let wanted = self.topics.get(&node).map(Vec::as_slice).unwrap_or_default();
-        let on_topic = self.published.iter().filter(|((_, topic), _)| wanted.contains(topic));
-        let all: u64 = on_topic.map(|(_, values)| values.len() as u64).sum();
+        let mut lengths: BTreeMap<&Source, usize> = BTreeMap::new();
+        let earlier = self.before_crashes.iter().map(|(source, values)| (source, values));
+        for (source, values) in
+            self.published.iter().chain(earlier).filter(|((_, topic), _)| wanted.contains(topic))
+        {
+            let length = lengths.entry(source).or_default();
+            *length = values.len().max(*length);
+        }
+        let all = lengths.values().sum::<usize>() as u64;
         let delivered = self.received.get(&node).copied().unwrap_or(0);
         if received != delivered || received + missed != all {
             let expected = format!(
@@ -205,6 +218,16 @@ impl Invariants {
         }
         self.registered.insert(node, new.role);
         Ok(())
+    }
+
+    /// Starts the counts of a crashed node anew, because it has no stable storage.
+    fn crashed(&mut self, node: NodeId) {
+        self.received.remove(&node);
+        self.next.retain(|(subscriber, _), _| *subscriber != node);
+        let name = self.name(node);
+        for (source, values) in self.published.iter_mut().filter(|((publisher, _), _)| *publisher == name) {
+            self.before_crashes.push((source.clone(), std::mem::take(values)));
+        }
     }
 
     /// Records that a sample has reached the node `to`, and the coverage goals for reordering and duplication.
@@ -256,6 +279,7 @@ impl Monitor<Node> for Invariants {
                     self.arrives(*to, source, *number, coverage);
                 }
             }
+            MonitorEvent::Crashed { node } => self.crashed(*node),
             MonitorEvent::Output { node, output } => match output {
                 Output::Topics(topics) => {
                     self.topics.insert(*node, topics.clone());

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::checked::{Duplicates, Question};
 use simnet::delay::Micros;
-use simnet::lab::operations::Logger;
+use simnet::lab::operations::{Cadence, Logger};
 use simnet::lab::{Bounds, Outputs, Progress, Setup, TestCase, facts, in_range};
 use simnet::local::transport::TransportKind;
 use simnet::monitor::Judgement;
@@ -187,6 +187,10 @@ impl Setup for Roles {
     const STORM_TEST: &'static str = "part_f_the_middleware_survives_any_weather";
     const GOAL: &'static str = ENDED;
     const TRANSPORT: TransportKind = TransportKind::Zmq;
+
+    fn requested_cadence(&self) -> Option<Cadence> {
+        Some(Cadence::new(self.iterations, self.frequency.period().into()))
+    }
 
     fn operation_logger(&self) -> Option<Box<dyn Logger<Node>>> {
         Some(Box::new(Operations::default()))

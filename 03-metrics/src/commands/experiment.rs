@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::delay::Micros;
 use simnet::lab::experiment::{self, File};
+use simnet::lab::operations::Cadence;
 use simnet::lab::programs::{Arrival, Client, Programs, Summary};
 use simnet::topology::{Link, Rate};
 use simnet::trace::Name;
@@ -139,6 +140,10 @@ impl Programs for Roles {
             }
         }
         Ok(())
+    }
+
+    fn requested_cadence(&self) -> Option<Cadence> {
+        Some(Cadence::new(self.messages, self.every))
     }
 
     fn clients(&self) -> Vec<Name> {

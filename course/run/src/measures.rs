@@ -348,7 +348,7 @@ pub fn find(measures: &[Measured], table: &str, name: &str) -> Result<Measured> 
     }
     if name.starts_with("failover") && !measures.iter().any(|measured| measured.name == "failover") {
         bail!(
-            "{table} names `{name}`, but no fault has ended a leadership; next: add a longer fault with `node = \"leader\"`"
+            "{table} names `{name}`, but no leader was replaced after a `crash`, `pause`, `isolate` or `partition`; next: add a longer fault with `node = \"leader\"`"
         );
     }
     let names: Vec<&str> = measures.iter().map(|measured| &*measured.name).collect();

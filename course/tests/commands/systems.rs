@@ -229,6 +229,30 @@ fn resumed_study_keeps_the_files_and_points_of_each_row() {
 }
 
 #[test]
+fn run_with_a_fault_prints_its_outage_without_the_final_wait() {
+    // The second message is lost. Its publisher exits at once, and the run lasts 2 s more.
+    let receiver = server(
+        "s",
+        "echo @subscribe m; touch up; until [ -e sent ]; do sleep 0.01; done; echo @ok m 1; sleep 600",
+    );
+    let publisher = client("echo @publish m 1; echo @publish m 2; touch sent");
+    let experiment = "faults = [{ fault = 'crash', node = 'idle', at = '0s' }]";
+    let course = || {
+        system(
+            &format!("{}{receiver}ready = 'test -e up'\n{publisher}", server("idle", "sleep 600")),
+            experiment,
+        )
+    };
+
+    run(&course(), &[]).expect(0, &[" silence ", " gap ", "1 ok, 0 failed, 1 pending"]);
+    let report: serde_json::Value = serde_json::from_str(&run(&course(), &["--json"]).stdout).unwrap();
+    let number = |path| report.pointer(path).unwrap().as_u64().unwrap();
+    for measure in ["/times/throughput/period_us", "/times/silences_us/0/1"] {
+        assert!(number(measure) + 1_000_000 <= number("/virtual_us"), "{report}");
+    }
+}
+
+#[test]
 fn probe_may_close_its_pipe_early() {
     for (probe, status) in [
         ("(seq 1000000 || exit 23) | grep -q 1 && true", 0),

@@ -26,6 +26,11 @@ const MAX_RUNS: usize = 6;
 /// The maximum number of faults and of leaders to mark in one run.
 const MAX_MARKS: usize = 200;
 
+/// A rate is a burst if it exceeds the sustained one by this factor. The axis then ends at half of that.
+const BURST_FACTOR: f64 = 4.0;
+/// A rate is sustained if a run reaches it for this share of the time in which operations complete.
+const SUSTAINED_SHARE: f64 = 0.2;
+
 /// A run to draw.
 pub struct Named {
     /// The run's swept values, which may be none.
@@ -69,9 +74,11 @@ pub fn plot(request: &Request, runs: &[Named], notes: Vec<String>, path: &Path) 
     // Most requests are far faster than the slowest, so their latencies are never shown in seconds.
     let (latency_unit, latency) = style::unit_of(longest_us.unwrap_or_default().min(1_000_000) as f64);
     let scales = Scales { time, latency };
-    let drawn: Vec<Run> = runs.iter().zip(&series).map(|(run, series)| scales.convert(run, series)).collect();
+    let mut drawn: Vec<Run> =
+        runs.iter().zip(&series).map(|(run, series)| scales.convert(run, series)).collect();
 
     let mut caption = explanation(&series, runs);
+    caption.extend(clip_bursts(&mut drawn));
     caption.extend(notes);
     caption.push(format!("{}, seed {}", subject.label(), runs[0].outcome.seed));
     let highest = drawn.iter().flat_map(|run| &run.throughput).map(|(_, rate)| *rate).fold(0.0, f64::max);
@@ -86,6 +93,42 @@ pub fn plot(request: &Request, runs: &[Named], notes: Vec<String>, path: &Path) 
     style::save(&timeline.draw().map_err(anyhow::Error::msg)?, path)?;
     args.print(&format!("timeline: {}\n", workspace.shown(path)));
     Ok(())
+}
+
+/// Cuts off the bursts that would flatten the rest of the throughput, and returns the sentence that says so.
+fn clip_bursts(runs: &mut [Run]) -> Option<String> {
+    let sustained = runs.iter().map(|run| sustained_rate(&run.throughput)).fold(0.0, f64::max);
+    let peak = runs.iter().flat_map(|run| &run.throughput).map(|(_, rate)| *rate).fold(0.0, f64::max);
+    if peak <= BURST_FACTOR * sustained {
+        return None;
+    }
+    let top = BURST_FACTOR / 2.0 * sustained;
+    for (_, rate) in runs.iter_mut().flat_map(|run| &mut run.throughput) {
+        *rate = rate.min(top);
+    }
+    Some(format!("Bursts of up to {peak:.0} per second are cut off at {top:.0}."))
+}
+
+/// Returns the highest sustained rate of a step function, which has two `corners` for each step.
+fn sustained_rate(corners: &[(f64, f64)]) -> f64 {
+    let mut steps = Vec::new();
+    for step in corners.chunks(2) {
+        if let [(from, rate), (until, _)] = *step
+            && rate > 0.0
+        {
+            steps.push((rate, until - from));
+        }
+    }
+    steps.sort_by(|(one, _), (other, _)| other.total_cmp(one));
+
+    let mut left = SUSTAINED_SHARE * steps.iter().map(|(_, length)| length).sum::<f64>();
+    for (rate, length) in steps {
+        left -= length;
+        if left <= 0.0 {
+            return rate;
+        }
+    }
+    0.0
 }
 
 /// Returns the sentences of the caption that say what is drawn.
@@ -196,5 +239,17 @@ impl Scales {
             corners.extend([period_us.start, period_us.end].map(|us| (self.at(us.min(end_us)), rate)));
         }
         corners
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn burst_after_an_outage_is_not_sustained() {
+        let steps = [(0.0, 2.0, 150.0), (2.0, 50.0, 0.0), (50.0, 50.1, 9_000.0), (50.1, 52.0, 140.0)];
+        let corners = steps.map(|(from, until, rate)| [(from, rate), (until, rate)]).concat();
+        assert_eq!(sustained_rate(&corners), 150.0);
     }
 }

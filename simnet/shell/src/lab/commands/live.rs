@@ -107,9 +107,10 @@ pub(crate) fn run(
         conditions.shares_clock = world.shares_clock();
         let host = meter.map(LoadMeter::finish);
         let check_and_print = || {
-            let (replayed, judged, RunSummary { done, outcome, times, log, waits }) =
+            let (replayed, judged, RunSummary { done, outcome, times, log, caveats, waits }) =
                 roles.replay(&conditions, &played.trace).map_err(anyhow::Error::msg)?;
             notes.add_all(times.failover_note());
+            notes.add_all(caveats);
             log.save(arguments.operations.as_deref(), &conditions.locations.names)?;
             let (final_violation, unknown) = match judged {
                 Judgement::Held => (None, None),

@@ -162,12 +162,13 @@ fn simulated(
     }
     let is_recorded =
         arguments.trace.is_some() || run_report::is_drawn(arguments, conditions.locations.names.len());
-    let (sim, RunSummary { done, outcome, times, log, waits }, link_counts) =
+    let (sim, RunSummary { done, outcome, times, log, caveats, waits }, link_counts) =
         long_run::watch(conditions.limit, || {
             roles.simulate(&conditions, &Trial::new(seed, is_recorded), &mut notes)
         });
     let real_us = real_us_since(started);
     notes.add_all(times.failover_note());
+    notes.add_all(caveats);
     log.save(arguments.operations.as_deref(), &conditions.locations.names)?;
     drop(log);
 

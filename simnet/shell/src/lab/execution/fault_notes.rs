@@ -43,7 +43,7 @@ pub(crate) fn unlike_tcp(faults: &[Planned], end_us: u64) -> Vec<String> {
         if is_cut && lasts.is_some() && *late != Late::InOrder {
             let effect = if *late == Late::Never { "loses" } else { "reorders" };
             notes.push(format!(
-                "{} {effect} messages in the simulation, whereas real TCP delivers them in order after the fault; \
+                "{} {effect} messages in the simulation, whereas real TCP resends them in order, unless it times out; \
                 next: add `late = \"in_order\"`, or use topology.cuts",
                 planned.label()
             ));

@@ -90,14 +90,32 @@ pub(crate) fn note_late_faults(faults: &[Planned], graph: Option<&Graph>, end_us
 /// Returns the faults and link cuts that began during a simulation.
 pub(crate) fn simulated_spans(results: &Results<'_>, graph: Option<&Graph>) -> Vec<FaultSpan> {
     let end_us = results.now.as_micros();
-    let mut spans: Vec<FaultSpan> = results.faults.iter().map(|state| span_of(&state.scheduled)).collect();
+    let mut spans = Vec::new();
+    for state in results.faults {
+        // A node that is down does not crash or pause, and a paused one does not pause again.
+        if state.fired > 0 || !matches!(state.scheduled.fault, Fault::Crash { .. } | Fault::Pause { .. }) {
+            spans.push(span_of(&state.scheduled));
+        }
+    }
     spans.extend(cuts(graph));
     spans.retain(|span| span.from_us <= end_us);
     for span in &mut spans {
         span.until_us = span.until_us.filter(|until_us| *until_us <= end_us);
     }
     spans.sort_by_key(|span| span.from_us);
+    for index in 0..spans.len() {
+        end_pause_at_crash(&mut spans[..=index]);
+    }
     spans
+}
+
+/// If the last of `spans` is a crash, ends the pause of its node.
+fn end_pause_at_crash(spans: &mut [FaultSpan]) {
+    let [earlier @ .., FaultSpan { is_crash: true, node: Some(node), from_us, .. }] = spans else { return };
+    let pause = format!("pause {node}");
+    if let Some(span) = earlier.iter_mut().rfind(|span| span.what == pause) {
+        span.until_us = Some(span.until_us.unwrap_or(u64::MAX).min(*from_us));
+    }
 }
 
 fn span_of(Scheduled { at, lasts, fault, .. }: &Scheduled) -> FaultSpan {
@@ -142,6 +160,7 @@ pub(crate) fn recorded_spans(trace: &Trace) -> Vec<FaultSpan> {
         if matches!(event.kind, Kind::Crash | Kind::Pause | Kind::Partition | Kind::Fault) {
             let is_crash = event.kind == Kind::Crash;
             spans.push(FaultSpan { what, node, is_crash, from_us: event.at, until_us: None });
+            end_pause_at_crash(&mut spans);
         } else if let Some(span) = spans.iter_mut().find(|span| span.what == what && span.until_us.is_none())
         {
             span.until_us = Some(event.at);

@@ -6,7 +6,7 @@ use super::{fault_notes, faults, long_run};
 use crate::lab::execution::conditions::Conditions;
 use crate::lab::experiment::links::LinkCounts;
 use crate::lab::experiment::with_changes;
-use crate::lab::operations::{Log, Recorder, Sources, Times};
+use crate::lab::operations::{Log, Recorder, Sources, Times, caveats};
 use crate::lab::protocol::bounds::Bounds;
 use crate::lab::protocol::progress::{Folds, Progress};
 use crate::lab::protocol::setup::{Outputs, Setup};
@@ -39,6 +39,8 @@ pub(crate) struct RunSummary {
     pub outcome: Map<String, Value>,
     pub times: Times,
     pub log: Log,
+    /// The notes on measures that could mislead.
+    pub caveats: Vec<String>,
     /// One line per node that describes what the node is waiting for.
     pub waits: Vec<String>,
 }
@@ -247,9 +249,11 @@ impl<S: Setup> Roles for Typed<S> {
         }
         let recording =
             recorder.finish(faults::simulated_spans(&sim.results(), graph), sim.now().as_micros());
+        let done =
+            done || self.0.is_enough(&Progress::new(sim.outputs(), &|node| sim.first_output_index(node)));
         let ending = RunSummary {
-            done: done
-                || self.0.is_enough(&Progress::new(sim.outputs(), &|node| sim.first_output_index(node))),
+            done,
+            caveats: caveats(&recording, &locations.names, self.0.requested_cadence(), done),
             outcome: self.outcome(sim.outputs(), &|node| sim.process(node), sim.tally()),
             times: conditions.times(&recording),
             log: recording.log,
@@ -304,8 +308,10 @@ impl<S: Setup> Roles for Typed<S> {
         let progress = Progress::new(node_outputs, &life);
         let end_us = trace.events.last().map_or(0, |event| event.at);
         let recording = recorder.finish(faults::recorded_spans(trace), end_us);
+        let done = self.0.is_done(&progress) || self.0.is_enough(&progress);
         let ending = RunSummary {
-            done: self.0.is_done(&progress) || self.0.is_enough(&progress),
+            done,
+            caveats: caveats(&recording, &conditions.locations.names, self.0.requested_cadence(), done),
             outcome: self.outcome(node_outputs, &|node| replay.process(node), &replay.replayed.tally),
             times: conditions.times(&recording),
             log: recording.log,

@@ -1,11 +1,12 @@
 //! The measures that depend on when operations started and ended: `throughput`, `silence` and `gap`. Each function
-//! takes the end of the warm-up period and that of the run.
+//! takes the end of the warm-up period and that of the workload.
 
 use super::log::{Log, Row, Status};
 use serde::{Deserialize, Serialize};
 use simnet_core::NodeId;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 /// The number of silences to report.
 const MAX_SILENCES: usize = 5;
@@ -17,7 +18,7 @@ pub struct Throughput {
     /// The number of completed requests that started after the warm-up period.
     pub requests: u64,
     /// The time from the first start after the warm-up to the last end, in microseconds. Failed requests count for it.
-    /// If a request was still pending at the end of the run, the period lasts until then.
+    /// If a client was still blocked by a request at the end of the run, the period lasts until then.
     pub period_us: u64,
 }
 
@@ -35,7 +36,7 @@ impl Throughput {
 }
 
 /// Returns the time until which an operation was waited for.
-fn awaited_until(row: &Row, end_us: u64) -> u64 {
+pub(super) fn awaited_until(row: &Row, end_us: u64) -> u64 {
     if row.status == Status::Pending { end_us.max(row.start_us) } else { row.end_us }
 }
 
@@ -44,15 +45,28 @@ pub(super) fn throughput(log: &Log, warmup_us: u64, end_us: u64) -> Throughput {
     let counted = log.owed().filter(|row| row.start_us >= warmup_us);
     let from_us = counted.clone().map(|row| row.start_us).min().unwrap_or_default();
     let mut until_us = counted.clone().map(|row| row.end_us).max().unwrap_or_default();
-    if log.owed().any(|row| row.status == Status::Pending) {
+    if has_blocked_client(log) {
         until_us = until_us.max(end_us);
     }
     let requests = counted.filter(|row| row.status == Status::Ok).count() as u64;
     Throughput { requests, period_us: until_us - from_us }
 }
 
-/// Returns the longest periods in which an operation was pending and none succeeded, as (start, end) pairs, longest
-/// first.
+/// Returns whether the last request of some client is pending. No pending delivery, and no earlier request, has kept
+/// another operation from starting.
+fn has_blocked_client(log: &Log) -> bool {
+    let mut last_requests: BTreeMap<NodeId, &Row> = BTreeMap::new();
+    for row in log.owed().filter(|row| row.receiver == Some(row.node)) {
+        let last = last_requests.entry(row.node).or_insert(row);
+        if row.start_us >= last.start_us {
+            *last = row;
+        }
+    }
+    last_requests.values().any(|row| row.status == Status::Pending)
+}
+
+/// Returns the longest periods without a success in which an operation was pending, or which lie between two failures.
+/// They are (start, end) pairs, longest first.
 pub(super) fn longest_silences(log: &Log, warmup_us: u64, end_us: u64) -> Vec<(u64, u64)> {
     let mut starts_us: Vec<u64> = log.owed().map(|row| row.start_us).collect();
     starts_us.sort_unstable();
@@ -61,7 +75,9 @@ pub(super) fn longest_silences(log: &Log, warmup_us: u64, end_us: u64) -> Vec<(u
     // The rows are almost in this order, which only the stable sort exploits.
     by_end.sort_by_key(|row| (awaited_until(row, end_us), row.status != Status::Ok));
 
-    let mut longest: Vec<(u64, u64)> = Vec::new();
+    let mut longest = Vec::new();
+    // The silence that has ended with the latest failure. Another failure continues it.
+    let mut failing: Option<Range<u64>> = None;
     let mut pending = 0_usize;
     let mut silent_since_us = 0;
     for row in by_end {
@@ -74,19 +90,36 @@ pub(super) fn longest_silences(log: &Log, warmup_us: u64, end_us: u64) -> Vec<(u
         }
 
         pending -= 1;
-        if row.status != Status::Ok && pending > 0 {
+        if row.status == Status::Ok {
+            if let Some(silence) = failing.take() {
+                keep_if_long(&mut longest, silence, warmup_us);
+            }
+            keep_if_long(&mut longest, silent_since_us..at_us, warmup_us);
+            silent_since_us = at_us;
             continue;
         }
-        let from_us = silent_since_us.max(warmup_us);
-        let shortest_us = longest.get(MAX_SILENCES - 1).map(|(from_us, until_us)| until_us - from_us);
-        if at_us >= warmup_us && Some(at_us - from_us) > shortest_us {
-            longest.push((from_us, at_us));
-            longest.sort_by_key(|(from_us, until_us)| Reverse(until_us - from_us));
-            longest.truncate(MAX_SILENCES);
+        if let Some(earlier) = failing.take() {
+            silent_since_us = earlier.start;
         }
-        silent_since_us = at_us;
+        if pending == 0 {
+            failing = Some(silent_since_us..at_us);
+        }
+    }
+    if let Some(silence) = failing {
+        keep_if_long(&mut longest, silence, warmup_us);
     }
     longest
+}
+
+/// Adds the part of `silence` after the warm-up period to `longest`, if it is one of the longest.
+fn keep_if_long(longest: &mut Vec<(u64, u64)>, silence: Range<u64>, warmup_us: u64) {
+    let from_us = silence.start.max(warmup_us);
+    let shortest_us = longest.get(MAX_SILENCES - 1).map(|(from_us, until_us)| until_us - from_us);
+    if silence.end.checked_sub(from_us) > shortest_us {
+        longest.push((from_us, silence.end));
+        longest.sort_by_key(|(from_us, until_us)| Reverse(until_us - from_us));
+        longest.truncate(MAX_SILENCES);
+    }
 }
 
 /// Returns the longest time between two successes at one receiver. So that an outage at either end of the run counts

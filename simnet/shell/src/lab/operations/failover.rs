@@ -72,28 +72,68 @@ impl Leaders {
         // Maps the group and the end of each failover to its start.
         let mut starts_us = BTreeMap::new();
         for fault in faults {
-            let (earlier, later) = self.0.split_at(self.0.partition_point(|led| led.from_us < fault.from_us));
-            let Some(hit) = hit_by(fault, earlier) else { continue };
+            let (earlier, later) = self.split_at(fault);
+            let Some(hit) = fault.node.as_ref().and_then(|node| hit_by(fault, node, earlier)) else {
+                continue;
+            };
 
-            // A former leader that resumes its old term is no successor.
-            let is_new = |led: &Leadership| !earlier.iter().any(|old| old.is_same_term(led));
-            let successor = later.iter().find(|led| led.group == hit.group && is_new(led));
-            let until_us = successor.map(|led| led.from_us);
+            let until_us = successor_of(hit, earlier, later).map(|led| led.from_us);
             if !keeps_role(hit, later, fault, until_us.unwrap_or(u64::MAX)) {
                 let start_us = starts_us.entry((hit.group, until_us)).or_insert(fault.from_us);
                 *start_us = fault.from_us.min(*start_us);
             }
         }
+        for fault in faults {
+            self.add_partition(fault, &mut starts_us);
+        }
         starts_us.into_iter().map(|((_, until_us), from_us)| Failover { from_us, until_us }).collect()
+    }
+
+    /// Returns the leaderships that began before `fault`, and the others.
+    fn split_at(&self, fault: &FaultSpan) -> (&[Leadership], &[Leadership]) {
+        self.0.split_at(self.0.partition_point(|led| led.from_us < fault.from_us))
+    }
+
+    /// Adds the failovers that `fault` has caused, if it is a partition. Only a successor shows that it has cut off a
+    /// leader, because the sides do not say which of them has a quorum.
+    fn add_partition(&self, fault: &FaultSpan, starts_us: &mut BTreeMap<(u32, Option<u64>), u64>) {
+        let (earlier, later) = self.split_at(fault);
+        for side in fault.sides() {
+            for hit in side.iter().filter_map(|node| hit_by(fault, node, earlier)) {
+                let Some(successor) = successor_of(hit, earlier, later) else { continue };
+                let key = (hit.group, Some(successor.from_us));
+                let is_cause = if fault.until_us.is_some_and(|healed_us| healed_us <= successor.from_us) {
+                    !keeps_role(hit, later, fault, successor.from_us) && !starts_us.contains_key(&key)
+                } else {
+                    // A node on no side still reaches the leader, so another fault is the likelier cause.
+                    let is_on_a_side = fault.sides().concat().contains(&&*successor.node);
+                    !side.contains(&&*successor.node) && (is_on_a_side || !starts_us.contains_key(&key))
+                };
+                if is_cause {
+                    let start_us = starts_us.entry(key).or_insert(fault.from_us);
+                    *start_us = fault.from_us.min(*start_us);
+                }
+            }
+        }
     }
 }
 
-/// Returns the leadership that `fault` hits, if it is the newest of its group.
-fn hit_by<'a>(fault: &FaultSpan, earlier: &'a [Leadership]) -> Option<&'a Leadership> {
+/// Returns the first of the `later` leaderships in the group of `hit`. A former leader that resumes its old term is no
+/// successor.
+fn successor_of<'a>(
+    hit: &Leadership,
+    earlier: &[Leadership],
+    later: &'a [Leadership],
+) -> Option<&'a Leadership> {
+    later.iter().find(|led| led.group == hit.group && !earlier.iter().any(|old| old.is_same_term(led)))
+}
+
+/// Returns the leadership of `node` at the start of `fault`, if it is the newest of its group.
+fn hit_by<'a>(fault: &FaultSpan, node: &str, earlier: &'a [Leadership]) -> Option<&'a Leadership> {
     // A crash ends the leadership at the very time at which the fault begins.
     let mut active =
         earlier.iter().filter(|led| led.until_us.is_none_or(|until_us| until_us >= fault.from_us));
-    let hit = active.clone().rfind(|led| fault.node.as_ref() == Some(&led.node))?;
+    let hit = active.clone().rfind(|led| &*led.node == node)?;
     active.rfind(|led| led.group == hit.group).filter(|newest| *newest == hit)
 }
 

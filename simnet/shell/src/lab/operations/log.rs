@@ -160,6 +160,12 @@ impl Log {
         }
     }
 
+    /// Returns the latest time at which an owed operation has started or ended.
+    #[cfg(unix)]
+    pub(crate) fn last_change_us(&self) -> u64 {
+        self.owed().map(|row| row.end_us).max().unwrap_or(0)
+    }
+
     pub(super) fn add(&mut self, row: Row) -> RowId {
         self.rows.push(row);
         RowId(self.rows.len() - 1)

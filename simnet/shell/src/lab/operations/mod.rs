@@ -6,8 +6,10 @@
 //! | `recording.rs` watches a run, and has rows written by | `outputs.rs`, `stopwatch.rs`, or a lab's [`Logger`] with `deliveries.rs` |
 //! | the rows are stored in | `log.rs` |
 //! | `times.rs` computes the report's measures, with | `availability.rs`, `failover.rs`, `time_series.rs` and `rates.rs` |
+//! | the notes on measures that could mislead come from | `caveats.rs` |
 
 mod availability;
+mod caveats;
 mod deliveries;
 mod failover;
 mod log;
@@ -21,6 +23,8 @@ pub mod time_series;
 mod times;
 
 pub use availability::Throughput;
+pub use caveats::Cadence;
+pub(crate) use caveats::caveats;
 pub use deliveries::Deliveries;
 #[cfg(unix)]
 pub(crate) use failover::Leaders;

@@ -26,6 +26,8 @@ pub(crate) struct Recording {
     pub faults: Vec<FaultSpan>,
     /// The time at which the run ended.
     pub end_us: u64,
+    /// The last part of the run, in which only the tool has waited, after the clients had exited.
+    pub final_wait_us: u64,
 }
 
 /// What a lab has declared about its operations and leaders.

@@ -76,7 +76,7 @@ fn next_request_or_crash_fails_a_request() {
     let expected = ["10,40,,failed", "40,45,5,ok", "50,60,,failed", "80,,,pending"];
     assert_eq!(rows(&recording.log), expected.map(|row| format!("Asked to Answered,c1,c1,{row}")));
     let times = times(&recording);
-    assert_eq!(times.silences_us, [(10, 45), (80, 100), (50, 60)]);
+    assert_eq!(times.silences_us, [(50, 100), (10, 45)]);
     assert_eq!(times.throughput, Some(Throughput { requests: 1, period_us: 90 }));
     assert_eq!((times.omitted["Asked to Answered"], times.gap_us), (3, Some(55)));
 }
@@ -190,7 +190,7 @@ fn failovers(
     let mut spans = Vec::new();
     for &(node, from_us, until_us) in faults {
         spans.push(FaultSpan {
-            what: String::new(),
+            what: node.to_string(),
             node: Some(node.into()),
             is_crash: false,
             from_us,
@@ -218,6 +218,21 @@ fn failover_needs_a_fault_that_replaces_the_newest_leader() {
         ("a3", 300, Some(310)),
     ];
     assert_eq!(failovers(&terms, &faults), [(100, Some(130)), (200, Some(250))]);
+}
+
+#[test]
+fn partition_gives_a_failover_only_if_it_cuts_off_the_leader() {
+    let terms = [(0, "a1", Some(1)), (30, "a1", None), (40, "a2", Some(2))];
+    let minority = "partition {a1 c1} | {a2 a3}";
+    let majority = "partition {a1 a2} | {a3}";
+
+    assert_eq!(failovers(&terms, &[(minority, 10, None)]), [(10, Some(40))]);
+    assert_eq!(failovers(&terms, &[(minority, 10, Some(35))]), [(10, Some(40))]);
+    assert_eq!(failovers(&terms, &[(minority, 10, Some(20))]), []);
+    assert_eq!(failovers(&terms[..1], &[(minority, 10, None)]), []);
+    for healed_us in [None, Some(35)] {
+        assert_eq!(failovers(&terms, &[(majority, 10, healed_us), ("a1", 30, None)]), [(30, Some(40))]);
+    }
 }
 
 #[test]

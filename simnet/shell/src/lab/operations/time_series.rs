@@ -52,6 +52,15 @@ pub struct FaultSpan {
     pub until_us: Option<u64>,
 }
 
+impl FaultSpan {
+    /// Returns the sides of a partition, and nothing for another fault. A trace has only the description, such as
+    /// `partition {a b} | {c}`.
+    pub(crate) fn sides(&self) -> Vec<Vec<&str>> {
+        let Some(sides) = self.what.strip_prefix("partition ") else { return Vec::new() };
+        sides.split(" | ").map(|side| side.trim_matches(['{', '}']).split(' ').collect()).collect()
+    }
+}
+
 impl TimeSeries {
     /// Summarizes a run that ended at `end_us`.
     pub(super) fn of(log: &Log, latency: String, faults: Vec<FaultSpan>, end_us: u64) -> Self {

@@ -26,12 +26,12 @@ pub struct Times {
     pub last_us: BTreeMap<String, u64>,
     /// Latency distributions by name. They cover requests (`Asked to Answered`) and output fields whose names
     /// end in `_us` (`Received latency`). The suffix `of c1` selects one node, and `at paris` selects one
-    /// site. `failover` is the time from a crash, pause or isolation of the leader until it has a successor.
+    /// site. `failover` is the time from a crash, pause, isolation or partition of the leader until it has a successor.
     pub latencies: BTreeMap<String, LatencySummary>,
     /// The median time between two consecutive outputs of a node, keyed by their kinds as `A to B`. Pairs
     /// that begin with a request are in `latencies` instead.
     pub medians_us: BTreeMap<String, u64>,
-    /// The longest periods in which a request was pending and no request completed, as (start, end) pairs,
+    /// The longest periods in which requests were pending or kept failing, and none completed, as (start, end) pairs,
     /// longest first.
     pub silences_us: Vec<(u64, u64)>,
     /// The leadership terms, in the order in which they started.
@@ -128,7 +128,7 @@ impl Samples {
 impl Times {
     /// Computes the statistics of a run.
     pub(crate) fn of(recording: &Recording, locations: &NodeLocations, reporting: Reporting) -> Self {
-        let &Recording { ref log, ref outputs, ref leaders, ref faults, end_us } = recording;
+        let &Recording { ref log, ref outputs, ref leaders, ref faults, end_us, final_wait_us } = recording;
         let warmup_us = reporting.warmup_us;
         let main_names = main_names(log);
         let mut times = Times {
@@ -140,8 +140,11 @@ impl Times {
         };
         if !log.rows.is_empty() {
             times.operations = Some(log.counts());
+            let end_us = end_us - final_wait_us;
             times.silences_us = availability::longest_silences(log, warmup_us, end_us);
-            times.gap_us = availability::longest_gap(log, warmup_us, end_us);
+            // One silence may span the failures of several receivers, each of which was there for only a part of it.
+            let silence_us = times.silences_us.first().map(|(from_us, until_us)| until_us - from_us);
+            times.gap_us = availability::longest_gap(log, warmup_us, end_us).max(silence_us);
             times.throughput = Some(availability::throughput(log, warmup_us, end_us));
         }
 

@@ -14,6 +14,7 @@ pub use arrivals::operations_csv;
 
 use super::experiment::node_list::{NodeInfo, NodeList};
 use super::experiment::{self, File, shown};
+use super::operations::Cadence;
 use anyhow::{Result, anyhow};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -83,6 +84,12 @@ pub trait Programs: Default + Serialize + DeserializeOwned {
     fn missed_messages(&self, observed: &Self::Observed) -> Vec<u64> {
         let _ = observed;
         Vec::new()
+    }
+
+    /// Returns the schedule of the server, if it is fixed, so that a run that falls behind it gets a note.
+    #[doc(hidden)]
+    fn requested_cadence(&self) -> Option<Cadence> {
+        None
     }
 
     /// Stores what the clients of a complete run have observed. The default stores nothing.

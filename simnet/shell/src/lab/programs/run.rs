@@ -9,7 +9,7 @@ use crate::lab::execution::worlds::{check_exec, in_real_world};
 use crate::lab::experiment::ignored_keys::Keys;
 use crate::lab::experiment::measure::Measure;
 use crate::lab::experiment::{self, Claims, DEFAULT_SEED, File, links, shown};
-use crate::lab::operations::{NodeLocations, Recording, Times};
+use crate::lab::operations::{NodeLocations, Recording, Times, caveats};
 use crate::local::process::node::{Options, unix_us};
 use crate::local::run::driver::Description;
 use crate::local::run::host_load::LoadMeter;
@@ -196,6 +196,14 @@ impl<P: Programs> Run<P> {
         };
         let locations = NodeLocations::new(&self.roster.names, self.placed.as_ref());
         let times = Times::of(&recording, &locations, self.measure.reporting(arguments.time_series));
+        if !clients.is_empty() {
+            notes.add_all(caveats(
+                &recording,
+                &self.roster.names,
+                self.file.roles.requested_cadence(),
+                waits.is_empty(),
+            ));
+        }
         recording.log.save(arguments.operations.as_deref(), &self.roster.names)?;
 
         let report = Report {

@@ -2,7 +2,7 @@
 
 use super::bounds::Bounds;
 use super::progress::Progress;
-use crate::lab::operations::{Latencies, LeaderFn, Logger};
+use crate::lab::operations::{Cadence, Latencies, LeaderFn, Logger};
 use crate::local::clients::gateway::Gateway;
 use crate::local::wire::transport::TransportKind;
 use serde::Serialize;
@@ -196,6 +196,12 @@ pub trait Setup:
     /// Returns the logger that writes the rows of a run's operations, instead of the outputs. Only `run` calls this.
     #[doc(hidden)]
     fn operation_logger(&self) -> Option<Box<dyn Logger<Self::Node>>> {
+        None
+    }
+
+    /// Returns the schedule of the senders, if it is fixed, so that a run that falls behind it gets a note.
+    #[doc(hidden)]
+    fn requested_cadence(&self) -> Option<Cadence> {
         None
     }
 

@@ -6,7 +6,7 @@ pub mod terminal;
 pub mod timeline;
 
 use super::experiment::measure::Unit;
-use super::operations::{Counts, Times};
+use super::operations::{Counts, FAILOVER, Times};
 use outcome::Outcome;
 use serde_json::Value;
 use simnet_core::WorldKind;
@@ -110,8 +110,14 @@ fn facts_table(outcome: &Outcome) -> String {
         let rate = Unit::Decimal.show(rounded_decimal(rate));
         facts.add_row(["throughput".to_owned(), format!("{rate} per second")]);
     }
+    let has_faults = outcome.faults.values().any(|count| *count > 0);
+    if has_faults {
+        for (measure, value) in outages(&outcome.times) {
+            facts.add_row([measure.to_owned(), value]);
+        }
+    }
     if let Some(Counts { ok, failed, pending, skipped }) = outcome.times.operations
-        && failed + pending > 0
+        && (has_faults || failed + pending > 0)
     {
         let counts = format!("{ok} ok, {failed} failed, {pending} pending, {skipped} skipped");
         facts.add_row(["outcomes".to_owned(), counts]);
@@ -138,6 +144,24 @@ fn facts_table(outcome: &Outcome) -> String {
         facts.add_row(["trace hash".to_owned(), outcome.trace_hash.clone()]);
     }
     table::text(&facts)
+}
+
+/// Returns the name and the formatted value of each measure of an outage that a run has.
+fn outages(times: &Times) -> Vec<(&'static str, String)> {
+    let show = |us| format_us(timeline::rounded(us));
+    let mut rows = Vec::new();
+    if let Some(&(from_us, until_us)) = times.silences_us.first() {
+        rows.push(("silence", format!("{}, from {}", show(until_us - from_us), show(from_us))));
+    }
+    if let Some(gap_us) = times.gap_us {
+        rows.push(("gap", show(gap_us)));
+    }
+    if times.omitted.contains_key(FAILOVER) {
+        rows.push((FAILOVER, "not reached".to_owned()));
+    } else if let Some(failover) = times.latencies.get(FAILOVER) {
+        rows.push((FAILOVER, show(failover.p50_us)));
+    }
+    rows
 }
 
 /// Formats the number and size of the messages of each type, and their totals.

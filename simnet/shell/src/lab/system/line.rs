@@ -48,19 +48,20 @@ impl<'a> Line<'a> {
             _ => return Err("expected @start, @publish, @subscribe, @ok, @fail or @value"),
         };
 
-        let (kind, id, at_us) = match (verb, &words[1..]) {
-            (Verb::Subscribe, &[kind]) => (kind, "", read_us),
-            (Verb::Subscribe, _) => return Err("expected @subscribe KIND"),
-            (_, &[kind, id]) => (kind, id, read_us),
-            (_, &[kind, id, time]) => match time.parse() {
-                Ok(at_us) if plausible_us.contains(&at_us) => (kind, id, at_us),
-                _ => {
-                    return Err(
-                        "the time must be within the run, in whole microseconds since the Unix epoch",
-                    );
-                }
-            },
+        let (kind, id, time) = match (verb, &words[1..]) {
+            (Verb::Subscribe, &[kind]) => (kind, "", None),
+            (Verb::Subscribe, &[kind, time]) => (kind, "", Some(time)),
+            (Verb::Subscribe, _) => return Err("expected @subscribe KIND and an optional time"),
+            (_, &[kind, id]) => (kind, id, None),
+            (_, &[kind, id, time]) => (kind, id, Some(time)),
             _ => return Err("expected KIND, ID and an optional time"),
+        };
+        let at_us = match time.map(str::parse) {
+            None => read_us,
+            Some(Ok(at_us)) if plausible_us.contains(&at_us) => at_us,
+            Some(_) => {
+                return Err("the time must be within the run, in whole microseconds since the Unix epoch");
+            }
         };
         if RESERVED_KINDS.contains(&kind) {
             return Err("the kind is the name of another measure");

@@ -5,11 +5,13 @@
 //!
 //! | process | files |
 //! |---|---|
-//! | the driver | `file.rs` lists the nodes, `run.rs` runs them, and `observer.rs` follows them; `line.rs` and `rows.rs` turn their lines into a log, `values.rs` into their own measures, and `terms.rs` their probes into leaderships |
+//! | the driver | `file.rs` lists the nodes, `run.rs` runs them, and `observer.rs` follows them; `line.rs`, `rows.rs` and `topic.rs` turn their lines into a log, `values.rs` into their own measures, and `terms.rs` their probes into leaderships |
 //! | a wrapper for each node | `wrapper.rs` runs the program and its probes, each in a `group.rs`, and `output.rs` reads what it prints; `pipefail.rs` chooses a probe's shell option |
 
 mod file;
 mod group;
+#[cfg(test)]
+mod laws;
 mod line;
 mod observer;
 mod output;
@@ -18,6 +20,7 @@ mod protocol;
 mod rows;
 mod run;
 mod terms;
+mod topic;
 mod values;
 mod wrapper;
 

@@ -6,9 +6,11 @@ use super::output::tail;
 use super::protocol::{ESCAPED, IN_BACKGROUND, Report};
 use super::rows::{Rows, UNMATCHED};
 use super::terms::Terms;
+use super::topic::Exit;
 use super::values::{Values, is_value};
 use super::wrapper::EXIT_TIMEOUT;
-use crate::lab::operations::{Log, RowId, Status};
+use crate::lab::operations::Recording;
+use crate::lab::operations::time_series::FaultSpan;
 use crate::local::process::node::unix_us;
 use crate::local::run::live_run::RunEvent;
 use serde::Deserialize;
@@ -43,6 +45,8 @@ pub(super) struct Observer<'a> {
     now_us: u64,
     /// The time since time 0 at which the last fault begins or ends.
     last_fault_us: u64,
+    /// The time since time 0 at which a client last exited or crashed.
+    last_client_exit_us: Option<u64>,
     ending: Option<Ending>,
     /// Whether the run is over, so that `now_us` is its end and the programs are being stopped.
     has_ended: bool,
@@ -72,7 +76,8 @@ struct Malformed {
 
 /// The wait for the operations that were pending when the clients and the faults had finished.
 struct Ending {
-    pending: Vec<RowId>,
+    since_us: u64,
+    awaited: usize,
     checked_us: u64,
     progress_us: u64,
 }
@@ -128,6 +133,7 @@ impl<'a> Observer<'a> {
             epoch_us: u64::MAX,
             now_us: 0,
             last_fault_us,
+            last_client_exit_us: None,
             ending: None,
             has_ended: false,
             fatal: None,
@@ -143,7 +149,7 @@ impl<'a> Observer<'a> {
             RunEvent::Told(node, ref output) => self.handle(node, Report::deserialize(output)?),
             RunEvent::Killed(node) => {
                 self.nodes[node.index()].is_down = true;
-                self.rows.end_process(node, self.now_us, true);
+                self.end_process(node, false);
                 self.set_leadership(node, self.now_us, false);
             }
             RunEvent::StartedAgain(node) => {
@@ -154,7 +160,7 @@ impl<'a> Observer<'a> {
         }
 
         if let RunEvent::Told(node, _) = *event
-            && self.rows.size + self.values.size > MAX_OPERATIONS
+            && self.rows.size() + self.values.size > MAX_OPERATIONS
         {
             self.fatal.get_or_insert((
                 node,
@@ -162,7 +168,7 @@ impl<'a> Observer<'a> {
             ));
             return Err(Error::custom("too many operations"));
         }
-        Ok(self.is_over())
+        Ok(self.has_ended || self.is_over())
     }
 
     fn handle(&mut self, node: NodeId, report: Report) {
@@ -183,8 +189,9 @@ impl<'a> Observer<'a> {
             Report::Terminating => self.has_ended = true,
             Report::Leads { at_us, is_leader } => self.set_leadership(node, at_us, is_leader),
             Report::Finished { failure } => {
+                let abandoned = self.end_process(node, failure.is_none());
+                let state = &mut self.nodes[node.index()];
                 state.has_finished = true;
-                let abandoned = self.rows.end_process(node, self.now_us, false);
                 state.has_left_requests |= abandoned > 0 && failure.is_none();
                 state.failure = state.failure.take().or(failure);
             }
@@ -204,6 +211,14 @@ impl<'a> Observer<'a> {
             return Ok(());
         }
         self.rows.add(node, line)
+    }
+
+    /// Records that the process of `node` has ended now, and returns the number of its pending requests.
+    fn end_process(&mut self, node: NodeId, is_voluntary: bool) -> usize {
+        if self.clients().any(|client| client == node.index()) && !self.nodes[node.index()].has_finished {
+            self.last_client_exit_us = Some(self.elapsed_us());
+        }
+        self.rows.end_process(node, Exit { at_us: self.now_us, is_voluntary })
     }
 
     fn set_leadership(&mut self, id: NodeId, at_us: u64, is_leader: bool) {
@@ -231,20 +246,21 @@ impl<'a> Observer<'a> {
         }
 
         let now_us = self.now_us;
-        let ending = self.ending.get_or_insert_with(|| Ending {
-            pending: self.rows.pending(),
-            checked_us: now_us,
+        let ending = self.ending.get_or_insert(Ending {
+            since_us: now_us,
+            awaited: usize::MAX,
+            checked_us: 0,
             progress_us: now_us,
         });
         if now_us >= ending.checked_us + CHECK_INTERVAL_US {
-            ending.checked_us = now_us;
-            let before = ending.pending.len();
-            ending.pending.retain(|row| self.rows.log.status(*row) == Status::Pending);
-            if ending.pending.len() < before {
-                ending.progress_us = now_us;
+            let awaited = self.rows.awaited(ending.since_us);
+            // Counting takes long in a large run, and must leave time for reading.
+            ending.checked_us = unix_us();
+            if std::mem::replace(&mut ending.awaited, awaited) != awaited {
+                ending.progress_us = ending.checked_us;
             }
         }
-        let is_complete = ending.pending.is_empty() && !self.terms.awaits_successor();
+        let is_complete = ending.awaited == 0 && !self.terms.awaits_successor();
         is_complete || ending.checked_us >= ending.progress_us + STALL_US
     }
 
@@ -276,8 +292,8 @@ impl<'a> Observer<'a> {
         self.nodes.iter().any(|node| node.failure.is_some())
     }
 
-    /// Returns the log, with the times since time 0, and the notes on the run.
-    pub fn finish(&mut self) -> (Log, Vec<String>) {
+    /// Returns the recording of a run with `faults`, with the times since time 0, and the notes on it.
+    pub fn finish(&mut self, faults: Vec<FaultSpan>) -> (Recording, Vec<String>) {
         for (node, text) in self.rows.unmatched() {
             self.nodes[node.index()].add_malformed(text, UNMATCHED);
         }
@@ -288,7 +304,9 @@ impl<'a> Observer<'a> {
         for name in self.values.remove(|name| self.rows.has_kind(name)) {
             notes.push(format!("ignoring `@value {name}`, because a kind of operation has that name"));
         }
-        let mut log = std::mem::take(&mut self.rows).log;
+        let first_fault_us = faults.first().map(|fault| fault.from_us.saturating_add(self.epoch_us));
+        let (mut log, on_deliveries) = std::mem::take(&mut self.rows).finish(first_fault_us);
+        notes.extend(on_deliveries);
         log.start_at(self.epoch_us);
 
         for (index, state) in self.nodes.iter().enumerate() {
@@ -306,8 +324,16 @@ impl<'a> Observer<'a> {
                 notes.push(self.note(index, "reported no operation, nor did any other node: print `@start`, `@publish` or `@value` on stdout"));
             }
         }
-        notes.extend(self.terms.note());
-        (log, notes)
+
+        let end_us = self.elapsed_us();
+        let final_wait_us = match self.last_client_exit_us {
+            Some(exit_us) if self.running_clients().next().is_none() => {
+                end_us.saturating_sub(exit_us.max(log.last_change_us()))
+            }
+            _ => 0,
+        };
+        let leaders = self.terms.leaders(&faults);
+        (Recording { log, leaders, faults, end_us, final_wait_us, ..Recording::default() }, notes)
     }
 
     fn note(&self, index: usize, what: &str) -> String {

@@ -1,7 +1,8 @@
 //! Turns the lines of all programs into the rows of a log. Times are in microseconds since the Unix epoch.
 
 use super::line::{Line, Verb};
-use crate::lab::operations::{Deliveries, Kind, Log, RowId, Status};
+use super::topic::{Delivery, Exit, History, Outcome, Process, Publication, Topic};
+use crate::lab::operations::{Kind, Log, RowId, Status};
 use simnet_core::NodeId;
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -16,42 +17,25 @@ type Key = u64;
 
 #[derive(Default)]
 pub(super) struct Rows {
-    pub log: Log,
-    /// The number of rows, publications and early results, each of which takes memory.
-    pub size: u64,
+    /// The requests. The deliveries are added at the end.
+    log: Log,
+    started_requests: usize,
     kinds: BTreeMap<String, Kind>,
     /// The pending requests of each node.
     requests: BTreeMap<NodeId, BTreeMap<Key, RowId>>,
-    publications: BTreeMap<Key, Publication>,
-    subscribers: BTreeMap<Kind, BTreeMap<NodeId, Subscriber>>,
+    topics: BTreeMap<Kind, Topic>,
+    /// The number of each publication within its topic.
+    publications: BTreeMap<Key, usize>,
     /// The results that were read before their `@publish`, which comes through another node's pipe.
-    early: BTreeMap<Key, Vec<(Ending, String)>>,
-    /// The rows that may be pending.
-    open: Vec<RowId>,
+    early: BTreeMap<Key, Vec<EarlyResult>>,
+    early_results: usize,
+    history: History,
 }
 
-#[derive(Clone, Copy)]
-struct Publication {
-    kind: Kind,
-    node: NodeId,
-    /// The position among all publications.
-    number: usize,
-    at_us: u64,
-}
-
-#[derive(Default)]
-struct Subscriber {
-    /// When the node's current process has subscribed, if it has.
-    since_us: Option<u64>,
-    streams: BTreeMap<NodeId, Deliveries<usize>>,
-}
-
-/// The content of an `@ok` or `@fail`.
-#[derive(Clone, Copy)]
-struct Ending {
-    node: NodeId,
-    status: Status,
-    at_us: u64,
+struct EarlyResult {
+    process: Process,
+    outcome: Outcome,
+    text: String,
 }
 
 impl Rows {
@@ -66,22 +50,25 @@ impl Rows {
 
         match line.verb {
             Verb::Start => self.start(node, kind, key),
-            Verb::Publish => {
-                self.publish(key, Publication { kind, node, number: self.publications.len(), at_us })
-            }
+            Verb::Publish => self.publish(kind, key, Publication { node, at_us }),
             Verb::Subscribe => {
-                self.subscribers
-                    .entry(kind)
-                    .or_default()
-                    .entry(node)
-                    .or_default()
-                    .since_us
-                    .get_or_insert(at_us);
+                let process = self.process(node);
+                self.topics.entry(kind).or_default().subscribe(process, at_us);
                 Ok(())
             }
-            Verb::Ok => self.end(key, Ending { node, status: Status::Ok, at_us }, line.text),
-            Verb::Fail => self.end(key, Ending { node, status: Status::Failed, at_us }, line.text),
+            Verb::Ok => self.end(node, kind, key, Outcome { status: Status::Ok, at_us }, line.text),
+            Verb::Fail => self.end(node, kind, key, Outcome { status: Status::Failed, at_us }, line.text),
         }
+    }
+
+    /// Returns the number of rows, publications and early results, each of which takes memory.
+    pub fn size(&self) -> u64 {
+        (self.started_requests + self.early_results + self.topics.values().map(Topic::size).sum::<usize>())
+            as u64
+    }
+
+    fn process(&self, node: NodeId) -> Process {
+        Process { node, incarnation: self.history.exits.get(&node).map_or(0, Vec::len) }
     }
 
     pub fn has_kind(&self, name: &str) -> bool {
@@ -102,104 +89,95 @@ impl Rows {
         }
         let row = self.log.start(kind, node, Some(node));
         pending.insert(key, row);
-        self.open.push(row);
-        self.size += 1;
+        self.started_requests += 1;
         Ok(())
     }
 
-    fn publish(&mut self, key: Key, publication: Publication) -> Result<(), &'static str> {
+    fn publish(&mut self, kind: Kind, key: Key, publication: Publication) -> Result<(), &'static str> {
         if self.publications.contains_key(&key) {
             return Err("this kind and ID have been published before");
         }
-        self.publications.insert(key, publication);
-        self.size += 1;
+        let topic = self.topics.entry(kind).or_default();
+        let number = topic.publish(publication);
+        self.publications.insert(key, number);
 
-        let Publication { kind, node, number, at_us } = publication;
-        for (&receiver, subscriber) in self.subscribers.entry(kind).or_default() {
-            let row = self.log.start(kind, node, Some(receiver));
-            subscriber.streams.entry(node).or_default().expect(&mut self.log, number, row);
-            if subscriber.since_us.is_none_or(|since_us| at_us < since_us) {
-                self.log.set(row, Status::Skipped);
-            }
-            self.open.push(row);
-            self.size += 1;
-        }
-        for (ending, _) in self.early.remove(&key).unwrap_or_default() {
-            self.size -= 1;
-            self.deliver(publication, ending);
+        for EarlyResult { process, outcome, .. } in self.early.remove(&key).unwrap_or_default() {
+            self.early_results -= 1;
+            topic.report(process, number, outcome);
         }
         Ok(())
     }
 
-    fn end(&mut self, key: Key, ending: Ending, text: &str) -> Result<(), &'static str> {
-        if let Some(row) = self.requests.entry(ending.node).or_default().remove(&key) {
+    fn end(
+        &mut self,
+        node: NodeId,
+        kind: Kind,
+        key: Key,
+        outcome: Outcome,
+        text: &str,
+    ) -> Result<(), &'static str> {
+        let process = self.process(node);
+        if let Some(row) = self.requests.entry(node).or_default().remove(&key) {
             if self.log.starts_later(row) {
                 self.log.set(row, Status::Failed);
                 return Err("the request ends before its start");
             }
-            self.log.set(row, ending.status);
-        } else if let Some(&publication) = self.publications.get(&key) {
-            self.deliver(publication, ending);
+            self.log.set(row, outcome.status);
+        } else if let Some(&number) = self.publications.get(&key) {
+            self.topics.entry(kind).or_default().report(process, number, outcome);
         } else if self.early.len() >= MAX_EARLY {
             return Err(UNMATCHED);
         } else {
             let early = self.early.entry(key).or_default();
-            if !early.iter().any(|(known, _)| known.node == ending.node && known.status == ending.status) {
-                early.push((ending, text.to_string()));
-                self.size += 1;
+            if !early.iter().any(|known| known.process.node == node && known.outcome.status == outcome.status)
+            {
+                early.push(EarlyResult { process, outcome, text: text.to_string() });
+                self.early_results += 1;
             }
         }
         Ok(())
     }
 
-    fn deliver(&mut self, Publication { kind, node, number, at_us }: Publication, ending: Ending) {
-        // A node that reports a delivery is a subscriber from then on, even without `@subscribe`.
-        let implicit = Subscriber { since_us: Some(at_us), ..Subscriber::default() };
-        let subscriber = self.subscribers.entry(kind).or_default().entry(ending.node).or_insert(implicit);
-        let stream = subscriber.streams.entry(node).or_default();
-        if stream.row(number).is_none() {
-            self.log.now_us = at_us;
-            let row = self.log.start(kind, node, Some(ending.node));
-            stream.expect(&mut self.log, number, row);
-            self.size += 1;
-        }
-
-        self.log.now_us = ending.at_us;
-        stream.report(&mut self.log, number..=number, ending.status);
-        if ending.status == Status::Ok {
-            stream.end_pending(&mut self.log, ..number, Status::Failed);
-        }
-    }
-
     /// Records that the process of `node` has ended. Returns the number of its pending requests, which fail.
-    pub fn end_process(&mut self, node: NodeId, at_us: u64, is_crash: bool) -> usize {
-        self.log.now_us = at_us;
+    pub fn end_process(&mut self, node: NodeId, exit: Exit) -> usize {
+        self.history.exits.entry(node).or_default().push(exit);
+        self.log.now_us = exit.at_us;
         let requests = self.requests.remove(&node).unwrap_or_default();
         for &row in requests.values() {
             self.log.set(row, Status::Failed);
         }
-        for subscriber in self.subscribers.values_mut().filter_map(|of_kind| of_kind.get_mut(&node)) {
-            subscriber.since_us = None;
-            for stream in subscriber.streams.values_mut() {
-                if is_crash {
-                    stream.crash(&mut self.log);
-                } else {
-                    stream.end_pending(&mut self.log, .., Status::Failed);
-                }
-            }
-        }
         requests.len()
     }
 
-    /// Returns the rows that are pending now.
-    pub fn pending(&mut self) -> Vec<RowId> {
-        self.open.retain(|row| self.log.status(*row) == Status::Pending);
-        self.open.clone()
+    /// Returns the number of operations that started until `until_us`, and may still complete.
+    pub fn awaited(&mut self, until_us: u64) -> usize {
+        self.log.now_us = until_us;
+        let requests =
+            self.requests.values().flat_map(BTreeMap::values).filter(|row| !self.log.starts_later(**row));
+        requests.count()
+            + self.topics.values().map(|topic| topic.awaited(&self.history, until_us)).sum::<usize>()
     }
 
     /// Returns the node and the text of each result that belongs to no operation.
     pub fn unmatched(&self) -> impl Iterator<Item = (NodeId, &str)> {
-        self.early.values().flatten().map(|(ending, text)| (ending.node, text.as_str()))
+        self.early.values().flatten().map(|early| (early.process.node, early.text.as_str()))
+    }
+
+    /// Returns the log of a run whose first fault began at `first_fault_us`, and the notes on its deliveries.
+    pub fn finish(mut self, first_fault_us: Option<u64>) -> (Log, Vec<String>) {
+        self.history.first_fault_us = first_fault_us;
+        let mut notes = Vec::new();
+        for (name, kind) in self.kinds {
+            let resolved = self.topics.remove(&kind).unwrap_or_default().resolve(&self.history);
+            notes.extend(resolved.notes.iter().map(|note| format!("`{name}` {note}")));
+            for Delivery { publication, receiver, outcome } in resolved.deliveries {
+                self.log.now_us = publication.at_us;
+                let row = self.log.start(kind, publication.node, receiver);
+                self.log.now_us = outcome.at_us;
+                self.log.set(row, outcome.status);
+            }
+        }
+        (self.log, notes)
     }
 }
 
@@ -214,7 +192,7 @@ mod tests {
         for line in lines {
             let node = NodeId((line.as_bytes()[0] - b'a').into());
             match &line[2..] {
-                "crash" => _ = rows.end_process(node, 50, true),
+                "crash" => _ = rows.end_process(node, Exit { at_us: 50, is_voluntary: false }),
                 text => errors
                     .extend(Line::parse(text, 0, &(0..=100)).and_then(|line| rows.add(node, line)).err()),
             }
@@ -222,7 +200,7 @@ mod tests {
         errors.extend(rows.unmatched().map(|_| UNMATCHED));
 
         let mut csv = Vec::new();
-        rows.log.write_csv(&mut csv, &["a", "b", "c"].map(Into::into)).unwrap();
+        rows.finish(None).0.write_csv(&mut csv, &["a", "b", "c"].map(Into::into)).unwrap();
         String::from_utf8(csv).unwrap().lines().skip(1).chain(errors).map(String::from).collect()
     }
 

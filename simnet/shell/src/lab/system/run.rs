@@ -11,7 +11,7 @@ use crate::lab::execution::worlds::{check_exec, in_real_world};
 use crate::lab::experiment::ignored_keys::Keys;
 use crate::lab::experiment::measure::Measure;
 use crate::lab::experiment::{self, Claims, File, shown};
-use crate::lab::operations::{NodeLocations, Recording, Times};
+use crate::lab::operations::{FAILOVER, NodeLocations, Times, caveats};
 use crate::lab::result::outcome::VALUES;
 use crate::local::process::node::Options;
 use crate::local::run::driver::Description;
@@ -172,18 +172,18 @@ impl Run<'_> {
 
     /// Adds to `report` what the programs have printed, and saves the log of operations. `trace` has the faults.
     fn add_results(&self, report: &mut Report, observer: &mut Observer<'_>, trace: &Trace) -> Result<()> {
-        let (log, notes) = observer.finish();
-        log.save(self.arguments.operations.as_deref(), &self.roster.names)?;
+        let (recording, notes) = observer.finish(faults::recorded_spans(trace));
+        recording.log.save(self.arguments.operations.as_deref(), &self.roster.names)?;
         report.notes.extend(notes);
         report.waits = observer.waits();
         report.virtual_us = observer.elapsed_us();
 
-        let faults = faults::recorded_spans(trace);
-        let leaders = observer.terms.leaders(&faults);
-        let recording = Recording { log, leaders, faults, end_us: report.virtual_us, ..Recording::default() };
         let locations = NodeLocations::new(&self.roster.names, self.placed.as_ref());
         report.times = Times::of(&recording, &locations, self.measure.reporting(self.arguments.time_series));
         report.notes.extend(report.times.failover_note());
+        report.notes.extend(observer.terms.note(report.times.latencies.contains_key(FAILOVER)));
+        let is_done = report.waits.is_empty() && !observer.has_failed_client();
+        report.notes.extend(caveats(&recording, &self.roster.names, None, is_done));
 
         let values = observer.values.medians(&self.roster.names);
         if !values.is_empty() {

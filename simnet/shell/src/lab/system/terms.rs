@@ -55,8 +55,7 @@ impl<'a> Terms<'a> {
             let group = self.group(node);
             let mut text = None;
             if is_leader {
-                let latest_fault =
-                    faults.iter().rfind(|fault| fault.node.as_ref() == Some(name) && fault.from_us <= at_us);
+                let latest_fault = faults.iter().rfind(|fault| hits(fault, name) && fault.from_us <= at_us);
                 let is_same_node = latest_leader.insert(group, node) == Some(node);
                 let term = terms.entry(group).or_default();
                 if !is_same_node || !latest_fault.is_some_and(|fault| may_have_hidden(fault, at_us)) {
@@ -70,7 +69,7 @@ impl<'a> Terms<'a> {
     }
 
     /// Returns what a reader of `failover` must know about the probes, if the system has any.
-    pub fn note(&self) -> Option<String> {
+    pub fn note(&self, has_failover: bool) -> Option<String> {
         self.system.entries.iter().find(|entry| entry.leader.is_some())?;
         let initial = self.changes.iter().filter(|change| change.at_us == 0 && change.is_leader);
         let groups: BTreeSet<usize> = initial.clone().map(|change| self.group(change.node)).collect();
@@ -79,12 +78,18 @@ impl<'a> Terms<'a> {
             "the probe `leader` never succeeded on any node".to_string()
         } else if initial.count() > groups.len() {
             "the probe `leader` succeeded on several nodes of a group before time 0; next: check that it fails on a follower".to_string()
+        } else if !has_failover {
+            return None;
         } else {
             format!(
                 "leaders are probed every {PROBE_INTERVAL:?}, so `failover` can be too long by that plus the time of a probe"
             )
         })
     }
+}
+
+fn hits(fault: &FaultSpan, node: &str) -> bool {
+    fault.node.as_deref() == Some(node) || fault.sides().concat().contains(&node)
 }
 
 /// Returns whether `fault` explains why a leader's probe has failed until `at_us`.

@@ -4,9 +4,8 @@
 //! executable's shared libraries, at the same paths as on the host. So no image needs to be built, and the
 //! containers always run the latest build.
 //!
-//! Faults are injected with `docker pause`, `docker network disconnect` and, for a crash, `docker kill`. A
-//! partition leaves some links up, so it uses blackhole routes, which the host's `ip` program sets inside the
-//! containers.
+//! `docker kill` sends the signals for a crash and a pause. A cut uses blackhole routes, which the host's `ip` program
+//! sets inside the containers, or `docker network disconnect` if it isolates a node.
 //!
 //! Every Docker object of a run has the label `simnet.run`, set to the run directory, so that the next run
 //! can find what a killed driver left behind.
@@ -107,6 +106,8 @@ impl Docker {
 
     /// Sets blackhole routes for exactly these links.
     fn set_blackhole_routes(&mut self, wanted: Cuts) -> io::Result<()> {
+        let mut senders = Vec::new();
+        let mut batches = Vec::new();
         for sender in (0..self.nodes.len() as u32).map(NodeId) {
             let mut routes = String::new();
             for link in wanted.symmetric_difference(&self.blackholed).filter(|(from, _)| *from == sender) {
@@ -121,7 +122,16 @@ impl Docker {
             let mut exec = vec!["exec", "--interactive", "--user", "0", self.container(sender)];
             exec.extend(self.loader.iter().map(String::as_str));
             exec.extend([path_argument(self.ip.as_ref().ok_or(ErrorKind::Unsupported)?)?, "-batch", "-"]);
-            if container_exists(docker_command_with_input(&exec, &routes))? {
+            let mut command = Command::new("docker");
+            command.args(exec);
+            senders.push(sender);
+            batches.push((command, routes));
+        }
+
+        // Starting a command in a container can take longer than an election, but all links must change at once.
+        let outputs = external::outputs_at_once(batches, "link show lo\n", COMMAND_TIMEOUT)?;
+        for (sender, output) in senders.into_iter().zip(outputs) {
+            if output.status.success() || container_exists(Err(command_error(&output.stderr)))? {
                 self.blackholed.retain(|(from, _)| *from != sender);
                 self.blackholed.extend(wanted.iter().filter(|(from, _)| *from == sender));
             }
@@ -262,11 +272,12 @@ impl World for Docker {
     }
 
     fn pause(&mut self, node: NodeId, _process: u32) -> io::Result<()> {
-        docker_command(&["pause", self.container(node)]).map(drop)
+        // `docker pause` would also prevent the `docker exec` that sets routes.
+        docker_command(&["kill", "--signal", "STOP", self.container(node)]).map(drop)
     }
 
     fn resume(&mut self, node: NodeId, _process: u32) -> io::Result<()> {
-        docker_command(&["unpause", self.container(node)]).map(drop)
+        docker_command(&["kill", "--signal", "CONT", self.container(node)]).map(drop)
     }
 
     fn cut(&mut self, cuts: &Cuts) -> io::Result<()> {
@@ -384,14 +395,9 @@ fn container_exists(answer: io::Result<String>) -> io::Result<bool> {
 
 /// Runs a `docker` command, and returns its stdout.
 fn docker_command(arguments: &[&str]) -> io::Result<String> {
-    docker_command_with_input(arguments, "")
-}
-
-/// Runs a `docker` command with `input` (at most a few lines) on its stdin, and returns its stdout.
-fn docker_command_with_input(arguments: &[&str], input: &str) -> io::Result<String> {
     let mut command = Command::new("docker");
     command.args(arguments);
-    let output = external::output(command, input, COMMAND_TIMEOUT, &|| false);
+    let output = external::output(command, "", COMMAND_TIMEOUT, &|| false);
     let Output { status, stdout, stderr } = output.map_err(|error| {
         let why = match error.kind() {
             ErrorKind::NotFound => format!(

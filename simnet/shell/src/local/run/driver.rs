@@ -1,8 +1,9 @@
 //! Drives a live run: handles events from its nodes, and injects the planned faults.
 
-use super::actions::{Action, ActionKind, CutLinks, actions_of, rules_of, sort};
+use super::actions::{Action, ActionKind, CutLinks, actions_of, links_of, rules_of, sort};
 use super::host_load::LoadMeter;
-use super::lateness::Lateness;
+use super::injection::Injection;
+use super::lateness::{Lateness, Step};
 use super::launch::{LISTEN_TIMEOUT, Launch, Listens, NodeEvent, SHUTDOWN_TIMEOUT, Update};
 use super::live_run::{KillTrigger, LiveRunError, RunEvent, failed, traces};
 use super::means::{self, Means, is_cut};
@@ -87,13 +88,13 @@ pub(super) struct Driver<'a> {
     losses: BTreeMap<usize, PacketLoss>,
     /// The faults on links that the nodes have begun to apply, and that are not known to have affected a message.
     idle_faults: BTreeSet<usize>,
-    lateness: Lateness,
+    pub lateness: Lateness,
     /// The run's time 0, once it has come.
     begun: Option<Instant>,
     /// How long the nodes have run, once the run has ended.
     pub duration: Duration,
-    /// The faults that the driver has injected, as trace events.
-    pub fault_events: Vec<Event>,
+    /// The faults that the driver has injected.
+    pub injections: Vec<Injection>,
     /// The node that exited unexpectedly, if any.
     pub ended: Option<Name>,
     /// The first `todo!` that a node has reported before it exited.
@@ -111,6 +112,8 @@ struct Node {
     trigger_received: bool,
     was_killed: bool,
     is_down: bool,
+    /// The index of the fault that crashed the node. Only the end of that fault restarts it.
+    crashed_by: Option<usize>,
     /// The index of the fault that paused the node.
     paused_by: Option<usize>,
     restart: Option<Restart>,
@@ -158,7 +161,7 @@ impl<'a> Driver<'a> {
             lateness: Lateness::default(),
             begun: None,
             duration: Duration::ZERO,
-            fault_events: Vec::new(),
+            injections: Vec::new(),
             ended: None,
             todo: Arc::default(),
             meter: None,
@@ -209,6 +212,12 @@ impl<'a> Driver<'a> {
             hosts => hosts.map_err(failed(format!("could not set up the {world} world")))?,
         };
         self.notes.add_all(self.world.notes());
+        let has_loss =
+            self.faults.iter().any(|planned| matches!(planned.scheduled.fault, Fault::Loss { .. }));
+        if has_loss && self.world.can_lose_packets() {
+            // The world has to prepare for losses before any connection exists.
+            self.apply_losses()?;
+        }
         let mut commands = Vec::new();
         for (node, host) in self.ids().zip(&self.hosts) {
             let command = self.command(node).map_err(failed("could not build a node's command"))?;
@@ -419,22 +428,26 @@ impl<'a> Driver<'a> {
         Ok(())
     }
 
-    /// Records by how much `action`, which took effect at the time `at`, was late.
-    fn record_lateness(&mut self, action: &Action, at: Duration) {
-        let delay = at.saturating_sub(action.at);
+    /// Returns the step that `action` performs, if the driver is responsible for its time.
+    fn step_of(&self, action: &Action) -> Option<Step> {
+        let due = action.at;
         let step = match action.effect {
-            ActionKind::Join(_) | ActionKind::AimAtLeader => return,
+            ActionKind::Join(_) | ActionKind::AimAtLeader => return None,
             ActionKind::Change(position) => {
-                return self.lateness.record(format!("`{}`", self.changes[position].described), None, delay);
+                return Some(Step {
+                    described: format!("`{}`", self.changes[position].described),
+                    due,
+                    lasts: None,
+                });
             }
             // The nodes keep the schedule themselves, and report if they cannot.
-            _ if self.means[action.fault] == Means::Nodes => return,
+            _ if self.means[action.fault] == Means::Nodes => return None,
             ActionKind::Kill(_) | ActionKind::Pause(_) | ActionKind::Impair(_) => "the start of",
             ActionKind::Resume(_) | ActionKind::Heal => "the end of",
             ActionKind::Restart(_) => "the restart after",
         };
         let planned = &self.faults[action.fault];
-        self.lateness.record(format!("{step} {}", planned.label()), planned.scheduled.lasts, delay);
+        Some(Step { described: format!("{step} {}", planned.label()), due, lasts: planned.scheduled.lasts })
     }
 
     /// Adds the notes on how the faults have turned out, once the nodes have stopped.
@@ -460,12 +473,13 @@ impl<'a> Driver<'a> {
             }
         }
         for node in self.ids() {
-            if let Some(Restart { action: Some(action), .. }) = self.nodes[node.index()].restart.take() {
-                self.record_lateness(&action, self.duration);
+            if let Some(Restart { action: Some(action), .. }) = self.nodes[node.index()].restart.take()
+                && let Some(step) = self.step_of(&action)
+            {
+                self.lateness.record_step(step, self.duration);
             }
         }
 
-        self.notes.add_all(self.lateness.notes());
         for &fault in &self.idle_faults {
             let planned = &self.faults[fault];
             self.notes.add(format!("{planned} affected no message"));
@@ -523,23 +537,27 @@ impl<'a> Driver<'a> {
         remaining: &mut Vec<Action>,
     ) -> Result<(), LiveRunError> {
         let fault = action.fault;
+        let began_us = micros(self.elapsed());
+        let earlier = self.injections.len();
         match action.effect {
             ActionKind::AimAtLeader => self.aim_at_leader(launch, fault, remaining).await,
             ActionKind::Join(node) => {
                 self.nodes[node.index()].up_since = self.elapsed();
                 launch.join(node).await;
             }
-            ActionKind::Kill(node) => {
-                let killed_at = self.kill(launch, node).await?;
-                self.record_lateness(&action, killed_at);
-                return Ok(());
+            ActionKind::Kill(node) if !self.nodes[node.index()].is_down => {
+                self.kill(launch, node).await?;
+                self.nodes[node.index()].crashed_by = Some(fault);
             }
-            ActionKind::Restart(node) => return self.begin_restart(launch, node, Some(action)).await,
+            ActionKind::Restart(node) if self.nodes[node.index()].crashed_by == Some(fault) => {
+                return self.begin_restart(launch, node, Some(action)).await;
+            }
             ActionKind::Pause(node) => self.pause(launch, node, fault)?,
             ActionKind::Resume(node) if self.nodes[node.index()].paused_by == Some(fault) => {
                 self.resume(launch, node)?
             }
-            ActionKind::Resume(_) => {}
+            // As in the simulation, a fault that finds its node down or paused neither begins nor ends.
+            ActionKind::Kill(_) | ActionKind::Restart(_) | ActionKind::Resume(_) => {}
             ActionKind::Impair(ref links) => self.impair(fault, links)?,
             ActionKind::Heal => self.heal(fault)?,
             ActionKind::Change(position) => {
@@ -551,8 +569,25 @@ impl<'a> Driver<'a> {
                 self.record_change(micros(self.elapsed()), kind, name, described);
             }
         }
-        self.record_lateness(&action, self.elapsed());
+
+        if self.injections.len() > earlier
+            && let Some(step) = self.step_of(&action)
+        {
+            self.injections[earlier].step = Some(step);
+            self.injections[earlier].window_us = began_us..=micros(self.elapsed());
+            self.injections[earlier].links = self.links_hit_by(&action);
+        }
         Ok(())
+    }
+
+    /// Returns the links between nodes that `action` may affect.
+    fn links_hit_by(&self, action: &Action) -> Cuts {
+        let fault = match action.effect {
+            // Any path may lead over a link of the topology.
+            ActionKind::Change(_) => &Fault::OneWay { from: Vec::new(), to: Vec::new() },
+            _ => &self.faults[action.fault].scheduled.fault,
+        };
+        links_of(fault, &self.description.roster.names).unwrap_or_default()
     }
 
     /// Begins a fault on `links`.
@@ -640,17 +675,11 @@ impl<'a> Driver<'a> {
         Ok(())
     }
 
-    /// Kills a node, and returns the time at which that happened.
-    async fn kill(&mut self, launch: &mut Launch, node: NodeId) -> Result<Duration, LiveRunError> {
-        // Two crash faults of one node may overlap in time, so the node may already be down.
-        if self.nodes[node.index()].is_down {
-            return Ok(self.elapsed());
-        }
+    /// Kills a node that is up.
+    async fn kill(&mut self, launch: &mut Launch, node: NodeId) -> Result<(), LiveRunError> {
         let name = self.name(node);
-        // A wrapper kills its program at once, but then takes some time to pass on its last lines.
-        let mut killed_at = None;
+        let began_us = micros(self.elapsed());
         if launch.process_group(node).is_some() {
-            killed_at = Some(self.elapsed());
             for output in launch.kill_program(node).await {
                 self.report(RunEvent::Told(node, output), true)?;
             }
@@ -659,15 +688,15 @@ impl<'a> Driver<'a> {
         }
         launch.kill(node).await.map_err(failed(format!("could not kill {name}")))?;
         warn(format_args!("killed {name}"));
-        let killed_at = killed_at.unwrap_or(self.elapsed());
-        self.fault_events.push(event(micros(killed_at), Kind::Crash, Some(name)));
+        // Killing is quick, whereas passing on the last lines or removing a container is not.
+        let crash = Injection::exact(event(began_us, Kind::Crash, Some(name)));
+        self.injections.push(Injection { window_us: began_us..=micros(self.elapsed()), ..crash });
         self.kills += 1;
         // A kill trigger fires at most once per node, so reset its state.
         let Node { rules, up_since, .. } = std::mem::take(&mut self.nodes[node.index()]);
         self.nodes[node.index()] =
             Node { was_killed: true, is_down: true, rules, up_since, ..Node::default() };
-        self.report(RunEvent::Killed(node), false)?;
-        Ok(killed_at)
+        self.report(RunEvent::Killed(node), false)
     }
 
     /// Spawns a new process for a killed node. That can take seconds, so the driver does not wait for it.
@@ -699,15 +728,13 @@ impl<'a> Driver<'a> {
         warn(format_args!("restarted {name}"));
 
         let now = self.elapsed();
-        if !self.description.is_traced {
-            self.fault_events.push(event(micros(now), Kind::Restart, Some(name)));
-        }
         let state = &mut self.nodes[node.index()];
         state.is_down = false;
         state.up_since = now;
-        if let Some(Restart { action: Some(action), .. }) = state.restart.take() {
-            self.record_lateness(&action, now);
-        }
+        let action = state.restart.take().and_then(|restart| restart.action);
+        let step = action.and_then(|action| self.step_of(&action));
+        self.injections
+            .push(Injection { step, ..Injection::exact(event(micros(now), Kind::Restart, Some(name))) });
         self.report(RunEvent::StartedAgain(node), false)
     }
 
@@ -730,7 +757,7 @@ impl<'a> Driver<'a> {
         }
         warn(format_args!("paused {name}"));
         let at_us = self.effective_us(fault, self.faults[fault].scheduled.at.0);
-        self.fault_events.push(event(at_us, Kind::Pause, Some(name)));
+        self.injections.push(Injection::exact(event(at_us, Kind::Pause, Some(name))));
         Ok(())
     }
 
@@ -741,7 +768,7 @@ impl<'a> Driver<'a> {
         let Some(process) = launch.process_id(node) else { return Ok(()) };
         // Record this before resuming the node, so that it precedes the node's next events.
         let at_us = self.effective_us(fault, self.faults[fault].until_us());
-        self.fault_events.push(event(at_us, Kind::Resume, Some(name.clone())));
+        self.injections.push(Injection::exact(event(at_us, Kind::Resume, Some(name.clone()))));
         if let Some(group) = launch.process_group(node) {
             signal_group(group, ProcessSignal::Continue);
         } else if self.means[fault] == Means::World {
@@ -768,7 +795,11 @@ impl<'a> Driver<'a> {
     }
 
     fn record_change(&mut self, at_us: u64, kind: Kind, name: &str, why: String) {
-        self.fault_events.push(Event { name: Some(name.into()), why: Some(why), ..event(at_us, kind, None) });
+        self.injections.push(Injection::exact(Event {
+            name: Some(name.into()),
+            why: Some(why),
+            ..event(at_us, kind, None)
+        }));
     }
 
     /// Builds the command that starts or restarts a node on its host.

@@ -2,8 +2,8 @@
 
 use super::world::kill;
 use simnet_core::report::wall_clock;
-use std::io::{self, ErrorKind, Write};
-use std::process::{Command, Output, Stdio};
+use std::io::{self, ErrorKind, Read, Write};
+use std::process::{Child, Command, Output, Stdio};
 use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
@@ -32,10 +32,7 @@ pub(super) fn output(
 ) -> io::Result<Output> {
     detach(&mut command);
     let mut child = command.spawn()?;
-    if let Some(mut stdin) = child.stdin.take() {
-        // Ignore errors: a command that reads no input may already have exited.
-        let _ = stdin.write_all(input.as_bytes());
-    }
+    write_input(&mut child, input);
 
     let process = child.id();
     let (sender, finished) = mpsc::channel();
@@ -55,6 +52,51 @@ pub(super) fn output(
     };
     let _ = kill(process);
     Err(reason.into())
+}
+
+/// Runs commands that execute the lines of their stdin, and gives each its input only once all have answered `greeting`.
+///
+/// # Errors
+/// Kills the commands and fails with [`ErrorKind::TimedOut`] after `timeout`.
+pub(super) fn outputs_at_once(
+    commands: Vec<(Command, String)>,
+    greeting: &str,
+    timeout: Duration,
+) -> io::Result<Vec<Output>> {
+    let mut children = Vec::new();
+    for (mut command, input) in commands {
+        detach(&mut command);
+        let mut child = command.spawn()?;
+        write_input(&mut child, greeting);
+        children.push((child, input));
+    }
+
+    let processes: Vec<u32> = children.iter().map(|(child, _)| child.id()).collect();
+    let (sender, finished) = mpsc::channel();
+    thread::Builder::new().spawn(move || {
+        for stdout in children.iter_mut().filter_map(|(child, _)| child.stdout.as_mut()) {
+            // A command that has failed reports that through its status.
+            let _ = stdout.read_exact(&mut [0]);
+        }
+        for (child, input) in &mut children {
+            write_input(child, input);
+        }
+        sender.send(children.into_iter().map(|(child, _)| child.wait_with_output()).collect())
+    })?;
+
+    finished.recv_timeout(timeout).unwrap_or_else(|_| {
+        for process in processes {
+            let _ = kill(process);
+        }
+        Err(ErrorKind::TimedOut.into())
+    })
+}
+
+fn write_input(child: &mut Child, input: &str) {
+    if let Some(stdin) = &mut child.stdin {
+        // Ignore errors: a command that reads no input may already have exited.
+        let _ = stdin.write_all(input.as_bytes());
+    }
 }
 
 #[cfg(all(test, unix))]

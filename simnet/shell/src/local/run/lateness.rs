@@ -7,6 +7,14 @@ use std::time::Duration;
 /// A note gives the largest of these delays that was exceeded, so that the runs of a study mostly have equal notes.
 const STEPS_MS: [u64; 5] = [10, 50, 250, 1_000, 5_000];
 
+/// The planned start or end of a fault.
+pub(super) struct Step {
+    pub described: String,
+    pub due: Duration,
+    /// The duration of the fault.
+    pub lasts: Option<Micros>,
+}
+
 /// The longest delay of each step that was too late, by its description.
 #[derive(Debug, Default)]
 pub(super) struct Lateness(BTreeMap<String, Duration>);
@@ -18,6 +26,11 @@ impl Lateness {
             let longest = self.0.entry(step).or_default();
             *longest = delay.max(*longest);
         }
+    }
+
+    /// Records that `step` took effect at the time `at`.
+    pub fn record_step(&mut self, step: Step, at: Duration) {
+        self.record(step.described, step.lasts, at.saturating_sub(step.due));
     }
 
     pub fn notes(&self) -> Vec<String> {

@@ -52,10 +52,12 @@
 use super::driver::Description;
 use super::driver::{Driver, Start, Watch};
 use super::host_load::LoadMeter;
+use super::injection::{self, Injection};
+use super::lateness::Lateness;
 use super::notes::Notes;
 use super::run_folder::RunFolder;
-use super::silent_links;
 use super::world::{ThisMachine, World};
+use super::{silent_links, stalls};
 use crate::local::process::child::Signals;
 use crate::local::process::engine::header;
 use crate::local::process::node::{Options, WireReport};
@@ -339,7 +341,7 @@ pub(crate) fn play_until_exit(
     let mut driver = Driver::new(description, world, folder.path(), command, watch, notes);
     let mut result = runtime.block_on(driver.run(&mut signals));
     let dead = driver.dead();
-    let Driver { kills, ended, fault_events, meter, todo, mut faults, duration, .. } = driver;
+    let Driver { kills, ended, injections, lateness, meter, todo, mut faults, duration, .. } = driver;
     if let Ok((wire, false)) = result {
         result = match world.collect(&traces(folder.path())) {
             Ok(()) => Ok((wire, false)),
@@ -386,11 +388,7 @@ pub(crate) fn play_until_exit(
     // Set the Git commit in the trace header here, because the nodes' hosts may lack the environment variable
     // that holds it.
     trace.header.commit = simnet_core::trace::commit();
-    if is_traced {
-        insert(&mut trace, fault_events);
-    } else {
-        trace.events = fault_events;
-    }
+    add_faults(&mut trace, description, injections, lateness, duration, notes);
     let result = LiveRunResult { trace, wire, kills, interrupted };
     let has_violation = result.trace.events.iter().any(|event| event.kind == Kind::Violation);
     if ended.is_some() && !interrupted && !has_violation {
@@ -408,6 +406,42 @@ pub(crate) fn play_until_exit(
         notes.add(note);
     }
     Ok(Playback { result, meter, exited: None })
+}
+
+/// Adds the faults to the `trace` of a run of `duration`, each at the time at which it took effect, and notes how they
+/// have turned out.
+fn add_faults(
+    trace: &mut Trace,
+    description: &Description<'_>,
+    mut injections: Vec<Injection>,
+    mut lateness: Lateness,
+    duration: Duration,
+    notes: &mut Notes,
+) {
+    if description.is_traced {
+        let transfers = injection::transfers(trace, &injections);
+        injection::narrow(&mut injections, trace, &transfers);
+        if !description.transport.has_datagrams() {
+            notes.add_all(stalls::notes(&injections, &transfers, &trace.header.nodes, micros(duration)));
+        }
+    }
+
+    let mut events = Vec::new();
+    for Injection { event, step, .. } in injections {
+        if let Some(step) = step {
+            lateness.record_step(step, Duration::from_micros(event.at));
+        }
+        events.push(event);
+    }
+    notes.add_all(lateness.notes());
+
+    if description.is_traced {
+        // A node records its restart itself.
+        events.retain(|event| event.kind != Kind::Restart);
+        insert(trace, events);
+    } else {
+        trace.events = events;
+    }
 }
 
 /// How long merging the traces may continue after a signal.

@@ -59,6 +59,11 @@ pub(super) fn choose(
     }
     if is_stream && let Some(transport) = transport {
         note_retransmission(planned, means, transport, notes);
+    } else if transport.is_none() && is_cut(&scheduled.fault) && scheduled.lasts.is_some() {
+        notes.add(format!(
+            "{} drops packets, so a TCP connection can stall for up to twice its duration, or break",
+            planned.label()
+        ));
     }
     means
 }
@@ -96,8 +101,10 @@ fn note_retransmission(planned: &Planned, means: Means, transport: TransportKind
     let Scheduled { fault, lasts, late, .. } = &planned.scheduled;
     let subject = planned.label();
     if is_cut(fault) && lasts.is_some() && *late == Late::Never {
+        let can_break = means == Means::World && !transport.has_datagrams();
+        let condition = if can_break { " until its connection breaks" } else { "" };
         notes.add(format!(
-            "{subject} delays messages instead of dropping them, because the {transport} transport retransmits; \
+            "{subject} delays messages instead of dropping them, because the {transport} transport retransmits{condition}; \
              with `late = \"in_order\"`, the simulator delivers them too"
         ));
     }
@@ -109,7 +116,7 @@ fn note_retransmission(planned: &Planned, means: Means, transport: TransportKind
             "{subject} drops whole messages, which real TCP would not, because it retransmits lost packets"
         )),
         (Fault::Loss { .. }, Means::World) => notes.add(format!(
-            "{subject} drops packets, which the {transport} transport retransmits, so it only delays messages"
+            "{subject} drops packets, which the {transport} transport retransmits, so it loses messages only if a connection breaks"
         )),
         (Fault::OneWay { .. }, Means::World) => notes.add(format!(
             "{subject} also drops the {transport} transport's acknowledgments, so the opposite direction stalls too"

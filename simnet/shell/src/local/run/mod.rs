@@ -6,6 +6,7 @@ pub mod docker;
 pub(crate) mod driver;
 mod external;
 pub mod host_load;
+mod injection;
 #[cfg(feature = "lab")]
 pub(crate) mod interrupt;
 #[cfg(feature = "lab")]
@@ -21,5 +22,6 @@ pub(crate) mod notes;
 pub(crate) mod ports;
 pub mod run_folder;
 mod silent_links;
+mod stalls;
 pub(crate) mod targets;
 pub mod world;

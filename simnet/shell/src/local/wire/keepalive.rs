@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 
 /// A connection is closed when the peer's host has acknowledged nothing for this long. Retransmission
 /// timeouts double, so a connection that survives an outage resumes within half of this time.
-pub(super) const DEAD_AFTER: Duration = Duration::from_secs(10);
+pub(crate) const DEAD_AFTER: Duration = Duration::from_secs(10);
 /// The number of unanswered keepalive probes, 1 s apart, that precede the closing of an idle connection.
 const PROBES: u32 = 6;
 

@@ -8,7 +8,7 @@ mod dial;
 pub mod fault_injector;
 pub mod frame;
 mod framing;
-mod keepalive;
+pub(crate) mod keepalive;
 mod loss;
 mod multicast;
 pub mod mutation;

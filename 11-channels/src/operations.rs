@@ -1,6 +1,7 @@
 //! Writes an experiment's log of operations: for each job, one row until a receiver takes it, and a secondary one until
 //! its sender knows the outcome. Provided code.
 
+use crate::message::Outcome;
 use crate::node::Node;
 use crate::user::Output;
 use simnet::lab::operations::{Log, Logger, RowId, Status};
@@ -18,6 +19,8 @@ struct Job {
     receivers: Vec<NodeId>,
     received: RowId,
     settled: RowId,
+    /// Whether any node has crashed since the job was sent, perhaps with the job in its buffer.
+    has_seen_crash: bool,
 }
 
 impl Logger<Node> for Operations {
@@ -28,8 +31,10 @@ impl Logger<Node> for Operations {
                 let received = log.start(kind, node, None);
                 let kind = log.secondary_kind("Sent to Settled");
                 let settled = log.start(kind, node, Some(node));
-                self.jobs
-                    .insert(name.clone(), Job { sender: node, receivers: Vec::new(), received, settled });
+                self.jobs.insert(
+                    name.clone(),
+                    Job { sender: node, receivers: Vec::new(), received, settled, has_seen_crash: false },
+                );
             }
             MonitorEvent::Output { node, output: Output::Received(name) } => {
                 if let Some(job) = self.jobs.get_mut(name)
@@ -39,16 +44,23 @@ impl Logger<Node> for Operations {
                     log.complete_at(job.received, node);
                 }
             }
-            MonitorEvent::Output { output: Output::Settled(name, _), .. } => {
+            MonitorEvent::Output { output: Output::Settled(name, outcome), .. } => {
                 let Some(job) = self.jobs.get(name) else { return };
                 log.end(job.settled, Status::Ok);
-                // The job is not sent again, so it has failed unless a receiver still takes it from its buffer.
-                log.end(job.received, Status::Failed);
+                // A delivered job may wait in a buffer. Any other has failed, unless a receiver still takes it.
+                if *outcome != Outcome::Delivered || job.has_seen_crash {
+                    log.end(job.received, Status::Failed);
+                }
             }
             MonitorEvent::Crashed { node } => {
-                for job in self.jobs.values().filter(|job| job.sender == node) {
-                    log.end(job.settled, Status::Failed);
-                    log.end(job.received, Status::Failed);
+                for job in self.jobs.values_mut() {
+                    job.has_seen_crash = true;
+                    if job.sender == node {
+                        log.end(job.settled, Status::Failed);
+                    }
+                    if log.status(job.settled) != Status::Pending {
+                        log.end(job.received, Status::Failed);
+                    }
                 }
             }
             _ => {}

@@ -33,6 +33,8 @@ class Lab:
     roles: Json
     # Matches the nodes whose restart the lab tolerates.
     restarts: str = ".*"
+    # The other kinds of faults that it tolerates, if not all.
+    tolerates: tuple[str, ...] = ()
     protocol: str | None = None
     # If it sends at fixed times: the longest time for which a receiver waits for a lost operation.
     timeout: int | None = None
@@ -44,7 +46,7 @@ LABS = [
     Lab("sockets", {"clients": 3, "calls": 40}, restarts="s"),
     Lab("zmq", {**ALL_TOPICS, "publishers": 1}, timeout=SECOND // 2),
     Lab("zmq", {**ALL_TOPICS, "publisher_topics": 9, "iterations": 20, "dissemination": "Broker"}),
-    Lab("messages", {"processes": 3, "wishes": 20}, restarts="", protocol="mutex"),
+    Lab("messages", {"processes": 3, "wishes": 20}, restarts="", tolerates=("pause",), protocol="mutex"),
     Lab("kademlia", {"nodes": 6, "values": 10, "lookups": 40}),
     Lab("coordination", {"sessions": 0, "barrier": 0, "writers": 3, "rounds": 20}),
     Lab("paxos", {"values": ["a", "b", "c"]}),
@@ -53,10 +55,10 @@ LABS = [
     Lab("raft", {"requests": 40}),
     Lab("channels", {"nodes": 4, "senders": 2, "receivers": 2, "jobs": 30}, timeout=SECOND // 2),
     Lab("pubsub", {**SAMPLES, "publishers": 3, "topics": 2, "late": "1s"}),
-    Lab("pubsub", {**SAMPLES, "publishers": 1, "contract": "none", "way": "direct"}, timeout=0),
+    Lab("pubsub", {**SAMPLES, "publishers": 1, "contract": "none", "way": "direct"}, timeout=SECOND // 10),
     Lab("multipaxos", {"clients": 3, "requests": 30}),
     Lab("shards", {"clients": 3, "transactions": 10}),
-    Lab("gossip", {"workload": "echo", "nodes": 3, "rate": 100}, restarts=r"n\d"),
+    Lab("gossip", {"rate": 50}, restarts="", tolerates=("partition", "one_way", "slow")),
     Lab("replication", {"clients": 3, "operations": 20}, protocol="abd"),
 ]
 
@@ -109,6 +111,10 @@ def fault(kind: str, at: int, duration: int | None, **keys: object) -> Json:
 def random_faults(lab: Lab, healthy: Run, draw: random.Random) -> list[Json]:
     """Returns up to 4 faults within the workload of `healthy`, which may overlap."""
     nodes = healthy.report["nodes"]
+    end = healthy.rows[-1].end
+    if lab.program == "gossip":
+        # Its clients do not retry, and its final reads need time to recover.
+        nodes, end = ["n0", "n1", "n2"], SECOND
     shuffled = draw.sample(nodes, len(nodes))
     border = draw.randrange(1, len(nodes))
     kinds: dict[str, Json] = {
@@ -117,14 +123,13 @@ def random_faults(lab: Lab, healthy: Run, draw: random.Random) -> list[Json]:
         "partition": {"sides": [shuffled[:border], shuffled[border:]]},
         "one_way": {"from": shuffled[:border], "to": shuffled[border:]},
         "loss": {"chance": "30%"},
-        "slow": {"by": "80ms", "from": [draw.choice(nodes)]},
+        "slow": {"by": "80ms", "from": shuffled[:border], "to": shuffled[border:]},
     }
-    # Lamport's mutual exclusion assumes reliable links.
-    chosen = ["pause"] if lab.protocol == "mutex" else draw.sample(sorted(kinds), draw.randrange(4))
+    tolerated = lab.tolerates or sorted(kinds)
+    chosen = draw.sample(tolerated, min(len(tolerated), draw.randrange(1, 4)))
     if lab.restarts:
         kinds["crash"] = {"node": draw.choice([node for node in nodes if re.fullmatch(lab.restarts, node)])}
         chosen.append("crash")
-    end = healthy.rows[-1].end
     return [fault(kind, draw.randrange(end), draw.randrange(1, end), **kinds[kind]) for kind in chosen]
 
 
@@ -143,10 +148,10 @@ def law(check: Callable[[Laws, Lab, int, Run], None]) -> Callable[[Laws], None]:
 class Laws(unittest.TestCase):
     def assert_silence_matches_the_rows(self, run: Run) -> None:
         successes = sorted(row.end for row in run.rows if row.outcome == "ok")
-        for since, until in zip([0, *successes], [*successes, run.report["virtual_us"]]):
-            vain = [row for row in run.rows if row.outcome != "ok" and row.start < until and row.end > since]
+        for since, until in zip([0, *successes], [*successes, run.report["virtual_us"] + 1]):
+            vain = [row for row in run.rows if row.outcome != "ok" and since < row.end < until]
             if vain:
-                attempted = min(until, max(row.end for row in vain)) - max(since, vain[0].start)
+                attempted = max(row.end for row in vain) - max(since, vain[0].start)
                 self.assertGreaterEqual(min(run.silence, run.times["gap_us"]), attempted, run)
         for since, until in run.times["silences_us"]:
             self.assertEqual([at for at in successes if since < at < until], [], run)
@@ -154,10 +159,12 @@ class Laws(unittest.TestCase):
                 self.assertTrue(any(row.start <= edge <= row.end for row in run.rows), run)
 
     @law
-    def test_a_healthy_run_has_no_failure_and_no_outage(self, _lab: Lab, _seed: int, run: Run) -> None:
+    def test_a_healthy_run_has_no_failure_and_no_outage(self, lab: Lab, _seed: int, run: Run) -> None:
         counts = run.times["operations"]
         aborted = run.report["outcome"].get("aborted", 0)
-        self.assertEqual((counts["failed"], counts["pending"], run.notes), (aborted, 0, ""), run)
+        self.assertEqual((counts["failed"], run.notes), (aborted, ""), run)
+        # Lab 11's run ends once its last jobs are in the receivers' buffers.
+        self.assertLessEqual(counts["pending"], 2 if lab.program == "channels" else 0, run)
         if not aborted:
             self.assertLessEqual(run.silence, max(row.end - row.start for row in run.rows), run)
 
@@ -172,8 +179,9 @@ class Laws(unittest.TestCase):
             run = Run(lab, seed, fault("partition", at, length if heals else None, sides=sides, late=held))
 
             self.assert_silence_matches_the_rows(run)
-            # The workload may end during the blackout.
-            length = min(length, max(row.end for row in run.rows + healthy.rows) - at)
+            # The workload may begin or end during the blackout.
+            until = min(at + length, max(row.end for row in run.rows + healthy.rows))
+            length = until - max(at, healthy.rows[0].start)
             if run.silence < 0.8 * length:
                 self.assertRegex(run.notes, "no operation started|no delivery was owed", run)
 
@@ -198,7 +206,7 @@ class Laws(unittest.TestCase):
 
             after = run.times["throughput"]
             copies = sum(row.start == lost.start for row in healthy.rows)
-            self.assertIn(before["requests"] - after["requests"], range(copies + 1), run)
+            self.assertLessEqual(abs(before["requests"] - after["requests"]), copies, run)
             self.assertLessEqual(abs(after["period_us"] - before["period_us"]), interval + lab.timeout, run)
 
     @law

@@ -115,16 +115,28 @@ impl Idle {
         let unusual_us = self.unusual_us(faults);
         let is_long = |pause: &&Range<u64>| pause.end.saturating_sub(pause.start) > unusual_us;
         let long: Vec<&Range<u64>> = self.between.iter().filter(is_long).collect();
-        faults.iter().any(|fault| {
-            let has_delayed_the_first = fault.until_us.is_some_and(|until_us| until_us <= self.before.end);
-            // A node that was idle long before the fault has finished its work.
-            let has_hit_it =
-                fault.node.as_ref() == Some(name) && fault.from_us <= self.after.start + unusual_us;
-            long.iter().any(|pause| overlap_us(fault, pause) > 0)
-                || (has_delayed_the_first && overlap_us(fault, &self.before) > MIN_DELAY_US)
-                || (has_hit_it && fault.is_crash && fault.until_us.is_none())
-                || ((has_hit_it || !is_done) && overlap_us(fault, &self.after) > 0 && is_long(&&self.after))
-        })
+        for fault in faults {
+            // A pause that began long before the fault has another cause.
+            let begins_with_fault = |pause: &Range<u64>| fault.from_us <= pause.start + unusual_us;
+            if long.iter().any(|pause| begins_with_fault(pause) && overlap_us(fault, pause) > 0) {
+                return true;
+            }
+
+            let ends_before_the_first = fault.until_us.is_some_and(|until_us| until_us <= self.before.end);
+            if ends_before_the_first && overlap_us(fault, &self.before) > MIN_DELAY_US {
+                return true;
+            }
+
+            // After its last operation, a node has usually just finished its work.
+            let is_hit = fault.node.as_ref() == Some(name) && begins_with_fault(&self.after);
+            if is_hit && fault.is_crash && fault.until_us.is_none() {
+                return true;
+            }
+            if (is_hit || !is_done) && is_long(&&self.after) && overlap_us(fault, &self.after) > 0 {
+                return true;
+            }
+        }
+        false
     }
 }
 

@@ -114,7 +114,8 @@ impl Docker {
                 let verb = if wanted.contains(link) { "replace" } else { "delete" };
                 let (_, receiver) = link;
                 let (_, address) = &self.nodes[receiver.index()];
-                routes += &format!("route {verb} blackhole {address}\n");
+                // Docker refuses to reconnect a container whose main table has a route within the subnet.
+                routes += &format!("route {verb} blackhole {address} table local\n");
             }
             if routes.is_empty() || self.down.contains(&sender) {
                 continue;

@@ -480,7 +480,9 @@ pub(super) fn traces(folder: &Path) -> PathBuf {
 }
 
 /// Inserts the injected faults into the trace, each at its time.
-fn insert(trace: &mut Trace, fault_events: Vec<Event>) {
+fn insert(trace: &mut Trace, mut fault_events: Vec<Event>) {
+    // The crashes come first, because `crash_at` would take a pause for an event of the node itself.
+    fault_events.sort_by_key(|event| event.kind != Kind::Crash);
     for fault_event in fault_events {
         let events = &mut trace.events;
         let mut from = 0;

@@ -124,6 +124,19 @@ fn subscribers_write_different_series() {
 }
 
 #[test]
+fn rejection_of_an_unsigned_field_is_explained() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    std::fs::write(dir.path().join("run.lp"), "m f=0u 1790000000000000000\n").expect("a file");
+    let refusal = r#"{"error":"unable to parse 'm f=0u 1790000000000000000': invalid number"}"#;
+    let server = Server::start([Reply::Respond(400, "", refusal)]);
+
+    start_in(dir.path(), &["send", "run.lp", "--settle", "0s", "--url", &server.url()], &[]).finish();
+
+    let rejected = std::fs::read_to_string(dir.path().join("run.lp.rejected")).expect("the rejected lines");
+    assert!(rejected.contains("InfluxDB 1 has no unsigned integers"), "{rejected}");
+}
+
+#[test]
 fn only_an_acknowledgment_counts_as_sent() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     std::fs::write(dir.path().join("run.lp"), "m f=1i 1790000000000000000\n").expect("a file");

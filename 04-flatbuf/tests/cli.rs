@@ -229,6 +229,19 @@ fn latency_count(file: &Path) -> usize {
 }
 
 #[test]
+fn subscribers_write_different_series() {
+    let directory = tempfile::tempdir().expect("could not create a temporary directory");
+    let [near, far] = ["near", "far"].map(|name| {
+        let (publisher, address) = publisher("1", "5", "DATA");
+        let file = directory.path().join(name);
+        subscribe(&address, &["--metrics", file.to_str().expect("the path is UTF-8")]);
+        expect_success(publisher);
+        std::fs::read_to_string(file).expect("the subscriber should write its file")
+    });
+    assert_ne!(near.split(' ').next(), far.split(' ').next());
+}
+
+#[test]
 fn subscriber_reports_points_missing_from_its_metrics_file() {
     let directory = tempfile::tempdir().expect("could not create a temporary directory");
     for (name, summary, expected) in [

@@ -18,9 +18,6 @@ use std::process::{Child, Stdio};
 /// The environment variable that configures glibc's allocator.
 const GLIBC_TUNABLES: &str = "GLIBC_TUNABLES";
 
-const SUDO_HINT: &str = "hint: sudo replaces the PATH, so the nodes do not use your virtual environment; \
-    if they need it, start the command with `sudo --preserve-env=VIRTUAL_ENV`";
-
 /// The Cargo profile with which a lab's binary is built.
 #[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Profile {
@@ -85,11 +82,6 @@ pub fn build(workspace: &Workspace, lab: &Lab, profile: Profile) -> Result<PathB
     }
     let more: &[&str] = if profile == Profile::Release { &["--release"] } else { &[] };
     Build { root: &workspace.root, target: None, verbose: true }.program(lab, more)
-}
-
-/// Returns whether this process runs under `sudo`, and knows no virtual environment.
-fn has_path_of_sudo() -> bool {
-    std::env::var_os("SUDO_UID").is_some() && std::env::var_os("VIRTUAL_ENV").is_none()
 }
 
 impl Run<'_> {
@@ -177,10 +169,6 @@ impl Run<'_> {
         let done = done.with_context(|| format!("cannot start {}", program.display()))?;
         let stdout = String::from_utf8_lossy(&done.stdout);
         let said = String::from_utf8_lossy(&done.stderr).into_owned();
-
-        if is_system && matches!(done.status.code(), Some(2 | 3)) && has_path_of_sudo() {
-            warn(SUDO_HINT);
-        }
 
         let status = match done.status.code() {
             Some(2) if is_system && outcome::line(&stdout).is_some() => {

@@ -71,7 +71,7 @@ fn failures_name_the_node_and_show_its_output() {
         (server("s", "echo last words >&2"), 2, "s exited before the end of the run"),
         (server("s", "echo last words; sleep 600 &"), 2, "s has a `run` that ends in `&`"),
         (client("echo last words; sleep 600 &"), 0, "c has a `run` that ends in `&`"),
-        (client("echo last words; echo @value x nan; echo @value x 0.0001"), 0, "2 like `@value x nan`"),
+        (client("echo last words; echo @value x nan; echo @value x 1ms"), 0, "2 like `@value x nan`"),
         (waiting + never_ready, 2, "s was not ready within 1ms"),
         (client("echo last words; exit 4"), 3, "c has failed (exit status: 4)"),
         (client("echo @start get 1; echo last words @ok get 1"), 0, "c exited with pending requests"),
@@ -138,11 +138,16 @@ fn column(course: &Fixture, name: &str) -> Vec<String> {
 
 #[test]
 fn repeated_values_give_their_median() {
-    let nodes = client("for n in 9 1 2.5; do echo @value size_ms $INDEX$n; done") + "count = 2";
+    let nodes = client(
+        "for n in 9 1 2.5; do echo @value size_ms $INDEX$n; echo @value offset $((${n%.*} - 5)); done",
+    ) + "count = 2";
     let course = system(&nodes, "hold = { size_ms = '19..19', 'size_ms of c2' = '22.5..22.5' }");
 
     let output = run(&course, &[]);
-    output.expect(0, &["bound met: size_ms is 19,", "bound met: size_ms of c2 is 22.5,"]);
+    output.expect(
+        0,
+        &["bound met: size_ms is 19,", "bound met: size_ms of c2 is 22.5,", "ignoring the value `offset`"],
+    );
     assert!(!output.stdout.contains("no operation"), "{}", output.stdout);
 }
 
@@ -191,13 +196,17 @@ fn early_exit_of_a_server_keeps_the_results() {
         assert!(output.stderr.contains("error: s exited before the end"), "{}", output.stderr);
         assert_eq!(course.read("p.lp").matches("outcome=ok").count(), 1);
         assert!(course.read("t.svg").contains("1 operation completed"));
+
+        course.write("s.toml", &server("s", "exit 9"));
+        run(&course, &["--points", "p.lp"]).expect(2, &[]);
+        assert_eq!(course.read("p.lp"), "");
     }
 }
 
 #[test]
 fn resumed_study_keeps_the_files_and_points_of_each_row() {
     let course = system(&format!("roles = {{ n = 0 }}\n{}", client("bash outer.sh")), "");
-    course.write("outer.sh", ". lib/inner.sh; echo $n | tee -a all >\"$NODE_OUT/n\"");
+    course.write("outer.sh", "(cd lib && bash inner.sh); echo $n | tee -a all >\"$NODE_OUT/n\"");
     course.write("lib/inner.sh", "t=$(date +%s)000000; echo @start get 1 $t; echo @start get 2 $t");
     let study = |sweep: &str, more: &[&str]| {
         let output = run(&course, &[&["--sweep", sweep, "--csv", "r.csv"], more].concat());
@@ -206,7 +215,7 @@ fn resumed_study_keeps_the_files_and_points_of_each_row() {
     };
 
     study("roles.n=5", &[]);
-    study("roles.n=5,10", &["--points", "p.lp"]);
+    assert!(study("roles.n=5,10", &["--points", "p.lp"]).contains("repeating 1 of the saved runs"));
     study("roles.n=10", &["--points", "p.lp", "--timeline", "t.svg"]);
     assert!(!study("roles.n=1,5,10", &["--points", "p.lp"]).contains("has changed"));
 
@@ -221,6 +230,9 @@ fn resumed_study_keeps_the_files_and_points_of_each_row() {
             2
         );
     }
+
+    study("roles.n=1", &["--points", "p.lp", "--sweep", "limit=2m"]);
+    assert_eq!(course.read("p.lp").matches(",limit=2m,").count(), 6);
 
     course.write("lib/inner.sh", "echo @start put 1");
     for _ in 0..2 {
@@ -258,6 +270,8 @@ fn probe_may_close_its_pipe_early() {
         ("(seq 1000000 || exit 23) | grep -q 1 && true", 0),
         ("seq 1000000 | sed 1q", 0),
         ("seq 10 | grep -q x", 2),
+        ("(echo unhealthy; exit 1) | grep -q healthy", 2),
+        ("false | cat; echo x | grep -q x", 2),
         ("false | cat", 2),
     ] {
         let probed = format!("{}ready = '{probe}'\nready_within = '1ms'\n", server("s", "sleep 600"));

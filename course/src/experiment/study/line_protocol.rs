@@ -16,13 +16,16 @@ use tempfile::TempDir;
 /// The column of a study's CSV file that holds the tag `run` of a row's points.
 pub const COLUMN: &str = "run tag";
 
+/// The swept keys and values of some runs, by their tag `run`.
+pub type Runs = BTreeMap<String, Vec<(String, String)>>;
+
 /// The file of `--points`.
 pub struct PointsFile<'a> {
     pub path: &'a Path,
     /// Where each run has to save its log of operations.
     pub log: PathBuf,
     /// The runs whose points stay in the file, or `None` once the others have been removed.
-    kept: Option<BTreeSet<String>>,
+    kept: Option<Runs>,
     _directory: TempDir,
 }
 
@@ -39,7 +42,7 @@ struct Operation {
 }
 
 impl<'a> PointsFile<'a> {
-    /// Returns the file that `args` ask for. Its contents stay unchanged until a run is added.
+    /// Returns the file that `args` ask for. Its contents stay unchanged until a run is added or the others are removed.
     pub fn requested(args: &'a Args) -> Result<Option<Self>> {
         let Some(path) = &args.points else { return Ok(None) };
         check_output_path("--points", path)?;
@@ -56,7 +59,7 @@ impl<'a> PointsFile<'a> {
 
         let directory = tempfile::tempdir()?;
         let log = args.operations.clone().unwrap_or(directory.path().join("operations.csv"));
-        Ok(Some(PointsFile { path, log, kept: Some(BTreeSet::new()), _directory: directory }))
+        Ok(Some(PointsFile { path, log, kept: Some(Runs::new()), _directory: directory }))
     }
 
     /// Returns the tags `run` that occur in the file.
@@ -69,8 +72,14 @@ impl<'a> PointsFile<'a> {
     }
 
     /// Keeps the points of `runs` when the first run is added. All others are removed then.
-    pub fn keep(&mut self, runs: BTreeSet<String>) {
+    pub fn keep(&mut self, runs: Runs) {
         self.kept = Some(runs);
+    }
+
+    /// Removes the earlier points that are not to be kept, unless that has happened.
+    pub fn remove_others(&mut self) -> Result<()> {
+        let Some(kept) = self.kept.take() else { return Ok(()) };
+        retain(self.path, &kept).with_context(|| format!("cannot rewrite {}", self.path.display()))
     }
 
     /// Adds the points of the run of `subject` that has just ended, and returns their tag `run`.
@@ -101,9 +110,7 @@ impl<'a> PointsFile<'a> {
         }
         let start_ns = (now_us * 1_000).saturating_sub(last_ns.max(duration_us.saturating_mul(1_000)));
 
-        if let Some(kept) = self.kept.take() {
-            retain(self.path, &kept)?;
-        }
+        self.remove_others()?;
         let mut file = BufWriter::new(open_to_append(self.path)?);
         let mut elapsed_ns = 0;
         for operation in csv::Reader::from_path(&self.log)?.deserialize() {
@@ -129,17 +136,22 @@ fn run_of(line: &[u8]) -> Option<&str> {
     Some(rest.split_once(',')?.0)
 }
 
-/// Removes all lines but those of `runs` from the file at `path`.
-fn retain(path: &Path, runs: &BTreeSet<String>) -> io::Result<()> {
+/// Removes all lines but those of `runs` from the file at `path`, and adds the tags of newly swept keys.
+fn retain(path: &Path, runs: &Runs) -> io::Result<()> {
     // The file is read while it is replaced, so a link must not be written through.
     let path = path.canonicalize()?;
     text::write(&path, |file| {
         for line in lines(&path)? {
             let line = line?;
-            if run_of(&line).is_some_and(|run| runs.contains(run)) {
-                file.write_all(&line)?;
-                writeln!(file)?;
+            let Some(swept) = run_of(&line).and_then(|run| runs.get(run)) else { continue };
+            let mut line = String::from_utf8_lossy(&line).into_owned();
+            for (key, value) in swept {
+                let key = sweep::standard_key(key);
+                if !line.contains(&format!(",{}=", escaped(&key))) {
+                    line = line.replacen(",run=", &format!("{},run=", tag(&key, value)), 1);
+                }
             }
+            writeln!(file, "{line}")?;
         }
         Ok(())
     })

@@ -156,6 +156,10 @@ pub fn run(request: &Request) -> Result<u8> {
         return Ok(status);
     }
 
+    if let Some(file) = &mut performed.points_file {
+        file.remove_others()?;
+    }
+
     let points = Points::new(&study, &rows);
     let held = match &args.compare {
         Some(worlds) if points.all.len() == 2 => compare::report(worlds, &points)?,
@@ -381,9 +385,22 @@ impl Study<'_> {
         let mut usable: Vec<&Row> =
             rows.iter().filter(|row| !has_operations(row) || stored.contains(&run_of(row))).collect();
         let missing = self.missing_runs(&usable);
+        let repeated = missing.len() - self.missing_runs(&Vec::from_iter(rows)).len();
+        if repeated > 0 {
+            warn(format_args!(
+                "warning: repeating {repeated} of the saved runs and replacing their rows, because {} lacks their points",
+                self.workspace.shown(file.path)
+            ));
+        }
 
         usable.retain(|row| !missing.iter().any(|(seed, combination)| combination.has(*seed, row)));
-        file.keep(usable.into_iter().map(run_of).collect());
+        let mut kept = line_protocol::Runs::new();
+        for row in usable {
+            let swept =
+                self.sweeps.iter().map(|sweep| (sweep.key.clone(), row.parameter(&sweep.key).to_owned()));
+            kept.insert(run_of(row), swept.collect());
+        }
+        file.keep(kept);
         Ok(missing)
     }
 

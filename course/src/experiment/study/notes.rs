@@ -68,7 +68,8 @@ pub fn of(points: &Points<'_>) -> Vec<Note> {
         for row in &point.rows {
             occurrences.extend(of_row(row).map(|text| (text.to_owned(), point)));
             for value in values.iter().filter(|value| row.measure(&value.name).is_none()) {
-                let text = format!("no node reported `@value {}`, so its median omits the run", value.name);
+                let text =
+                    format!("no node reported a usable `@value {}`, so its median omits the run", value.name);
                 occurrences.push((text, point));
             }
         }

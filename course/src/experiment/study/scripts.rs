@@ -96,6 +96,17 @@ fn named_files(text: &str, directories: &[&Path]) -> Vec<PathBuf> {
         words.extend(line.split(['"', '\'']));
     }
 
+    // A word may name a directory for `cd`, or a package from which another word is imported.
+    let mut directories: BTreeSet<PathBuf> =
+        directories.iter().map(|directory| directory.to_path_buf()).collect();
+    for parent in directories.clone() {
+        for word in words.iter().filter(|word| word.contains(char::is_alphanumeric)) {
+            let named = [parent.join(word), parent.join(word.trim_start_matches('.').replace('.', "/"))];
+            directories.extend(named.into_iter().filter(|directory| directory.is_dir()));
+        }
+    }
+    words.extend(["__init__", "__main__"]);
+
     let mut files = Vec::new();
     for word in words {
         let module = word.trim_start_matches('.').replace('.', "/");
@@ -108,7 +119,8 @@ fn named_files(text: &str, directories: &[&Path]) -> Vec<PathBuf> {
     // The files of /proc, which change by themselves, have the size 0.
     files.retain(|file| file.metadata().is_ok_and(|known| known.is_file() && known.len() > 0));
     files.retain(|file| !file.starts_with("/dev") && !file.starts_with("/sys"));
-    files
+    // One file may have many paths, such as `lib/../lib/a.sh`.
+    files.iter().filter_map(|file| file.canonicalize().ok()).collect()
 }
 
 fn contents(path: &Path) -> Option<Vec<u8>> {

@@ -11,11 +11,11 @@ pub fn run(request: &Request) -> Result<u8> {
     if let Some(path) = &args.study.timeline {
         timeline::check(path, 1)?;
     }
-    let points = PointsFile::requested(args)?;
+    let mut points = PointsFile::requested(args)?;
     let log = points.as_ref().map(|points| points.log.clone()).or(args.operations.clone());
 
-    run::once(request, log.as_deref(), |outcome| {
-        if let Some(mut points) = points {
+    let status = run::once(request, log.as_deref(), |outcome| {
+        if let Some(points) = &mut points {
             let run = points.add(subject.name(), outcome, &[])?;
             args.print(&format!("points: {}, with the tag run={run}\n", workspace.shown(points.path)));
         }
@@ -24,5 +24,10 @@ pub fn run(request: &Request) -> Result<u8> {
             timeline::plot(request, &[named], timeline::caption(outcome), path)?;
         }
         Ok(())
-    })
+    })?;
+    // A run without a report has no points, and those of an earlier run must not pass for them.
+    if let Some(points) = &mut points {
+        points.remove_others()?;
+    }
+    Ok(status)
 }

@@ -6,7 +6,7 @@
 //! | process | files |
 //! |---|---|
 //! | the driver | `file.rs` lists the nodes, `run.rs` runs them, and `observer.rs` follows them; `line.rs`, `rows.rs` and `topic.rs` turn their lines into a log, `values.rs` into their own measures, and `terms.rs` their probes into leaderships |
-//! | a wrapper for each node | `wrapper.rs` runs the program and its probes, each in a `group.rs`, and `output.rs` reads what it prints; `pipefail.rs` chooses a probe's shell option |
+//! | a wrapper for each node | `wrapper.rs` runs the program and its probes, each in a `group.rs`, and `output.rs` reads what it prints; `pipefail.rs` adapts a probe's pipelines |
 
 mod file;
 mod group;

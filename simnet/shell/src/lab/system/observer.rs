@@ -1,7 +1,7 @@
 //! Follows the reports of all wrappers. It decides when a run is over, and describes what has gone wrong.
 
 use super::file::System;
-use super::line::Line;
+use super::line::{Line, Verb};
 use super::output::tail;
 use super::protocol::{ESCAPED, IN_BACKGROUND, Report};
 use super::rows::{Rows, UNMATCHED};
@@ -18,6 +18,7 @@ use serde::de::Error;
 use serde_json::Value;
 use simnet_core::NodeId;
 use std::collections::BTreeMap;
+use std::env::var_os;
 use std::path::{Path, PathBuf};
 
 /// How long a run waits for the next of its last operations.
@@ -30,6 +31,10 @@ const MAX_OPERATIONS: u64 = 5_000_000;
 const CLOCK_TOLERANCE_US: u64 = 1_000_000;
 /// The number of nodes whose output a note on an empty log shows.
 const MAX_SHOWN: usize = 3;
+
+const AFTER_THE_END: &str = "it came after the end of the run; flush the output, or print the line's time";
+const SUDO_HINT: &str =
+    "hint: sudo replaces the PATH; to keep a virtual environment, use `sudo --preserve-env=VIRTUAL_ENV`";
 
 /// The state of a run. Times are in microseconds since the Unix epoch.
 pub(super) struct Observer<'a> {
@@ -208,7 +213,9 @@ impl<'a> Observer<'a> {
         let plausible_us = self.launched_us - CLOCK_TOLERANCE_US..=read_us + CLOCK_TOLERANCE_US;
         let line = Line::parse(text, read_us, &plausible_us)?;
         if self.has_ended && line.at_us > self.now_us {
-            return Ok(());
+            let was_awaited =
+                line.verb == Verb::Ok && self.ending.as_ref().is_some_and(|ending| ending.awaited > 0);
+            return if was_awaited { Err(AFTER_THE_END) } else { Ok(()) };
         }
         self.rows.add(node, line)
     }
@@ -343,9 +350,14 @@ impl<'a> Observer<'a> {
     /// Describes the end of a node's log, with `separator` before each of its lines.
     fn describe_output(&self, index: usize, separator: &str) -> String {
         let path = log_path(self.logs, &self.system.nodes[index].name);
-        let lines = tail(&std::fs::read(&path).unwrap_or_default());
+        let mut lines = tail(&std::fs::read(&path).unwrap_or_default());
         if lines.is_empty() {
             return format!("its other output, {}, is empty", path.display());
+        }
+        let is_missing =
+            |line: &String| line.contains("command not found") || line.contains("No module named");
+        if lines.iter().any(is_missing) && var_os("SUDO_UID").is_some() && var_os("VIRTUAL_ENV").is_none() {
+            lines.push(SUDO_HINT.to_string());
         }
         format!("its output, {}, ends with:{separator}{}", path.display(), lines.join(separator))
     }

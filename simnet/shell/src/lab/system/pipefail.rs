@@ -1,24 +1,32 @@
-//! Decides whether a probe runs with bash's option `pipefail`.
+//! Keeps bash's option `pipefail` from failing a probe that has found its match.
 //!
-//! In `curl … | grep -q leader`, grep exits at the first match, and curl then fails to write the rest. With `pipefail`,
-//! a match would make the probe fail. Other probes, such as `curl --fail … | cat`, need that option.
+//! In `curl … | grep -q leader`, grep exits at the first match, and curl then fails to write the rest. The option has to
+//! stay, because a probe may rely on it to see a real failure of curl.
 
-/// Returns whether `script` pipes into grep, and has a reader that may close its pipe early.
-pub(super) fn hides_a_match(script: &str) -> bool {
+/// The programs that may exit before the end of their input.
+const READERS: [&str; 4] = ["grep", "egrep", "fgrep", "head"];
+/// Runs its arguments, and then reads the rest of a piped input.
+const DRAINED: &str = r#"drained() { local status=0; command "$@" || status=$?; [ ! -p /dev/stdin ] || cat >/dev/null; return $status; }; "#;
+
+/// Returns `script`, in which each reader that would close its pipe early reads it to its end.
+pub(super) fn with_drained_pipes(script: &str) -> String {
+    let mut functions = DRAINED.to_string();
+    for reader in READERS.into_iter().filter(|reader| closes_early(script, reader)) {
+        functions.push_str(&format!(r#"{reader}() {{ drained {reader} "$@"; }}; "#));
+    }
+    functions + script
+}
+
+fn closes_early(script: &str, reader: &str) -> bool {
     let script = script.replace("||", ";").replace("|&", "|").replace("\\\n", " ");
-    let mut has_grep = false;
-    let mut closes_early = false;
     for stage in script.split('|').skip(1) {
         let command = stage.trim_start().split([';', '&', '\n']).next().unwrap_or_default();
         let mut words = command.split_whitespace().skip_while(|word| word.contains('='));
-        let program = words.next().unwrap_or_default();
-        if program.ends_with("grep") {
-            has_grep = true;
-            closes_early |= words.any(stops_at_a_match);
+        if words.next() == Some(reader) && (reader == "head" || words.any(stops_at_a_match)) {
+            return true;
         }
-        closes_early |= program == "head";
     }
-    has_grep && closes_early
+    false
 }
 
 fn stops_at_a_match(flag: &str) -> bool {
@@ -33,14 +41,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_an_early_match_disables_pipefail() {
-        for script in
-            ["a | grep -q x", "a|grep -Eq 'x|y' && b", "a |\n grep x --quiet", "a | head -1 | grep x"]
-        {
-            assert!(hides_a_match(script), "{script}");
+    fn only_an_early_exit_needs_draining() {
+        for script in ["a | grep -q x", "a|grep -Eq 'x|y' && b", "a |\n grep x --quiet"] {
+            assert!(closes_early(script, "grep"), "{script}");
         }
-        for script in ["false | cat", "a | grep x", "a | head -1", "a | cat || grep -q x file"] {
-            assert!(!hides_a_match(script), "{script}");
+        for script in ["false | cat", "a | grep x", "a | cat || grep -q x file"] {
+            assert!(!closes_early(script, "grep"), "{script}");
         }
     }
 }

@@ -185,7 +185,7 @@ impl Run<'_> {
         let is_done = report.waits.is_empty() && !observer.has_failed_client();
         report.notes.extend(caveats(&recording, &self.roster.names, None, is_done));
 
-        let values = observer.values.medians(&self.roster.names);
+        let values = observer.values.medians(&self.roster.names, &mut report.notes);
         if !values.is_empty() {
             report.outcome.insert(VALUES.to_string(), values.into());
         }

@@ -54,14 +54,26 @@ impl Values {
     }
 
     /// Returns the median of each value and, if several of the `nodes` have reported it, that of each node.
-    pub fn medians(&self, nodes: &[Name]) -> Map<String, Value> {
-        let mut medians = Map::new();
+    /// One that no measure can hold is left out, and gets one of `notes`.
+    pub fn medians(&self, nodes: &[Name], notes: &mut Vec<String>) -> Map<String, Value> {
+        let mut groups: Vec<(String, Vec<f64>)> = Vec::new();
         for Samples { name, by_node } in &self.all {
-            medians.insert(name.clone(), median(by_node.values().flatten().copied().collect()));
+            groups.push((name.clone(), by_node.values().flatten().copied().collect()));
             if by_node.len() > 1 {
                 for (node, numbers) in by_node {
-                    medians.insert(format!("{name} of {}", nodes[node.index()]), median(numbers.clone()));
+                    groups.push((format!("{name} of {}", nodes[node.index()]), numbers.clone()));
                 }
+            }
+        }
+
+        let mut medians = Map::new();
+        for (name, numbers) in groups {
+            match median(numbers) {
+                Some(median) => _ = medians.insert(name, median),
+                None => notes.push(format!(
+                    "ignoring the value `{name}`, because its median is not 0 or from 0.001 to 1e12; \
+                     next: print it in another unit, or without its sign"
+                )),
             }
         }
         medians
@@ -78,13 +90,16 @@ fn parse(line: &str) -> Result<(&str, f64), &'static str> {
         return Err("the name is that of another measure");
     }
     match number.parse::<f64>() {
-        Ok(number) if number == 0.0 || RANGE.contains(&number) => Ok((name, number)),
-        _ => Err("the number must be 0 or from 0.001 to 1e12, without a unit"),
+        Ok(number) if number.is_finite() => Ok((name, number)),
+        _ => Err("the number must be finite, without a unit"),
     }
 }
 
-fn median(mut numbers: Vec<f64>) -> Value {
+fn median(mut numbers: Vec<f64>) -> Option<Value> {
     numbers.sort_by(f64::total_cmp);
     let median = percentile(&numbers, 50).expect("a value has a sample");
-    if median.fract() == 0.0 { (median as u64).into() } else { median.into() }
+    if median != 0.0 && !RANGE.contains(&median) {
+        return None;
+    }
+    Some(if median.fract() == 0.0 { (median as u64).into() } else { median.into() })
 }

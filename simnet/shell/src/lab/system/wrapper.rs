@@ -288,8 +288,7 @@ impl<'a> Shell<'a> {
 
     /// Runs the `script` of the probe `key` once.
     async fn probe(&self, key: &str, script: &str) -> Result<Probed> {
-        let pipefail = if pipefail::hides_a_match(script) { Pipefail::Off } else { Pipefail::On };
-        self.probe_with(key, script, pipefail).await
+        self.probe_with(key, &pipefail::with_drained_pipes(script), Pipefail::On).await
     }
 
     async fn probe_with(&self, key: &str, script: &str, pipefail: Pipefail) -> Result<Probed> {
@@ -306,7 +305,7 @@ impl<'a> Shell<'a> {
 
         group.kill();
         if status.code() == Some(BROKEN_PIPE) && pipefail == Pipefail::On {
-            // Another reader than grep has closed its pipe early, which says nothing about the node.
+            // Another reader, such as `sed 1q`, has closed its pipe early, which says nothing about the node.
             return Box::pin(self.probe_with(key, script, Pipefail::Off)).await;
         }
         let printed = timeout(DRAIN_TIMEOUT, stderr).await.unwrap_or(Ok(Vec::new()))?;

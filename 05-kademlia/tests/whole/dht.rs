@@ -122,7 +122,10 @@ async fn values_in_the_legacy_storage_format_are_migrated() {
 fn run(line: &[&str]) -> (Option<i32>, String) {
     let done = Command::new(env!("CARGO_BIN_EXE_kademlia")).args(line).output().unwrap();
     let text = [done.stdout, done.stderr].concat();
-    (done.status.code(), String::from_utf8_lossy(&text).into_owned())
+    let text = String::from_utf8_lossy(&text);
+    // Whether the program has to wait depends on the load of the machine.
+    let lines = text.split_inclusive('\n').filter(|line| !line.starts_with("still waiting for "));
+    (done.status.code(), lines.collect())
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -5,7 +5,7 @@ use super::placement;
 use super::table::Row;
 use crate::experiment::nodes;
 use anyhow::{Result, bail};
-use course_run::run::{self, Args};
+use course_run::run::{self, Args, Request};
 use course_run::subject::Subject;
 use course_run::sweep::{self, Sweep, TRANSPORT, WORLD};
 use serde_json::{Map, Value};

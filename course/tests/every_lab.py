@@ -203,7 +203,7 @@ CASES = [
     Case("class, similar", "class {out}/class --lab {lab} --size 3", compare_class),
     Case("slides", "slides {lab} --out {out}/slides"),
     Case("exam", "exam {lab} --out {out}/exam.html"),
-    Case("pictures", "pictures {lab} --check"),
+    Case("pictures", "pictures {lab} --check", needs=simulation),
     Case("check, habits", "check {lab}", check_habits),
 ]
 

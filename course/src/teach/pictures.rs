@@ -72,6 +72,12 @@ fn update(lab: &Lab, file: &str, svg: &str, args: &Args) -> Result<bool> {
 /// Simulates the experiment that `picture` in `lab.toml` names, and returns its trace and title.
 pub fn recorded(workspace: &Workspace, lab: &Lab) -> Result<(Trace, Option<String>)> {
     let Some(experiment_path) = &lab.sheet.picture else {
+        if !lab.sheet.worlds.contains(&WorldKind::Sim) {
+            bail!(
+                "a diagram needs a simulation, and lab {0} has none; next: cargo course run {0} --timeline target/timeline.svg",
+                lab.short()
+            );
+        }
         bail!(
             "{}/lab.toml does not set `picture`; next: add `picture = \"experiments/….toml\"` to it",
             lab.folder.name

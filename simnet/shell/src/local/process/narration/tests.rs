@@ -1,3 +1,5 @@
+//! Tests of the narration, in virtual time.
+
 use super::*;
 use serde_json::json;
 

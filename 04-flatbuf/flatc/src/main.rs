@@ -83,9 +83,7 @@ async fn run(command: Command) -> Result<ExitCode> {
     ensure!(cfg!(has_flatc), NO_FLATC);
     match command {
         Command::Publish { schema, port } => publish(schema, port).await,
-        Command::Subscribe { schema, port, timeout } => {
-            subscribe(schema, port, timeout).await
-        }
+        Command::Subscribe { schema, port, timeout } => subscribe(schema, port, timeout).await,
     }
 }
 

@@ -96,6 +96,7 @@ const FOR_EXPERIMENTERS: &[&str] = &[
     "docs/experiments.md",
     "docs/experiments/measures.md",
     "docs/experiments/operations.md",
+    "docs/experiments/database.md",
     "docs/experiments/faults.md",
     "docs/experiments/studies.md",
     "docs/experiments/figures.md",
@@ -141,6 +142,7 @@ const FOR_INSTRUCTORS: &[&str] = &[
     "docs/teaching/grading/similar-submissions.md",
     "docs/teaching/graders.md",
     "docs/teaching/exams.md",
+    "docs/teaching/assignments.md",
 ];
 /// The pages on changing the course.
 const FOR_AUTHORS: &[&str] =

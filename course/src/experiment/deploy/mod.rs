@@ -6,9 +6,13 @@ mod yaml;
 
 use crate::experiment::nodes;
 use anyhow::{Result, bail};
+use clap::ValueEnum;
+use course_run::run::MAX_REAL_NODES;
+use course_run::subject::Subject;
 use course_run::workspace::{Workspace, files};
 use course_run::{lab, show};
 use serde_json::{Map, Value};
+use simnet::WorldKind;
 use simnet::lab::{NodeInfo, NodeList, experiment};
 use simnet::local::kubernetes::Resources;
 use simnet::text::warn;
@@ -16,9 +20,6 @@ use std::path::PathBuf;
 
 /// The port that every node listens on. Each container has its own IP address.
 const PORT: u16 = 5555;
-
-/// The number of containers above which a typical machine is overloaded.
-const MAX_CONTAINERS_PER_MACHINE: usize = 250;
 
 /// The arguments of `manifest`.
 #[derive(clap::Args)]
@@ -111,6 +112,12 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
                 "--campaign needs --to kubernetes, because it uses an indexed Job; on other systems, run `{name} simulate --shard` yourself"
             );
         }
+        if !lab.sheet.worlds.contains(&WorldKind::Sim) {
+            bail!(
+                "--campaign needs a simulation, and lab {0} has none; next: cargo course manifest {0} --to kubernetes",
+                lab.short()
+            );
+        }
         kubernetes::campaign(&name, &args.image, &resources, seeds, shards)
     } else {
         let file = lab.experiment(args.experiment.as_deref()).map(std::path::absolute).transpose()?;
@@ -120,9 +127,10 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
             None => Map::new(),
         };
         warn_of_ignored_keys(&experiment);
-        if list.nodes.len() > MAX_CONTAINERS_PER_MACHINE && args.to == Orchestrator::Compose {
+        let remedy = remedy_for_size(args, workspace, &lab);
+        if list.nodes.len() > MAX_REAL_NODES && args.to != Orchestrator::Kubernetes {
             warn(format_args!(
-                "{} containers may exhaust one machine's memory and IP addresses; next: pass an --experiment file with smaller [roles]",
+                "{} containers may exhaust one machine's memory and IP addresses; next: {remedy}",
                 list.nodes.len()
             ));
         }
@@ -131,7 +139,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         match args.to {
             Orchestrator::Compose => compose::compose(&cluster),
             Orchestrator::Swarm => compose::swarm(&cluster),
-            Orchestrator::Kubernetes => kubernetes::nodes(&cluster),
+            Orchestrator::Kubernetes => kubernetes::nodes(&cluster, &remedy),
         }
     };
     match &args.out {
@@ -139,6 +147,20 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         Some(file) => files::write(file, text)?,
     }
     Ok(0)
+}
+
+/// Returns the next step for a user whose manifest has too many nodes.
+fn remedy_for_size(args: &Args, workspace: &Workspace, lab: &lab::Lab) -> String {
+    let mut remedy = "pass an --experiment file with smaller [roles]".to_owned();
+    if let (Some(real), Some(to)) = (lab.real_experiment(), args.to.to_possible_value()) {
+        let file = workspace.quoted_path(&real);
+        remedy += &format!(
+            ", as in cargo course manifest {} --to {} --experiment {file}",
+            lab.short(),
+            to.get_name()
+        );
+    }
+    remedy
 }
 
 /// Returns the `[roles]` table of `experiment`, with the roles that it sets at the top level, as lab 03 allows.

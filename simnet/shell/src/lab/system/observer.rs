@@ -1,12 +1,16 @@
 //! Follows the reports of all wrappers. It decides when a run is over, and describes what has gone wrong.
 
 use super::file::System;
-use super::line::Line;
+use super::line::{Line, Verb};
 use super::output::tail;
-use super::protocol::{ESCAPED, Report};
+use super::protocol::{ESCAPED, IN_BACKGROUND, Report};
 use super::rows::{Rows, UNMATCHED};
 use super::terms::Terms;
-use crate::lab::operations::{Log, RowId, Status};
+use super::topic::Exit;
+use super::values::{Values, is_value};
+use super::wrapper::EXIT_TIMEOUT;
+use crate::lab::operations::Recording;
+use crate::lab::operations::time_series::FaultSpan;
 use crate::local::process::node::unix_us;
 use crate::local::run::live_run::RunEvent;
 use serde::Deserialize;
@@ -14,6 +18,7 @@ use serde::de::Error;
 use serde_json::Value;
 use simnet_core::NodeId;
 use std::collections::BTreeMap;
+use std::env::var_os;
 use std::path::{Path, PathBuf};
 
 /// How long a run waits for the next of its last operations.
@@ -27,12 +32,17 @@ const CLOCK_TOLERANCE_US: u64 = 1_000_000;
 /// The number of nodes whose output a note on an empty log shows.
 const MAX_SHOWN: usize = 3;
 
+const AFTER_THE_END: &str = "it came after the end of the run; flush the output, or print the line's time";
+const SUDO_HINT: &str =
+    "hint: sudo replaces the PATH; to keep a virtual environment, use `sudo --preserve-env=VIRTUAL_ENV`";
+
 /// The state of a run. Times are in microseconds since the Unix epoch.
 pub(super) struct Observer<'a> {
     system: &'a System,
     logs: &'a Path,
     nodes: Vec<NodeState>,
     rows: Rows,
+    pub values: Values,
     pub terms: Terms<'a>,
     launched_us: u64,
     /// The run's time 0, or `u64::MAX` until it is known.
@@ -40,7 +50,11 @@ pub(super) struct Observer<'a> {
     now_us: u64,
     /// The time since time 0 at which the last fault begins or ends.
     last_fault_us: u64,
+    /// The time since time 0 at which a client last exited or crashed.
+    last_client_exit_us: Option<u64>,
     ending: Option<Ending>,
+    /// Whether the run is over, so that `now_us` is its end and the programs are being stopped.
+    has_ended: bool,
     /// The node because of which the run cannot continue, and the reason.
     fatal: Option<(NodeId, String)>,
 }
@@ -51,6 +65,8 @@ struct NodeState {
     has_finished: bool,
     failure: Option<String>,
     has_escaped: bool,
+    /// Whether the program was killed, because it did not exit after SIGTERM.
+    is_overdue: bool,
     /// Whether the client has exited successfully, but with a pending request.
     has_left_requests: bool,
     /// The malformed lines, by what is wrong with them.
@@ -65,7 +81,8 @@ struct Malformed {
 
 /// The wait for the operations that were pending when the clients and the faults had finished.
 struct Ending {
-    pending: Vec<RowId>,
+    since_us: u64,
+    awaited: usize,
     checked_us: u64,
     progress_us: u64,
 }
@@ -91,6 +108,9 @@ impl NodeState {
         }
         if self.has_escaped {
             problems.push(ESCAPED.to_string());
+        } else if self.is_overdue {
+            problems
+                .push(format!("was killed {EXIT_TIMEOUT:?} after SIGTERM, so its files may be incomplete"));
         }
         if self.has_left_requests {
             problems.push(
@@ -112,24 +132,29 @@ impl<'a> Observer<'a> {
             logs,
             nodes: vec![NodeState::default(); system.nodes.len()],
             rows: Rows::default(),
+            values: Values::default(),
             terms: Terms::new(system),
             launched_us: unix_us(),
             epoch_us: u64::MAX,
             now_us: 0,
             last_fault_us,
+            last_client_exit_us: None,
             ending: None,
+            has_ended: false,
             fatal: None,
         }
     }
 
     /// Handles an event of the driver, and returns whether the run is over.
     pub fn watch(&mut self, event: &RunEvent<Value>) -> serde_json::Result<bool> {
-        self.now_us = unix_us();
+        if !self.has_ended {
+            self.now_us = unix_us();
+        }
         match *event {
             RunEvent::Told(node, ref output) => self.handle(node, Report::deserialize(output)?),
             RunEvent::Killed(node) => {
                 self.nodes[node.index()].is_down = true;
-                self.rows.end_process(node, self.now_us, true);
+                self.end_process(node, false);
                 self.set_leadership(node, self.now_us, false);
             }
             RunEvent::StartedAgain(node) => {
@@ -140,15 +165,15 @@ impl<'a> Observer<'a> {
         }
 
         if let RunEvent::Told(node, _) = *event
-            && self.rows.size > MAX_OPERATIONS
+            && self.rows.size() + self.values.size > MAX_OPERATIONS
         {
             self.fatal.get_or_insert((
                 node,
-                format!("has exceeded the limit of {MAX_OPERATIONS} operations in one run"),
+                format!("has exceeded the limit of {MAX_OPERATIONS} operations and values in one run"),
             ));
             return Err(Error::custom("too many operations"));
         }
-        Ok(self.is_over())
+        Ok(self.has_ended || self.is_over())
     }
 
     fn handle(&mut self, node: NodeId, report: Report) {
@@ -156,26 +181,51 @@ impl<'a> Observer<'a> {
         match report {
             Report::Epoch(epoch_us) => self.epoch_us = epoch_us,
             Report::Lines { read_us, text } => {
-                let plausible_us = self.launched_us - CLOCK_TOLERANCE_US..=read_us + CLOCK_TOLERANCE_US;
                 for text in text.lines() {
-                    if let Err(why) =
-                        Line::parse(text, read_us, &plausible_us).and_then(|line| self.rows.add(node, line))
-                    {
-                        state.add_malformed(text, why);
+                    if let Err(why) = self.add_line(node, text, read_us) {
+                        self.nodes[node.index()].add_malformed(text, why);
                     }
                 }
             }
+            Report::Escaped => state.has_escaped = true,
+            Report::Overdue => state.is_overdue = true,
+            // Stopping one program may make another one exit, or change its role.
+            _ if self.has_ended => {}
+            Report::Terminating => self.has_ended = true,
             Report::Leads { at_us, is_leader } => self.set_leadership(node, at_us, is_leader),
             Report::Finished { failure } => {
+                let abandoned = self.end_process(node, failure.is_none());
+                let state = &mut self.nodes[node.index()];
                 state.has_finished = true;
-                let abandoned = self.rows.end_process(node, self.now_us, false);
                 state.has_left_requests |= abandoned > 0 && failure.is_none();
                 state.failure = state.failure.take().or(failure);
             }
             Report::Fatal(why) => _ = self.fatal.get_or_insert((node, why)),
-            Report::Escaped => state.has_escaped = true,
             Report::Tick => {}
         }
+    }
+
+    /// Applies a line of `node`, or returns what is wrong with it.
+    fn add_line(&mut self, node: NodeId, text: &str, read_us: u64) -> Result<(), &'static str> {
+        if is_value(text) {
+            return self.values.add(node, text);
+        }
+        let plausible_us = self.launched_us - CLOCK_TOLERANCE_US..=read_us + CLOCK_TOLERANCE_US;
+        let line = Line::parse(text, read_us, &plausible_us)?;
+        if self.has_ended && line.at_us > self.now_us {
+            let was_awaited =
+                line.verb == Verb::Ok && self.ending.as_ref().is_some_and(|ending| ending.awaited > 0);
+            return if was_awaited { Err(AFTER_THE_END) } else { Ok(()) };
+        }
+        self.rows.add(node, line)
+    }
+
+    /// Records that the process of `node` has ended now, and returns the number of its pending requests.
+    fn end_process(&mut self, node: NodeId, is_voluntary: bool) -> usize {
+        if self.clients().any(|client| client == node.index()) && !self.nodes[node.index()].has_finished {
+            self.last_client_exit_us = Some(self.elapsed_us());
+        }
+        self.rows.end_process(node, Exit { at_us: self.now_us, is_voluntary })
     }
 
     fn set_leadership(&mut self, id: NodeId, at_us: u64, is_leader: bool) {
@@ -203,20 +253,21 @@ impl<'a> Observer<'a> {
         }
 
         let now_us = self.now_us;
-        let ending = self.ending.get_or_insert_with(|| Ending {
-            pending: self.rows.pending(),
-            checked_us: now_us,
+        let ending = self.ending.get_or_insert(Ending {
+            since_us: now_us,
+            awaited: usize::MAX,
+            checked_us: 0,
             progress_us: now_us,
         });
         if now_us >= ending.checked_us + CHECK_INTERVAL_US {
-            ending.checked_us = now_us;
-            let before = ending.pending.len();
-            ending.pending.retain(|row| self.rows.log.status(*row) == Status::Pending);
-            if ending.pending.len() < before {
-                ending.progress_us = now_us;
+            let awaited = self.rows.awaited(ending.since_us);
+            // Counting takes long in a large run, and must leave time for reading.
+            ending.checked_us = unix_us();
+            if std::mem::replace(&mut ending.awaited, awaited) != awaited {
+                ending.progress_us = ending.checked_us;
             }
         }
-        let is_complete = ending.pending.is_empty() && !self.terms.awaits_successor();
+        let is_complete = ending.awaited == 0 && !self.terms.awaits_successor();
         is_complete || ending.checked_us >= ending.progress_us + STALL_US
     }
 
@@ -237,6 +288,9 @@ impl<'a> Observer<'a> {
 
     /// Returns a line for each client that was still running at the time limit.
     pub fn waits(&self) -> Vec<String> {
+        if self.fatal.is_some() {
+            return Vec::new();
+        }
         let names = self.running_clients().map(|index| &self.system.nodes[index].name);
         names.map(|name| format!("{name} had not exited at the experiment's `limit`")).collect()
     }
@@ -245,29 +299,48 @@ impl<'a> Observer<'a> {
         self.nodes.iter().any(|node| node.failure.is_some())
     }
 
-    /// Returns the log, with the times since time 0, and the notes on the run.
-    pub fn finish(&mut self) -> (Log, Vec<String>) {
+    /// Returns the recording of a run with `faults`, with the times since time 0, and the notes on it.
+    pub fn finish(&mut self, faults: Vec<FaultSpan>) -> (Recording, Vec<String>) {
         for (node, text) in self.rows.unmatched() {
             self.nodes[node.index()].add_malformed(text, UNMATCHED);
         }
-        let mut log = std::mem::take(&mut self.rows).log;
+        let mut notes = Vec::new();
+        if let Some((node, why)) = &self.fatal {
+            notes.push(self.note(node.index(), why));
+        }
+        for name in self.values.remove(|name| self.rows.has_kind(name)) {
+            notes.push(format!("ignoring `@value {name}`, because a kind of operation has that name"));
+        }
+        let first_fault_us = faults.first().map(|fault| fault.from_us.saturating_add(self.epoch_us));
+        let (mut log, on_deliveries) = std::mem::take(&mut self.rows).finish(first_fault_us);
+        notes.extend(on_deliveries);
         log.start_at(self.epoch_us);
 
-        let mut notes = Vec::new();
         for (index, state) in self.nodes.iter().enumerate() {
             notes.extend(state.problems().iter().map(|problem| self.note(index, problem)));
+            if state.has_finished && self.system.entry(&self.system.nodes[index]).ends_in_background() {
+                notes.push(self.note(index, IN_BACKGROUND));
+            }
         }
-        if log.counts() == Default::default() {
+        if log.counts() == Default::default() && self.values.size == 0 {
             let mut suspects: Vec<usize> = self.clients().collect();
             if suspects.is_empty() {
                 suspects.extend(0..self.nodes.len());
             }
             for index in suspects.into_iter().take(MAX_SHOWN) {
-                notes.push(self.note(index, "reported no operation, nor did any other node: print `@start`, or `@publish` and `@subscribe`, on stdout"));
+                notes.push(self.note(index, "reported no operation, nor did any other node: print `@start`, `@publish` or `@value` on stdout"));
             }
         }
-        notes.extend(self.terms.note());
-        (log, notes)
+
+        let end_us = self.elapsed_us();
+        let final_wait_us = match self.last_client_exit_us {
+            Some(exit_us) if self.running_clients().next().is_none() => {
+                end_us.saturating_sub(exit_us.max(log.last_change_us()))
+            }
+            _ => 0,
+        };
+        let leaders = self.terms.leaders(&faults);
+        (Recording { log, leaders, faults, end_us, final_wait_us, ..Recording::default() }, notes)
     }
 
     fn note(&self, index: usize, what: &str) -> String {
@@ -277,9 +350,14 @@ impl<'a> Observer<'a> {
     /// Describes the end of a node's log, with `separator` before each of its lines.
     fn describe_output(&self, index: usize, separator: &str) -> String {
         let path = log_path(self.logs, &self.system.nodes[index].name);
-        let lines = tail(&std::fs::read(&path).unwrap_or_default());
+        let mut lines = tail(&std::fs::read(&path).unwrap_or_default());
         if lines.is_empty() {
             return format!("its other output, {}, is empty", path.display());
+        }
+        let is_missing =
+            |line: &String| line.contains("command not found") || line.contains("No module named");
+        if lines.iter().any(is_missing) && var_os("SUDO_UID").is_some() && var_os("VIRTUAL_ENV").is_none() {
+            lines.push(SUDO_HINT.to_string());
         }
         format!("its output, {}, ends with:{separator}{}", path.display(), lines.join(separator))
     }

@@ -52,10 +52,12 @@
 use super::driver::Description;
 use super::driver::{Driver, Start, Watch};
 use super::host_load::LoadMeter;
+use super::injection::{self, Injection};
+use super::lateness::Lateness;
 use super::notes::Notes;
 use super::run_folder::RunFolder;
-use super::silent_links;
 use super::world::{ThisMachine, World};
+use super::{silent_links, stalls};
 use crate::local::process::child::Signals;
 use crate::local::process::engine::header;
 use crate::local::process::node::{Options, WireReport};
@@ -307,6 +309,28 @@ pub(crate) fn play(
     watch: Watch<'_>,
     notes: &mut Notes,
 ) -> Result<(LiveRunResult, Option<LoadMeter>), LiveRunError> {
+    match play_until_exit(description, world, command, watch, notes)? {
+        Playback { exited: Some(node), .. } => Err(LiveRunError::Ended(node)),
+        Playback { result, meter, exited: None } => Ok((result, meter)),
+    }
+}
+
+/// A live run that may have been cut short.
+pub(crate) struct Playback {
+    pub result: LiveRunResult,
+    pub meter: Option<LoadMeter>,
+    /// The node whose unexpected exit has ended the run.
+    pub exited: Option<Name>,
+}
+
+/// Like [`play`], but if a node exits unexpectedly, it returns what has happened until then.
+pub(crate) fn play_until_exit(
+    description: &Description<'_>,
+    world: &mut dyn World,
+    command: Start<'_>,
+    watch: Watch<'_>,
+    notes: &mut Notes,
+) -> Result<Playback, LiveRunError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(failed("could not start the tokio runtime"))?;
     // Install the handlers before anything is created, so that a signal always ends the run cleanly.
@@ -317,7 +341,7 @@ pub(crate) fn play(
     let mut driver = Driver::new(description, world, folder.path(), command, watch, notes);
     let mut result = runtime.block_on(driver.run(&mut signals));
     let dead = driver.dead();
-    let Driver { kills, ended, fault_events, meter, todo, mut faults, duration, .. } = driver;
+    let Driver { kills, ended, injections, lateness, meter, todo, mut faults, duration, .. } = driver;
     if let Ok((wire, false)) = result {
         result = match world.collect(&traces(folder.path())) {
             Ok(()) => Ok((wire, false)),
@@ -364,29 +388,60 @@ pub(crate) fn play(
     // Set the Git commit in the trace header here, because the nodes' hosts may lack the environment variable
     // that holds it.
     trace.header.commit = simnet_core::trace::commit();
-    if is_traced {
-        insert(&mut trace, fault_events);
-    } else {
-        trace.events = fault_events;
-    }
-    if !interrupted
-        && let Some(node) = ended
-        && !trace.events.iter().any(|event| event.kind == Kind::Violation)
-    {
-        return Err(LiveRunError::Ended(node));
+    add_faults(&mut trace, description, injections, lateness, duration, notes);
+    let result = LiveRunResult { trace, wire, kills, interrupted };
+    let has_violation = result.trace.events.iter().any(|event| event.kind == Kind::Violation);
+    if ended.is_some() && !interrupted && !has_violation {
+        return Ok(Playback { result, meter, exited: ended });
     }
 
     let loss =
         if description.transport == TransportKind::Datagram { Some(description.wire.drop) } else { None };
     faults.retain(|planned| !silent_links::has_recorded_drops(planned, world));
-    if let Some(mut note) = silent_links::note(&trace, &faults, micros(duration), loss) {
+    if let Some(mut note) = silent_links::note(&result.trace, &faults, micros(duration), loss) {
         if !world.is_on_this_machine() {
             note +=
                 "; next: check whether a firewall or a NetworkPolicy blocks the traffic between their hosts";
         }
         notes.add(note);
     }
-    Ok((LiveRunResult { trace, wire, kills, interrupted }, meter))
+    Ok(Playback { result, meter, exited: None })
+}
+
+/// Adds the faults to the `trace` of a run of `duration`, each at the time at which it took effect, and notes how they
+/// have turned out.
+fn add_faults(
+    trace: &mut Trace,
+    description: &Description<'_>,
+    mut injections: Vec<Injection>,
+    mut lateness: Lateness,
+    duration: Duration,
+    notes: &mut Notes,
+) {
+    if description.is_traced {
+        let transfers = injection::transfers(trace, &injections);
+        injection::narrow(&mut injections, trace, &transfers);
+        if !description.transport.has_datagrams() {
+            notes.add_all(stalls::notes(&injections, &transfers, &trace.header.nodes, micros(duration)));
+        }
+    }
+
+    let mut events = Vec::new();
+    for Injection { event, step, .. } in injections {
+        if let Some(step) = step {
+            lateness.record_step(step, Duration::from_micros(event.at));
+        }
+        events.push(event);
+    }
+    notes.add_all(lateness.notes());
+
+    if description.is_traced {
+        // A node records its restart itself.
+        events.retain(|event| event.kind != Kind::Restart);
+        insert(trace, events);
+    } else {
+        trace.events = events;
+    }
 }
 
 /// How long merging the traces may continue after a signal.
@@ -425,7 +480,9 @@ pub(super) fn traces(folder: &Path) -> PathBuf {
 }
 
 /// Inserts the injected faults into the trace, each at its time.
-fn insert(trace: &mut Trace, fault_events: Vec<Event>) {
+fn insert(trace: &mut Trace, mut fault_events: Vec<Event>) {
+    // The crashes come first, because `crash_at` would take a pause for an event of the node itself.
+    fault_events.sort_by_key(|event| event.kind != Kind::Crash);
     for fault_event in fault_events {
         let events = &mut trace.events;
         let mut from = 0;

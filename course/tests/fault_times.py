@@ -63,7 +63,7 @@ class Times(unittest.TestCase):
     world = "local"
 
     def assert_failovers_match_the_trace(self, run: Run, members: list[str]) -> None:
-        """Checks that the failovers began within 3 heartbeats after the old leaders' last messages."""
+        """Checks that the failovers began within 2 heartbeats after the old leaders' last messages."""
         traced = []
         for fault in run.faults:
             old = [led for led in run.times["leaders"] if led["from_us"] < fault["from_us"]][-1]
@@ -76,7 +76,7 @@ class Times(unittest.TestCase):
         print(f"{self.world}, {run.faults[0]['what']}: failover {reported}, in the trace {sorted(traced)}")
         self.assertEqual(failover["count"], len(traced))
         for measured, expected in zip(reported, sorted(traced)):
-            self.assertAlmostEqual(measured, expected, delta=90_000)
+            self.assertAlmostEqual(measured, expected, delta=60_000)
 
     def test_the_experiment_of_the_readme(self) -> None:
         run = Run("raft", self.world, ROOT / "10-raft/experiments/kill-leader.toml")

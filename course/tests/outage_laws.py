@@ -58,7 +58,7 @@ LABS = [
     Lab("pubsub", {**SAMPLES, "publishers": 1, "contract": "none", "way": "direct"}, timeout=SECOND // 10),
     Lab("multipaxos", {"clients": 3, "requests": 30}),
     Lab("shards", {"clients": 3, "transactions": 10}),
-    Lab("gossip", {"rate": 50}, restarts="", tolerates=("partition", "one_way", "slow")),
+    Lab("gossip", {}, restarts="", tolerates=("partition", "one_way", "slow"), timeout=5 * SECOND),
     Lab("replication", {"clients": 3, "operations": 20}, protocol="abd"),
 ]
 
@@ -76,7 +76,7 @@ class Run:
 
     def __init__(self, lab: Lab, seed: int, *faults: Json) -> None:
         network = {"delay": "1ms..5ms", "fifo": True}
-        experiment = {"seed": seed, "limit": "20s", "roles": lab.roles, "network": network, "faults": faults}
+        experiment = {"seed": seed, "limit": "15s", "roles": lab.roles, "network": network, "faults": faults}
         if lab.protocol:
             experiment["protocol"] = lab.protocol
         self.experiment = json.dumps(experiment)

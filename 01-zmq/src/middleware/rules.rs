@@ -220,7 +220,7 @@ impl Invariants {
         Ok(())
     }
 
-    /// Starts the counts of a crashed node anew, because it has no stable storage.
+    /// Resets the counts of a crashed node, because it has no stable storage.
     fn crashed(&mut self, node: NodeId) {
         self.received.remove(&node);
         self.next.retain(|(subscriber, _), _| *subscriber != node);

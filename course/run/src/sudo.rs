@@ -1,4 +1,4 @@
-//! Gives the files of a run under `sudo` to the user who has started it, so that a run without `sudo` can replace them.
+//! Gives the files of a run under `sudo` to the invoking user, so that a run without `sudo` can replace them.
 
 use std::os::unix::fs::{MetadataExt, lchown};
 use std::path::{Path, PathBuf, absolute};

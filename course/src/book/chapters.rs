@@ -96,6 +96,7 @@ const FOR_EXPERIMENTERS: &[&str] = &[
     "docs/experiments.md",
     "docs/experiments/measures.md",
     "docs/experiments/operations.md",
+    "docs/experiments/database.md",
     "docs/experiments/faults.md",
     "docs/experiments/studies.md",
     "docs/experiments/figures.md",

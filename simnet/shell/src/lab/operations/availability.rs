@@ -10,6 +10,9 @@ use std::ops::Range;
 
 /// The number of silences to report.
 const MAX_SILENCES: usize = 5;
+/// A pause between two failures is idle time if it is this long, and exceeds the pauses around it by this factor.
+const MIN_IDLE_US: u64 = 1_000_000;
+const IDLE_FACTOR: u64 = 10;
 
 /// The number of requests that completed in a period.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,8 +79,11 @@ pub(super) fn longest_silences(log: &Log, warmup_us: u64, end_us: u64) -> Vec<(u
     by_end.sort_by_key(|row| (awaited_until(row, end_us), row.status != Status::Ok));
 
     let mut longest = Vec::new();
-    // The silence that has ended with the latest failure. Another failure continues it.
-    let mut failing: Option<Range<u64>> = None;
+    // The periods since the last success in which operations were pending, and some failed.
+    let mut failed: Vec<Range<u64>> = Vec::new();
+    // Whether an operation has failed since `silent_since_us`, while others are still pending.
+    let mut has_failure = false;
+    let mut success_us = None;
     let mut pending = 0_usize;
     let mut silent_since_us = 0;
     for row in by_end {
@@ -91,24 +97,49 @@ pub(super) fn longest_silences(log: &Log, warmup_us: u64, end_us: u64) -> Vec<(u
 
         pending -= 1;
         if row.status == Status::Ok {
-            if let Some(silence) = failing.take() {
+            let mut next_us = Some(silent_since_us);
+            if std::mem::take(&mut has_failure) {
+                failed.push(silent_since_us..at_us);
+                next_us = None;
+            }
+            for silence in join_failures(&std::mem::take(&mut failed), success_us, next_us) {
                 keep_if_long(&mut longest, silence, warmup_us);
             }
-            keep_if_long(&mut longest, silent_since_us..at_us, warmup_us);
+            if let Some(next_us) = next_us {
+                keep_if_long(&mut longest, next_us..at_us, warmup_us);
+            }
             silent_since_us = at_us;
-            continue;
-        }
-        if let Some(earlier) = failing.take() {
-            silent_since_us = earlier.start;
-        }
-        if pending == 0 {
-            failing = Some(silent_since_us..at_us);
+            success_us = Some(at_us);
+        } else {
+            has_failure = pending > 0;
+            if pending == 0 {
+                failed.push(silent_since_us..at_us);
+            }
         }
     }
-    if let Some(silence) = failing {
+    for silence in join_failures(&failed, success_us, None) {
         keep_if_long(&mut longest, silence, warmup_us);
     }
     longest
+}
+
+/// Joins the `failed` periods between a success at `success_us` and an attempt at `next_us` into one silence, or into
+/// two if the clients were idle in one of the pauses.
+fn join_failures(failed: &[Range<u64>], success_us: Option<u64>, next_us: Option<u64>) -> Vec<Range<u64>> {
+    let (Some(first), Some(last)) = (failed.first(), failed.last()) else { return Vec::new() };
+    let whole = first.start..last.end;
+    let mut pauses: Vec<Range<u64>> = failed.windows(2).map(|pair| pair[0].end..pair[1].start).collect();
+    pauses.sort_by_key(|pause| pause.end - pause.start);
+    let Some(longest) = pauses.pop() else { return vec![whole] };
+
+    pauses.extend(success_us.map(|success_us| success_us..first.start));
+    pauses.extend(next_us.map(|next_us| last.end..next_us));
+    let usual_us = pauses.iter().map(|pause| pause.end - pause.start).max().unwrap_or(u64::MAX);
+    if longest.end - longest.start > usual_us.saturating_mul(IDLE_FACTOR).max(MIN_IDLE_US) {
+        vec![whole.start..longest.start, longest.end..whole.end]
+    } else {
+        vec![whole]
+    }
 }
 
 /// Adds the part of `silence` after the warm-up period to `longest`, if it is one of the longest.

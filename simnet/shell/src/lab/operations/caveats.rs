@@ -15,7 +15,7 @@ const MIN_DELAY_US: u64 = 50_000;
 const RATE_STEPS: [u64; 5] = [10, 25, 50, 75, 90];
 /// The number of nodes that a note names.
 const MAX_NAMED: usize = 3;
-/// A receiver is owed nothing if so many messages of one sender are skipped, without an owed one between them.
+/// A receiver is owed nothing if this many messages of one sender are skipped, without an owed one between them.
 const SKIPPED_IN_A_ROW: u32 = 3;
 
 /// The schedule that an experiment requests of each sender.
@@ -122,8 +122,9 @@ impl Idle {
                 return true;
             }
 
-            let ends_before_the_first = fault.until_us.is_some_and(|until_us| until_us <= self.before.end);
-            if ends_before_the_first && overlap_us(fault, &self.before) > MIN_DELAY_US {
+            let delay_us = overlap_us(fault, &self.before);
+            let resumed_after_us = self.before.end.checked_sub(fault.until_us.unwrap_or(u64::MAX));
+            if delay_us > MIN_DELAY_US && resumed_after_us.is_some_and(|us| us <= unusual_us + 2 * delay_us) {
                 return true;
             }
 
@@ -188,8 +189,17 @@ fn role_of(name: &str) -> &str {
 fn not_owed(recording: &Recording, names: &[Name]) -> Option<String> {
     let by_receiver = rows_by(&recording.log, |row| row.receiver.filter(|receiver| *receiver != row.node));
     let mut receivers = BTreeSet::from_iter(absent_peers(recording, names, &by_receiver));
+    let first_us = by_receiver.values().map(|rows| rows[0].start_us).min()?;
     for (receiver, rows) in &by_receiver {
         let name = &names[receiver.index()];
+        // A receiver that a fault has kept from subscribing has no rows of that time.
+        let absent_us = first_us..rows[0].start_us;
+        let mut ended =
+            recording.faults.iter().filter(|fault| fault.until_us.is_some_and(|us| us <= absent_us.end));
+        if ended.any(|fault| overlap_us(fault, &absent_us) > MIN_DELAY_US) {
+            receivers.insert(name);
+        }
+
         let mut skipped: BTreeMap<NodeId, u32> = BTreeMap::new();
         for row in rows {
             if row.status != Status::Skipped {
@@ -235,7 +245,7 @@ fn below_rate(
 ) -> Option<String> {
     let mut lowest_percent = 100;
     for (node, mut rows) in rows_by(&recording.log, |row| Some(row.node)) {
-        // A restarted sender begins its schedule anew.
+        // A restarted sender begins its schedule again.
         let name = Some(&names[node.index()]);
         if let Some(crash) =
             recording.faults.iter().find(|fault| fault.is_crash && fault.node.as_ref() == name)

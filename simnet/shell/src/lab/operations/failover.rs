@@ -105,9 +105,12 @@ impl Leaders {
                 let is_cause = if fault.until_us.is_some_and(|healed_us| healed_us <= successor.from_us) {
                     !keeps_role(hit, later, fault, successor.from_us) && !starts_us.contains_key(&key)
                 } else {
-                    // A node on no side still reaches the leader, so another fault is the likelier cause.
-                    let is_on_a_side = fault.sides().concat().contains(&&*successor.node);
-                    !side.contains(&&*successor.node) && (is_on_a_side || !starts_us.contains_key(&key))
+                    // If another fault has hit the leader too, the partition counts only if it left it in a minority.
+                    let sides = fault.sides();
+                    let is_outnumbered = sides
+                        .iter()
+                        .any(|other| other.contains(&&*successor.node) && other.len() > side.len());
+                    !side.contains(&&*successor.node) && (is_outnumbered || !starts_us.contains_key(&key))
                 };
                 if is_cause {
                     let start_us = starts_us.entry(key).or_insert(fault.from_us);

@@ -230,6 +230,7 @@ fn partition_gives_a_failover_only_if_it_cuts_off_the_leader() {
     assert_eq!(failovers(&terms, &[(minority, 10, Some(35))]), [(10, Some(40))]);
     assert_eq!(failovers(&terms, &[(minority, 10, Some(20))]), []);
     assert_eq!(failovers(&terms[..1], &[(minority, 10, None)]), []);
+    assert_eq!(failovers(&terms, &[("partition {a1} | {a2}", 10, None), ("a1", 30, None)]), [(30, Some(40))]);
     for healed_us in [None, Some(35)] {
         assert_eq!(failovers(&terms, &[(majority, 10, healed_us), ("a1", 30, None)]), [(30, Some(40))]);
     }
@@ -307,4 +308,35 @@ fn regular_bursts_are_one_steady_rate() {
 fn outage_and_slowdown_keep_their_edges() {
     let times_ms = (0..1_230).chain(1_570..4_110).chain((4_110..6_000).step_by(2));
     assert_eq!(rates(times_ms), [(0, 1_000), (1_230, 0), (1_570, 1_000), (4_110, 500)]);
+}
+
+#[test]
+fn fault_gets_a_note_only_if_it_delays_a_receiver_or_a_sender() {
+    // c1 publishes from 3 s on, and m1 subscribes at 5 s.
+    let mut log = Log::default();
+    let kind = log.kind("sample");
+    for at_ms in (3_000..8_000).step_by(20) {
+        log.now_us = 1_000 * at_ms;
+        for receiver in 1..=if at_ms < 5_000 { 1 } else { 2 } {
+            let row = log.start(kind, C1, Some(NodeId(receiver)));
+            log.set(row, Status::Ok);
+        }
+    }
+    let notes = |from_ms: u64, until_ms: u64| {
+        let until_us = Some(1_000 * until_ms);
+        let fault = FaultSpan {
+            what: String::new(),
+            node: None,
+            is_crash: false,
+            from_us: 1_000 * from_ms,
+            until_us,
+        };
+        let recording =
+            Recording { log: log.clone(), faults: vec![fault], end_us: 9_000_000, ..Recording::default() };
+        caveats(&recording, &locations().names, None, true).concat()
+    };
+
+    assert_eq!([notes(1_000, 1_100), notes(6_000, 7_000), notes(8_200, 8_900)], [""; 3]);
+    assert!(notes(0, 2_900).contains("no operation started at c1,"));
+    assert!(notes(0, 4_900).contains("no delivery was owed to m1,"));
 }

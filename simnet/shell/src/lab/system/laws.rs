@@ -200,8 +200,9 @@ fn idle_time_is_no_silence() {
     for workload in workloads() {
         // An unreported failure leaves its operation pending, so that its receiver is not idle.
         let losses = u64::from(workload.failure != Failure::Unreported);
-        for first in [54, 55] {
-            let workload = Workload { idle_before: 55, lost: first..first + losses, ..workload.clone() };
+        for (first, count) in [(54, 1), (55, 1), (54, 2)] {
+            let workload =
+                Workload { idle_before: 55, lost: first..first + count * losses, ..workload.clone() };
             let longest_us = workload.timeout_us().max(workload.latency_us);
             assert!(silence_us(&workload.measure().0) <= longest_us, "{workload:?}");
         }

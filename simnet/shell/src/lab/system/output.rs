@@ -44,7 +44,9 @@ pub(super) fn capture(command: &mut Command, log: &Path) -> io::Result<JoinSet<(
 pub(super) fn exit_pipe(readers: &mut JoinSet<()>) -> io::Result<io::PipeWriter> {
     let (mut reader, writer) = io::pipe()?;
     fcntl_setfd(&writer, FdFlags::empty())?;
-    readers.spawn_blocking(move || _ = io::copy(&mut reader, &mut io::sink()));
+    readers.spawn_blocking(move || {
+        let _ = io::copy(&mut reader, &mut io::sink());
+    });
     Ok(writer)
 }
 

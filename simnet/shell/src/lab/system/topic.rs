@@ -22,6 +22,31 @@ pub(super) struct Topic {
     publications: Vec<Publication>,
     receivers: BTreeMap<NodeId, Receiver>,
     has_subscription: bool,
+    successes: Overlap,
+    /// The same for successes and failures together.
+    results: Overlap,
+}
+
+/// Counts how many of the messages that nodes have reported are copies of what another node has reported.
+#[derive(Default)]
+struct Overlap {
+    is_reported: Vec<bool>,
+    copies: usize,
+    by_node: BTreeMap<NodeId, usize>,
+}
+
+impl Overlap {
+    fn add(&mut self, node: NodeId, number: usize) {
+        self.is_reported.resize(self.is_reported.len().max(number + 1), false);
+        self.copies += usize::from(std::mem::replace(&mut self.is_reported[number], true));
+        *self.by_node.entry(node).or_default() += 1;
+    }
+
+    /// In a fan-out, nearly all that the other receivers get are copies of what the busiest one gets.
+    fn is_small(&self) -> bool {
+        let of_others = self.by_node.values().sum::<usize>() - self.by_node.values().max().unwrap_or(&0);
+        self.copies * 100 < of_others * MAX_COPIES_PERCENT
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -179,14 +204,22 @@ impl Topic {
         let first = receiver.first_reported.entry(incarnation).or_insert(position);
         *first = position.min(*first);
 
-        let known = receiver.results.entry(number).or_insert(outcome);
-        if known.status != Status::Ok && outcome.status == Status::Ok {
-            *known = outcome;
+        let known = receiver.results.get(&number).map(|known| known.status);
+        if known.is_none() {
+            receiver.results.insert(number, outcome);
+            self.results.add(node, number);
+        }
+        if known != Some(Status::Ok) && outcome.status == Status::Ok {
+            receiver.results.insert(number, outcome);
+            self.successes.add(node, number);
         }
     }
 
     /// Returns the largest number of publications and deliveries that the topic may have.
     pub fn size(&self) -> usize {
+        if self.is_work_queue() {
+            return 2 * self.publications.len() + self.results.copies;
+        }
         self.publications.len() * (1 + self.receivers.len())
     }
 
@@ -208,12 +241,17 @@ impl Topic {
         let mut resolved = Resolved::default();
         if self.is_work_queue() {
             self.resolve_jobs(&mut resolved);
+            if history.first_fault_us.is_some() {
+                resolved.notes.insert(TAKEN_FOR_QUEUE);
+            }
         } else {
             for (&node, receiver) in self.receivers.iter().rev() {
                 self.resolve_receiver(node, receiver, history, &mut resolved);
             }
-            let has_first = self.receivers.values().any(|receiver| receiver.results.contains_key(&0));
-            if !self.has_subscription && !self.publications.is_empty() && !has_first {
+            let first_owed_us = resolved.deliveries.iter().map(|delivery| delivery.publication.at_us).min();
+            let has_unowed =
+                self.publications.iter().any(|message| message.at_us < first_owed_us.unwrap_or(u64::MAX));
+            if has_unowed && (!self.has_subscription || history.first_fault_us.is_some()) {
                 resolved.notes.insert(NOT_OWED);
             }
         }
@@ -222,20 +260,9 @@ impl Topic {
     }
 
     fn is_work_queue(&self) -> bool {
-        if self.has_subscription {
-            return false;
-        }
-        let mut is_delivered = vec![false; self.publications.len()];
-        let mut copies = 0;
-        for (&number, outcome) in self.receivers.values().flat_map(|receiver| &receiver.results) {
-            if outcome.status == Status::Ok && std::mem::replace(&mut is_delivered[number], true) {
-                copies += 1;
-            }
-        }
-        // In a fan-out, nearly all that the other receivers get are copies of what the busiest one gets.
-        let counts = self.receivers.values().map(|receiver| receiver.results.len());
-        let of_others = counts.clone().sum::<usize>() - counts.max().unwrap_or(0);
-        copies * 100 < of_others * MAX_COPIES_PERCENT
+        // A job that fails at one worker may go to another, so failures decide only if successes cannot.
+        let overlap = if self.successes.by_node.len() > 1 { &self.successes } else { &self.results };
+        !self.has_subscription && overlap.is_small()
     }
 
     /// Adds a delivery for each result, and one for each job without any, from the last to the first.

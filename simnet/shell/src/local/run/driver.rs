@@ -192,6 +192,10 @@ impl<'a> Driver<'a> {
             ));
         }
 
+        if !self.description.is_traced && self.changes.iter().any(|change| change.heals) {
+            self.notes.add(format!("topology.cuts {}", means::MAY_STALL));
+        }
+
         let mut actions = self.plan_faults();
         // Simultaneous actions happen in this order: planned faults, network changes that the world schedules
         // (such as Mininet link failures), then nodes joining.

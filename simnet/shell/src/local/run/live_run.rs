@@ -427,7 +427,10 @@ fn add_faults(
     }
 
     let mut events = Vec::new();
-    for Injection { event, step, .. } in injections {
+    for Injection { mut event, window_us, step, .. } in injections {
+        if !description.is_traced && event.kind != Kind::Crash {
+            event.at = *window_us.end();
+        }
         if let Some(step) = step {
             lateness.record_step(step, Duration::from_micros(event.at));
         }

@@ -7,6 +7,10 @@ use crate::local::wire::transport::TransportKind;
 use simnet_core::fault::{Fault, Late, Scheduled};
 use simnet_core::storage::DiskOutcome;
 
+/// The note on a cut whose effect no trace shows. It follows the name of the cut.
+pub(super) const MAY_STALL: &str =
+    "drops packets, so a TCP connection can stall for up to twice its duration, or break";
+
 /// How a fault is injected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Means {
@@ -60,10 +64,7 @@ pub(super) fn choose(
     if is_stream && let Some(transport) = transport {
         note_retransmission(planned, means, transport, notes);
     } else if transport.is_none() && is_cut(&scheduled.fault) && scheduled.lasts.is_some() {
-        notes.add(format!(
-            "{} drops packets, so a TCP connection can stall for up to twice its duration, or break",
-            planned.label()
-        ));
+        notes.add(format!("{} {MAY_STALL}", planned.label()));
     }
     means
 }

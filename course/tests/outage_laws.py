@@ -58,7 +58,7 @@ LABS = [
     Lab("pubsub", {**SAMPLES, "publishers": 1, "contract": "none", "way": "direct"}, timeout=SECOND // 10),
     Lab("multipaxos", {"clients": 3, "requests": 30}),
     Lab("shards", {"clients": 3, "transactions": 10}),
-    Lab("gossip", {}, restarts="", tolerates=("partition", "one_way", "slow"), timeout=5 * SECOND),
+    Lab("gossip", {}, restarts="", tolerates=("partition", "one_way", "slow")),
     Lab("replication", {"clients": 3, "operations": 20}, protocol="abd"),
 ]
 
@@ -150,9 +150,13 @@ class Laws(unittest.TestCase):
         successes = sorted(row.end for row in run.rows if row.outcome == "ok")
         for since, until in zip([0, *successes], [*successes, run.report["virtual_us"] + 1]):
             vain = [row for row in run.rows if row.outcome != "ok" and since < row.end < until]
-            if vain:
-                attempted = max(row.end for row in vain) - max(since, vain[0].start)
-                self.assertGreaterEqual(min(run.silence, run.times["gap_us"]), attempted, run)
+            began = ended = -2 * SECOND
+            for row in vain:
+                # A longer pause may be idle time, such as lab 15's wait before its final reads.
+                if row.start > ended + SECOND:
+                    began = max(since, row.start)
+                ended = max(ended, row.end)
+                self.assertGreaterEqual(min(run.silence, run.times["gap_us"]), ended - began, run)
         for since, until in run.times["silences_us"]:
             self.assertEqual([at for at in successes if since < at < until], [], run)
             for edge in (since, until):

@@ -10,6 +10,9 @@ An assignment is graded for these students, whose archives come from `cargo cour
     untouched    has written nothing
     caught-up    has missed the lab's earlier steps, and has taken their files as INSTRUCTORS.md describes
 
+In the first step that builds on another, a further student has written only that step. That report
+must name the earlier task.
+
 The script needs Python 3.11 and Linux namespaces.
 """
 
@@ -99,6 +102,29 @@ def reset_files(lab: Lab, parts: set[Part]) -> None:
         course("reset", f"{lab.directory}/{file}", directory=WORKSPACE)
 
 
+def catch_up(lab: Lab, step: set[Part]) -> None:
+    """Packs the files of a past step, and unpacks them in the workspace."""
+    archive = str(SCRATCH / "step.tar.gz")
+    files = sorted({file for table in tables_of(step) for file in table["files"]})
+    solved = solved_sources(lab, max(part.id for part in step))
+    run(shlex.join(["tar", "-czf", archive, *files]), solved).expect()
+    run(shlex.join(["tar", "-xmf", archive]), WORKSPACE / lab.directory).expect()
+
+
+def check_missed_week() -> None:
+    """Grades a correct second step of `term` without the first."""
+    lab = LABS["00"]
+    uploads = empty_path("uploads")
+    reset_files(lab, set(lab.parts))
+    copy_files(lab, select(["00:b-b"]), solved_sources(lab, "b"))
+    shutil.copytree(WORKSPACE / lab.directory, uploads / "missed" / lab.directory)
+
+    print(f"     00:b-b: {grade(uploads, '00:b-b')}")
+    page = SCRATCH / "results/00-b-b/students/missed/index.html"
+    if "blocked by an earlier task<br><code>Part A: " not in page.read_text(encoding="utf-8"):
+        raise Failure(f"{page} names no task of Part A")
+
+
 def submit(lab: Lab, selection: str, archive: Path) -> int:
     """Saves the workspace's archive, and returns the points that `submit` promises for it."""
     result = course("submit", selection, directory=WORKSPACE)
@@ -120,8 +146,9 @@ def check_assignment(selection: str, earlier_steps: list[set[Part]]) -> None:
     reset_files(lab, assigned)
     promised = {"untouched": submit(lab, selection, uploads / "untouched.zip")}
     if earlier_steps:
-        for step in [*earlier_steps, parts]:
-            copy_files(lab, step, solved_sources(lab, max(part.id for part in step)))
+        for step in earlier_steps:
+            catch_up(lab, step)
+        copy_files(lab, parts, solved_sources(lab, max(part.id for part in parts)))
         promised["caught-up"] = submit(lab, selection, uploads / "caught-up.zip")
     copy_files(lab, assigned, solved_sources(lab, lab.parts[-1].id))
     promised["finished"] = submit(lab, selection, uploads / "finished.zip")
@@ -130,9 +157,11 @@ def check_assignment(selection: str, earlier_steps: list[set[Part]]) -> None:
     print(f"     {selection}, of {points_of(parts)} points: {graded}")
     if graded != promised:
         raise Failure(f"`submit` gave {promised}, but `grade` gave {graded}")
-    for student, points in graded.items():
-        if (points == points_of(parts)) == (student == "untouched"):
-            raise Failure(f"the student `{student}` got {points} of {points_of(parts)} points")
+    tests = [test for table in tables_of(parts) for test in table["test"]]
+    expected = dict.fromkeys(graded, points_of(parts))
+    expected["untouched"] = sum(test["points"] for test in tests if test["starter"] == "green")
+    if graded != expected:
+        raise Failure(f"expected {expected}, got {graded}")
 
 
 def check_term(numbers: list[str], report: Report) -> None:
@@ -145,6 +174,8 @@ def check_term(numbers: list[str], report: Report) -> None:
         if number in numbers and not selection.endswith(":practical"):
             report.step(f"assignment {selection}", check_assignment, selection, earlier_steps[number])
             earlier_steps[number].append(select([selection]))
+            if selection == "00:b-b":
+                report.step("a missed week is named", check_missed_week)
 
 
 def check_labs(numbers: list[str], report: Report) -> None:

@@ -1,7 +1,9 @@
 //! Marks what the reported run of a failure prints.
 //!
-//! The test harness captures the output of all seeds, and of every run that shrinking tries. `cargo course` shows only
+//! A test's output has the prints of all seeds, and of every run that shrinking tries. `cargo course` shows only
 //! what lies between these markers.
+
+use std::io::{Write, stdout};
 
 /// The line before the output of a reported run.
 pub const BEGIN: &str = "──── prints of the failing run ────";
@@ -13,8 +15,14 @@ pub fn mark<T>(is_reported: bool, run: impl FnOnce() -> T) -> T {
     if !is_reported {
         return run();
     }
-    eprintln!("{BEGIN}");
+    print_marker(BEGIN);
     let result = run();
-    eprintln!("{END}");
+    print_marker(END);
     result
+}
+
+fn print_marker(marker: &str) {
+    // Stdout holds back an unfinished line, which would otherwise appear on the wrong side of the marker.
+    let _ = stdout().flush();
+    eprintln!("{marker}");
 }

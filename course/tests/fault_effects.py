@@ -14,7 +14,7 @@ import sys
 import tempfile
 import unittest
 from pathlib import Path
-from typing import Any
+from typing import Any, Dict
 
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target") / "debug"
@@ -23,7 +23,8 @@ ONE_OF_EACH = {"proposers": 1, "acceptors": 1, "learners": 0, "values": ["red"]}
 THREE_ACCEPTORS = {**ONE_OF_EACH, "acceptors": 3}
 TO_A1 = {"from": ["p1"], "to": ["a1"]}
 
-Json = dict[str, Any]
+# `.ci/deep old-python` runs this file on Python 3.8.
+Json = Dict[str, Any]
 
 
 class Effects(unittest.TestCase):

@@ -31,6 +31,7 @@ pub fn check(linter: &mut Linter, folders: &[Folder]) -> Result<()> {
         check_dependencies(linter, part, &framework, &workspace_packages)?;
     }
 
+    let all_folders = lab::folders(workspace)?;
     for folder in folders {
         if !members.contains(&folder.name.as_str()) {
             let found = format!("members without \"{}\"", folder.name);
@@ -46,7 +47,7 @@ pub fn check(linter: &mut Linter, folders: &[Folder]) -> Result<()> {
         if workspace_packages.contains("simtest") {
             allowed.insert("simtest".to_owned());
         }
-        let earlier_labs = folders.iter().filter(|other| other.number < folder.number);
+        let earlier_labs = all_folders.iter().filter(|other| other.number < folder.number);
         allowed.extend(earlier_labs.map(Folder::package));
         check_dependencies(linter, &folder.name, &allowed, &workspace_packages)?;
         check_names(linter, folder)?;

@@ -53,11 +53,7 @@ fn part_d_two_programs_and_every_sample() {
     );
     let (output, status) = publisher.finish();
     expect_status("the publisher exits successfully", 0, status, &output);
-    expect(
-        "the publisher's last line is its summary",
-        Some("published 200 samples and END"),
-        output.last().map(String::as_str),
-    );
+    expect_line("the publisher prints its summary", "published 200 samples and END", &output);
 }
 
 #[test]
@@ -98,10 +94,12 @@ fn part_d_the_local_world_hears_every_sample() {
     let args = ["run", "--on", "local", "--experiment", experiment, "--seed", "3", "--json"];
     let (output, status) = program::start(&args).finish();
     expect_status("a run in which nothing is missed succeeds", 0, status, &output);
-    let report: serde_json::Value = output
-        .last()
-        .and_then(|line| serde_json::from_str(line).ok())
-        .expect("the last line is a JSON report");
+
+    // The output includes the warnings on stderr, which may arrive before or after the report on stdout.
+    let mut values = output.iter().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok());
+    let Some(report) = values.find(|value| value.get("outcome").is_some()) else {
+        panic!("rule broken: the run prints its report\n  expected: a line of JSON\n  got: {output:?}");
+    };
     let outcome = &report["outcome"];
     let counts = |received: Option<u64>, missed: Option<u64>| {
         text(format!("received {received:?}, missed {missed:?}"))

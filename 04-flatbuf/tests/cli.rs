@@ -144,20 +144,20 @@ fn subscription_during_shutdown_loses_no_messages() {
 const PING: &[u8] = b"\x04\x09\x04PING\x00\x0ahi";
 const PONG: &[u8] = b"\x04\x07\x04PONGhi";
 
-/// Reads from `stream` until the bytes `wanted` have arrived.
+/// Reads from `stream` until the bytes `wanted` have arrived, and leaves what follows them for the next call.
 fn read_until(stream: &mut TcpStream, wanted: &[u8]) {
     stream.set_read_timeout(Some(TIMEOUT)).expect("could not set a read timeout");
     let mut received = Vec::new();
-    while !received.windows(wanted.len()).any(|part| part == wanted) {
-        let mut chunk = [0; 1024];
-        let read = stream.read(&mut chunk).unwrap_or_default();
+    while !received.ends_with(wanted) {
+        let mut byte = [0];
+        let read = stream.read(&mut byte).unwrap_or_default();
         expect_that(
             "the expected bytes arrive before the connection ends",
             &wanted.escape_ascii().to_string(),
             read > 0,
             received.escape_ascii().to_string(),
         );
-        received.extend(&chunk[..read]);
+        received.extend(byte);
     }
 }
 
@@ -165,10 +165,13 @@ fn read_until(stream: &mut TcpStream, wanted: &[u8]) {
 fn publisher_answers_heartbeats_and_keeps_sending() {
     let (publisher, address) = publisher("3", "5", "DATA");
     let mut peer = TcpStream::connect(&address).expect("the socket should be listening");
-    let hello = [raw_peer::greeting(), raw_peer::ready("SUB"), PING.to_vec(), raw_peer::frame(&[1])];
+    let hello = [raw_peer::greeting(), raw_peer::ready("SUB"), PING.to_vec()];
     peer.write_all(&hello.concat()).expect("could not write to the connection");
     read_until(&mut peer, PONG);
-    peer.write_all(PING).expect("could not write to the connection");
+
+    // The publisher starts at the subscription, so it cannot finish before the second PING has been sent.
+    let subscription = raw_peer::frame(&[1]);
+    peer.write_all(&[&subscription, PING].concat()).expect("could not write to the connection");
     read_until(&mut peer, b"END");
     drop(peer);
     expect_success(publisher);

@@ -50,8 +50,9 @@ pub async fn shut_down<T: Send + 'static>(
                 bar.set_position(sent);
                 updates += 1;
                 if updates == UPDATES_BEFORE_NOTICE {
+                    // Tests ignore a line with these first three words, because it depends on the machine's load.
                     bar.suspend(|| warn(format_args!(
-                        "{name}: waiting for the server to acknowledge and persist all lines (--settle); press Ctrl-C to stop, and leave the rest on disk"
+                        "still waiting for {name} to acknowledge and persist all lines (--settle); press Ctrl-C to stop, and leave the rest on disk"
                     )));
                 }
             }

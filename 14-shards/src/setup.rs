@@ -18,6 +18,7 @@ use crate::workload::{Change, Program, Workload};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::delay::Micros;
+use simnet::lab::operations::Cadence;
 use simnet::lab::{Bounds, Latencies, Outputs, Progress, Setup, facts, in_range};
 use simnet::text::plural;
 use simnet::trace::Name;
@@ -492,6 +493,11 @@ impl Setup for Roles {
             summary.insert("moves".into(), moves.into());
         }
         summary
+    }
+
+    fn requested_cadence(&self) -> Option<Cadence> {
+        let load = self.load?;
+        Some(Cadence::new(load.writes().into(), Micros(load.interval().as_micros() as u64)))
     }
 
     fn clients(&self) -> Vec<NodeId> {

@@ -61,6 +61,19 @@ fn measured_commit_rate_is_that_of_the_clients() {
 }
 
 #[test]
+fn only_a_load_below_its_rate_is_noted() {
+    let roles = "roles = { clients = 1, movers = 1, collectors = 1, load = { rate = 10, seconds = 2 } }";
+    let healthy = simulate(PROGRAM, &format!("{roles}{FIVE_MS}"));
+    assert!(healthy.notes.is_empty(), "{:?}", healthy.notes);
+
+    // The pause stretches the 2 s of the load to about 5 s.
+    let pause = "faults = [{ fault = 'pause', node = 'c1', at = '1s', duration = '3s' }]";
+    let paused = simulate(PROGRAM, &format!("{pause}\n{roles}{FIVE_MS}"));
+    let expected = "the workload ran at less than 50% of its requested rate, which is once every 100ms";
+    assert!(paused.notes.iter().any(|note| note == expected), "{:?}", paused.notes);
+}
+
+#[test]
 fn operations_add_up_under_faults() {
     let program = env!("CARGO_BIN_EXE_shards");
     let roles = "limit = '1m'\nroles = { clients = 3, transactions = 10 }";

@@ -31,8 +31,8 @@ pub struct Failure {
     pub unwritten: Option<String>,
     /// The location of the first panic, such as `07-paxos/src/acceptor.rs:42`. Workspace files are preferred.
     pub place: Option<String>,
-    /// Whether the output contains a space-time diagram. This is detected by the `page:` line, which gives
-    /// the path of the run's HTML page.
+    /// Whether a campaign, and not `simtest`, has drawn a space-time diagram. This is detected by the `page:` line
+    /// among the violation's details, which gives the path of the run's HTML page.
     pub drawn: bool,
     /// The test's output, without the lines that the test harness adds.
     pub text: String,

@@ -58,8 +58,10 @@ impl Violation {
         let replay = report.iter().find_map(|line| line.strip_prefix("  replay: "));
 
         let mut run = Vec::new();
-        if failure.drawn {
-            let lines = failure.text.lines().skip(report.len());
+        // A campaign names its page above the diagram. `simtest` names only its trace there, and its page below.
+        if failure.drawn || failure.shortest_trace().is_some() {
+            let lines =
+                failure.text.lines().skip(report.len()).take_while(|line| !line.starts_with("page: "));
             run.extend(lines.filter(|line| !line.starts_with("After you change your code")).take(MAX_LINES));
         }
         let omitted_lines = run.iter().filter_map(|line| omitted_at(line)).fold(0, usize::saturating_add);
@@ -139,6 +141,22 @@ rule broken: one leader
             omitted_lines: 0,
         };
         assert_eq!(Violation::read(output), Some(expected));
+    }
+
+    #[test]
+    fn report_of_simtest_has_a_run() {
+        let output = "\
+rule broken: no acknowledged value is lost
+  seed: 1 (tried 2 of 5)
+  trace: target/failures/x/drawn.jsonl
+  logs and history: target/failures/x
+
+  ms  n0
+   1  o
+
+page: target/failures/x/failure.html
+";
+        assert_eq!(Violation::read(output).unwrap().run, "  ms  n0\n   1  o");
     }
 
     #[test]

@@ -174,17 +174,22 @@ class Result:
         print(f"     `{self.command}` needs Part {task['part']} of lab {task['lab']}, and says so")
 
 
-def run(command: str, directory: Path = WORKSPACE) -> Result:
-    """Runs a command without a shell. In a starter, Cargo uses the starter's own `target/`."""
+def environment_in(directory: Path) -> dict[str, str]:
+    """Returns the environment for a command. In a starter, Cargo uses the starter's own `target/`."""
     environment = dict(os.environ)
     if directory != ROOT:
         environment.pop("CARGO_TARGET_DIR", None)
         environment.pop("COURSE_ROOT", None)
+    return environment
+
+
+def run(command: str, directory: Path = WORKSPACE) -> Result:
+    """Runs a command without a shell."""
     try:
         done = subprocess.run(
             shlex.split(command),
             cwd=directory,
-            env=environment,
+            env=environment_in(directory),
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,

@@ -1,8 +1,10 @@
 #!/usr/bin/python3
-"""Runs `cargo course grade` on the real labs, and compares each score with the points in `lab.toml`.
+"""Runs these commands on the real labs, and compares each score with the points in `lab.toml`.
 
-    real_grading.py labs [LAB…]     the reference solution of each lab, in a shuffled order
-    real_grading.py term [LAB…]     each assignment of the path `term`
+    real_grading.py labs [LAB…]         `grade` for the reference solution of each lab, in a shuffled order
+    real_grading.py term [LAB…]         `submit` and `grade` for each assignment of the path `term`
+    real_grading.py interview [LAB…]    `interview` for each reference solution
+    real_grading.py untouched [LAB…]    `test`, `score`, `watch` and `submit` in an untouched starter
 
 An assignment is graded for these students, whose archives come from `cargo course submit`:
 
@@ -25,9 +27,24 @@ import shlex
 import shutil
 import sys
 from pathlib import Path
+from subprocess import PIPE, STDOUT, Popen
 from typing import Any
 
-from finished_paths import LABS, PATHS, ROOT, CoursePath, Failure, Lab, Part, Report, Result, run, select
+from finished_paths import (
+    LABS,
+    PATHS,
+    ROOT,
+    TIMEOUT_S,
+    CoursePath,
+    Failure,
+    Lab,
+    Part,
+    Report,
+    Result,
+    environment_in,
+    run,
+    select,
+)
 
 SCRATCH = ROOT / "target" / "real-grading"
 # All students use one workspace in turn, so that they share its builds.
@@ -60,6 +77,12 @@ def points_of(parts: set[Part]) -> int:
     return sum(test["points"] for table in tables_of(parts) for test in table["test"])
 
 
+def starter_points_of(parts: set[Part]) -> int:
+    """Returns the points of the tests of `parts` that pass in a starter."""
+    tests = [test for table in tables_of(parts) for test in table["test"]]
+    return sum(test["points"] for test in tests if test["starter"] == "green")
+
+
 def solved_sources(lab: Lab, last_part: str) -> Path:
     """Returns a directory of `lab` in which the parts up to `last_part` are solved."""
     kept = SCRATCH / "solved" / f"{lab.number}-{last_part}"
@@ -79,14 +102,32 @@ def grade(uploads: Path, selection: str) -> dict[str, int]:
     return {student["student"]: student["points"] for student in students}
 
 
-def check_reference(lab: Lab) -> None:
-    """Grades the reference solution as a student's upload."""
+def upload_reference(lab: Lab) -> Path:
+    """Returns a directory of uploads whose only student, `reference`, has the reference solution."""
     uploads = empty_path("uploads")
     shutil.copytree(solved_sources(lab, lab.parts[-1].id), uploads / "reference" / lab.directory)
+    return uploads
 
-    points = grade(uploads, lab.number)
+
+def check_reference(lab: Lab) -> None:
+    """Grades the reference solution as a student's upload."""
+    points = grade(upload_reference(lab), lab.number)
     if points != {"reference": points_of(set(lab.parts))}:
         raise Failure(f"got {points}")
+
+
+def check_sheet(lab: Lab) -> None:
+    """Checks that the sheet of the reference solution has questions, and names no failing test."""
+    sheets = empty_path(f"sheets/{lab.number}")
+    course("interview", upload_reference(lab), "--out", sheets)
+
+    [file] = sheets.rglob("sheet.json")
+    sheet = json.loads(file.read_text(encoding="utf-8"))
+    print(f"     lab {lab.number}: {len(sheet['questions'])} questions, with the remarks {sheet['remarks']}")
+    if sheet["failing_test"]:
+        raise Failure(f"the sheet asks about a failing test: {sheet['failing_test']}")
+    if not sheet["questions"]:
+        raise Failure("the sheet has no question")
 
 
 def copy_files(lab: Lab, parts: set[Part], source: Path) -> None:
@@ -157,11 +198,61 @@ def check_assignment(selection: str, earlier_steps: list[set[Part]]) -> None:
     print(f"     {selection}, of {points_of(parts)} points: {graded}")
     if graded != promised:
         raise Failure(f"`submit` gave {promised}, but `grade` gave {graded}")
-    tests = [test for table in tables_of(parts) for test in table["test"]]
     expected = dict.fromkeys(graded, points_of(parts))
-    expected["untouched"] = sum(test["points"] for test in tests if test["starter"] == "green")
+    expected["untouched"] = starter_points_of(parts)
     if graded != expected:
         raise Failure(f"expected {expected}, got {graded}")
+
+
+def first_screen(lab: Lab) -> str:
+    """Runs `watch`, skips the primer's chapters, and returns the output through the lab's first screen."""
+    command = ["timeout", str(TIMEOUT_S), "cargo", "course", "watch", lab.number]
+    screen = ""
+    with Popen(
+        command,
+        cwd=WORKSPACE,
+        env=environment_in(WORKSPACE),
+        stdin=PIPE,
+        stdout=PIPE,
+        stderr=STDOUT,
+        text=True,
+    ) as watch:
+        assert watch.stdin and watch.stdout
+        for line in watch.stdout:
+            screen += line
+            if "s: skip this chapter" in line:
+                print("s", file=watch.stdin, flush=True)
+            elif "q: quit" in line:
+                break
+        watch.communicate("q\n")
+    Result(shlex.join(command), watch.returncode, screen).expect("q: quit")
+    return screen
+
+
+def check_untouched(lab: Lab) -> None:
+    """Checks that `watch` names the README, and that `test`, `score` and `submit` give the right points."""
+    screen = first_screen(lab)
+    if f"read {lab.directory}/README.md" not in screen:
+        raise Failure(f"`watch` does not name the README:\n{screen}")
+
+    earned = starter_points_of(set(lab.parts))
+    score = f"{earned}/{points_of(set(lab.parts))}"
+    cargo_test = f"cargo test -p lab-{lab.directory[3:]} --test 'part_*' --no-fail-fast"
+    for line in (f"cargo course test {lab.number}", f"{cargo_test} 2>&1 | cargo course score {lab.number}"):
+        result = run(shlex.join(["sh", "-c", line]), WORKSPACE)
+        if result.status != 1 or score not in result.output.split():
+            raise result.failure(f"status 1 and the score {score}")
+
+    promised = submit(lab, lab.number, SCRATCH / "untouched.zip")
+    if promised != earned:
+        raise Failure(f"`submit` gave {promised} points, expected {earned}")
+
+
+def check_starter(numbers: list[str], report: Report) -> None:
+    """Checks a student's commands for these labs, in a starter of the whole course."""
+    course("starter", empty_path(WORKSPACE.name))
+    for number in numbers:
+        report.step(f"an untouched lab {number}", check_untouched, LABS[number])
 
 
 def check_term(numbers: list[str], report: Report) -> None:
@@ -186,9 +277,21 @@ def check_labs(numbers: list[str], report: Report) -> None:
         report.step(f"lab {number} gets {points_of(set(lab.parts))} points", check_reference, lab)
 
 
+def check_interviews(numbers: list[str], report: Report) -> None:
+    """Checks the sheets for the reference solutions of these labs."""
+    random.Random(SHUFFLE_SEED).shuffle(numbers)
+    for number in numbers:
+        report.step(f"lab {number} gets a sheet", check_sheet, LABS[number])
+
+
 def main() -> None:
     """Runs the check that the command line names."""
-    checks = {"labs": check_labs, "term": check_term}
+    checks = {
+        "labs": check_labs,
+        "term": check_term,
+        "interview": check_interviews,
+        "untouched": check_starter,
+    }
     numbers = sys.argv[2:] or sorted(LABS)
     if len(sys.argv) < 2 or sys.argv[1] not in checks or not set(numbers) <= set(LABS):
         print(__doc__, file=sys.stderr)

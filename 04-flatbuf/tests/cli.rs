@@ -169,7 +169,7 @@ fn publisher_answers_heartbeats_and_keeps_sending() {
     peer.write_all(&hello.concat()).expect("could not write to the connection");
     read_until(&mut peer, PONG);
 
-    // The publisher starts at the subscription, so it cannot finish before the second PING has been sent.
+    // The publisher waits for the subscription, so it cannot exit before the second PING has been sent.
     let subscription = raw_peer::frame(&[1]);
     peer.write_all(&[&subscription, PING].concat()).expect("could not write to the connection");
     read_until(&mut peer, b"END");

@@ -15,7 +15,7 @@ use tokio::time::interval;
 /// How often the progress is updated.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 /// After this many updates, a message explains the wait, even if no progress bar is visible.
-const UPDATES_BEFORE_NOTICE: u32 = 10;
+const UPDATES_BEFORE_NOTICE: u32 = 20;
 
 /// Returns exit status 0 if `complete` is true, and 1 otherwise.
 pub fn status_of(complete: bool) -> ExitCode {
@@ -50,7 +50,7 @@ pub async fn shut_down<T: Send + 'static>(
                 bar.set_position(sent);
                 updates += 1;
                 if updates == UPDATES_BEFORE_NOTICE {
-                    // Tests ignore a line with these first three words, because it depends on the machine's load.
+                    // Tests ignore lines that start with `still waiting for`, which a busy machine can cause.
                     bar.suspend(|| warn(format_args!(
                         "still waiting for {name} to acknowledge and persist all lines (--settle); press Ctrl-C to stop, and leave the rest on disk"
                     )));

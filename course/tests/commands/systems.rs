@@ -243,7 +243,7 @@ fn resumed_study_keeps_the_files_and_points_of_each_row() {
 #[test]
 fn run_with_a_fault_prints_its_outage_without_the_final_wait() {
     // The second message is lost. Its publisher exits at once, and the run lasts 2 s more. The subscription has
-    // its own time, because the tool may read its line after those of the publisher.
+    // a timestamp in µs, because the tool may read its line after those of the publisher.
     let receiver = server(
         "s",
         "echo @subscribe m $(date +%s)000000; touch up; until [ -e sent ]; do sleep 0.01; done; echo @ok m 1; sleep 600",

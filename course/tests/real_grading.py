@@ -52,6 +52,8 @@ WORKSPACE = SCRATCH / "workspace"
 TERM = next(table for table in PATHS["path"] if table["name"] == "term")
 # The seed for the order of the labs, on which no score may depend.
 SHUFFLE_SEED = 1
+# The fewest questions that docs/teaching/exams.md promises for a sheet.
+MIN_QUESTIONS = 3
 
 
 def course(*arguments: str | Path, directory: Path = ROOT) -> Result:
@@ -117,7 +119,7 @@ def check_reference(lab: Lab) -> None:
 
 
 def check_sheet(lab: Lab) -> None:
-    """Checks that the sheet of the reference solution has questions, and names no failing test."""
+    """Checks that the sheet of the reference solution has enough questions, and names no failing test."""
     sheets = empty_path(f"sheets/{lab.number}")
     course("interview", upload_reference(lab), "--out", sheets)
 
@@ -126,8 +128,8 @@ def check_sheet(lab: Lab) -> None:
     print(f"     lab {lab.number}: {len(sheet['questions'])} questions, with the remarks {sheet['remarks']}")
     if sheet["failing_test"]:
         raise Failure(f"the sheet asks about a failing test: {sheet['failing_test']}")
-    if not sheet["questions"]:
-        raise Failure("the sheet has no question")
+    if len(sheet["questions"]) < MIN_QUESTIONS:
+        raise Failure(f"expected at least {MIN_QUESTIONS} questions, got {len(sheet['questions'])}")
 
 
 def copy_files(lab: Lab, parts: set[Part], source: Path) -> None:

@@ -10,6 +10,7 @@ from __future__ import annotations
 import argparse
 import asyncio
 import json
+import os
 import shutil
 import subprocess
 import sys
@@ -66,7 +67,7 @@ async def measure_here(name: str, workload: str, programs: Path) -> Figures:
 
 
 def measure_in_namespaces(name: str, workload: str, programs: Path) -> Figures:
-    unshare = ["unshare", "--map-root-user", "--net", "--pid", "--kill-child"]
+    unshare = ["unshare", *(["--map-root-user"] if os.getuid() else []), "--net", "--pid", "--kill-child"]
     script = [sys.executable, "-B", __file__, name, "--programs", str(programs), "--inside", workload]
     result = subprocess.run(unshare + script, stdout=subprocess.PIPE)
     if result.returncode != 0:

@@ -168,8 +168,8 @@ fn in_network_namespace(name: &str, packages: &[&str], test: impl FnOnce()) {
         };
     }
     let script = "ip link set lo up && exec \"$@\"";
-    let done = Command::new("unshare")
-        .args(["--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"])
+    let done = simnet::test_kit::unshare()
+        .args(["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"])
         .args(["sh", "-c", script, "sh"])
         .arg(std::env::current_exe().expect("locate the test executable"))
         .args(["--exact", name, "--include-ignored", "--nocapture"])

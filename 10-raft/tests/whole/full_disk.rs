@@ -25,8 +25,8 @@ const RESERVE_BYTES: u64 = 1 << 20;
 /// subcommand `command`.
 fn with_small_disks(name: &str, command: &'static str, test: fn(&mut Cluster)) {
     if std::env::var_os(IN_NAMESPACE).is_none() {
-        let mut again = Command::new("unshare");
-        again.args(["--map-root-user", "--mount"]).arg(std::env::current_exe().expect("the test has a path"));
+        let mut again = simnet::test_kit::unshare();
+        again.args(["--mount"]).arg(std::env::current_exe().expect("the test has a path"));
         let output = again
             .args(["--exact", &format!("full_disk::{name}"), "--ignored"])
             .env(IN_NAMESPACE, "1")

@@ -301,18 +301,8 @@ fn joiner_is_refused_if_the_cluster_cannot_reach_it() {
                 echo "refused with $?" >&2
         done
     "#;
-    let mut command = Command::new("unshare");
-    command.args([
-        "--map-root-user",
-        "--net",
-        "--mount",
-        "--pid",
-        "--fork",
-        "--kill-child",
-        "sh",
-        "-c",
-        script,
-    ]);
+    let mut command = simnet::test_kit::unshare();
+    command.args(["--net", "--mount", "--pid", "--fork", "--kill-child", "sh", "-c", script]);
     let mut machines = running(Program::start(command.arg(env!("CARGO_BIN_EXE_channels"))));
 
     // On the contact's machine, the first port is closed, and the second one belongs to another cluster.

@@ -7,7 +7,6 @@ use serde_json::Value;
 use simnet::test_kit::Program;
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 fn store(directory: &Path, groups: u32) -> Store {
     Store::new(
@@ -235,9 +234,9 @@ fn full_disks_refuse_writes_but_allow_reads_and_deletions() {
     let directory = tempfile::tempdir().unwrap();
     let mut store = store(directory.path(), 1);
     let up = store.command("up");
-    let mut in_namespace = Command::new("unshare");
+    let mut in_namespace = simnet::test_kit::unshare();
     let mount = r#"for m in g1m1 g1m2 g1m3; do mkdir -p "$0/$m"; mount -t tmpfs -o size=16m tmpfs "$0/$m"; done; exec "$@""#;
-    in_namespace.args(["--map-root-user", "--mount", "sh", "-ec", mount]).arg(store.data());
+    in_namespace.args(["--mount", "sh", "-ec", mount]).arg(store.data());
     in_namespace.arg(up.get_program()).args(up.get_args());
     store.start_with(in_namespace);
     let value = "v".repeat(20_000);

@@ -175,7 +175,8 @@ pub fn kazoo_client() -> Command {
 /// Returns the command that runs `kazoo_overload.py` in namespaces of its own, with its data in `directory`.
 pub fn kazoo_overload(directory: &Path) -> Command {
     let mut command = Command::new("timeout");
-    command.args(["--signal=KILL", "240", "unshare", "--map-root-user", "--net", "--pid", "--kill-child"]);
+    command.args(["--signal=KILL", "240", "unshare"]).args(simnet::test_kit::unshare().get_args());
+    command.args(["--net", "--pid", "--kill-child"]);
     command.arg(python()).arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/coordination/kazoo_overload.py"));
     command.arg(raft()).current_dir(directory);
     command
@@ -249,9 +250,9 @@ pub fn kazoo(service: Service, files: &[&str]) -> KazooResults {
         Service::Server => (Command::new(&python), "1", port.to_string()),
         Service::Ensemble => {
             // The suite needs about 30 consecutive ports, which a new network namespace guarantees.
-            let mut command = Command::new("unshare");
+            let mut command = simnet::test_kit::unshare();
             let script = "ip link set lo up && exec \"$@\"";
-            command.args(["--map-root-user", "--net", "sh", "-c", script, "sh"]).arg(&python);
+            command.args(["--net", "sh", "-c", script, "sh"]).arg(&python);
             command.env("RAFT", raft());
             (command, "3", "20000".to_string())
         }

@@ -94,8 +94,8 @@ impl Identity {
 
         let unusable = || format!("cannot use {} as a data directory", dir.display());
         fs::create_dir_all(dir).with_context(unusable)?;
-        let mut names = fs::read_dir(dir).with_context(unusable)?.flatten().map(|entry| entry.file_name());
-        if let Some(name) = names.find(|name| name != UNFINISHED_FILE && name != "lost+found") {
+        let names = fs::read_dir(dir).with_context(unusable)?.flatten().map(|entry| entry.file_name());
+        if let Some(name) = names.filter(|name| name != UNFINISHED_FILE && name != "lost+found").min() {
             bail!(
                 "{} contains `{}` but no {FILE}, so `pubsub up` did not create it; next: pass an empty directory as --data",
                 dir.display(),

@@ -25,12 +25,12 @@ pub fn failures_dir(lab: &str) -> PathBuf {
     target_dir(&executable).unwrap_or(Path::new("target")).join("failures").join(lab)
 }
 
-/// Returns Cargo's target directory, if `executable` is in one.
+/// Returns Cargo's target or build directory, if `executable` is in one.
 fn target_dir(executable: &Path) -> Option<&Path> {
     for directory in executable.ancestors() {
         // Cargo has a lock file in `target/<profile>`. It tags `target` only if it has created that directory itself,
         // which it has not in a starter or on a mounted volume.
-        if directory.join(".cargo-lock").exists() {
+        if [".cargo-lock", ".cargo-build-lock"].iter().any(|lock| directory.join(lock).exists()) {
             return directory.parent();
         }
         if directory.join("CACHEDIR.TAG").exists() {

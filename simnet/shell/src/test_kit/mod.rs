@@ -5,6 +5,7 @@
 //! | a child process and its output | [`Program`], or [`ChildGuard`](crate::ChildGuard) if it reads no output |
 //! | ports for a server | [`reserve_ports`], or [`reserve_ip`] if the ports are fixed |
 //! | a program of another package | [`cargo_build`] |
+//! | Linux namespaces | [`unshare`] |
 //! | a limit for a wait | [`TIMEOUT`], which [`Program`], [`wait_for`] and [`run_locally`] apply |
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "real processes run in real time")]
@@ -59,6 +60,17 @@ pub fn run_locally(run: &mut Command, experiment: &str) -> Output {
 
     run.args(["--on", "local", "--experiment"]).arg(file.path());
     run.output().unwrap_or_else(|error| panic!("could not start {run:?}: {error}"))
+}
+
+/// Returns the command `unshare`, whose program will be root. Root itself gets no user namespace, in which it would lose
+/// access to the files of other users, such as a checkout in a private home directory.
+pub fn unshare() -> Command {
+    let mut command = Command::new("unshare");
+    #[cfg(unix)]
+    if !rustix::process::geteuid().is_root() {
+        command.arg("--map-root-user");
+    }
+    command
 }
 
 /// Runs `cargo build` with `arguments`, such as `["-p", "lab-raft"]`, and returns the path of the program.

@@ -15,7 +15,8 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::sys::ptrace;
 use nix::unistd::Pid;
-use rustix::fs::{FileType, OFlags, Stat, fcntl_getfl, fstat, makedev};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::fs::{FileType, Mode, OFlags, Stat, fcntl_getfl, fstat, makedev, open};
 use rustix::io::ioctl_fionbio;
 use std::io::{ErrorKind, PipeReader, Read};
 
@@ -35,6 +36,17 @@ pub(super) fn file_id(stat: &Stat) -> FileId {
 /// Returns the status of the file that is open as `fd` in a thread.
 pub(super) fn stat_fd(tid: Pid, fd: u64) -> Option<Stat> {
     rustix::fs::stat(format!("/proc/{tid}/fd/{}", fd as i32)).ok()
+}
+
+/// Whether `fd` is an empty pipe that has no writer left.
+fn is_exhausted_pipe(tid: Pid, fd: u64) -> bool {
+    if stat_fd(tid, fd).is_none_or(|stat| FileType::from_raw_mode(stat.st_mode) != FileType::Fifo) {
+        return false;
+    }
+    let flags = OFlags::RDONLY | OFlags::NONBLOCK | OFlags::CLOEXEC;
+    let Ok(pipe) = open(format!("/proc/{tid}/fd/{}", fd as i32), flags, Mode::empty()) else { return false };
+    let mut polled = [PollFd::new(&pipe, PollFlags::IN)];
+    poll(&mut polled, Some(&Timespec::default())).is_ok() && polled[0].revents() == PollFlags::HUP
 }
 
 /// The tracer's ends of the program's standard streams.
@@ -166,6 +178,15 @@ impl Tracer {
             }
             FileKind::Stdin | FileKind::Channel => self.attempt(call, Timeout::None),
         }
+    }
+
+    /// Handles `splice` and `tee`. An attempt would never report the end of their input pipe, because the kernel checks
+    /// for an interrupt first.
+    pub(super) fn splice(&mut self, call: &Call) -> Result<Next> {
+        if is_exhausted_pipe(call.tid, call.args()[0]) {
+            return Ok(Next::Return(0));
+        }
+        self.attempt(call, Timeout::None)
     }
 
     /// Lets the kernel attempt a call, and parks the thread if the call would block.

@@ -72,8 +72,9 @@ intercept! { |tracer, call, args|
     SYS_select => tracer.attempt(call, Timeout::Pointer(4, Unit::Micros)),
     SYS_pselect6 => tracer.attempt(call, Timeout::Pointer(4, Unit::Nanos)),
     SYS_wait4 | SYS_waitid | SYS_pause | SYS_rt_sigsuspend | SYS_accept | SYS_accept4
-    | SYS_recvfrom | SYS_recvmsg | SYS_recvmmsg | SYS_sendto | SYS_sendmsg | SYS_sendmmsg | SYS_splice
-    | SYS_sendfile | SYS_tee => tracer.attempt(call, Timeout::None),
+    | SYS_recvfrom | SYS_recvmsg | SYS_recvmmsg | SYS_sendto | SYS_sendmsg | SYS_sendmmsg
+    | SYS_sendfile => tracer.attempt(call, Timeout::None),
+    SYS_splice | SYS_tee => tracer.splice(call),
     SYS_flock | SYS_semop => tracer.lock(call, Timeout::None),
     SYS_semtimedop => tracer.lock(call, Timeout::Pointer(3, Unit::Nanos)),
     SYS_fcntl => match args[1] as i32 {

@@ -6,7 +6,9 @@ use nix::libc::user_regs_struct;
 use nix::sys::ptrace;
 use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
 use nix::unistd::Pid;
-use std::io::{IoSlice, IoSliceMut};
+use std::fs::File;
+use std::io::{self, IoSlice, IoSliceMut};
+use std::os::unix::fs::FileExt;
 
 /// A system call at which a thread is stopped, with the registers as the thread set them.
 #[derive(Clone, Copy)]
@@ -52,18 +54,40 @@ pub(super) fn error(errno: Errno) -> i64 {
 pub(super) fn read_bytes(tid: Pid, address: u64, length: usize) -> Result<Vec<u8>> {
     let mut bytes = vec![0; length];
     let remote = [RemoteIoVec { base: address as usize, len: length }];
-    if process_vm_readv(tid, &mut [IoSliceMut::new(&mut bytes)], &remote)? < length {
-        return Err(Errno::EFAULT.into());
-    }
+    let read = process_vm_readv(tid, &mut [IoSliceMut::new(&mut bytes)], &remote);
+    finish_access(tid, read, length, |memory| memory.read_exact_at(&mut bytes, address))?;
     Ok(bytes)
 }
 
 pub(super) fn write_bytes(tid: Pid, address: u64, bytes: &[u8]) -> Result<()> {
     let remote = [RemoteIoVec { base: address as usize, len: bytes.len() }];
-    if process_vm_writev(tid, &[IoSlice::new(bytes)], &remote)? < bytes.len() {
-        return Err(Errno::EFAULT.into());
+    let written = process_vm_writev(tid, &[IoSlice::new(bytes)], &remote);
+    finish_access(tid, written, bytes.len(), |memory| memory.write_all_at(bytes, address))
+}
+
+/// Checks that a `process_vm_*` call has `transferred` all `length` bytes. Some containers allow ptrace but forbid these
+/// calls, and then `fallback` repeats the access through the slower `/proc/PID/mem`.
+fn finish_access(
+    tid: Pid,
+    transferred: nix::Result<usize>,
+    length: usize,
+    fallback: impl FnOnce(File) -> io::Result<()>,
+) -> Result<()> {
+    match transferred {
+        Ok(transferred) if transferred == length => Ok(()),
+        Ok(_) => Err(Errno::EFAULT.into()),
+        Err(Errno::EPERM | Errno::ENOSYS) => {
+            let memory = File::options().read(true).write(true).open(format!("/proc/{tid}/mem"));
+            let Err(error) = memory.and_then(fallback) else { return Ok(()) };
+            match error.raw_os_error().map(Errno::from_raw) {
+                Some(Errno::EIO | Errno::EINVAL) => Err(Errno::EFAULT.into()),
+                // The file of a thread that has been killed is missing or empty.
+                Some(Errno::ENOENT) | None => Err(Errno::ESRCH.into()),
+                Some(errno) => Err(errno.into()),
+            }
+        }
+        Err(errno) => Err(errno.into()),
     }
-    Ok(())
 }
 
 /// Reads a structure of `N` 64-bit fields.

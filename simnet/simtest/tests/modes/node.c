@@ -88,7 +88,8 @@ int main(int count, char **values) {
     CHECK(count > 1);
     arguments = values;
 #ifndef run
-    if (strcmp(values[1], "forbid ptrace") == 0) execute_without_ptrace(values + 2);
+    if (strcmp(values[1], "forbid ptrace") == 0) execute_without(SYS_ptrace, SYS_ptrace, values + 2);
+    if (strcmp(values[1], "forbid process_vm") == 0) execute_without(SYS_process_vm_readv, SYS_process_vm_writev, values + 2);
 #endif
     fprintf(stderr, "scenario: %s\n", values[1]);
 #ifndef run

@@ -134,6 +134,8 @@ static void test_processes(void) {
     close(channel[1]);
     for (long length; (length = read(channel[0], block, sizeof block)) > 0;) total += length;
     CHECK(total == 1000000 && wait(&status) > 0 && status == 0);
+    // The `cat` of uutils reads the end of a pipe in this way.
+    CHECK(syscall(SYS_splice, channel[0], NULL, 1, NULL, 1, 0) == 0);
 }
 
 static void *contend(void *index) {
@@ -229,15 +231,16 @@ static uint64_t run(const char *scenario) {
     return behave(scenario);
 }
 
-// Executes a command in which ptrace fails, as it does in some containers.
-static void execute_without_ptrace(char **command) {
+// Executes a command in which two system calls fail, as it does in some containers.
+static void execute_without(int first, int second, char **command) {
     struct sock_filter filter[] = {
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, 0),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_ptrace, 0, 1),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, first, 1, 0),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, second, 0, 1),
         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EPERM),
         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
     };
     CHECK(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0);
-    CHECK(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &(struct sock_fprog){4, filter}) == 0);
+    CHECK(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &(struct sock_fprog){5, filter}) == 0);
     CHECK(execv(command[0], command) == 0);
 }

@@ -74,6 +74,9 @@ fn spinning_is_limited_across_steps() {
 /// Such a program would hold up an untraced probe for the whole `--step-timeout`.
 #[test]
 fn a_silent_program_does_not_delay_the_choice_of_the_mode() {
+    // Where tracing is forbidden, this fails the test, which would otherwise wait for that timeout.
+    Test::new("traced", "correct").valid_report();
+
     let test = Test::with_command(Command::new(SIMTEST), "auto", Path::new("sleep")).args(["100000"]);
     let text = test.args(["--step-timeout", "100000"]).exits_with(1);
     assert!(text.contains("mode: traced") && text.contains("has not read from stdin yet"), "{text}");
@@ -176,4 +179,14 @@ fn real_time_is_the_fallback_where_ptrace_is_forbidden() {
     let text = without_ptrace("deterministic").exits_with(254);
     assert!(text.contains("did not answer the first line") && text.contains("scenario: correct"), "{text}");
     assert_eq!(Test::new("auto", "correct").valid_report()["mode"], "traced");
+}
+
+/// Docker 20.10 forbids these calls by default.
+#[test]
+fn tracing_works_without_process_vm_calls() {
+    let mut command = Command::new(&*NODE);
+    command.args(["forbid process_vm", SIMTEST]);
+    let restricted = Test::with_command(command, "traced", &NODE).args(["getrandom"]).valid_report();
+
+    assert_eq!(restricted["trace_hash"], Test::new("traced", "getrandom").valid_report()["trace_hash"]);
 }

@@ -233,6 +233,8 @@ impl<'a> Shell<'a> {
         let mut command = Command::new("bash");
         command.args(["-eu", option, "pipefail", "-c", script]).current_dir(&self.spec.directory);
         command.stdin(Stdio::null()).envs(&self.variables).env("TERM", "dumb").env("NO_COLOR", "1");
+        // A missing command or variable is recognized by bash's English message.
+        command.env("LANGUAGE", "C");
         for variable in OWN_VARIABLES {
             command.env_remove(variable);
         }

@@ -119,7 +119,7 @@ fn add_crash(stream: &mut VecDeque<Pending>) {
 }
 
 /// Creates the `crash` event that follows `last`, because a killed process cannot record its own crash.
-fn crash_after(last: &Event) -> Event {
+pub(crate) fn crash_after(last: &Event) -> Event {
     let why = Some("the process ended".to_string());
     Event { why, ..event(last.at, Kind::Crash, last.node.clone()) }
 }

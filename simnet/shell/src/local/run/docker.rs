@@ -13,7 +13,7 @@
 //! Podman also works if its `podman-docker` package provides the `docker` command. Its JSON output has
 //! different fields; see `subnets` and `is_rootless`.
 
-use super::external;
+use super::external::{self, Batch};
 use super::run_folder::is_abandoned;
 use super::world::{Cuts, Host, Run, World};
 use serde_json::Value;
@@ -34,6 +34,8 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 const LABEL: &str = "simnet.run";
 /// The number of attempts to create the network, because another run may claim the subnet first.
 const NETWORK_ATTEMPTS: u32 = 5;
+/// The named pipe in each container from which `ip` reads its commands.
+const ROUTES_PIPE: &str = "/simnet-routes";
 /// The advice that ends an error if Docker is unavailable.
 const ALTERNATIVE: &str = "or run on another world, such as `--on local`";
 
@@ -120,24 +122,41 @@ impl Docker {
             if routes.is_empty() || self.down.contains(&sender) {
                 continue;
             }
-            let mut exec = vec!["exec", "--interactive", "--user", "0", self.container(sender)];
+            let mut exec = vec!["exec", "--user", "0", self.container(sender)];
             exec.extend(self.loader.iter().map(String::as_str));
-            exec.extend([path_argument(self.ip.as_ref().ok_or(ErrorKind::Unsupported)?)?, "-batch", "-"]);
+            exec.extend([
+                path_argument(self.ip.as_ref().ok_or(ErrorKind::Unsupported)?)?,
+                "-batch",
+                ROUTES_PIPE,
+            ]);
             let mut command = Command::new("docker");
             command.args(exec);
             senders.push(sender);
-            batches.push((command, routes));
+            batches.push(Batch { command, pipe: self.routes_pipe(self.container(sender)), input: routes });
         }
 
         // Starting a command in a container can take longer than an election, but all links must change at once.
-        let outputs = external::outputs_at_once(batches, "link show lo\n", COMMAND_TIMEOUT)?;
+        let outputs = external::outputs_at_once(batches, COMMAND_TIMEOUT)?;
         for (sender, output) in senders.into_iter().zip(outputs) {
-            if output.status.success() || container_exists(Err(command_error(&output.stderr)))? {
+            if output.status.success() || self.has_succeeded(sender, Err(command_error(&output.stderr)))? {
                 self.blackholed.retain(|(from, _)| *from != sender);
                 self.blackholed.extend(wanted.iter().filter(|(from, _)| *from == sender));
             }
         }
         Ok(())
+    }
+
+    /// Returns the path of a container's [`ROUTES_PIPE`] on the host.
+    fn routes_pipe(&self, container: &str) -> PathBuf {
+        self.folder.clone().unwrap_or_default().join(format!("{container}.routes"))
+    }
+
+    /// Interprets the `answer` to a command for the container of `node`. A failure is no error if that container is gone,
+    /// because the driver reports such a node.
+    fn has_succeeded(&self, node: NodeId, answer: io::Result<String>) -> io::Result<bool> {
+        let Err(error) = answer else { return Ok(true) };
+        let existing = docker_command(&["ps", "--all", "--format", "{{.Names}}"])?;
+        if existing.lines().any(|name| name == self.container(node)) { Err(error) } else { Ok(false) }
     }
 
     fn container(&self, node: NodeId) -> &str {
@@ -212,6 +231,7 @@ impl World for Docker {
     fn open(&mut self, run: &Run<'_>) -> io::Result<Vec<Host>> {
         let program = Program::of_this_process()?;
         self.loader = program.loader();
+        ensure_engine()?;
         let info = docker_command(&["info", "--format", "{{json .}}"])?;
         // Ignore errors, because a concurrent run may be removing the same abandoned containers.
         let _ = remove_abandoned();
@@ -244,6 +264,9 @@ impl World for Docker {
             let address = Ipv4Addr::from(address);
             let own = ["--name", &container, "--hostname", node, "--ip", &address.to_string(), image.trim()];
             let mut prefix = shared.clone();
+            let pipe = self.routes_pipe(&container);
+            external::create_pipe(&pipe)?;
+            prefix.push(format!("--mount=type=bind,src={},dst={ROUTES_PIPE}", path_argument(&pipe)?).into());
             prefix.extend(own.map(Into::into));
             prefix.extend(self.loader.iter().map(Into::into));
             self.nodes.push((container, address));
@@ -291,7 +314,7 @@ impl World for Docker {
                 continue;
             }
             let answer = docker_command(&["network", "disconnect", &self.network, self.container(node)]);
-            if container_exists(answer)? {
+            if self.has_succeeded(node, answer)? {
                 self.disconnected.push(node);
             }
         }
@@ -385,12 +408,14 @@ fn is_rootless(answer: &str) -> bool {
         || answer["host"]["security"]["rootless"] == Value::Bool(true)
 }
 
-/// Returns whether a `docker` command found its container. The driver reports a node that has lost its container.
-fn container_exists(answer: io::Result<String>) -> io::Result<bool> {
-    match answer {
-        Ok(_) => Ok(true),
-        Err(error) if error.to_string().to_lowercase().contains("no such container") => Ok(false),
-        Err(error) => Err(error),
+/// Fails unless this user can reach an engine. Only the exit status decides, because the message differs between versions.
+fn ensure_engine() -> io::Result<()> {
+    match docker_command(&["version"]) {
+        Err(error) if error.kind() == ErrorKind::Other => Err(Error::other(format!(
+            "cannot connect to the Docker engine ({error}); next: start it (`sudo systemctl start docker`), \
+             or join its group (`sudo usermod -aG docker $USER`) and log in again, {ALTERNATIVE}"
+        ))),
+        answer => answer.map(drop),
     }
 }
 
@@ -402,7 +427,7 @@ fn docker_command(arguments: &[&str]) -> io::Result<String> {
     let Output { status, stdout, stderr } = output.map_err(|error| {
         let why = match error.kind() {
             ErrorKind::NotFound => format!(
-                "`docker` was not found; next: install Docker Engine (Debian: apt install docker.io), {ALTERNATIVE}"
+                "`docker` was not found; next: install Docker Engine (Debian: sudo apt install docker.io), {ALTERNATIVE}"
             ),
             ErrorKind::TimedOut => format!("`docker {}` timed out after {COMMAND_TIMEOUT:?}", arguments.join(" ")),
             _ => format!("could not start docker: {error}"),
@@ -421,14 +446,6 @@ fn command_error(stderr: &[u8]) -> Error {
     // Skip Podman's notice that it emulates the Docker CLI.
     let is_reason = |line: &&str| !line.trim().is_empty() && !line.starts_with("Emulate Docker CLI");
     let message = message.lines().find(is_reason).unwrap_or("the command failed without an error message");
-
-    let connection_errors =
-        ["Cannot connect to the Docker daemon", "permission denied", "error during connect"];
-    if connection_errors.iter().any(|pattern| message.contains(pattern)) {
-        return Error::other(format!(
-            "cannot connect to the Docker engine ({message}); next: start it (`sudo systemctl start docker`) and check your permissions, {ALTERNATIVE}"
-        ));
-    }
     Error::other(format!("docker: {message}"))
 }
 

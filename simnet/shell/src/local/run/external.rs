@@ -2,7 +2,9 @@
 
 use super::world::kill;
 use simnet_core::report::wall_clock;
-use std::io::{self, ErrorKind, Read, Write};
+use std::fs::File;
+use std::io::{self, ErrorKind, Write};
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::mpsc;
 use std::thread;
@@ -54,34 +56,49 @@ pub(super) fn output(
     Err(reason.into())
 }
 
-/// Runs commands that execute the lines of their stdin, and gives each its input only once all have answered `greeting`.
+/// A command that reads its `input` (at most a few kilobytes) from the named pipe `pipe`.
+pub(super) struct Batch {
+    pub command: Command,
+    pub pipe: PathBuf,
+    pub input: String,
+}
+
+/// Creates a named pipe that every user can read.
+pub(super) fn create_pipe(path: &Path) -> io::Result<()> {
+    let output = Command::new("mkfifo").args(["-m", "644"]).arg(path).output()?;
+    if !output.status.success() {
+        return Err(io::Error::other(String::from_utf8_lossy(&output.stderr).trim()));
+    }
+    Ok(())
+}
+
+/// Starts the commands, and gives each its input only once all have opened their pipes or exited. Unlike a printed
+/// reply, that does not depend on when a command flushes its output.
 ///
 /// # Errors
 /// Kills the commands and fails with [`ErrorKind::TimedOut`] after `timeout`.
-pub(super) fn outputs_at_once(
-    commands: Vec<(Command, String)>,
-    greeting: &str,
-    timeout: Duration,
-) -> io::Result<Vec<Output>> {
+pub(super) fn outputs_at_once(mut batches: Vec<Batch>, timeout: Duration) -> io::Result<Vec<Output>> {
     let mut children = Vec::new();
-    for (mut command, input) in commands {
-        detach(&mut command);
-        let mut child = command.spawn()?;
-        write_input(&mut child, greeting);
-        children.push((child, input));
+    for batch in &mut batches {
+        detach(&mut batch.command);
+        children.push(batch.command.spawn()?);
     }
 
-    let processes: Vec<u32> = children.iter().map(|(child, _)| child.id()).collect();
+    let processes: Vec<u32> = children.iter().map(Child::id).collect();
     let (sender, finished) = mpsc::channel();
     thread::Builder::new().spawn(move || {
-        for stdout in children.iter_mut().filter_map(|(child, _)| child.stdout.as_mut()) {
-            // A command that has failed reports that through its status.
-            let _ = stdout.read_exact(&mut [0]);
+        let pipes: Vec<Option<File>> = children
+            .iter_mut()
+            .zip(&batches)
+            .map(|(child, batch)| await_reader(child, &batch.pipe))
+            .collect();
+        for (pipe, batch) in pipes.into_iter().zip(&batches) {
+            if let Some(mut pipe) = pipe {
+                // A command that has failed reports that through its status.
+                let _ = pipe.write_all(batch.input.as_bytes());
+            }
         }
-        for (child, input) in &mut children {
-            write_input(child, input);
-        }
-        sender.send(children.into_iter().map(|(child, _)| child.wait_with_output()).collect())
+        sender.send(children.into_iter().map(Child::wait_with_output).collect())
     })?;
 
     finished.recv_timeout(timeout).unwrap_or_else(|_| {
@@ -90,6 +107,22 @@ pub(super) fn outputs_at_once(
         }
         Err(ErrorKind::TimedOut.into())
     })
+}
+
+/// Opens `pipe` for writing as soon as it has a reader. Returns `None` if `child` exits first.
+fn await_reader(child: &mut Child, pipe: &Path) -> Option<File> {
+    let mut options = File::options();
+    options.write(true);
+    // With this flag, opening fails until there is a reader.
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::custom_flags(&mut options, rustix::fs::OFlags::NONBLOCK.bits() as i32);
+    while let Ok(None) = child.try_wait() {
+        if let Ok(file) = options.open(pipe) {
+            return Some(file);
+        }
+        thread::park_timeout(Duration::from_millis(1));
+    }
+    None
 }
 
 fn write_input(child: &mut Child, input: &str) {
@@ -109,6 +142,25 @@ mod tests {
         let mut command = Command::new("sh");
         command.args(["-c", script]);
         command
+    }
+
+    #[test]
+    fn silent_commands_get_their_input_once_all_have_started() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut batches = Vec::new();
+        for (name, script) in [("a", "cat a started"), ("b", "exit 3"), ("c", "echo c >started; cat c")] {
+            let pipe = directory.path().join(name);
+            create_pipe(&pipe).unwrap();
+            let mut command = shell(script);
+            command.current_dir(&directory);
+            batches.push(Batch { command, pipe, input: format!("for {name} ") });
+        }
+
+        let outputs = outputs_at_once(batches, LONG).unwrap();
+
+        assert_eq!(outputs[0].stdout, b"for a c\n");
+        assert_eq!(outputs[1].status.code(), Some(3));
+        assert_eq!(outputs[2].stdout, b"for c ");
     }
 
     #[test]

@@ -64,7 +64,9 @@ mod tests {
             let mut interrupt = Interrupt::listen().unwrap();
             assert_eq!(interrupt.exit_during(|| 7), 7);
             kill_process(getpid(), Signal::TERM).unwrap();
-            return interrupt.exit_during(|| thread::park_timeout(std::time::Duration::from_secs(60)));
+            let (_sender, never) = std::sync::mpsc::channel::<()>();
+            let _ = interrupt.exit_during(|| never.recv_timeout(std::time::Duration::from_secs(60)));
+            return;
         }
         let mut child = process::Command::new(std::env::current_exe().unwrap());
         let output =

@@ -61,6 +61,7 @@ use super::{silent_links, stalls};
 use crate::local::process::child::Signals;
 use crate::local::process::engine::header;
 use crate::local::process::node::{Options, WireReport};
+use crate::local::record::merge::crash_after;
 use crate::local::record::recording::collect;
 use crate::local::record::replay::{Replay, Replayed};
 use crate::local::wire::fault_injector::WireFaults;
@@ -491,6 +492,7 @@ fn insert(trace: &mut Trace, mut fault_events: Vec<Event>) {
         let mut from = 0;
         let mut event = fault_event;
         if event.kind == Kind::Crash {
+            add_final_crash(events, &event);
             // Merging placed the crash at the node's last event, so move it to the actual time of the kill.
             let Some(position) = crash_at(events, &event) else { continue };
             from = position;
@@ -504,6 +506,16 @@ fn insert(trace: &mut Trace, mut fault_events: Vec<Event>) {
     }
     for (event, seq) in trace.events.iter_mut().zip(0..) {
         event.seq = seq;
+    }
+}
+
+/// Adds the crash that merging cannot infer: that of a node which was restarted after `kill`, but has recorded nothing
+/// more before the end of the run.
+fn add_final_crash(events: &mut Vec<Event>, kill: &Event) {
+    let Some(position) = events.iter().rposition(|event| event.node == kill.node) else { return };
+    let last = &events[position];
+    if last.kind != Kind::Crash && last.at <= kill.at {
+        events.insert(position + 1, crash_after(last));
     }
 }
 
@@ -589,7 +601,7 @@ mod tests {
             event(20, Kind::Crash, a),
             event(15, Kind::Partition, None),
             event(40, Kind::Crash, a),
-            // Node b was killed before this incarnation had recorded any event.
+            // The run has ended before the next incarnation of b recorded any event.
             event(41, Kind::Crash, b),
         ];
         insert(&mut trace, fault_events);
@@ -604,6 +616,7 @@ mod tests {
             (5, 20, Kind::Crash),
             (6, 30, Kind::Restart),
             (7, 40, Kind::Crash),
+            (8, 41, Kind::Crash),
         ];
         assert_eq!(collected, expected);
     }

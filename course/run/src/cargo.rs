@@ -1,5 +1,8 @@
 //! Invokes Cargo, and collects the executables and diagnostics that it produces.
 
+pub mod layout;
+pub mod stale;
+
 use crate::lab::Lab;
 use crate::{limits, running};
 use anyhow::{Context, Result, bail, ensure};
@@ -15,7 +18,7 @@ use std::process::{Command, Stdio};
 pub struct Build<'a> {
     /// The root directory of the workspace to build.
     pub root: &'a Path,
-    /// The target directory, or `None` for the workspace's default.
+    /// The directory for all of the build, or `None` for those that the user has configured.
     pub target: Option<&'a Path>,
     /// Whether to stream Cargo's progress and the compiler's diagnostics to stderr.
     pub verbose: bool,
@@ -69,6 +72,12 @@ pub fn program() -> OsString {
 }
 
 impl Build<'_> {
+    /// Returns the command for a build, without arguments. That build replaces what is [`stale`].
+    pub fn command(&self) -> Command {
+        stale::invalidate(self.root, self.target);
+        layout::command(self.root, self.target)
+    }
+
     /// Runs Cargo. `arguments` must start with `build` or `test --no-run`.
     pub fn run(&self, arguments: &[&str]) -> Result<Built> {
         self.run_with(arguments, &[])
@@ -105,11 +114,8 @@ impl Build<'_> {
     fn run_with(&self, arguments: &[&str], variables: &[(&str, &Path)]) -> Result<Built> {
         let color = self.verbose && terminal::use_color(&stderr());
         let format = if color { "json-diagnostic-rendered-ansi" } else { "json" };
-        let mut cargo = Command::new(program());
-        cargo.current_dir(self.root).args(arguments).arg(format!("--message-format={format}"));
-        if let Some(target) = self.target {
-            cargo.env("CARGO_TARGET_DIR", target);
-        }
+        let mut cargo = self.command();
+        cargo.args(arguments).arg(format!("--message-format={format}"));
         cargo.envs(variables.iter().copied());
         let mut cargo_stderr = tempfile::tempfile()?;
         if !self.verbose {

@@ -18,7 +18,7 @@ pub mod spacetime;
 pub mod study;
 pub mod subject;
 #[cfg(unix)]
-mod sudo;
+pub mod sudo;
 pub mod sweep;
 pub mod workspace;
 

@@ -3,13 +3,13 @@
 //! after cloning does not have to compile the full tool and its dependencies. A starter invokes the full tool
 //! directly.
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use clap::Parser;
 use course_run::run::{self, Args, Request};
 use course_run::workspace::Workspace;
 use course_run::{cargo, ended, subject};
 use std::env;
-use std::path::Path;
+use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 
 /// The only command that this binary handles itself.
@@ -42,7 +42,7 @@ fn single_run() -> Option<Result<u8>> {
 
 /// Builds and runs the `course` package through Cargo, forwarding this process's arguments.
 fn run_full_tool() -> Result<u8> {
-    let manifest = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name("Cargo.toml");
+    let manifest = full_tool_manifest()?;
     let program = format!("course{}", env::consts::EXE_SUFFIX);
     // Show Cargo's progress only for the first build. After that, it would add two lines to every command.
     let is_built = env::current_exe()?.with_file_name(program).exists();
@@ -54,6 +54,18 @@ fn run_full_tool() -> Result<u8> {
     command.arg("--manifest-path").arg(manifest);
     command.arg("--").args(env::args_os().skip(1));
     exec_or_wait(&mut command).context("cannot start `cargo`; next: install Rust from https://rustup.rs")
+}
+
+/// Finds the manifest of the `course` package at run time, because the checkout may have moved since it was built.
+fn full_tool_manifest() -> Result<PathBuf> {
+    // `cargo run` sets this variable.
+    let package = env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from);
+    for start in [package, env::current_exe().ok(), env::current_dir().ok()].into_iter().flatten() {
+        if let Some(root) = start.ancestors().find(|root| root.join("course/run/Cargo.toml").is_file()) {
+            return Ok(root.join("course/Cargo.toml"));
+        }
+    }
+    bail!("cannot find the course's checkout; next: cd to it, and run `cargo course`")
 }
 
 /// Replaces this process with `command`, so that signals reach it directly.

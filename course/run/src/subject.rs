@@ -1,5 +1,6 @@
 //! The **subject** of an experiment: a lab, or a system file whose nodes are arbitrary commands.
 
+use crate::cargo::layout::{self, Layout};
 use crate::lab::{self, Lab};
 use crate::program::{self, Profile};
 use crate::workspace::Workspace;
@@ -74,8 +75,8 @@ pub fn find(workspace: &Workspace, argument: &str, profile: Profile) -> Result<B
 
 /// Returns the directory of the programs that Cargo has built with `profile`.
 pub fn built_programs(workspace: &Workspace, profile: Profile) -> PathBuf {
-    let target = env::var_os("CARGO_TARGET_DIR").and_then(|target| std::path::absolute(target).ok());
-    target.unwrap_or(workspace.target()).join(if profile == Profile::Release { "release" } else { "debug" })
+    let subdirectory = if profile == Profile::Release { layout::RELEASE } else { layout::DEV };
+    Layout::of(&workspace.root, None).target.join(subdirectory)
 }
 
 impl Subject for Lab {

@@ -1,4 +1,4 @@
-//! Gives the files of a run under `sudo` to the invoking user, so that a run without `sudo` can replace them.
+//! Gives the files of a command under `sudo` to the invoking user, so that a command without `sudo` can replace them.
 
 use std::os::unix::fs::{MetadataExt, lchown};
 use std::path::{Path, PathBuf, absolute};
@@ -16,9 +16,8 @@ pub struct Outputs {
 impl Outputs {
     /// Returns the outputs of a command that writes `files` and into the directory `runs`, or `None` without `sudo`.
     pub fn under_sudo<'a>(runs: &Path, files: impl Iterator<Item = &'a Path>) -> Option<Self> {
-        let user = env::var("SUDO_UID").ok()?.parse().ok()?;
-        let group = env::var("SUDO_GID").ok()?.parse().ok()?;
-        let mut outputs = Outputs { user, group, paths: vec![first_created(runs)] };
+        let mut outputs = Outputs::empty()?;
+        outputs.paths.push(first_created(runs));
 
         // Ctrl-C runs no destructor, so the directories that every run needs change their owner at once.
         let _ = fs::create_dir_all(runs.join(".locks"));
@@ -31,6 +30,27 @@ impl Outputs {
             }
         }
         Some(outputs)
+    }
+
+    /// Returns the outputs of a command that writes into `directories`, or `None` without `sudo`. A directory that
+    /// belongs to somebody else, such as /tmp, is left as it is.
+    pub fn in_directories(directories: &[&Path]) -> Option<Self> {
+        let mut outputs = Outputs::empty()?;
+        for directory in directories.iter().filter_map(|directory| absolute(directory).ok()) {
+            // The parent counts too, because an interrupted command leaves its new directory to root.
+            let mut with_parent = directory.ancestors().take(2).filter_map(|path| path.metadata().ok());
+            let is_users = with_parent.any(|metadata| metadata.uid() == outputs.user);
+            if is_users || !directory.exists() {
+                outputs.paths.push(first_created(&directory));
+            }
+        }
+        Some(outputs)
+    }
+
+    fn empty() -> Option<Self> {
+        let user = env::var("SUDO_UID").ok()?.parse().ok()?;
+        let group = env::var("SUDO_GID").ok()?.parse().ok()?;
+        Some(Outputs { user, group, paths: Vec::new() })
     }
 
     /// Changes the owner of root's files at and below `path`. It does not follow links.

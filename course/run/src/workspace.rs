@@ -89,7 +89,8 @@ impl Workspace {
         Some(("COURSE_COMMIT", String::from_utf8(output.stdout).ok()?.trim().to_owned()))
     }
 
-    /// Returns the directory for the tool's generated files, which git ignores.
+    /// Returns the directory for the tool's generated files, which git ignores. Cargo may build
+    /// [elsewhere](crate::cargo::layout::Layout).
     pub fn target(&self) -> PathBuf {
         self.root.join("target")
     }

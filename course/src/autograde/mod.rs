@@ -29,7 +29,6 @@ use partial_build::{Compile, CompileError, Files};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
-use std::process::Command;
 use std::time::Duration;
 
 /// The arguments of `autograde`.
@@ -304,9 +303,10 @@ impl<'a> Checkout<'a> {
 impl Compile for Checkout<'_> {
     fn compile(&self, sources: &Files, _: bool) -> Result<Vec<CompileError>> {
         self.write(sources)?;
-        let output = Command::new(cargo::program())
-            .current_dir(&self.workspace.root)
-            .envs(self.target.iter().map(|target| ("CARGO_TARGET_DIR", target)))
+        let build =
+            cargo::Build { root: &self.workspace.root, target: self.target.as_deref(), verbose: false };
+        let output = build
+            .command()
             .args(["test", "--no-run", "--quiet", "--message-format=json", "--package", &self.lab.package()])
             .args(self.lab.test_files().into_iter().flat_map(|file| ["--test", file]))
             .output()

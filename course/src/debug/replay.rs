@@ -7,6 +7,7 @@ use crate::testing::failure::{Failure, Sections};
 use crate::testing::graded::{Report, TestRun, Verdict};
 use crate::testing::screen::{self, Room};
 use anyhow::{Context, Result, bail};
+use course_run::cargo::layout::Layout;
 use course_run::lab::{self, Lab, Test};
 use course_run::picture::{self, Size};
 use course_run::workspace::{Workspace, files};
@@ -319,7 +320,8 @@ fn rerun_test(args: &Args, workspace: &Workspace, name: &str) -> Result<u8> {
     let mut status = u8::from(verdict != Verdict::Passed);
     // The seed passes, so also replay the schedule that was saved when it failed.
     if let (Verdict::Passed, Some(seed)) = (&verdict, args.seed)
-        && let saved = workspace.target().join("failures").join(lab.file(&format!("{name}-{seed}.txt")))
+        && let failures = Layout::of(&workspace.root, None).build.join("failures")
+        && let saved = failures.join(lab.file(&format!("{name}-{seed}.txt")))
         && saved.is_file()
     {
         let trace = trace_path(workspace, &lab, &format!("{name}-{seed}-schedule"))?;

@@ -11,6 +11,7 @@ use crate::testing::graded::TestRun;
 use crate::testing::libtest::Ended;
 use crate::testing::test::table_cell;
 use anyhow::{Context, Result, bail};
+use course_run::cargo::stale;
 use course_run::lab::{self, Lab, Test};
 use course_run::show;
 use course_run::workspace::Workspace;
@@ -64,6 +65,13 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         Some(selection) => vec![selection],
         None => labs_in(&results, workspace)?,
     };
+
+    let stale_packages = stale::invalidate(&workspace.root, None);
+    if selections.iter().any(|selection| stale_packages.contains(&selection.lab.package())) {
+        simnet::text::warn(
+            "warning: these tests may have been compiled in another directory; next: repeat the command, which rebuilds them",
+        );
+    }
 
     let mut has_all_points = true;
     for selection in &selections {

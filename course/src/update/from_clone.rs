@@ -163,7 +163,7 @@ fn ensure_nothing_is_taken_back(new: &NewStarter, existing: &Workspace) -> Resul
 
 /// Fails if git shows that the `existing` workspace already has a later starter than `clone`.
 fn ensure_not_older(clone: &Workspace, existing: &Workspace) -> Result<()> {
-    let Some(commit) = git(clone, &["log", "-1", "--format=%H", "--", given::FOLDER]) else { return Ok(()) };
+    let Some(commit) = git(clone, &["rev-list", "-1", "HEAD", "--", given::FOLDER]) else { return Ok(()) };
     if git(existing, &["merge-base", "--is-ancestor", &commit, "HEAD"]).is_none() {
         return Ok(());
     }
@@ -182,7 +182,9 @@ fn ensure_not_older(clone: &Workspace, existing: &Workspace) -> Result<()> {
 /// There are none unless both are git repositories.
 fn git_commands(clone: &Workspace, existing: &Workspace, missing: &MissingEdits) -> Vec<String> {
     let Some(commit) = git(clone, &["rev-parse", "--short=12", "HEAD"]) else { return Vec::new() };
-    let Some(status) = git(existing, &["status", "--porcelain"]) else { return Vec::new() };
+    let Some(status) = git(existing, &["status", "--porcelain", "--untracked-files=normal"]) else {
+        return Vec::new();
+    };
     let source = quoted(&clone.root);
 
     let mut commands = Vec::new();

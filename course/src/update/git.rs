@@ -1,7 +1,18 @@
-//! Queries the git repository of a workspace.
+//! Runs git, and queries the repository of a workspace.
 
 use course_run::workspace::Workspace;
 use std::process::Command;
+
+/// Returns a git command for files outside any repository. Its result does not depend on the user's language or
+/// settings, such as `core.autocrlf`.
+pub fn with_defaults() -> Command {
+    let mut git = Command::new("git");
+    git.env("LC_ALL", "C").env("GIT_CONFIG_NOSYSTEM", "1");
+    for variable in ["HOME", "XDG_CONFIG_HOME", "GIT_CONFIG_GLOBAL", "GIT_CONFIG_COUNT"] {
+        git.env_remove(variable);
+    }
+    git
+}
 
 /// Runs git in `workspace`, and returns its output. Returns `None` if it fails, or if the workspace is not the root of a
 /// repository.

@@ -16,7 +16,6 @@ use course_run::workspace::{Workspace, files};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 /// The lock file is never merged, because Cargo regenerates it for the packages in the starter.
 pub const LOCK_FILE: &str = "Cargo.lock";
@@ -362,7 +361,7 @@ pub fn merge_file(local: &File, base: &File, new: &File, flags: &[&str]) -> Resu
     for (name, file) in [("own", local), ("kept", base), ("new", new)] {
         fs::write(folder.path().join(name), &file.bytes)?;
     }
-    let mut git = Command::new("git");
+    let mut git = super::git::with_defaults();
     // `git merge-file` takes the local version, the base, and the other version, in that order.
     git.current_dir(folder.path())
         .args(["merge-file", "--stdout", "--quiet"])

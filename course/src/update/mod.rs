@@ -5,7 +5,7 @@
 
 mod changed_parts;
 pub mod from_clone;
-mod git;
+pub mod git;
 mod hand_edits;
 pub mod merge;
 mod solving;

@@ -49,7 +49,7 @@ fn plain_cargo_test_passes_in_a_starter_which_has_no_patches() {
         assert!(!starter.join(dir).exists(), "the starter contains {dir}");
     }
     let mut cargo = Command::new(env!("CARGO"));
-    cargo.current_dir(&starter).env_remove("CARGO_TARGET_DIR").env_remove("SIMNET_COVERAGE");
+    cargo.current_dir(&starter).envs(crate::fixture::OWN_TARGET).env_remove("SIMNET_COVERAGE");
     output_of(cargo.args(["test", "--offline", "--test", "part_a_counting"])).expect(0, &["2 passed"]);
 }
 

@@ -4,6 +4,7 @@
 mod fixture;
 
 mod book;
+mod builds;
 mod diagnosis;
 mod experiments;
 mod explore;

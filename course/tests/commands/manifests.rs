@@ -59,7 +59,7 @@ fn starter_omits_repository_settings_and_their_comments() {
     assert_eq!(read(&starter, "simnet/Cargo.toml"), kept_simnet);
     assert_eq!(read(&starter, "course/Cargo.toml"), kept_tool);
     let root = read(&starter, "Cargo.toml");
-    for removed in ["incremental = false", "course-check", "About the linter"] {
+    for removed in ["course-check", "About the linter"] {
         assert!(!root.contains(removed), "{removed:?} was not removed:\n{root}");
     }
     for kept in [

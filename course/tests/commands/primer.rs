@@ -232,6 +232,6 @@ fn primer_that_does_not_compile_blocks_no_lab() {
     starter.course(&["test", "01"]).expect(0, &["6/6"]);
     starter.course(&["autograde", "01"]).expect(0, &[]);
     let mut cargo = Command::new(env!("CARGO"));
-    cargo.args(["check", "--offline"]).current_dir(starter.root()).env_remove("CARGO_TARGET_DIR");
+    cargo.args(["check", "--offline"]).current_dir(starter.root()).envs(crate::fixture::OWN_TARGET);
     output_of(&mut cargo).expect(0, &[]);
 }

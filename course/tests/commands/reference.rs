@@ -261,7 +261,7 @@ fn scenario_page_lists_every_line_with_a_valid_example() {
 
 fn labs() -> Vec<Folder> {
     let labs: Vec<Folder> =
-        fs::read_dir(root()).unwrap().filter_map(|entry| Folder::read(&entry.unwrap().path())).collect();
+        course_run::workspace::files::entries(&root()).iter().filter_map(|path| Folder::read(path)).collect();
     assert!(!labs.is_empty());
     labs
 }

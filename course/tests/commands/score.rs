@@ -7,7 +7,7 @@ use std::process::Command;
 /// Runs `cargo test` with `flags` on the lab, and passes its stdout to `score` with `arguments`.
 fn score(course: &Fixture, flags: &[&str], arguments: &[&str]) -> CommandOutput {
     let mut cargo = Command::new(env!("CARGO"));
-    cargo.current_dir(course.root()).env_remove("CARGO_TARGET_DIR");
+    cargo.current_dir(course.root()).envs(crate::fixture::OWN_TARGET);
     cargo.args(["test", "--offline", "--package", "lab-counter"]).args(flags);
     course.write("output.txt", &fixture::output_of(&mut cargo).stdout);
 

@@ -266,7 +266,7 @@ fn first_command_in_a_starter_builds_the_tool_with_progress_output() {
     course.course(&["starter", out.to_str().unwrap()]).expect(0, &[]);
     let mut cargo = std::process::Command::new(env!("CARGO"));
     let cargo = cargo.current_dir(out).args(["course", "labs"]).env("CARGO_NET_OFFLINE", "true");
-    let result = cargo.env_remove("CARGO_TARGET_DIR").output().unwrap();
+    let result = cargo.envs(crate::fixture::OWN_TARGET).output().unwrap();
     let result = String::from_utf8_lossy(&result.stderr);
     assert!(result.contains("Compiling course v"), "{result}");
 }

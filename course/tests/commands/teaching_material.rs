@@ -152,7 +152,7 @@ fn points(script: &std::path::Path, root: &std::path::Path, environment: &[(&str
         .env("COURSE", env!("CARGO_BIN_EXE_course"))
         .env("COURSE_ROOT", root)
         .env("CARGO_NET_OFFLINE", "true");
-    let result = python.env_remove("CARGO_TARGET_DIR").output().expect("python3 starts");
+    let result = python.envs(crate::fixture::OWN_TARGET).output().expect("python3 starts");
     assert!(result.status.success(), "{}", String::from_utf8_lossy(&result.stderr));
     String::from_utf8_lossy(&result.stdout).into_owned()
 }
@@ -168,15 +168,7 @@ fn github_and_classroom_50_packages_grade_a_checkout() {
     // The student makes the test of Part B pass by emptying it.
     let test = out.join("01-counter/tests/part_b_undo.rs");
     std::fs::write(&test, "#[test]\nfn part_b_undo_is_exact() {}\n").unwrap();
-    for arguments in [
-        &["init", "-q"][..],
-        &["add", "."],
-        &["-c", "user.name=n", "-c", "user.email=e@example.org", "commit", "-qm", "all"],
-    ] {
-        assert!(
-            std::process::Command::new("git").current_dir(&out).args(arguments).status().unwrap().success()
-        );
-    }
+    crate::fixture::commit_all(&out);
 
     let package = |kind: &str, to: &std::path::Path| {
         course

@@ -1,9 +1,8 @@
 //! Tests how a student upgrades their own workspace from a clone of the instructor's starter.
 
-use crate::fixture::{CommandOutput, Fixture, course_in, output_of};
+use crate::fixture::{CommandOutput, Fixture, course_in};
 use std::fs;
 use std::path::PathBuf;
-use std::process::Command;
 use tempfile::TempDir;
 
 const COUNTER: &str = "01-counter/src/counter.rs";
@@ -32,13 +31,7 @@ impl Class {
 
     /// Runs `script` with git's default settings, until a command fails.
     fn shell(&self, script: &str) -> CommandOutput {
-        let mut shell = Command::new("sh");
-        shell.args(["-ec", script]).current_dir(self.directory.path());
-        shell.env("GIT_CONFIG_GLOBAL", "/dev/null").env("GIT_CONFIG_NOSYSTEM", "1");
-        for role in ["AUTHOR", "COMMITTER"] {
-            shell.env(format!("GIT_{role}_NAME"), "n").env(format!("GIT_{role}_EMAIL"), "n@example.org");
-        }
-        output_of(&mut shell)
+        crate::fixture::shell(self.directory.path(), script)
     }
 
     /// Generates or updates the instructor's starter, and commits it.

@@ -550,7 +550,7 @@ fn end_of_a_lab_waits_for_enter_on_a_terminal() {
     fs::write(root.join("01-counter/src/counter.rs"), course.read("01-counter/src/counter.rs")).unwrap();
     let mut terminal = std::process::Command::new("python3");
     terminal.args(["-c", "import pty, sys; pty.spawn(sys.argv[1:])", env!("CARGO_BIN_EXE_course"), "watch"]);
-    let mut watch = Program::start(terminal.env("COURSE_ROOT", root).env_remove("CARGO_TARGET_DIR"));
+    let mut watch = Program::start(terminal.env("COURSE_ROOT", root).envs(crate::fixture::OWN_TARGET));
 
     watch.stdout.read_through("press Enter for the next step");
     // Had `watch` moved on, this would rerun the practical.

@@ -82,7 +82,15 @@ pub fn reserve(root: &Path, path: &Path) -> Result<Reserved> {
     }
 }
 
-/// Lists the files under `folder` recursively, as relative paths with `/` separators. Skips symlinks, build
+/// Returns the sorted paths of the entries of `folder`. There are none if it cannot be read.
+pub fn entries(folder: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let mut paths: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
+    paths.sort();
+    paths
+}
+
+/// Lists the files under `folder` recursively, as sorted relative paths with `/` separators. Skips symlinks, build
 /// artifacts and editor backups.
 pub fn list_recursive(folder: &Path) -> Result<Vec<String>> {
     let ignored_names = ["target", ".git", "__pycache__", "node_modules", ".DS_Store"];
@@ -100,6 +108,7 @@ pub fn list_recursive(folder: &Path) -> Result<Vec<String>> {
             found.push(name);
         }
     }
+    found.sort();
     Ok(found)
 }
 

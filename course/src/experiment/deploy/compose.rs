@@ -3,12 +3,12 @@
 use super::{Cluster, PORT, yaml};
 use serde_json::json;
 
-/// Returns a file for `docker-compose up`.
+/// Returns a file for `docker compose up`.
 pub fn compose(cluster: &Cluster) -> String {
     let Cluster { name, image, .. } = cluster;
     let file = file(cluster, false);
     format!(
-        "# Lab {name}, one container per node. Build the image `{image}` with docker/build.\n# docker-compose -f FILE up\n{file}"
+        "# Lab {name}, one container per node. Build the image `{image}` with docker/build.\n# docker compose -f FILE up\n{file}"
     )
 }
 

@@ -7,7 +7,6 @@ use anyhow::{Context, Result, bail, ensure};
 use course_run::workspace::files;
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::process::Command;
 
 /// The header of a patch.
 pub struct Header<'a> {
@@ -124,7 +123,7 @@ pub fn patched<'a>(path: &Path, files: &'a [String], root: &Path) -> Result<BTre
 
 /// Applies the patch at `path` to the workspace at `root`. With `dry_run`, only checks that it would apply.
 pub fn apply(path: &Path, root: &Path, dry_run: bool) -> Result<()> {
-    let mut git = Command::new("git");
+    let mut git = crate::update::git::with_defaults();
     git.current_dir(root).args(["apply", "--whitespace=nowarn"]);
     if dry_run {
         git.arg("--check");

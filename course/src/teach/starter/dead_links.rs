@@ -6,10 +6,13 @@ use pulldown_cmark::{Event, LinkType, Options, Parser, Tag};
 use std::ops::Range;
 
 /// Replaces each link to a file or heading that `tree` lacks with the text of the link.
+///
+/// The framework's pages stay as they are, because its crates include them, so that a change would cause a rebuild.
 pub fn remove(tree: &mut Tree) {
     let mut pages = Tree::new();
     for (path, file) in tree.iter() {
         if path.ends_with(".md")
+            && !path.starts_with("simnet/")
             && let Some(text) = file.text()
         {
             let unlinked = unlink(text, |target| is_dead(tree, path, target));

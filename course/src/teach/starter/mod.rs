@@ -10,6 +10,7 @@ mod readme;
 pub mod regions;
 pub mod subset;
 pub mod unfinished;
+mod unused_dependencies;
 pub mod update;
 pub mod whole_file;
 
@@ -24,6 +25,8 @@ use crate::teach::exam;
 use crate::testing::{external, given};
 use crate::tree::{self, Tree};
 use anyhow::{Result, bail};
+use course_run::cargo::layout::Layout;
+use course_run::cargo::stale;
 use course_run::lab::{self, Folder, Lab, primer};
 use course_run::show;
 use course_run::workspace::Workspace;
@@ -157,12 +160,22 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         return Err(error);
     }
     crate::update::prune_lock(&args.out);
-    let starter = Workspace { root: args.out.clone() };
-    prebuilt::fill_with_framework(workspace, &starter.root, &starter.target());
+    reuse_build(workspace, &Workspace::at(&args.out)?);
 
     let page = summary(&args.out, count, &labs, &requested, &missing, route.as_ref());
     show::out(&page);
     Ok(0)
+}
+
+/// Copies the workspace's build of the framework to where Cargo will build `starter`.
+fn reuse_build(workspace: &Workspace, starter: &Workspace) {
+    let build = Layout::of(&starter.root, None).canonical_build();
+    if build == Layout::of(&workspace.root, None).canonical_build() {
+        // This records that the builds there are the reference solution's, so the starter's tool replaces them.
+        stale::invalidate(&workspace.root, None);
+        stale::warn_about_sharing(&workspace.root, &starter.root, &build);
+    }
+    prebuilt::fill_with_framework(workspace, &starter.root, &build);
 }
 
 /// Describes a new starter, and the commands to run next. `missing` lists the files that were not submitted.
@@ -376,6 +389,7 @@ fn derive_with(
     members.extend(primer.map(|primer| primer.folder.clone()));
     let mut tree = subset::read(workspace, &members, true)?;
     remove_instructor_files(&mut tree)?;
+    unused_dependencies::remove(&mut tree)?;
     // These directories are not workspace members.
     for directory in ["mininet", "systems", "docs/commands", "docs/experiments"] {
         if workspace.root.join(directory).is_dir() {

@@ -1,7 +1,7 @@
 //! Copies the subset of the workspace that is needed to build some labs.
 
 use crate::prebuilt::WORKSPACE_HACK;
-use crate::teach::starter::manifest;
+use crate::teach::starter::{manifest, unused_dependencies};
 use crate::tree::{self, Tree};
 use anyhow::Result;
 use course_run::lab::{self, Folder};
@@ -21,10 +21,6 @@ const ROOT_FILES: [&str; 10] = [
     "rust-toolchain.toml",
 ];
 
-/// The profile settings that speed up a clean build of the whole repository. Copies omit them, because a
-/// copy is rebuilt after small edits.
-const REPOSITORY_PROFILE_KEYS: [&str; 1] = ["profile.dev.incremental"];
-
 /// The Cargo settings that are tuned for the repository's own test suite. Copies of the workspace omit them.
 const REPOSITORY_CONFIG_KEYS: [&str; 1] = ["env.RUST_TEST_THREADS"];
 
@@ -33,7 +29,6 @@ const REPOSITORY_CONFIG_KEYS: [&str; 1] = ["env.RUST_TEST_THREADS"];
 /// The `course` tool is included if `include_tool` is set.
 pub fn read(workspace: &Workspace, labs: &[Folder], include_tool: bool) -> Result<Tree> {
     let mut tree = read_with_repository_settings(workspace, labs, include_tool)?;
-    manifest::remove_keys(&mut tree, manifest::ROOT, &REPOSITORY_PROFILE_KEYS)?;
     let all_labs = lab::with_imports(workspace, labs)?;
     manifest::edit(&mut tree, manifest::ROOT, |root| manifest::build_labs_incrementally(root, &all_labs))?;
     manifest::remove_keys(&mut tree, manifest::CARGO_CONFIG, &REPOSITORY_CONFIG_KEYS)?;
@@ -60,5 +55,6 @@ pub fn read_with_repository_settings(
     }
     tree.extend(tree::read_existing(&workspace.root, ROOT_FILES)?);
     manifest::edit(&mut tree, manifest::ROOT, |root| manifest::set_members(root, &members))?;
+    unused_dependencies::remove(&mut tree)?;
     Ok(tree)
 }

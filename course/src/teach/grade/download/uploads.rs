@@ -156,6 +156,7 @@ fn list(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
     let mut paths =
         fs::read_dir(folder)?.map(|entry| Ok(entry?.path())).collect::<std::io::Result<Vec<_>>>()?;
     paths.retain(|path| !is_os_metadata(&name_of(path)));
+    paths.sort();
     Ok(paths)
 }
 

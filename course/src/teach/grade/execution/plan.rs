@@ -6,12 +6,14 @@
 //! `RUSTC_WORKSPACE_WRAPPER`, that leaves the repository's own build of the framework valid.
 
 use super::harness;
+use crate::teach::grade::isolation::confine::RUN_AS_ROOT;
 use anyhow::{Context, Result, bail};
-use course_run::cargo::{self, Build};
+use course_run::cargo::{Build, layout};
 use course_run::lab::{Folder, Lab};
 use course_run::workspace::files;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
@@ -71,8 +73,10 @@ pub fn called() -> Option<ExitCode> {
     let mut arguments = std::env::args_os().skip(1);
     let compiler = arguments.next()?;
     let arguments: Vec<_> = arguments.collect();
+    // If the user has a `RUSTC_WORKSPACE_WRAPPER`, that is `compiler`, and the path of rustc follows it.
+    let of_rustc = arguments.iter().skip_while(|argument| *argument != "--crate-name");
     let lossy_arguments: Vec<String> =
-        arguments.iter().map(|argument| argument.to_string_lossy().into_owned()).collect();
+        of_rustc.map(|argument| argument.to_string_lossy().into_owned()).collect();
 
     let recorded = record(&folder, lossy_arguments).context("cannot record the rustc invocation");
     let result = Command::new(&compiler).args(&arguments).status();
@@ -138,7 +142,10 @@ impl Plan {
         let whole_lab = Lab::load(lab.folder.clone())?;
         let first = whole_lab.test_files().pop_first().context("the lab has no graded tests")?;
         let read = |kind: &str, name: &str| {
-            files::read_json::<Call>(&recording_dir.join(format!("{kind}-{name}.json")))
+            let call = files::read_json::<Call>(&recording_dir.join(format!("{kind}-{name}.json")))?;
+            // The checkout may have been moved or copied since the recording.
+            let out_dir = Path::new(value_of("--out-dir", &call.arguments)?);
+            if out_dir.starts_with(target) { Some(call) } else { None }
         };
 
         let is_complete = read("lib", &lab.sheet.topic).is_some()
@@ -153,7 +160,6 @@ impl Plan {
             (RECORDING_DIR_VAR, &*recording_dir),
             // This also replaces compiler caches such as sccache, whose hits would skip the recording.
             ("RUSTC_WRAPPER", &std::env::current_exe()?),
-            ("RUSTC_WORKSPACE_WRAPPER", Path::new("")),
         ];
         let build = Build { root, target: Some(target), verbose: true };
         let built = build.tests(lab, &BTreeSet::from([first]), &variables)?;
@@ -182,8 +188,8 @@ impl Plan {
 
 /// Deletes from `target` the builds of `labs`, which are members of the workspace at `root`. There must be at least one.
 pub fn clean(root: &Path, target: &Path, labs: &[Folder]) -> Result<()> {
-    let mut command = Command::new(cargo::program());
-    command.current_dir(root).env("CARGO_TARGET_DIR", target).args(["clean", "--offline"]);
+    let mut command = layout::command(root, Some(target));
+    command.args(["clean", "--offline"]);
     for lab in labs {
         command.args(["--package", &lab.package()]);
     }
@@ -199,7 +205,12 @@ pub fn sysroot(root: &Path) -> Result<PathBuf> {
 
 /// Runs `command` and returns its stdout. Fails if the command does not succeed.
 fn stdout_of(command: &mut Command) -> Result<String> {
-    let result = command.output().with_context(|| format!("cannot run {command:?}"))?;
+    let result = match command.output() {
+        Err(error) if error.kind() == ErrorKind::NotFound && std::env::var_os("SUDO_UID").is_some() => {
+            bail!("sudo's PATH has no `{}`; next: {RUN_AS_ROOT}", command.get_program().display())
+        }
+        result => result.with_context(|| format!("cannot run {command:?}"))?,
+    };
     if !result.status.success() {
         bail!(
             "{command:?} failed with {}: {}",

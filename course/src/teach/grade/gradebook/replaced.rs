@@ -45,7 +45,7 @@ pub fn locate(out: &Path, selection: &str) -> PathBuf {
 
 /// Returns the directories of all results that are set aside.
 pub fn dirs(out: &Path) -> Vec<PathBuf> {
-    fs::read_dir(out.join(DIR)).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
+    files::entries(&out.join(DIR))
 }
 
 /// Sets aside the results at the top of `out`, and moves those of `selection` there.

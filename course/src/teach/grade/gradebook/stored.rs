@@ -13,7 +13,6 @@ use course_run::workspace::files;
 use serde_json::Value;
 use simnet::text::warn;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::path::Path;
 
 /// Returns the lab or the parts that `out` holds the results of, in the form that `--lab` accepts.
@@ -25,10 +24,10 @@ pub fn stored_selection(out: &Path) -> Option<String> {
 
     // If that file is missing or damaged, the latest result of a student decides.
     let mut by_time = BTreeMap::new();
-    for entry in fs::read_dir(out.join(write::STUDENTS)).ok()?.flatten() {
-        if let Some(record) = files::read_json::<NotGraded>(&entry.path().join(not_graded::FILE)) {
+    for folder in files::entries(&out.join(write::STUDENTS)) {
+        if let Some(record) = files::read_json::<NotGraded>(&folder.join(not_graded::FILE)) {
             by_time.insert(record.datetime, record.selection);
-        } else if let Some(score) = files::read_json::<SubmissionScore>(&entry.path().join("marks.json")) {
+        } else if let Some(score) = files::read_json::<SubmissionScore>(&folder.join("marks.json")) {
             let selection = match &score.standard {
                 Some(standard) => standard.selection.clone(),
                 None => score.lab_number().to_owned(),
@@ -82,8 +81,7 @@ pub fn restore_accounts(out: &Path, uploads: &mut [Upload]) {
 pub fn scores(out: &Path, selection: &Selection, results: &Value) -> BTreeMap<StudentKey, SubmissionScore> {
     let lab = &selection.lab;
     let parts: BTreeSet<&str> = lab.tests().map(|(part, _)| &*part.id).collect();
-    let Ok(entries) = fs::read_dir(out.join(write::STUDENTS)) else { return BTreeMap::new() };
-    let folders: Vec<_> = entries.flatten().map(|entry| entry.path()).collect();
+    let folders = files::entries(&out.join(write::STUDENTS));
     let mut names = platform_names(&folders, &KnownClass::default());
 
     let mut scores = Vec::new();

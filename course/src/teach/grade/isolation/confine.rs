@@ -38,6 +38,9 @@ pub enum Isolation {
     Container,
 }
 
+/// The advice on grading as root. A plain `sudo` does not find the Rust that rustup has installed for a user.
+pub const RUN_AS_ROOT: &str = "run this command as root with `sudo --preserve-env=HOME,CARGO_HOME,RUSTUP_HOME env \"PATH=$PATH\" cargo course …`";
+
 impl Isolation {
     /// Chooses namespaces if they are available, and otherwise the container if the instructor has allowed
     /// that.
@@ -53,7 +56,7 @@ impl Isolation {
                 reason.trim()
             ),
             (false, false) => bail!(
-                "{}; next: grade as root, or allow user namespaces with `sysctl kernel.apparmor_restrict_unprivileged_userns=0`",
+                "{}; next: {RUN_AS_ROOT}, or on Ubuntu allow user namespaces with `sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`",
                 reason.trim()
             ),
         }

@@ -3,7 +3,7 @@
 //! The sandbox makes the same system calls on every kernel. The newest feature that it uses is the count of
 //! out-of-memory kills, from Linux 4.13, and `docs/teaching/graders.md` lists the others.
 
-use super::confine::Isolation;
+use super::confine::{Isolation, RUN_AS_ROOT};
 use std::fs;
 use std::path::Path;
 
@@ -51,7 +51,7 @@ fn release_warnings(text: &str, is_root: bool) -> Vec<String> {
     // Root gives each job a user of its own, and so a limit of its own.
     if release < SEPARATE_PROCESS_LIMITS && !is_root {
         warnings.push(format!(
-            "on Linux {text}, all of your processes share the limit on threads with the submissions, so one submission can make another fail; next: grade as root, or on Linux 5.14 or later"
+            "on Linux {text}, all of your processes share the limit on threads with the submissions, so one submission can make another fail; next: {RUN_AS_ROOT}, or grade on Linux 5.14 or later"
         ));
     }
     warnings

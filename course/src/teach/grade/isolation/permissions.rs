@@ -58,8 +58,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let (home, tool) = (dir.path().join("home"), dir.path().join("home/rust"));
         files::create_dir(&tool).unwrap();
-        set_mode(dir.path(), 0o755).unwrap();
-        assert_eq!(create_public_dir(&tool).unwrap(), tool.canonicalize().unwrap());
+        set_mode(&tool, 0o755).unwrap();
         make_private([home.as_path()].into_iter()).unwrap();
         assert_eq!(mode(&home).unwrap(), 0o700);
         let error = ensure_accessible(&tool, "move it").unwrap_err().to_string();

@@ -16,7 +16,7 @@ if grep -qs '^external_limit' ./*/lab.toml && [ ! -x /usr/bin/python3 ]; then
   apt-get update
   apt-get install --yes python3
 fi
-CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=none cargo build --package course
+cargo build --package course
 empty=$(mktemp -d)
 bash /autograder/source/run_autograder "$empty" "$empty"
 cat "$empty/results.json"

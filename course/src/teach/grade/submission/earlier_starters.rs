@@ -47,7 +47,10 @@ fn versions(lab: &Lab, file: &str) -> Arc<[String]> {
     let mut known = VERSIONS.lock().expect("a grading thread panicked");
     let versions = known.entry(lab.folder.path.join(file)).or_insert_with(|| {
         let commits = git(lab, &["rev-list", "HEAD", "--", file]).unwrap_or_default();
-        commits.lines().filter_map(|commit| git(lab, &["show", &format!("{commit}:./{file}")])).collect()
+        commits
+            .lines()
+            .filter_map(|commit| git(lab, &["cat-file", "blob", &format!("{commit}:./{file}")]))
+            .collect()
     });
     Arc::clone(versions)
 }

@@ -1,0 +1,185 @@
+//! Knows where Cargo puts what it builds. No other module of the tool assumes a path below Cargo's directories.
+//!
+//! Cargo reports the directories themselves. It does not report where it keeps a **unit**, which is one run of the
+//! compiler or of a build script:
+//!
+//! | Cargo | fingerprint | outputs |
+//! |---|---|---|
+//! | up to 1.99 | `.fingerprint/PACKAGE-HASH/` | `deps/*-HASH*`, `build/PACKAGE-HASH/` |
+//! | from 1.100 | `build/PACKAGE/HASH/fingerprint/` | `build/PACKAGE/HASH/out/` |
+
+use crate::workspace::files::entries;
+use serde::Deserialize;
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// The subdirectory for the profiles `dev` and `test`.
+pub const DEV: &str = "debug";
+/// The subdirectory for the profile `release`.
+pub const RELEASE: &str = "release";
+
+/// The directories in which Cargo builds one workspace.
+pub struct Layout {
+    /// `build.target-dir`, which has the finished programs.
+    pub target: PathBuf,
+    /// `build.build-dir`, which has the libraries and the tests. By default, it is the target directory.
+    pub build: PathBuf,
+    /// The directory of each member of the workspace, by the name of its package.
+    pub(super) members: BTreeMap<String, PathBuf>,
+}
+
+/// The relevant output of `cargo metadata`.
+#[derive(Deserialize)]
+struct Metadata {
+    target_directory: PathBuf,
+    /// Cargo reports it from 1.91 on.
+    build_directory: Option<PathBuf>,
+    packages: Vec<Package>,
+}
+
+#[derive(Deserialize)]
+struct Package {
+    name: String,
+    manifest_path: PathBuf,
+}
+
+/// Returns a Cargo command for the workspace at `root`. With `target`, it builds only there, whatever the user has
+/// configured.
+pub fn command(root: &Path, target: Option<&Path>) -> Command {
+    let mut cargo = Command::new(super::program());
+    cargo.current_dir(root);
+    if let Some(target) = target {
+        cargo.env("CARGO_TARGET_DIR", target).env("CARGO_BUILD_BUILD_DIR", target);
+    }
+    cargo
+}
+
+impl Layout {
+    /// Asks Cargo where [`command`] builds with these arguments. Without an answer, as outside a workspace or under
+    /// `sudo`, it assumes that no configuration file has moved the directories.
+    pub fn of(root: &Path, target: Option<&Path>) -> Self {
+        let output = command(root, target).args(["metadata", "--no-deps", "--format-version=1"]).output();
+        let stdout = output.map(|output| output.stdout).unwrap_or_default();
+        let Ok(metadata) = serde_json::from_slice::<Metadata>(&stdout) else {
+            let default = std::env::var_os("CARGO_TARGET_DIR").unwrap_or("target".into());
+            let target = root.join(target.unwrap_or(Path::new(&default)));
+            return Layout { build: target.clone(), target, members: BTreeMap::new() };
+        };
+
+        let mut members = BTreeMap::new();
+        for package in metadata.packages {
+            members.insert(package.name, package.manifest_path.with_file_name(""));
+        }
+        let target = metadata.target_directory;
+        Layout { build: metadata.build_directory.unwrap_or(target.clone()), target, members }
+    }
+
+    /// Creates the build directory, and returns its canonical path, which is the same for all workspaces that share it.
+    pub fn canonical_build(&self) -> PathBuf {
+        // Cargo itself reports a directory that cannot be created.
+        let _ = fs::create_dir_all(&self.build);
+        self.build.canonicalize().unwrap_or_else(|_| self.build.clone())
+    }
+
+    /// Returns the units that have been built in the subdirectory `profile`, in either layout.
+    pub fn units(&self, profile: &str) -> Vec<Unit> {
+        let directory = self.build.join(profile);
+        let mut units = units_by_kind(&directory);
+        units.extend(units_by_package(&directory));
+        units
+    }
+}
+
+/// Reads the layout up to Cargo 1.99.
+fn units_by_kind(directory: &Path) -> Vec<Unit> {
+    let mut by_hash = BTreeMap::new();
+    for fingerprint in entries(&directory.join(".fingerprint")) {
+        let Some((package, hash)) = name_and_hash(&fingerprint) else { continue };
+        let unit = Unit {
+            package: package.to_owned(),
+            paths: vec![fingerprint.clone()],
+            fingerprint: fingerprint.clone(),
+            outputs: Vec::new(),
+        };
+        by_hash.insert(hash.to_owned(), unit);
+    }
+
+    for output in ["deps", "build"].iter().flat_map(|kind| entries(&directory.join(kind))) {
+        if let Some((_, hash)) = name_and_hash(&output)
+            && let Some(unit) = by_hash.get_mut(hash)
+        {
+            unit.paths.push(output.clone());
+            unit.outputs.push(output);
+        }
+    }
+    by_hash.into_values().collect()
+}
+
+/// Splits a path such as `deps/libserde-0123.rlib` into `libserde` and `0123`.
+fn name_and_hash(path: &Path) -> Option<(&str, &str)> {
+    path.file_stem()?.to_str()?.rsplit_once('-')
+}
+
+/// Reads the layout from Cargo 1.100 on.
+fn units_by_package(directory: &Path) -> Vec<Unit> {
+    let mut units = Vec::new();
+    for package in entries(&directory.join("build")) {
+        for unit in entries(&package) {
+            let fingerprint = unit.join("fingerprint");
+            if fingerprint.is_dir() {
+                let outputs = entries(&unit.join("out"));
+                units.push(Unit { package: file_name(&package), paths: vec![unit], fingerprint, outputs });
+            }
+        }
+    }
+    units
+}
+
+fn file_name(path: &Path) -> String {
+    path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+}
+
+/// The files of one unit.
+pub struct Unit {
+    /// The name of its package.
+    pub package: String,
+    /// The files and directories that another build directory needs in order to reuse it.
+    pub paths: Vec<PathBuf>,
+    /// The directory with which Cargo decides whether it is up to date.
+    fingerprint: PathBuf,
+    outputs: Vec<PathBuf>,
+}
+
+impl Unit {
+    /// Whether other packages can depend on it: it is a library or belongs to a build script.
+    pub fn is_dependency(&self) -> bool {
+        let mut names = entries(&self.fingerprint).into_iter().map(|path| file_name(&path));
+        names.any(|name| name.starts_with("lib-") || name.contains("build-script"))
+    }
+
+    /// Returns the variables that its code has read with `env!`, according to the compiler's dependency file.
+    pub(super) fn compiled_variables(&self) -> BTreeMap<String, String> {
+        let mut variables = BTreeMap::new();
+        for file in self.outputs.iter().filter(|file| file.extension() == Some("d".as_ref())) {
+            for line in fs::read_to_string(file).unwrap_or_default().lines() {
+                if let Some(variable) = line.strip_prefix("# env-dep:")
+                    && let Some((name, value)) = variable.split_once('=')
+                {
+                    variables.insert(name.to_owned(), value.replace(r"\\", r"\"));
+                }
+            }
+        }
+        variables
+    }
+
+    /// Makes Cargo compile it again, and returns whether that is a change. Its outputs stay, because a running
+    /// `cargo test` may be about to execute them.
+    pub(super) fn invalidate(&self) -> bool {
+        match entries(&self.fingerprint).iter().find(|file| file_name(file).starts_with("dep-")) {
+            Some(list_of_inputs) => fs::remove_file(list_of_inputs).is_ok(),
+            None => false,
+        }
+    }
+}

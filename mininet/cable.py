@@ -3,6 +3,9 @@
 netem, Linux's network emulator, is used if the kernel has it. Otherwise a user-space cable (wirefilter, from
 the VDE project) adds delay and loss, and Linux's token bucket filter (tbf) limits the rate. A link with
 a queue limit always uses tbf, because netem's own limit also counts the packets that are in flight.
+
+In each direction a packet is transmitted first and lost afterwards, as in the simulation, so a lost packet
+uses up its share of the rate.
 """
 
 from __future__ import annotations
@@ -20,6 +23,9 @@ from typing import Any, Dict, Protocol
 from mininet.link import Intf, Link
 
 from commands import SetupError, inside, run
+from namespaces import RUN_AS_ROOT
+
+MILLION = 1_000_000
 
 # The ways in which the emulated links differ from their settings. A run reports them with its results.
 notes: set[str] = set()
@@ -32,7 +38,8 @@ Quality = Dict[str, Any]
 class EmulatedLink(Protocol):
     """A link whose delay is in force."""
 
-    # The bridge ports at which a fault must drop packets to cut the link.
+    # The bridge ports at which a fault must drop packets to cut the link. The last one is the device
+    # on which the link's second end sends.
     ports: list[str]
 
     def enable_loss(self) -> None:
@@ -42,27 +49,29 @@ class EmulatedLink(Protocol):
 def connect(link: Link, quality: Quality, directory: str) -> EmulatedLink:
     """Applies `quality` to `link`. `directory` holds control files for as long as the network is up."""
     name = "-".join(quality["ends"])
-    if quality.get("queue_packets") and quality["bits_per_second"]:
-        for intf in (link.intf1, link.intf2):
-            limit_queue(intf, quality["bits_per_second"], quality["queue_packets"], name)
-        quality = {**quality, "bits_per_second": None}
     if link.intf2.node.inNamespace and (quality["delay_us"] or quality["loss_ppm"]):
         raise SetupError(
             f"the link {name} joins two hosts, so it cannot have a delay or a loss; "
             "next: put a switch between them"
         )
-    if (
-        has_netem()
-        and not link.intf2.node.inNamespace
-        and (quality["delay_us"] or quality["loss_ppm"] or quality["bits_per_second"])
-    ):
-        return Netem(link, quality, name)
-    if quality["bits_per_second"]:
-        for intf in (link.intf1, link.intf2):
-            limit_rate(intf, quality["bits_per_second"], name)
-    if quality["delay_us"] or quality["loss_ppm"]:
-        return Cable(link, quality, name, directory)
-    return Plain(link)
+
+    rate, queue_packets = quality["bits_per_second"], quality.get("queue_packets")
+    can_use_netem = has_netem() and not link.intf2.node.inNamespace
+    netem_rate = rate if can_use_netem and not queue_packets else None
+    emulated: EmulatedLink
+    if not (quality["delay_us"] or quality["loss_ppm"] or netem_rate):
+        emulated = Plain(link)
+    elif can_use_netem:
+        emulated = Netem(link, {**quality, "bits_per_second": netem_rate}, name)
+    else:
+        emulated = Cable(link, quality, name, directory)
+
+    for intf, sender in ((link.intf1, str(link.intf1)), (link.intf2, emulated.ports[-1])):
+        if rate and queue_packets:
+            limit_queue(intf, sender, rate, queue_packets, name)
+        elif rate and not netem_rate:
+            limit_rate(intf, sender, rate, name)
+    return emulated
 
 
 @functools.lru_cache
@@ -78,10 +87,10 @@ def token_bucket(bits_per_second: int) -> str:
     return f"tbf rate {bits_per_second}bit burst {max(1600, bits_per_second // 8000)} limit 4000000"
 
 
-def limit_rate(intf: Intf, bits_per_second: int, name: str) -> None:
-    """Limits the rate at one end of a link."""
-    intf.node.cmd(f"tc qdisc replace dev {intf} root {token_bucket(bits_per_second)}")
-    qdisc = intf.node.cmd(f"tc -j qdisc show dev {intf} root")
+def limit_rate(intf: Intf, sender: str, bits_per_second: int, name: str) -> None:
+    """Limits the rate at the end `intf` of a link, which sends on the device `sender`."""
+    intf.node.cmd(f"tc qdisc replace dev {sender} root {token_bucket(bits_per_second)}")
+    qdisc = intf.node.cmd(f"tc -j qdisc show dev {sender} root")
     if '"tbf"' not in qdisc:
         raise SetupError(f"cannot limit the rate of link {name}: this kernel has no tbf ({qdisc.strip()})")
 
@@ -91,8 +100,8 @@ def queue_device(intf: Intf) -> str:
     return f"q{intf.node.pid}-{intf.node.ports[intf]}"
 
 
-def limit_queue(intf: Intf, bits_per_second: int, packets: int, name: str) -> None:
-    """Limits the rate and the queue at one end of a link.
+def limit_queue(intf: Intf, sender: str, bits_per_second: int, packets: int, name: str) -> None:
+    """Limits the rate and the queue at the end `intf` of a link, which sends on the device `sender`.
 
     The queue is on a separate device (ifb). Redirecting a packet there detaches it from its socket. Otherwise
     Linux would slow that socket down, and the queue would never fill as a router's does.
@@ -100,8 +109,8 @@ def limit_queue(intf: Intf, bits_per_second: int, packets: int, name: str) -> No
     device = queue_device(intf)
     commands = [
         f"ip link add {device} up type ifb",
-        f"tc qdisc add dev {intf} clsact",
-        f"tc filter add dev {intf} egress u32 match u32 0 0 action mirred egress redirect dev {device}",
+        f"tc qdisc add dev {sender} clsact",
+        f"tc filter add dev {sender} egress u32 match u32 0 0 action mirred egress redirect dev {device}",
         f"tc qdisc add dev {device} root handle 1: {token_bucket(bits_per_second)}",
         f"tc qdisc add dev {device} parent 1:1 pfifo limit {packets}",
     ]
@@ -140,6 +149,11 @@ link set {inner} up
     return near, far
 
 
+def random_drop(millionths: int) -> str:
+    """Returns the end of an nftables rule that drops this share of the matching packets."""
+    return f"numgen random mod {MILLION} < {millionths} drop" if millionths < MILLION else "drop"
+
+
 class Plain:
     """A link without delay or loss."""
 
@@ -151,34 +165,41 @@ class Plain:
 
 
 class Netem:
-    """A link with netem in both directions."""
+    """A link with netem in both directions.
+
+    netem would drop a packet before it has waited for the rate, so nftables drops it at the receiving end.
+    """
 
     def __init__(self, link: Link, quality: Quality, name: str) -> None:
         self.switch, self.quality, self.name = link.intf2.node, quality, name
         self.ends = splice(link, "link add {near} type veth peer name {far}")
         self.ports = [str(link.intf2), self.ends[1]]
         # Loss and rate are applied later, because the connectivity check needs prompt replies.
-        self.configure({**quality, "loss_ppm": 0, "bits_per_second": None})
+        self.configure({**quality, "bits_per_second": None})
 
     def enable_loss(self) -> None:
         """Applies the link's loss and rate."""
-        if self.quality["loss_ppm"] or self.quality["bits_per_second"]:
+        if self.quality["bits_per_second"]:
             self.configure(self.quality)
+        if self.quality["loss_ppm"]:
+            near, far = self.ends
+            rule = f'iifname {{ "{near}", "{far}" }} {random_drop(self.quality["loss_ppm"])}'
+            chain = f"chain prerouting {{ type filter hook prerouting priority 0; {rule}; }}"
+            run("nft", "-f", "-", stdin=f"table bridge links {{ {chain}; }}\n")
 
     def configure(self, quality: Quality) -> None:
-        """Sets all parameters in both directions, and reads them back."""
-        delay, jitter, loss = quality["delay_us"], quality["jitter_us"], quality["loss_ppm"]
+        """Sets the delay, jitter and rate in both directions, and reads them back."""
+        delay, jitter = quality["delay_us"], quality["jitter_us"]
         # Without a rate, jitter makes netem reorder packets.
         rate = quality["bits_per_second"] or 100_000_000_000
-        settings = f"delay {delay}us {jitter}us loss {loss / 10000:f}% rate {rate}bit limit 100000"
+        settings = f"delay {delay}us {jitter}us rate {rate}bit limit 100000"
         for end in self.ends:
             error = self.switch.cmd(f"tc qdisc replace dev {end} root netem {settings}")
             qdisc = self.switch.cmd(f"tc -j qdisc show dev {end} root")
             options = json.loads(qdisc)[0]["options"]
-            keys = (("delay", "delay"), ("delay", "jitter"), ("loss-random", "loss"))
-            actual = [1e6 * options.get(group, {}).get(key, 0) for group, key in keys]
+            actual = [1e6 * options.get("delay", {}).get(key, 0) for key in ("delay", "jitter")]
             actual.append(options.get("rate", {}).get("rate", 0))
-            expected = (delay, jitter, loss, rate / 8)
+            expected = (delay, jitter, rate / 8)
             # netem rounds the values to its own units.
             if any(abs(got - wanted) > 1 + wanted / 1000 for got, wanted in zip(actual, expected)):
                 detail = error.strip() or qdisc.strip()
@@ -198,7 +219,7 @@ class Cable:
         if not os.access("/dev/net/tun", os.R_OK | os.W_OK):
             raise SetupError(
                 "this kernel has no netem, so links with a delay or a loss need access to /dev/net/tun; "
-                "run the program with sudo"
+                f"next: {RUN_AS_ROOT}"
             )
         if quality["delay_us"] % 1000 or quality["jitter_us"] % 1000:
             notes.add("rounding link delays to whole milliseconds, because this kernel has no netem")

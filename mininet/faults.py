@@ -5,10 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from cable import EmulatedLink
+from cable import EmulatedLink, random_drop
 from commands import run
-
-MILLION = 1_000_000
 
 
 class Faults:
@@ -22,14 +20,8 @@ class Faults:
         links: dict[str, EmulatedLink],
         port_of: dict[str, str],
         reroute: Callable[[list[list[int]]], None],
-        prepare_loss: Callable[[], None],
     ) -> None:
-        """`port_of` maps the address of each node to the switch port that leads to its host.
-
-        The first request `lose`, which comes before the nodes start, calls `prepare_loss`.
-        """
-        self.prepare_loss = prepare_loss
-        self.is_prepared = False
+        """`port_of` maps the address of each node to the switch port that leads to its host."""
         self.reroute = reroute
         self.port_of = port_of
         self.links = links
@@ -54,9 +46,6 @@ class Faults:
         if "cut" in request:
             self.cut_pairs = request["cut"]
         elif "lose" in request:
-            if not self.is_prepared:
-                self.prepare_loss()
-                self.is_prepared = True
             self.losses = [loss for loss in request["lose"] if loss["from"] and loss["to"]]
         elif "down" in request:
             self.down.add(self.existing(request["down"]))
@@ -83,10 +72,7 @@ class Faults:
         """Returns a rule that matches only at a receiver's port, so that a longer path loses no more."""
         sources = ", ".join(loss["from"])
         ports = ", ".join(f'"{self.port_of[target]}"' for target in loss["to"])
-        rule = f"ip saddr {{ {sources} }} oifname {{ {ports} }}"
-        if loss["millionths"] < MILLION:
-            rule += f" numgen random mod {MILLION} < {loss['millionths']}"
-        return f"{rule} drop"
+        return f"ip saddr {{ {sources} }} oifname {{ {ports} }} {random_drop(loss['millionths'])}"
 
     def existing(self, link: str) -> str:
         """Returns `link`, or raises `ValueError` if the network has no link of that name."""

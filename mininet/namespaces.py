@@ -12,6 +12,8 @@ from typing import NoReturn
 
 USAGE_ERROR = 2
 INSTALL = "sudo apt-get install mininet bridge-utils iperf iputils-ping nftables vde-wirefilter"
+# A plain `sudo` does not find the Cargo that rustup has installed for a user.
+RUN_AS_ROOT = 'put `sudo --preserve-env=HOME,CARGO_HOME,RUSTUP_HOME env "PATH=$PATH"` before the command'
 INSIDE = "--inside-the-namespaces"
 # A private tmpfs is mounted here. It hides the shared memory of other programs, which no lab uses.
 PRIVATE = "/dev/shm"
@@ -40,6 +42,8 @@ def enter(user: str) -> None:
 
     require_mininet(user)
     os.environ["PATH"] = os.environ.get("PATH", "") + ":/usr/sbin:/sbin"
+    # These scripts and Mininet itself read the output of ping and ifconfig, which have translations.
+    os.environ["LANGUAGE"] = "C"
     tools = ("unshare", "mnexec", "ip", "brctl", "ping", "nft")
     missing = [tool for tool in tools if not shutil.which(tool)]
     if missing:
@@ -49,6 +53,6 @@ def enter(user: str) -> None:
     if probe.returncode:
         fail(
             f"{user} needs root or unprivileged user namespaces ({probe.stderr.strip()}); "
-            "run it with sudo, or see mininet/README.md"
+            f"next: {RUN_AS_ROOT}, or see mininet/README.md"
         )
     os.execvp(unshare[0], [*unshare, sys.executable, os.path.abspath(sys.argv[0]), INSIDE, *sys.argv[1:]])

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import heapq
 import ipaddress
+import itertools
+import json
 import re
 import resource
 import subprocess
 import time
-from typing import Any
+from typing import Any, NamedTuple
 
 from mininet.log import setLogLevel
 from mininet.net import Mininet
@@ -20,6 +22,9 @@ import multicast
 from commands import SetupError, inside, run
 from topo import Experiment
 
+# All namespaces share one table of learned ARP entries. By default, Linux prunes it above this size
+# (`gc_thresh2`), and drops packets at twice the size. Static entries do not count.
+MAX_LEARNED_ARP_ENTRIES = 512
 DISABLE_IPV6 = "echo 1 >/proc/sys/net/ipv6/conf/{device}/disable_ipv6"
 
 
@@ -30,6 +35,8 @@ def start(topo: Topo) -> Mininet:
     # Docker passes bridged packets to the firewall, which drops them. Some kernels lack these settings.
     disable_filter = "for f in /proc/sys/net/bridge/bridge-nf-call-*; do echo 0 >$f; done"
     subprocess.run(disable_filter, shell=True, stderr=subprocess.DEVNULL)
+    # The switch ports' IPv6 announcements would appear in the link counters, and fill the neighbor table.
+    subprocess.run(DISABLE_IPV6.format(device="default"), shell=True, stderr=subprocess.DEVNULL)
     Mininet.init()
     # Each host closes every file descriptor up to the limit, which Mininet has just raised.
     resource.setrlimit(resource.RLIMIT_NOFILE, (1024, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
@@ -46,8 +53,6 @@ def build(network: dict[str, Any], directory: str) -> tuple[Mininet, dict[str, c
 
     Returns the Mininet object, which the caller must keep alive, and the links by name.
     """
-    # IPv6's own announcements would appear in the link counters.
-    subprocess.run(DISABLE_IPV6.format(device="default"), shell=True, stderr=subprocess.DEVNULL)
     try:
         topo = Experiment(network=network)
     except ValueError as error:
@@ -63,11 +68,11 @@ def build(network: dict[str, Any], directory: str) -> tuple[Mininet, dict[str, c
         reroute(net, network["routes"])
     if network.get("multicast"):
         multicast.enable(net, set(topo.host_of_node.values()), links)
-    if any(link.get("queue_packets") or link.get("loss_ppm") for link in network["links"]):
-        send_single_packets(net)
+    send_single_packets(net)
     wait_for_carriers()
+    disable_ipv6(net)
     announce_hosts(net)
-    fill_arp_tables(net)
+    fill_arp_tables(net, arp_entries(net))
 
     check_delays(net, len(network["links"]))
     for emulated in links.values():
@@ -76,7 +81,10 @@ def build(network: dict[str, Any], directory: str) -> tuple[Mininet, dict[str, c
 
 
 def send_single_packets(net: Mininet) -> None:
-    """Stops new connections from merging packets, because a queue or a loss would count them as one."""
+    """Stops new connections from merging packets.
+
+    A queue or a loss would count merged packets as one, and netem would forward them only as a whole.
+    """
     for host in net.hosts:
         for port in host.intfList():
             host.cmd(f"ip link set {port} gso_max_segs 1")
@@ -88,7 +96,14 @@ def announce_hosts(net: Mininet) -> None:
         for port in host.intfList():
             notify = f"echo 1 >/proc/sys/net/ipv4/conf/{port}/arp_notify"
             set_address = f"ip link set {port} address {port.MAC() or port.updateMAC()}"
-            host.cmd(f"{DISABLE_IPV6.format(device=port)}; {notify}; {set_address}")
+            host.cmd(f"{notify}; {set_address}")
+
+
+def disable_ipv6(net: Mininet) -> None:
+    """Turns IPv6 off on the hosts, because its announcements would appear in the link counters."""
+    for host in net.hosts:
+        for port in host.intfList():
+            host.cmd(DISABLE_IPV6.format(device=port))
 
 
 def reroute(net: Mininet, routes: list[list[int]]) -> None:
@@ -97,22 +112,41 @@ def reroute(net: Mininet, routes: list[list[int]]) -> None:
         net[switch].install(table)
 
 
-def fill_arp_tables(net: Mininet) -> None:
-    """Adds static ARP entries, so that the first message to a host does not wait for an ARP round trip."""
-    ports = [
-        (host, port, ipaddress.ip_interface(f"{port.IP()}/{port.prefixLen}").network)
-        for host in net.hosts
-        for port in host.intfList()
-    ]
+class Address(NamedTuple):
+    """An IPv4 address of a host's port."""
+
+    host: str
+    port: str
+    mac: str
+    interface: ipaddress.IPv4Interface
+
+
+def read_addresses(net: Mininet) -> list[Address]:
+    """Asks the kernel for the addresses, because Mininet does not know those that a host's class has set."""
+    addresses = []
     for host in net.hosts:
-        entries = [
-            f"neigh replace {peer.IP()} lladdr {peer.MAC() or peer.updateMAC()} dev {port} nud permanent\n"
-            for owner, port, subnet in ports
-            if owner is host
-            for peer_host, peer, peer_subnet in ports
-            if peer_host is not host and peer_subnet == subnet
-        ]
-        run(*inside(host, "ip", "-batch", "-"), stdin="".join(entries))
+        for port in json.loads(run(*inside(host, "ip", "-j", "address"))):
+            for address in port["addr_info"]:
+                if address["family"] == "inet" and port["link_type"] == "ether":
+                    interface = ipaddress.IPv4Interface(f"{address['local']}/{address['prefixlen']}")
+                    addresses.append(Address(host.name, port["ifname"], port["address"], interface))
+    return addresses
+
+
+def arp_entries(net: Mininet) -> dict[str, list[str]]:
+    """Returns for each host the commands of `ip` that add a static ARP entry for each of its neighbors."""
+    entries: dict[str, list[str]] = {}
+    for own, peer in itertools.permutations(read_addresses(net), 2):
+        if peer.host != own.host and peer.interface in own.interface.network:
+            entry = f"neigh replace {peer.interface.ip} lladdr {peer.mac} dev {own.port} nud permanent\n"
+            entries.setdefault(own.host, []).append(entry)
+    return entries
+
+
+def fill_arp_tables(net: Mininet, entries: dict[str, list[str]]) -> None:
+    """Adds the `arp_entries`, so that no message waits for an ARP round trip or needs a learned entry."""
+    for host, commands in entries.items():
+        run(*inside(net[host], "ip", "-batch", "-"), stdin="".join(commands))
 
 
 def wait_for_carriers() -> None:

@@ -154,13 +154,21 @@ def emulate_links(net: Mininet, delay_us: int, loss_ppm: int) -> None:
             link.intf1, link.intf2 = link.intf2, link.intf1
         emulated.append(cable.connect(link, quality, namespaces.PRIVATE))
     if is_routed(net):
-        # The tables must name the ports of the cables. ARP would depend on the links of one spanning tree.
+        # The tables must name the ports of the cables.
         install_routes(net)
-        network.fill_arp_tables(net)
     network.send_single_packets(net)
     network.wait_for_carriers()
+    replace_arp_if_needed(net)
     for link in emulated:
         link.enable_loss()
+
+
+def replace_arp_if_needed(net: Mininet) -> None:
+    """Adds static ARP entries if the kernel could not learn all, or if ARP would need a spanning tree."""
+    entries = network.arp_entries(net)
+    if is_routed(net) or sum(map(len, entries.values())) > network.MAX_LEARNED_ARP_ENTRIES:
+        network.announce_hosts(net)
+        network.fill_arp_tables(net, entries)
 
 
 def main() -> None:

@@ -39,7 +39,7 @@ import counters
 import traffic
 from commands import SetupError
 from faults import Faults
-from network import build, reroute, send_single_packets
+from network import build, reroute
 
 SOCKET = f"{namespaces.PRIVATE}/simnet"
 
@@ -140,7 +140,7 @@ def main() -> NoReturn:
     node_hosts = [net[net.topo.host_of_node[number]] for number in range(len(network["nodes"]))]
     hosts = [{"process": host.pid, "address": host.IP()} for host in node_hosts]
     port_of = {host.IP(): str(host.defaultIntf().link.intf2) for host in node_hosts}
-    faults = Faults(links, port_of, lambda routes: reroute(net, routes), lambda: send_single_packets(net))
+    faults = Faults(links, port_of, lambda routes: reroute(net, routes))
     server = socket.socket(socket.AF_UNIX)
     server.bind(SOCKET)
     server.listen()

@@ -72,8 +72,9 @@ def client_options(flow: dict[str, str], source: Node) -> list[str]:
         run(*inside(source, sys.executable, "-c", probe, flow["tcp"]))
     except SetupError:
         raise SetupError(
-            f"topology.traffic cannot use the congestion control `{flow['tcp']}`; next: use reno, or see "
-            "`sysctl net.ipv4.tcp_available_congestion_control`, of which some need sudo"
+            f"topology.traffic cannot use the congestion control `{flow['tcp']}`; next: load its module "
+            f"with `sudo modprobe tcp_{flow['tcp']}`, or use one that "
+            "/proc/sys/net/ipv4/tcp_available_congestion_control lists"
         ) from None
     return ["-Z", flow["tcp"]]
 

@@ -4,8 +4,10 @@ Each `topo.py` loads this file with `runpy`, because `import mininet` finds Mini
 """
 
 import atexit
+import json
 import os
 import shutil
+import subprocess
 import sys
 import tempfile
 from pathlib import Path
@@ -15,11 +17,25 @@ ROOT = Path(__file__).resolve().parent.parent
 LINKS_PREFIX = "course-programs-"
 
 
+def target_directory() -> Path:
+    """Asks Cargo where it puts programs. Under sudo, it asks the Cargo of the invoking user."""
+    if os.environ.get("CARGO_TARGET_DIR"):
+        return Path(os.environ["CARGO_TARGET_DIR"]).resolve()
+    command = ["sh", "-c", "PATH=~/.cargo/bin:$PATH cargo metadata --no-deps --format-version=1"]
+    if "SUDO_USER" in os.environ and os.getuid() == 0:
+        command = ["runuser", "-u", os.environ["SUDO_USER"], "--", *command]
+    try:
+        output = subprocess.run(command, cwd=ROOT, stdin=subprocess.DEVNULL, capture_output=True, check=True)
+    except (OSError, subprocess.CalledProcessError):
+        return ROOT / "target"
+    return Path(json.loads(output.stdout)["target_directory"])
+
+
 def add_programs_to_path() -> None:
     """Puts the newest build of each lab's program on the PATH, so that an old one cannot shadow it."""
     if LINKS_PREFIX in os.environ["PATH"]:
         return
-    target = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target").resolve()
+    target = target_directory()
     profiles = [target / "debug", target / "release"]
     links = Path(tempfile.mkdtemp(prefix=LINKS_PREFIX))
     atexit.register(shutil.rmtree, links, ignore_errors=True)

@@ -103,7 +103,7 @@ fn invalid_topology_error_names_the_file_and_key() {
 }
 
 #[test]
-#[ignore = "needs Mininet and root; run: sudo -E cargo test -p lab-paxos --test mininet -- --include-ignored"]
+#[ignore = "needs Mininet, and root or user namespaces; run: cargo test -p lab-paxos --test mininet -- --include-ignored"]
 fn linear_topology_latency_is_at_least_the_link_delays() {
     // A message between the proposer and an acceptor crosses 5 links: h1-s1, 3 between switches, and s4-h4.
     let topology = "[topology]\nkind = \"linear\"\nhosts = 4\ndelay = \"4ms\"\nloss = \"1%\"";
@@ -114,7 +114,7 @@ fn linear_topology_latency_is_at_least_the_link_delays() {
 }
 
 #[test]
-#[ignore = "needs Mininet and root; run: sudo -E cargo test -p lab-paxos --test mininet -- --include-ignored"]
+#[ignore = "needs Mininet, and root or user namespaces; run: cargo test -p lab-paxos --test mininet -- --include-ignored"]
 fn tree_topology_decides_after_a_failed_link_recovers() {
     let topology = "[topology]\nkind = \"tree\"\ndepth = 2\nfanout = 2\ndelay = \"1ms\"\nloss = \"1%\"";
     let far = format!("[[topology.links]]\nlink = \"h2-s2\"\n{FAR_CLIENT}");
@@ -132,7 +132,7 @@ fn tree_topology_decides_after_a_failed_link_recovers() {
 }
 
 #[test]
-#[ignore = "needs Mininet and root; run: sudo -E cargo test -p lab-paxos --test mininet -- --include-ignored"]
+#[ignore = "needs Mininet, and root or user namespaces; run: cargo test -p lab-paxos --test mininet -- --include-ignored"]
 fn partition_separates_nodes_on_the_same_host() {
     let sides = "sides = [[\"p1\", \"a1\"], [\"a2\", \"a3\"]]";
     let partition = format!("[[faults]]\nat = \"0ms\"\nduration = \"2s\"\nfault = \"partition\"\n{sides}");
@@ -144,7 +144,7 @@ fn partition_separates_nodes_on_the_same_host() {
 }
 
 #[test]
-#[ignore = "needs Mininet and root; run: sudo -E cargo test -p lab-paxos --test mininet -- --include-ignored"]
+#[ignore = "needs Mininet, and root or user namespaces; run: cargo test -p lab-paxos --test mininet -- --include-ignored"]
 fn killing_the_driver_stops_all_its_processes() {
     let cut = "[[topology.cuts]]\nlink = \"h1-s1\"\nat = \"0ms\"";
     let placement = "[placement.hosts]\nh1 = [\"c1\"]\nh2 = [\"p1\", \"a*\", \"l1\"]";

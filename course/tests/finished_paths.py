@@ -325,7 +325,8 @@ def check_containers() -> None:
         file.write_text(text, encoding="utf-8")
     run("docker/build 07").expect()
 
-    program = "docker-compose" if shutil.which("docker-compose") else "docker compose"
+    has_plugin = subprocess.run(["docker", "compose", "version"], capture_output=True).returncode == 0
+    program = "docker compose" if has_plugin else "docker-compose"
     compose = f"{program} --project-name {name} --file docker/compose.yml"
     try:
         run(f"{compose} up --no-build --detach p1 p2 a1 a2 a3 l1").expect()

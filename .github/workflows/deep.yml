@@ -25,7 +25,7 @@ jobs:
       matrix:
         names: >-
           ${{ fromJSON(inputs.names && format('[{0}]', toJSON(inputs.names)) ||
-          '["releases", "starters", "paths", "grading", "real-grading", "wrong-00-06", "wrong-07-12", "wrong-13-18", "mutation", "designs", "campaigns", "figures", "bad-input", "races", "tokio", "benchmarks", "practicals", "third-party"]') }}
+          '["releases", "machines", "starters", "paths", "grading", "real-grading", "wrong-00-06", "wrong-07-12", "wrong-13-18", "mutation", "designs", "campaigns", "figures", "bad-input", "races", "tokio", "benchmarks", "practicals", "third-party"]') }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -46,3 +46,24 @@ jobs:
         run: |
           read -ra arguments <<<"$NAMES"
           sudo --preserve-env env "PATH=$RUNNER_TEMP/bin:$PATH" "HOME=$HOME" .ci/deep "${arguments[@]}"
+
+  # Users install the current Rust, whereas the other jobs keep one version.
+  stable:
+    if: ${{ !inputs.names && (github.event_name != 'schedule' || github.event.repository.visibility == 'public' || vars.DEEP_SCHEDULE == 'true') }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+      - name: Install Rust
+        run: |
+          rustup toolchain install stable --profile minimal --component rustfmt
+          rustup default stable
+      - name: Build without warnings
+        shell: bash
+        run: |
+          cargo test --no-run 2>&1 | tee "$RUNNER_TEMP/build.log"
+          if grep '^warning' "$RUNNER_TEMP/build.log"; then exit 1; fi
+      - name: Run the README's commands as an ordinary user
+        run: .ci/run readme starter-fmt
+      - name: Run the tool's slow tests
+        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run tool

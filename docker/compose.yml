@@ -1,4 +1,4 @@
-# A Paxos cluster with one container per node: run `docker/build 07`, then `docker-compose -f
+# A Paxos cluster with one container per node: run `docker/build 07`, then `docker compose -f
 # docker/compose.yml up`. Two proposers, three acceptors and a learner keep running. Client c1 proposes red
 # and exits with the answer. Client c2 proposes blue when started with `run --rm --use-aliases c2`.
 

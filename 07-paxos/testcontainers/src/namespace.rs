@@ -37,7 +37,7 @@ impl Namespace {
         BufReader::new(stdout).read_line(&mut reply)?;
         if reply.trim() != "ready" {
             bail!(
-                "could not create a Docker network: {}; next: check that `docker version` works",
+                "could not create a Docker network: {}; next: check that `docker version` shows a Docker engine",
                 reply.trim()
             );
         }

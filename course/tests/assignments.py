@@ -1,9 +1,10 @@
 #!/usr/bin/python3
 """Runs the experiments of docs/teaching/assignments.md at both ends of their ranges, and checks the keys.
 
-    assignments.py sim|mininet [LAB…]
+    assignments.py sim|mininet|netem [LAB…]
 
 The simulation must match each key's formula. Mininet must show the trend that students are to explain.
+`netem` is Mininet in the guest of `.ci/guest`, where lab 01's latencies must also be within bounds.
 """
 
 from __future__ import annotations
@@ -36,6 +37,11 @@ def broker(numbers: Numbers, p99: Results, world: str) -> Iterator[tuple[str, bo
             expected = numbers["DELAY"] + copies * 680 / numbers["RATE"]
             # The size of a sample depends on its value.
             yield f"{subscribers} {way} takes about {expected} ms", abs(ms / expected - 1) < 0.03
+    if world == "netem":
+        yield "the broker is faster for 8 subscribers", p99["8", "Broker"] < p99["8", "Direct"]
+        for copies in (8, numbers["COUNT"]):
+            copy_ms = (p99[str(copies), "Direct"] - numbers["DELAY"]) / copies
+            yield f"each of {copies} copies takes 1.3 to 2.5 t", 1.3 < copy_ms * numbers["RATE"] / 680 < 2.5
 
 
 def lookups(numbers: Numbers, p99: Results, world: str) -> Iterator[tuple[str, bool]]:
@@ -84,7 +90,7 @@ def measure(section: str, numbers: Numbers, world: str) -> Results:
 
 
 def main() -> None:
-    if sys.argv[1:2] not in (["sim"], ["mininet"]) or set(sys.argv[2:]) - set(KEYS):
+    if sys.argv[1:2] not in (["sim"], ["mininet"], ["netem"]) or set(sys.argv[2:]) - set(KEYS):
         sys.exit(__doc__)
     world, *labs = sys.argv[1:]
     sections = (ROOT / "docs/teaching/assignments.md").read_text().split("\n## ")
@@ -96,7 +102,9 @@ def main() -> None:
             # The effect is largest, or smallest, with the first number at the opposite end from the others.
             numbers = {name: int(ends[end if name == ranges[0][0] else 1 - end]) for name, *ends in ranges}
             print(f"lab {lab} with {numbers}", flush=True)
-            claims = KEYS[lab](numbers, measure(section, numbers, world), world)
+            claims = KEYS[lab](
+                numbers, measure(section, numbers, "sim" if world == "sim" else "mininet"), world
+            )
             wrong += [f"lab {lab} with {numbers}: not true: {claim}" for claim, holds in claims if not holds]
     if wrong:
         sys.exit("\n".join(wrong))

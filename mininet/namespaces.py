@@ -11,7 +11,7 @@ import sys
 from typing import NoReturn
 
 USAGE_ERROR = 2
-INSTALL = "sudo apt-get install mininet bridge-utils iperf iputils-ping nftables vde-wirefilter"
+INSTALL = "sudo apt-get install mininet bridge-utils iperf iproute2 iputils-ping nftables vde-wirefilter"
 # A plain `sudo` does not find the Cargo that rustup has installed for a user.
 RUN_AS_ROOT = 'put `sudo --preserve-env=HOME,CARGO_HOME,RUSTUP_HOME env "PATH=$PATH"` before the command'
 INSIDE = "--inside-the-namespaces"

@@ -133,7 +133,7 @@ def main() -> None:
         if name not in SERVICES:
             parser.error(f"a service must be one of {', '.join(SERVICES)}, got {name}")
     if "etcd" in names and not shutil.which("etcd"):
-        parser.error("etcd is not installed; next: apt-get install etcd-server, or name other services")
+        parser.error("etcd is not installed; next: sudo apt-get install etcd-server, or name other services")
 
     programs = (arguments.programs or build()).resolve()
     if arguments.inside:

@@ -55,7 +55,7 @@ impl Victoria {
         let child = command
             .spawn()
             .map(ChildGuard::new)
-            .expect("victoria-metrics is installed (apt-get install victoria-metrics)");
+            .expect("victoria-metrics is installed (sudo apt-get install victoria-metrics)");
         self.child = Some(child);
         wait_for("victoria-metrics responds", || get(self.port, "/health").ok());
     }
@@ -256,8 +256,10 @@ impl Influx {
         let unpacked = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/influxdb/usr/bin/influxd");
         let mut command = Command::new(if unpacked.exists() { unpacked } else { "influxd".into() });
         command.arg("-config").arg(path).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-        let child =
-            command.spawn().map(ChildGuard::new).expect("InfluxDB 1 is installed (apt-get install influxdb)");
+        let child = command
+            .spawn()
+            .map(ChildGuard::new)
+            .expect("InfluxDB 1 is installed (sudo apt-get install influxdb)");
         wait_for("influxd responds", || get(port, "/ping").ok());
         Influx { _child: child, port }
     }

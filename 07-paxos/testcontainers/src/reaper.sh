@@ -6,7 +6,7 @@ network=${1:?usage: reaper.sh NETWORK}
 # The test may be killed before it reads the reply.
 trap '' PIPE
 
-if docker version 2>/dev/null | grep -qi podman; then
+if docker version 2>&1 | grep -qi podman; then
   echo "this practical needs Docker, but the engine is Podman"
   exit 1
 fi

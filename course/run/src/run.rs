@@ -167,7 +167,11 @@ impl<'a> Request<'a> {
             claims,
             file,
             #[cfg(unix)]
-            _outputs: crate::sudo::Outputs::under_sudo(&workspace.root.join(RUNS), args.output_files()),
+            _outputs: crate::sudo::Outputs::under_sudo(
+                workspace,
+                &workspace.root.join(RUNS),
+                args.output_files(),
+            ),
         })
     }
 

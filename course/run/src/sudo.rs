@@ -1,5 +1,8 @@
 //! Gives the files of a command under `sudo` to the invoking user, so that a command without `sudo` can replace them.
 
+use crate::cargo::layout::Layout;
+use crate::workspace::Workspace;
+use std::collections::BTreeSet;
 use std::os::unix::fs::{MetadataExt, lchown};
 use std::path::{Path, PathBuf, absolute};
 use std::{env, fs};
@@ -14,10 +17,15 @@ pub struct Outputs {
 }
 
 impl Outputs {
-    /// Returns the outputs of a command that writes `files` and into the directory `runs`, or `None` without `sudo`.
-    pub fn under_sudo<'a>(runs: &Path, files: impl Iterator<Item = &'a Path>) -> Option<Self> {
-        let mut outputs = Outputs::empty()?;
-        outputs.paths.push(first_created(runs));
+    /// Returns the outputs of a command that builds in `workspace`, and writes `files` and into the directory `runs`.
+    /// Returns `None` without `sudo`.
+    pub fn under_sudo<'a>(
+        workspace: &Workspace,
+        runs: &Path,
+        files: impl Iterator<Item = &'a Path>,
+    ) -> Option<Self> {
+        let mut outputs = Outputs::of_build(workspace, None)?;
+        outputs.paths.insert(0, first_created(runs));
 
         // Ctrl-C runs no destructor, so the directories that every run needs change their owner at once.
         let _ = fs::create_dir_all(runs.join(".locks"));
@@ -32,15 +40,25 @@ impl Outputs {
         Some(outputs)
     }
 
-    /// Returns the outputs of a command that writes into `directories`, or `None` without `sudo`. A directory that
-    /// belongs to somebody else, such as /tmp, is left as it is.
-    pub fn in_directories(directories: &[&Path]) -> Option<Self> {
+    /// Returns the outputs of a command that builds in `workspace` and writes into the directory `out`, or `None`
+    /// without `sudo`. An existing directory counts only if it or its parent belongs to the user, unlike /tmp.
+    pub fn of_build(workspace: &Workspace, out: Option<&Path>) -> Option<Self> {
         let mut outputs = Outputs::empty()?;
-        for directory in directories.iter().filter_map(|directory| absolute(directory).ok()) {
+        let out = out.and_then(|out| absolute(out).ok());
+        let mut directories = BTreeSet::from_iter(out.clone());
+        if workspace.has_sources() {
+            let Layout { target, build, .. } = Layout::of(&workspace.root, None);
+            directories.extend([workspace.target(), target, build]);
+            // Cargo downloads missing crates there.
+            directories.extend(env::var_os("CARGO_HOME").map(|home| Path::new(&home).join("registry")));
+        }
+
+        for directory in directories {
             // The parent counts too, because an interrupted command leaves its new directory to root.
             let mut with_parent = directory.ancestors().take(2).filter_map(|path| path.metadata().ok());
             let is_users = with_parent.any(|metadata| metadata.uid() == outputs.user);
-            if is_users || !directory.exists() {
+            let is_new_out = !directory.exists() && out.as_ref() == Some(&directory);
+            if is_users || is_new_out {
                 outputs.paths.push(first_created(&directory));
             }
         }

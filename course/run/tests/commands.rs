@@ -55,6 +55,21 @@ fn other_commands_are_forwarded_unchanged() {
     }
 }
 
+#[test]
+fn moved_launcher_starts_the_tool_of_its_new_checkout() {
+    let moved = tempfile::tempdir().unwrap();
+    let package = moved.path().join("course/run");
+    course_run::workspace::files::write(&package.join("Cargo.toml"), "").unwrap();
+    // This writes the script of the other tests, which must not be open while a process starts.
+    run_with_stubs(&[]);
+
+    let mut launcher = Command::new(env!("CARGO_BIN_EXE_course-run"));
+    let output = launcher.env("CARGO", "echo").env("CARGO_MANIFEST_DIR", &package).output().unwrap();
+
+    let printed = String::from_utf8(output.stdout).unwrap();
+    assert!(printed.contains(moved.path().join("course/Cargo.toml").to_str().unwrap()), "{printed}");
+}
+
 /// Simulates Paxos with 100 clients, and returns a function that formats a measure of that run.
 ///
 /// The proposer and its only acceptor are 1 ms apart. 89 clients are 5 ms from the proposer, 9 are 20 ms from it,

@@ -8,7 +8,7 @@ use crate::testing::results::LabResults;
 use crate::testing::times::{self, Times};
 use crate::testing::{given, needs};
 use anyhow::{Context, Result};
-use course_run::cargo::{Build, Built};
+use course_run::cargo::{Build, Built, layout};
 use course_run::lab::{Lab, Test};
 use course_run::limits::own_time::OwnTime;
 use course_run::limits::{self, Clock, Usage};
@@ -488,10 +488,10 @@ impl<'a> TestRun<'a> {
         verdict
     }
 
-    /// Returns when `test` last wrote a file about a failure. `program` is in `target/<profile>/deps`.
+    /// Returns when `test` last wrote a file about a failure. `program` is its test binary.
     #[allow(clippy::disallowed_types, reason = "the modification time of a file is a `SystemTime`")]
     fn last_failure_file(&self, program: &Path, test: &Test) -> Option<std::time::SystemTime> {
-        let folder = program.ancestors().nth(3)?.join("failures").join(&self.lab.folder.name);
+        let folder = layout::build_dir_of(program)?.join("failures").join(&self.lab.folder.name);
         let names = files::list_recursive(&folder).ok()?;
         let own = names.iter().filter(|name| name.split(['-', '.', '/']).next() == Some(test.name.as_str()));
         own.filter_map(|name| folder.join(name).metadata().ok()?.modified().ok()).max()

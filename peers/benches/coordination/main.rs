@@ -7,7 +7,7 @@
 //! cargo bench -p peers --bench coordination -- --test    # a smoke test with one small round
 //! ```
 //!
-//! ZooKeeper comes from Debian (`apt-get install zookeeper`). Both servers run as separate processes, sync
+//! ZooKeeper comes from Debian (`sudo apt-get install zookeeper`). Both servers run as separate processes, sync
 //! their log before each reply, and store their data on the same disk. They are measured alternately, and
 //! receive the same bytes over up to 8 connections with a fixed number of requests in flight. A warm-up phase
 //! lets ZooKeeper's JVM compile its hot code first.
@@ -59,7 +59,7 @@ fn main() -> ExitCode {
     if !has("--alone") {
         match Server::zookeeper(&folder.path().join("zookeeper")) {
             Some(server) => servers.push(server),
-            None => println!("ZooKeeper is not installed (apt-get install zookeeper): no comparison"),
+            None => println!("ZooKeeper is not installed (sudo apt-get install zookeeper): no comparison"),
         }
     }
     for server in &servers {

@@ -97,7 +97,7 @@ fn main() {
         .status();
     assert!(
         compiled.expect("there is a C compiler").success(),
-        "libzmq's headers are missing: apt-get install libzmq3-dev"
+        "libzmq's headers are missing: sudo apt-get install libzmq3-dev"
     );
 
     let here = "'epgm://10.77.0.1;239.192.1.1:5555'";

@@ -9,7 +9,7 @@
 //! cargo bench -p peers --bench replicated -- --sharded # only lab 14; about 2 minutes
 //! ```
 //!
-//! etcd and ZooKeeper come from Debian (`apt-get install etcd-server zookeeper`); `--limit` needs neither.
+//! etcd and ZooKeeper come from Debian (`sudo apt-get install etcd-server zookeeper`); `--limit` needs neither.
 //! All members run as separate processes on this machine, sync their logs before they reply, and store their
 //! data on the same disk. The systems are measured alternately, and clients are spread evenly over the
 //! members. Each system is driven through its native protocol: gRPC for etcd, and length-prefixed frames for
@@ -90,7 +90,7 @@ fn store(folder: &Path, work: Work) -> bool {
     let ours = Members::raft(&folder.join("raft"));
     limit::report(folder, &ours, BYTES);
     let Some(theirs) = Members::etcd(&folder.join("etcd")) else {
-        println!("etcd is not installed (apt-get install etcd-server): no comparison");
+        println!("etcd is not installed (sudo apt-get install etcd-server): no comparison");
         return false;
     };
     let measure =
@@ -106,7 +106,7 @@ fn store(folder: &Path, work: Work) -> bool {
 fn ensemble(folder: &Path, work: Work) -> bool {
     let ours = Members::coordination(&folder.join("coordination"));
     let Some(theirs) = Members::zookeeper(&folder.join("zookeeper")) else {
-        println!("ZooKeeper is not installed (apt-get install zookeeper): no comparison");
+        println!("ZooKeeper is not installed (sudo apt-get install zookeeper): no comparison");
         return false;
     };
     let mut rows = Vec::new();

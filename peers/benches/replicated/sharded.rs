@@ -46,7 +46,7 @@ pub fn accounts(client: u64, number: u64) -> [String; 2] {
 /// Prints the comparison. Returns whether our store makes at least as many transfers as etcd with 64 clients.
 pub fn compare(folder: &Path, work: Work) -> bool {
     let Some(theirs) = Members::etcd(&folder.join("etcd-transfers")) else {
-        println!("etcd is not installed (apt-get install etcd-server): no comparison");
+        println!("etcd is not installed (sudo apt-get install etcd-server): no comparison");
         return false;
     };
     // An unoptimized benchmark is only a smoke test, which need not wait for a release build.

@@ -51,7 +51,7 @@ fn resources() -> BTreeMap<String, usize> {
         let output =
             Command::new("docker").args(["image", "inspect", "--format", label, image]).output().unwrap();
         // Another test's run may have finished and removed its image since the images were listed.
-        let is_gone = String::from_utf8_lossy(&output.stderr).to_lowercase().contains("no such image");
+        let is_gone = !docker(&["images", "--all", "--quiet"]).contains(image);
         assert!(output.status.success() || is_gone, "{}", String::from_utf8_lossy(&output.stderr));
         run_dirs += &String::from_utf8(output.stdout).unwrap();
     }

@@ -120,7 +120,7 @@ pub fn zk_cli(server: &Server, lines: &str) -> Vec<String> {
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
-        .expect("zkCli.sh is installed (apt-get install zookeeper)");
+        .expect("zkCli.sh is installed (sudo apt-get install zookeeper)");
     cli.stdin.take().expect("the stream is piped").write_all(lines.as_bytes()).expect("write to the peer");
     let output = cli.wait_with_output().expect("wait for completion");
     let text =
@@ -160,7 +160,7 @@ pub fn go() -> Command {
         .envs([("GO111MODULE", "off"), ("GOPATH", "/usr/share/gocode")])
         .env("GOCACHE", dir.join("go-cache"))
         .status()
-        .expect("Go is installed (apt-get install golang-go golang-github-samuel-go-zookeeper-dev)");
+        .expect("Go is installed (sudo apt-get install golang-go golang-github-samuel-go-zookeeper-dev)");
     assert!(built.success(), "the Go client does not build");
     Command::new(program)
 }

@@ -13,7 +13,7 @@ trap 'rm -rf "$scratch"' EXIT
 if [ "$loss" = none ]; then
   ip link add tap1 type veth peer name tap2
 else
-  command -v wirefilter >/dev/null || { echo 'wirefilter was not found; next: apt-get install vde-wirefilter' >&2; exit 1; }
+  command -v wirefilter >/dev/null || { echo 'wirefilter was not found; next: sudo apt-get install vde-wirefilter' >&2; exit 1; }
   for end in 1 2; do ip tuntap add "tap$end" mode tap; done
   options=(-l "$loss")
   [ "$loss" = 0 ] || [ -n "${ONLY_LOSS:-}" ] || options+=(-d 5+4 -N -D 10)

@@ -56,6 +56,11 @@ pub fn command(root: &Path, target: Option<&Path>) -> Command {
     cargo
 }
 
+/// Returns the build directory that has the test binary `program`.
+pub fn build_dir_of(program: &Path) -> Option<&Path> {
+    program.ancestors().find(|directory| directory.ends_with(DEV))?.parent()
+}
+
 impl Layout {
     /// Asks Cargo where [`command`] builds with these arguments. Without an answer, as outside a workspace or under
     /// `sudo`, it assumes that no configuration file has moved the directories.
@@ -180,6 +185,46 @@ impl Unit {
         match entries(&self.fingerprint).iter().find(|file| file_name(file).starts_with("dep-")) {
             Some(list_of_inputs) => fs::remove_file(list_of_inputs).is_ok(),
             None => false,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::workspace::files;
+
+    #[test]
+    fn dependencies_have_all_their_files_in_both_layouts() {
+        let directory = tempfile::tempdir().unwrap();
+        let build = directory.path();
+        let reusable = [
+            ".fingerprint/md-5-01/lib-md5",
+            "deps/libmd5-01.rlib",
+            ".fingerprint/md-5-02/run-build-script-build-script-build",
+            "build/md-5-02/out/table.rs",
+            "build/md-5/03/fingerprint/lib-md5",
+            "build/md-5/03/out/libmd5-03.rlib",
+        ];
+        let of_tests = [
+            ".fingerprint/md-5-04/test-lib-md5",
+            "deps/md5-04",
+            "build/md-5/05/fingerprint/test-lib-md5",
+            "build/md-5/05/out/md5-05",
+        ];
+        for file in reusable.iter().chain(&of_tests) {
+            files::write(&build.join(DEV).join(file), "").unwrap();
+        }
+
+        let units = Layout::of(build, Some(build)).units(DEV);
+
+        for file in reusable.iter().chain(&of_tests) {
+            let path = build.join(DEV).join(file);
+            let unit =
+                units.iter().find(|unit| unit.paths.iter().any(|own| path.starts_with(own))).expect(file);
+            assert_eq!(unit.package, "md-5", "{file}");
+            assert_eq!(unit.is_dependency(), reusable.contains(file), "{file}");
+            assert_eq!(build_dir_of(&path), Some(build), "{file}");
         }
     }
 }

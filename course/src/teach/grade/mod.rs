@@ -85,7 +85,7 @@ pub fn accepted_files(folder: &Path, lab: &Lab, starter: &Tree) -> BTreeMap<Stri
 /// Grades all submissions, writes the results, and prints the summary table.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     #[cfg(unix)]
-    let _outputs = course_run::sudo::Outputs::in_directories(&[&args.out, &workspace.target()]);
+    let _outputs = course_run::sudo::Outputs::of_build(workspace, Some(&args.out));
     if args.package.is_some() {
         return package::write(args, workspace);
     }

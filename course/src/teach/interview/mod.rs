@@ -84,7 +84,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         "`interview` requires Linux, which it uses to sandbox submissions; next: run it on Linux or in a Linux virtual machine"
     );
     #[cfg(unix)]
-    let _outputs = course_run::sudo::Outputs::in_directories(&[&args.out, &workspace.target()]);
+    let _outputs = course_run::sudo::Outputs::of_build(workspace, Some(&args.out));
     let download = uploads::all(&args.submissions, &known_class(workspace)?)?;
     let selection = choose_lab(workspace, args.lab.as_deref(), &download.uploads)?;
     sheet::ensure_same_lab(&args.out, &selection)?;

@@ -117,7 +117,7 @@ def read_doubts() -> list[str]:
 def commit_time() -> str:
     """Returns the time of the last commit in UTC, in ISO 8601 format."""
     return subprocess.run(
-        ["git", "log", "-1", "--format=%cd", "--date=format-local:%Y-%m-%dT%H:%M:%SZ"],
+        ["git", "log", "-1", "--no-show-signature", "--format=%cd", "--date=format-local:%Y-%m-%dT%H:%M:%SZ"],
         env={**os.environ, "TZ": "UTC"},
         capture_output=True,
         text=True,

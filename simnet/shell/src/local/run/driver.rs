@@ -216,12 +216,6 @@ impl<'a> Driver<'a> {
             hosts => hosts.map_err(failed(format!("could not set up the {world} world")))?,
         };
         self.notes.add_all(self.world.notes());
-        let has_loss =
-            self.faults.iter().any(|planned| matches!(planned.scheduled.fault, Fault::Loss { .. }));
-        if has_loss && self.world.can_lose_packets() {
-            // The world has to prepare for losses before any connection exists.
-            self.apply_losses()?;
-        }
         let mut commands = Vec::new();
         for (node, host) in self.ids().zip(&self.hosts) {
             let command = self.command(node).map_err(failed("could not build a node's command"))?;

@@ -6,6 +6,7 @@ It needs `cargo build --bins`. SIMNET_SEEDS sets the number of seeds for each la
 
 from __future__ import annotations
 
+import bisect
 import csv
 import json
 import os
@@ -65,18 +66,45 @@ LABS = [
 
 @dataclass
 class Row:
+    kind: str
     node: str
+    receiver: str
     start: int
     end: int
     outcome: str
 
 
-class Run:
-    """A simulated run, with the rows that were owed."""
+def silence(rows: list[Row], warmup: int) -> int:
+    """Returns the longest time from a moment at which an operation is pending until the next success."""
+    successes = sorted(row.end for row in rows if row.outcome == "ok")
+    ends = [*successes, max((row.end for row in rows), default=0)]
+    moments = {row.start for row in rows if row.outcome != "ok" or row.start < row.end}
+    moments |= {at for at in set(successes) if any(row.start <= at < row.end for row in rows)}
+    return max([0, *(ends[bisect.bisect_right(successes, at)] - max(at, warmup) for at in moments)])
 
-    def __init__(self, lab: Lab, seed: int, *faults: Json) -> None:
+
+def gap(rows: list[Row], warmup: int) -> int:
+    """Returns the longest time without a success at one receiver, and at least the silence."""
+    lengths = [silence(rows, warmup)]
+    for receiver in {row.receiver for row in rows}:
+        own = [row for row in rows if receiver in (row.receiver, "")]
+        successes = sorted(row.end for row in own if row.outcome == "ok")
+        edges = [min(row.start for row in own), *successes, max(row.end for row in own)]
+        lengths += [until - max(since, warmup) for since, until in zip(edges, edges[1:])]
+    return max(lengths)
+
+
+def reported_silence(outages: Json) -> int:
+    return max((int(until - since) for since, until in outages["silences_us"]), default=0)
+
+
+class Run:
+    """A simulated run, with the rows that were owed. Its outages are checked against their definitions."""
+
+    def __init__(self, lab: Lab, seed: int, *faults: Json, warmup: int = 0) -> None:
         network = {"delay": "1ms..5ms", "fifo": True}
         experiment = {"seed": seed, "limit": "15s", "roles": lab.roles, "network": network, "faults": faults}
+        experiment["measure"] = {"warmup": f"{warmup}us"}
         if lab.protocol:
             experiment["protocol"] = lab.protocol
         self.experiment = json.dumps(experiment)
@@ -93,12 +121,24 @@ class Run:
         self.report: Json = json.loads(result.stdout)
         self.times: Json = self.report["times"]
         self.notes = "\n".join(self.report["notes"])
-        self.silence: int = max((until - since for since, until in self.times["silences_us"]), default=0)
+        self.silence = reported_silence(self.times)
         self.rows: list[Row] = []
         for row in rows:
             if row["outcome"] != "skipped" and row["kind"] != "Sent to Settled":
-                end = int(row["end_us"] or self.report["virtual_us"])
-                self.rows.append(Row(row["node"], int(row["start_us"]), end, row["outcome"]))
+                start = int(row["start_us"])
+                end = int(row["end_us"] or self.times["end_us"])
+                self.rows.append(Row(row["kind"], row["node"], row["receiver"], start, end, row["outcome"]))
+        self.check_outages(warmup)
+
+    def check_outages(self, warmup: int) -> None:
+        kinds = {row.kind for row in self.rows}
+        by_kind = self.times.get("by_kind", {})
+        assert set(by_kind) == (kinds if len(kinds) > 1 else set()), f"the kinds are {kinds}: {self}"
+        for kind, outages in [(None, self.times), *by_kind.items()]:
+            rows = [row for row in self.rows if kind in (row.kind, None)]
+            reported = (reported_silence(outages), outages.get("gap_us") or 0)
+            expected = (silence(rows, warmup), gap(rows, warmup))
+            assert reported == expected, f"silence and gap of {kind} are {reported}, not {expected}: {self}"
 
     def __str__(self) -> str:
         return f"{self.experiment}\n{self.times['silences_us']}\n{self.notes}"
@@ -146,22 +186,6 @@ def law(check: Callable[[Laws, Lab, int, Run], None]) -> Callable[[Laws], None]:
 
 
 class Laws(unittest.TestCase):
-    def assert_silence_matches_the_rows(self, run: Run) -> None:
-        successes = sorted(row.end for row in run.rows if row.outcome == "ok")
-        for since, until in zip([0, *successes], [*successes, run.report["virtual_us"] + 1]):
-            vain = [row for row in run.rows if row.outcome != "ok" and since < row.end < until]
-            began = ended = -2 * SECOND
-            for row in vain:
-                # A longer pause may be idle time, such as lab 15's wait before its final reads.
-                if row.start > ended + SECOND:
-                    began = max(since, row.start)
-                ended = max(ended, row.end)
-                self.assertGreaterEqual(min(run.silence, run.times["gap_us"]), ended - began, run)
-        for since, until in run.times["silences_us"]:
-            self.assertEqual([at for at in successes if since < at < until], [], run)
-            for edge in (since, until):
-                self.assertTrue(any(row.start <= edge <= row.end for row in run.rows), run)
-
     @law
     def test_a_healthy_run_has_no_failure_and_no_outage(self, lab: Lab, _seed: int, run: Run) -> None:
         counts = run.times["operations"]
@@ -173,7 +197,7 @@ class Laws(unittest.TestCase):
             self.assertLessEqual(run.silence, max(row.end - row.start for row in run.rows), run)
 
     @law
-    def test_a_blackout_is_measured_or_noted(self, lab: Lab, seed: int, healthy: Run) -> None:
+    def test_a_blackout_is_measured_from_its_first_operation(self, lab: Lab, seed: int, healthy: Run) -> None:
         draw = random.Random(seed)
         sides = [[node] for node in healthy.report["nodes"]]
         middle, late = (healthy.rows[len(healthy.rows) * percent // 100].start for percent in (40, 80))
@@ -182,22 +206,22 @@ class Laws(unittest.TestCase):
             held = "in_order" if lab.protocol == "mutex" else draw.choice(["never", "in_order"])
             run = Run(lab, seed, fault("partition", at, length if heals else None, sides=sides, late=held))
 
-            self.assert_silence_matches_the_rows(run)
-            # The workload may begin or end during the blackout.
-            until = min(at + length, max(row.end for row in run.rows + healthy.rows))
-            length = until - max(at, healthy.rows[0].start)
-            if run.silence < 0.8 * length:
-                self.assertRegex(run.notes, "no operation started|no delivery was owed", run)
+            until = at + length if heals else run.report["virtual_us"]
+            # Messages that were on their way, or that a receiver had held back, may still complete.
+            since = max([at, *(row.end for row in run.rows if row.outcome == "ok" and row.end < until)])
+            for row in run.rows:
+                self.assertGreaterEqual(run.silence, min(row.end, until) - max(row.start, since), run)
+            self.assertNotIn("a sender was", run.notes, run)
 
     @law
     def test_a_node_that_leaves_early_is_noted(self, lab: Lab, seed: int, healthy: Run) -> None:
         victim = healthy.rows[len(healthy.rows) // 2]
         run = Run(lab, seed, fault("crash", victim.start + 1, None, node=victim.node))
-        self.assertRegex(run.notes, rf"no operation started at .*\b{victim.node}\b", run)
+        self.assertRegex(run.notes, rf"a sender was crashed.* concerns {victim.node}\b", run)
 
         for receiver in {"zmq": ["sub1"], "mcast": ["r1"], "pubsub": ["sub1"]}.get(lab.program, []):
             run = Run(lab, seed, fault("crash", victim.start, None, node=receiver))
-            self.assertIn(f"no delivery was owed to {receiver}", run.notes, run)
+            self.assertRegex(run.notes, rf"deliveries were skipped.* {receiver}\b", run)
 
     @law
     def test_one_loss_changes_the_throughput_by_one_message(self, lab: Lab, seed: int, healthy: Run) -> None:
@@ -217,9 +241,9 @@ class Laws(unittest.TestCase):
     def test_a_correct_solution_violates_no_invariant(self, lab: Lab, seed: int, healthy: Run) -> None:
         draw = random.Random(seed)
         for _ in range(4):
-            run = Run(lab, seed, *random_faults(lab, healthy, draw))
+            warmup = draw.choice([0, draw.randrange(healthy.rows[-1].end)])
+            run = Run(lab, seed, *random_faults(lab, healthy, draw), warmup=warmup)
             self.assertEqual(run.report["violations"], [], run)
-            self.assert_silence_matches_the_rows(run)
 
     def test_samples_that_wait_behind_a_loss_are_noted(self) -> None:
         run = Run(LABS[1], 0, fault("isolate", SECOND // 2, SECOND // 10, node="sub1"))

@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use simnet::delay::Micros;
 use simnet::lab::facts;
-use simnet::lab::operations::Cadence;
 use simnet::lab::programs::{Arrival, Client, Programs, Summary};
 use simnet::trace::Name;
 use simnet::{Count, Violation};
@@ -82,10 +81,6 @@ impl Programs for Roles {
             return Err(format!("invalid length = {}: expected at most 100000", self.length));
         }
         Ok(())
-    }
-
-    fn requested_cadence(&self) -> Option<Cadence> {
-        Some(Cadence::new(self.samples.into(), self.interval))
     }
 
     fn clients(&self) -> Vec<Name> {

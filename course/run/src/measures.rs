@@ -23,7 +23,7 @@ pub struct Measured {
     pub number: u64,
 }
 
-/// The value of a time metric whose event never occurred in the run.
+/// The value of a time metric whose event never occurred in the run, and of a `@value` that no measure can hold.
 pub const UNREACHED: u64 = u64::MAX;
 
 /// The name of the metric that holds the completed requests per second.
@@ -135,6 +135,14 @@ fn of_failures(times: &Times) -> Vec<Measured> {
     for (name, count) in &times.omitted {
         all.push(Measured::new(format!("{name}{OMITTED}"), Unit::Count, *count));
     }
+    for (kind, outages) in &times.by_kind {
+        if let Some((from_us, until_us)) = outages.silences_us.first() {
+            all.push(Measured::new(format!("{kind} silence"), Unit::Time, until_us - from_us));
+        }
+        if let Some(gap_us) = outages.gap_us {
+            all.push(Measured::new(format!("{kind} gap"), Unit::Time, gap_us));
+        }
+    }
     all
 }
 
@@ -151,6 +159,19 @@ pub fn mark_unreached(all: &mut Vec<Measured>) {
             }
         }
     }
+}
+
+/// Splits a name such as `write silence` into the kind and the measure of an outage.
+pub fn split_outage(name: &str) -> Option<(&str, &str)> {
+    name.rsplit_once(' ').filter(|(_, measure)| ["silence", "gap"].contains(measure))
+}
+
+/// Returns the overall measure that a name such as `write silence` stands for in a run with only that kind.
+pub fn of_only_kind<'a>(measures: &'a [Measured], name: &str) -> Option<&'a Measured> {
+    let (kind, overall) = split_outage(name)?;
+    let latencies = measures.iter().filter_map(|measured| measured.name.strip_suffix(OMITTED));
+    let kinds = latencies.filter(|latency| !is_partial(latency) && *latency != FAILOVER);
+    if kinds.eq([kind]) { measures.iter().find(|measured| measured.name == overall) } else { None }
 }
 
 /// Returns the latency to which a metric belongs: `Asked to Answered` for `Asked to Answered p99`.
@@ -188,7 +209,7 @@ fn collect_metrics(table: &str, fields: &Map<String, Value>, all: &mut Vec<Measu
         if let (VALUES, Value::Object(values)) = (key.as_str(), value) {
             // Even a whole number is no count, because a study takes a missing count for 0.
             for (name, number) in values {
-                all.extend(decimal(number).map(|number| Measured::new(name, Unit::Decimal, number)));
+                all.push(Measured::new(name, Unit::Decimal, decimal(number).unwrap_or(UNREACHED)));
             }
             continue;
         }
@@ -285,6 +306,7 @@ pub fn hold(hold: &Hold, measures: &[Measured]) -> Result<(bool, String)> {
         all &= held;
         let verdict = if held { "met" } else { "not met" };
         let number = match measured.number {
+            UNREACHED if measured.unit == Unit::Decimal => "undefined".to_owned(),
             UNREACHED => "not reached".to_owned(),
             number => measured.unit.show(number),
         };
@@ -338,6 +360,9 @@ pub fn hold_all(
 pub fn find(measures: &[Measured], table: &str, name: &str) -> Result<Measured> {
     if let Some(found) = measures.iter().find(|measured| measured.name == name) {
         return Ok(found.clone());
+    }
+    if let Some(overall) = of_only_kind(measures, name) {
+        return Ok(overall.clone());
     }
     // Existing experiment files may refer to a time metric as a count of microseconds, with ` us` after its
     // name.

@@ -267,6 +267,11 @@ pub fn once(
     };
 
     if args.json {
+        if *world != WorldKind::Sim {
+            for note in &outcome.notes {
+                warn(format_args!("warning: {note}"));
+            }
+        }
         show::out(&format!("{line}\n"));
     } else {
         // The drawings come first, so that they do not push the verdict off the screen.

@@ -164,7 +164,7 @@ enum Detail {
 fn detail_level(name: &str, rows: &[&Row]) -> Detail {
     let summaries = ["silence", "gap", measures::THROUGHPUT, "failed", "pending", "end", "messages", "bytes"];
     let longest = format!("{} longest", name.trim_end_matches(" p99"));
-    if is_partial(name) || name.ends_with(measures::OMITTED) {
+    if is_partial(name) || name.ends_with(measures::OMITTED) || measures::split_outage(name).is_some() {
         Detail::Other
     } else if summaries.contains(&name) || rows.iter().any(|row| row.name == longest) {
         Detail::Summary

@@ -168,6 +168,138 @@ fn missing_value_is_not_zero() {
 }
 
 #[test]
+fn unfit_value_leaves_its_combination_without_a_median() {
+    let nodes = client("echo @value x 2; if [ $SEED = 8 ]; then echo @value x $odd; fi; echo @value x 2");
+    let course = system(&format!("roles = {{ odd = '-1' }}\n{nodes}"), "hold = { x = '0..' }");
+    let flags = ["--sweep", "roles.odd=3,-1,1e13,nan", "--runs", "2", "--csv", "r.csv", "--plot", "p.svg"];
+
+    // The second study reads its rows from the file.
+    for _ in 0..2 {
+        let output = run(&course, &flags);
+        output.expect(1, &["odd=3: bound met: x is 2", "in 3 of 8 runs: ignoring the value `x`"]);
+        assert_eq!(output.stdout.matches("bound not met: x is undefined").count(), 3, "{}", output.stdout);
+        assert_eq!(column(&course, "x [decimal]"), ["2", "2", "2", "2", "2", "", "", ""]);
+    }
+
+    run(&course, &["--seed", "8"]).expect(1, &["bound not met"]);
+    assert_eq!(
+        course.read("target/course/runs/s-local-8.logs/c.log"),
+        "@value x 2\n@value x -1\n@value x 2\n"
+    );
+}
+
+#[test]
+fn only_coarse_rounding_gets_a_note() {
+    let course = system(&client("echo @value a 0.0016; echo @value b 0.002; echo @value c 0.1234"), "");
+
+    let output = run(&course, &[]);
+    output.expect(0, &["changes the value `a` by more than 1%", "smaller unit"]);
+    assert_eq!(output.stdout.matches("rounding").count(), 1, "{}", output.stdout);
+}
+
+#[test]
+fn each_problem_is_stated_once() {
+    let script = r#"echo @value x 1; echo "$SEED // $SEED"; if [ $INDEX != $((SEED % 3)) ]; then seq -f "@oops$SEED %g" $SEED; fi"#;
+    let course = system(&(client(script) + "count = 3"), "sync = '1ms'");
+
+    for (flags, nodes) in
+        [(&[][..], "this concerns c2, c3"), (&["--runs", "3", "--csv", "r.csv"], "warning: c1 or c2 printed")]
+    {
+        let output = run(&course, flags);
+        output.expect(0, &[nodes]);
+        let printed = output.stdout + &output.stderr;
+        assert_eq!(
+            ["malformed", "ignoring sync"].map(|text| printed.matches(text).count()),
+            [1, 1],
+            "{printed}"
+        );
+        assert!(!printed.contains("in 1 of 3 runs:"), "{printed}");
+    }
+}
+
+#[test]
+fn each_kind_has_its_own_outages() {
+    // A read takes 1 ms, every 10 ms. Only the last write succeeds.
+    let script =
+        "t=$(date +%s)000000; sleep 1; t=$((t + 1000000)); for n in 0 1 2 3; do at=$((t + n * 10000))
+        echo @start read $n $at; echo @ok read $n $((at + 1000)); $writes || continue
+        echo @start write $n $at; echo @$([ $n = 3 ] && echo ok || echo fail) write $n $((at + 500)); done";
+    let experiment =
+        "hold = { silence = '1ms..1ms', 'read silence' = '1ms..1ms', 'read gap' = '10ms..10ms' }";
+    let course = system(&format!("roles = {{ writes = true }}\n{}", client(script)), experiment);
+
+    run(&course, &["--timeline", "t.svg"]).expect(0, &["write silence", "write gap", "30.5ms"]);
+    assert!(["read", "write"].iter().all(|kind| course.read("t.svg").lines().any(|line| line == *kind)));
+
+    run(&course, &["--sweep", "roles.writes=true,false", "--csv", "r.csv"]).expect(0, &[]);
+    assert_eq!(column(&course, "write silence [us]"), ["30500", ""]);
+}
+
+#[test]
+fn final_wait_decides_about_a_slow_job() {
+    let workers = server(
+        "w",
+        "until [ -e sent ]; do sleep 0.01; done; echo @ok job $INDEX; touch $NODE
+        sleep $seconds; [ $INDEX = 2 ] || echo @ok job 0; sleep 600",
+    ) + "count = 2\n";
+    let publisher =
+        client("seq -f '@publish job %g' 0 2; touch sent; until [ -e w1 -a -e w2 ]; do sleep 0.01; done");
+    let fault = "faults = [{ fault = 'pause', node = 'w1', at = '0s', duration = '1ms' }]";
+    for (wait, seconds, experiment, pending, failed) in
+        [("2s", 600, "", 1, 0), ("2s", 600, fault, 0, 1), ("1m", 3, "", 0, 0)]
+    {
+        let course = system(
+            &format!("final_wait = '{wait}'\nroles = {{ seconds = {seconds} }}\n{workers}{publisher}"),
+            &format!(
+                "{experiment}\nhold = {{ pending = '{pending}..{pending}', failed = '{failed}..{failed}' }}"
+            ),
+        );
+
+        let output = run(&course, &[]);
+        output.expect(0, &[]);
+        assert_eq!(output.stdout.contains("set `final_wait`"), pending + failed > 0, "{}", output.stdout);
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn faults_hit_descendants_in_other_groups() {
+    use simnet::test_kit::wait_for;
+
+    // `set -m` gives the worker a group of its own. With `setsid`, the node's first process leaves the group too.
+    let worker = "set -m; sleep 600 & echo $! >$NODE; set +m; sleep 600";
+    for script in [worker.to_owned(), format!("exec setsid bash -c '{worker}' ")] {
+        let servers = server("s", &script) + "count = 4\nready = 'test -s $NODE'\n";
+        let checks = client(
+            "is() { grep -qs \") $1 \" /proc/$(cat $2)/stat; }
+            until is T s1 && ! is '[RSDT]' s2 && is S s3 && is S s4; do sleep 0.01; done",
+        );
+        let experiment = "faults = [{ fault = 'pause', node = 's3', at = '0s', duration = '1ms' },
+            { fault = 'crash', node = 's2', at = '0s' }, { fault = 'pause', node = 's1', at = '5ms' }]";
+        let course = system(&(servers + &checks), experiment);
+
+        let output = run(&course, &[]);
+        assert!(!output.expect(0, &[]).stdout.contains("process group"), "{}", output.stdout);
+        for node in ["s1", "s3", "s4"] {
+            wait_for("the end of a worker", || state(&course, node).is_none().then_some(()));
+        }
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn daemon_gets_one_note() {
+    let daemon = "(setsid sh -c 'echo $$ >daemon; exec sleep 120' &); touch up; sleep 600";
+    let nodes = server("s", daemon) + "ready = 'test -e up -a -s daemon'\n" + &client("true");
+    let course = system(&nodes, "faults = [{ fault = 'crash', node = 's', at = '0s' }]");
+
+    let output = run(&course, &[]);
+    assert!(simnet::test_kit::signal(course.read("daemon").trim().parse().unwrap(), "KILL"));
+    let printed = output.stdout + &output.stderr;
+    assert_eq!(printed.matches("run no daemon").count(), 1, "{printed}");
+}
+
+#[test]
 fn servers_exit_in_order_but_a_crash_kills() {
     // The outer shell exits at once, and the inner one has no output open.
     let script = r#"bash -c 'trap "sleep 0.3; echo $NODE | tee -a order >\"$NODE_OUT/last\"; exit" TERM
@@ -296,7 +428,7 @@ fn flood_of_output_loses_no_line_and_fills_no_disk() {
 fn paused_group_ends_when_any_process_of_the_tool_is_killed() {
     use simnet::test_kit::{Program, signal, wait_for};
 
-    let script = "sleep 600 & echo $! >child; echo $PPID >wrapper
+    let script = "sleep 600 & echo $! >child; setsid sleep 600 & echo $! >worker; echo $PPID >wrapper
         cut -d ' ' -f 4 /proc/$PPID/stat >driver; cut -d ' ' -f 4 /proc/$(cat driver)/stat >tool; touch up; wait";
     for victim in ["tool", "driver", "wrapper"] {
         let experiment = "faults = [{ fault = 'pause', node = 's', at = '0s' }]";
@@ -306,12 +438,14 @@ fn paused_group_ends_when_any_process_of_the_tool_is_killed() {
             &["run", "s.toml", "--experiment", "e.toml"],
         ));
         tool.stderr.wait_for("paused s");
-        wait_for("the pause of the program's child", || {
-            state(&course, "child").filter(|state| *state == 'T')
-        });
+        for process in ["child", "worker"] {
+            wait_for("the pause of the program's children", || {
+                state(&course, process).filter(|state| *state == 'T')
+            });
+        }
 
         assert!(signal(course.read(victim).trim().parse().unwrap(), "KILL"));
-        for process in ["child", "wrapper", "driver"] {
+        for process in ["child", "worker", "wrapper", "driver"] {
             wait_for(&format!("the end of the {process} after that of the {victim}"), || {
                 state(&course, process).is_none().then_some(())
             });

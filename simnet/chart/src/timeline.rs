@@ -1,7 +1,7 @@
 //! Draws runs over time, one below the other on a shared time axis. Each run has a lane with its faults and
 //! leaders, a panel with the latency of its requests, and a panel with its throughput.
 
-use crate::names::{width, xml_safe};
+use crate::names::{abbreviate, width, xml_safe};
 use crate::{
     Axis, BACKGROUND, FOREGROUND, GRID, LINE_HEIGHT, MARGIN, PALETTE, Point, SHADE, SIZE, with_style,
 };
@@ -9,6 +9,7 @@ use plotters::coord::Shift;
 use plotters::coord::ranged1d::Ranged;
 use plotters::prelude::*;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// The height of the title and the legend, in pixels.
@@ -28,6 +29,12 @@ const LABEL_CHAR_WIDTH: i32 = 7;
 const MAX_ROWS: usize = 4;
 /// Overlapping faults are darker, so each is lighter than a span of a line chart.
 const FAULT_OPACITY: f64 = 0.16;
+/// The number of kinds in one row of the legend.
+const KINDS_PER_ROW: usize = 3;
+/// The number of symbols for kinds: each color as a dot, and as a ring. Further kinds share the last one.
+const MAX_KINDS: usize = 2 * PALETTE.len();
+/// The distance between the crosses of two kinds, in pixels.
+const CROSS_ROW_HEIGHT: i32 = 9;
 
 const REQUEST: RGBColor = PALETTE[0].0;
 const INCOMPLETE: RGBColor = PALETTE[1].0;
@@ -52,15 +59,22 @@ pub struct Timeline {
 #[derive(Clone, Debug, Default)]
 pub struct Run {
     pub name: String,
-    /// The start and the latency of each completed request.
-    pub requests: Vec<Point>,
-    /// The start of each request that never completed.
-    pub incomplete: Vec<f64>,
+    pub kinds: Vec<Kind>,
     /// The corners of the throughput's line.
     pub throughput: Vec<Point>,
     pub faults: Vec<Mark>,
     /// The terms of the leaders, of which only the starts are marked.
     pub leaders: Vec<Mark>,
+}
+
+/// The requests of one kind in one run.
+#[derive(Clone, Debug)]
+pub struct Kind {
+    pub name: String,
+    /// The start and the latency of each completed request.
+    pub requests: Vec<Point>,
+    /// The start of each request that never completed.
+    pub incomplete: Vec<f64>,
 }
 
 /// A labelled period.
@@ -147,13 +161,20 @@ impl Timeline {
 
         let lanes_height: i32 = lanes.iter().flatten().map(|lane| lane.height).sum();
         let panels_height = self.runs.len() as i32 * (LINE_HEIGHT + LATENCY_HEIGHT + THROUGHPUT_HEIGHT);
-        let height =
-            HEADER_HEIGHT + lanes_height + panels_height + notes.len() as i32 * LINE_HEIGHT + MARGIN / 2;
+        let kinds_height =
+            self.kind_names().len().min(MAX_KINDS).div_ceil(KINDS_PER_ROW) as i32 * LINE_HEIGHT;
+        let height = HEADER_HEIGHT
+            + kinds_height
+            + lanes_height
+            + panels_height
+            + notes.len() as i32 * LINE_HEIGHT
+            + MARGIN / 2;
         let canvas = SVGBackend::with_string(svg, (SIZE.0, height as u32)).into_drawing_area();
         canvas.fill(&BACKGROUND)?;
 
         let mut rest = canvas.clone();
         self.paint_header(&take(&mut rest, HEADER_HEIGHT))?;
+        self.paint_kinds(&take(&mut rest, kinds_height))?;
         for (run, [faults, leaders]) in self.runs.iter().zip(&lanes) {
             write(&take(&mut rest, LINE_HEIGHT), &run.name, (MARGIN, LINE_HEIGHT / 2), 17, FOREGROUND)?;
             faults.paint(&take(&mut rest, faults.height), SHADE, FOREGROUND)?;
@@ -179,9 +200,11 @@ impl Timeline {
             write(area, text, (symbol_x + 14, y), 13, FOREGROUND).map(|()| symbol_x)
         };
 
-        area.draw(&Circle::new((entry("operation, at its start")?, y), 2, REQUEST.filled()))?;
-        if self.runs.iter().any(|run| !run.incomplete.is_empty()) {
-            area.draw(&Cross::new((entry("never completed")?, y), 4, INCOMPLETE.stroke_width(2)))?;
+        let dot = self.neutral_or(REQUEST).filled();
+        area.draw(&Circle::new((entry("operation, at its start")?, y), 2, dot))?;
+        if self.runs.iter().flat_map(|run| &run.kinds).any(|kind| !kind.incomplete.is_empty()) {
+            let cross = self.neutral_or(INCOMPLETE).stroke_width(2);
+            area.draw(&Cross::new((entry("never completed")?, y), 4, cross))?;
         }
         if self.runs.iter().any(|run| !run.faults.is_empty()) {
             let x = entry("fault or link cut")?;
@@ -197,19 +220,60 @@ impl Timeline {
         Ok(())
     }
 
+    /// Returns the sorted names of the kinds of all runs, or none unless there are several.
+    fn kind_names(&self) -> Vec<&str> {
+        let names: BTreeSet<&str> =
+            self.runs.iter().flat_map(|run| &run.kinds).map(|kind| &*kind.name).collect();
+        if names.len() > 1 { names.into_iter().collect() } else { Vec::new() }
+    }
+
+    /// Returns `color`, unless colors stand for kinds.
+    fn neutral_or(&self, color: RGBColor) -> RGBColor {
+        if self.kind_names().is_empty() { color } else { FOREGROUND }
+    }
+
+    /// Draws the legend of the kinds.
+    fn paint_kinds(&self, area: &Area<'_>) -> Drawn {
+        let mut names = self.kind_names();
+        if names.len() > MAX_KINDS {
+            names.truncate(MAX_KINDS - 1);
+            names.push("other kinds");
+        }
+        for (index, name) in names.into_iter().enumerate() {
+            let x = MARGIN + 8 + (index % KINDS_PER_ROW * SIZE.0 as usize / KINDS_PER_ROW) as i32;
+            let y = (index / KINDS_PER_ROW) as i32 * LINE_HEIGHT + ROW_HEIGHT / 2;
+            area.draw(&Circle::new((x, y), 4, dot_style(index)))?;
+            write(area, &abbreviate(name), (x + 14, y), 13, FOREGROUND)?;
+        }
+        Ok(())
+    }
+
     fn paint_latency(&self, run: &Run, area: &Area<'_>) -> Drawn {
         let mut chart = self.panel(run, area, &self.latency, 0)?;
-        chart.draw_series(run.requests.iter().map(|point| Circle::new(*point, 2, REQUEST.filled())))?;
-        let top = self.latency.to;
-        chart.draw_series(
-            run.incomplete.iter().map(|start| Cross::new((*start, top), 4, INCOMPLETE.stroke_width(2))),
-        )?;
+        let names = self.kind_names();
+        let mut cross_y = 0;
+        for kind in &run.kinds {
+            let index = names.iter().position(|name| *name == kind.name).unwrap_or(0).min(MAX_KINDS - 1);
+            let dot = dot_style(index);
+            chart.draw_series(kind.requests.iter().map(|point| Circle::new(*point, 2, dot)))?;
+
+            let style = if names.is_empty() { INCOMPLETE.stroke_width(2) } else { dot.stroke_width(2) };
+            let anchors = kind.incomplete.iter().map(|start| EmptyElement::at((*start, self.latency.to)));
+            chart.draw_series(anchors.map(|anchor| anchor + Cross::new((0, cross_y), 4, style)))?;
+            // The kinds often fail together, and their crosses would cover each other.
+            if !kind.incomplete.is_empty() && index < MAX_KINDS - 1 {
+                cross_y += CROSS_ROW_HEIGHT;
+            }
+        }
         Ok(())
     }
 
     fn paint_throughput(&self, run: &Run, area: &Area<'_>) -> Drawn {
         let mut chart = self.panel(run, area, &self.throughput, X_LABELS_HEIGHT)?;
-        chart.draw_series(LineSeries::new(run.throughput.iter().copied(), REQUEST.stroke_width(2)))?;
+        chart.draw_series(LineSeries::new(
+            run.throughput.iter().copied(),
+            self.neutral_or(REQUEST).stroke_width(2),
+        ))?;
         Ok(())
     }
 
@@ -253,6 +317,12 @@ impl Timeline {
         }
         Ok(chart)
     }
+}
+
+/// Returns the style of the dots of the kind at `index`.
+fn dot_style(index: usize) -> ShapeStyle {
+    let (color, _) = PALETTE[index % PALETTE.len()];
+    if index < PALETTE.len() { color.filled() } else { color.stroke_width(1) }
 }
 
 /// Splits the top `height` pixels off `rest`, and returns them.

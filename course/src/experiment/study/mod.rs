@@ -81,8 +81,6 @@ pub struct Study<'a> {
 /// What the runs that a study has performed leave behind, apart from their rows.
 #[derive(Default)]
 struct Performed<'a> {
-    /// The notes that have been printed.
-    printed: BTreeSet<String>,
     /// The runs for `--timeline`.
     to_draw: Vec<timeline::Named>,
     /// The run of a system that an error has cut short, which ends the study.
@@ -124,11 +122,6 @@ pub fn run(request: &Request) -> Result<u8> {
     let folder = tempfile::tempdir()?;
     let mut notes = Vec::new();
     let combinations = combinations::all(request, &program, &sweeps, &measure, folder.path(), &mut notes)?;
-    if !is_simulated(&combinations) {
-        for note in &notes {
-            warn(format_args!("warning: {note}"));
-        }
-    }
     let worlds: Vec<&WorldKind> = combinations.iter().map(|combination| &combination.world).collect();
     let kubernetes = kubernetes::prepare(args, workspace, subject, &worlds)?;
     let commit = workspace.commit_variable().map(|(_, commit)| commit).unwrap_or_default();
@@ -188,12 +181,6 @@ pub fn run(request: &Request) -> Result<u8> {
         args.print(&format!("runs: {}\n", workspace.shown(path)));
     }
     Ok(if held { points.status() } else { 1 })
-}
-
-/// Returns whether all runs are simulated. Other studies take long, so they print each note at once, and not only
-/// with their results.
-fn is_simulated(combinations: &[Combination]) -> bool {
-    combinations.iter().all(|combination| combination.world == WorldKind::Sim)
 }
 
 /// Checks that `measure.expected` holds values, and that it is clear which measure they belong to.
@@ -424,6 +411,9 @@ impl Study<'_> {
         {
             return false;
         }
+        if named.clone().any(|name| row.lacks_outage(name)) {
+            return false;
+        }
         let has_counters = row.measures.iter().any(|measured| measures::is_counter(&measured.name));
         let has_links = !matches!(
             row.parameter(WORLD).into(),
@@ -559,7 +549,7 @@ impl Study<'_> {
         timeline::Named { values, outcome }
     }
 
-    /// Prints the violation and the new notes of a run whose report is `line`, and returns its row.
+    /// Prints the violation of a run whose report is `line`, and returns its row.
     fn evaluate(
         &self,
         combination: &Combination,
@@ -583,12 +573,6 @@ impl Study<'_> {
             measures::check_warmup(self.measure.warmup, &outcome)?;
         } else if status == INVARIANT_VIOLATED {
             self.report_violation(combination, seed, &outcome)?;
-        }
-        for note in &outcome.notes {
-            if !is_simulated(&self.combinations) && performed.printed.insert(note.clone()) {
-                Progress::clear_line();
-                warn(format_args!("warning: {note}"));
-            }
         }
         if self.is_drawn(seed) {
             performed.to_draw.push(self.named(combination, outcome.clone()));

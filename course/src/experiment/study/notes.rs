@@ -7,12 +7,63 @@ use course_run::show;
 use course_run::sweep::{self, Sweep};
 use serde_json::{Value, json};
 use simnet::lab::result::is_partial;
+use simnet::lab::result::outcome::unfit_value_note;
 use std::collections::BTreeSet;
 
 /// The CSV column that holds a run's notes.
 const COLUMN: &str = "run notes";
 /// Separates the notes within that column.
 const SEPARATOR: &str = " // ";
+/// One of these precedes the end of a node's log, in a note that begins with that node's name.
+const OUTPUT: [&str; 2] = ["; its output, ", "; its other output, "];
+/// Precedes the details of a merged note, if its runs have different ones.
+const EXAMPLE: &str = "; in the first such run, ";
+/// The first of these begins a note's details, which may differ between the runs that have one problem.
+const DETAILS: [&str; 5] = [OUTPUT[0], OUTPUT[1], "; it printed ", "; this concerns ", EXAMPLE];
+/// The number of nodes that a merged note names.
+const MAX_NAMED: usize = 3;
+
+/// The parts of a run's note.
+struct Parts<'a> {
+    /// The node of a system with which the note begins, or else an empty string.
+    node: &'a str,
+    problem: &'a str,
+    details: &'a str,
+}
+
+impl<'a> Parts<'a> {
+    fn of(note: &'a str) -> Self {
+        let end = DETAILS.iter().filter_map(|start| note.find(start)).min().unwrap_or(note.len());
+        let (statement, details) = note.split_at(end);
+        let is_about_node = OUTPUT.iter().any(|start| details.contains(start));
+        let (node, problem) =
+            statement.split_at(if is_about_node { statement.find(' ').unwrap_or(0) } else { 0 });
+        Parts { node, problem, details }
+    }
+}
+
+/// A note of one run.
+struct Occurrence<'a> {
+    text: String,
+    point: &'a Point<'a>,
+    seed: u64,
+}
+
+/// Returns one text for the `occurrences` of a problem, with the details of the first.
+fn merged_text(occurrences: &[&Occurrence<'_>]) -> String {
+    let first = &occurrences[0].text;
+    if occurrences.iter().all(|other| other.text == *first) {
+        return first.clone();
+    }
+
+    let nodes: BTreeSet<&str> = occurrences.iter().map(|each| Parts::of(&each.text).node).collect();
+    let mut named: Vec<&str> = nodes.iter().copied().take(MAX_NAMED).collect();
+    if nodes.len() > MAX_NAMED {
+        named.push("another node");
+    }
+    let Parts { problem, details, .. } = Parts::of(first);
+    format!("{}{problem}{}", named.join(" or "), details.replacen("; ", EXAMPLE, 1))
+}
 
 /// A note, and the runs that it applies to.
 pub struct Note {
@@ -41,6 +92,8 @@ impl Note {
 
 /// Returns the cell that saves a run's notes, with its column.
 pub fn cell(notes: &[String]) -> Option<(String, String)> {
+    // A note may quote any output of a program.
+    let notes: Vec<String> = notes.iter().map(|note| note.replace(SEPARATOR, " / / ")).collect();
     if notes.is_empty() { None } else { Some((COLUMN.to_owned(), notes.join(SEPARATOR))) }
 }
 
@@ -51,6 +104,13 @@ pub fn is_column(name: &str) -> bool {
 
 fn of_row(row: &Row) -> impl Iterator<Item = &str> {
     sweep::value(&row.others, COLUMN).split(SEPARATOR).filter(|note| !note.is_empty())
+}
+
+/// Returns whether a run has a note that its `measure`, such as `offset` or `offset of c1`, does not fit.
+pub(super) fn has_unfit_value(row: &Row, measure: &str) -> bool {
+    let value = measure.split(' ').next().unwrap_or(measure);
+    let starts = [measure, value].map(unfit_value_note);
+    of_row(row).any(|note| starts.iter().any(|start| note.starts_with(start)))
 }
 
 /// Returns all notes of a study: first those on its sweeps, and then those of its runs.
@@ -66,19 +126,28 @@ pub fn of(points: &Points<'_>) -> Vec<Note> {
     let mut occurrences = Vec::new();
     for point in &points.all {
         for row in &point.rows {
-            occurrences.extend(of_row(row).map(|text| (text.to_owned(), point)));
+            occurrences.extend(of_row(row).map(|text| Occurrence {
+                text: text.to_owned(),
+                point,
+                seed: row.seed,
+            }));
             for value in values.iter().filter(|value| row.measure(&value.name).is_none()) {
                 let text =
                     format!("no node reported a usable `@value {}`, so its median omits the run", value.name);
-                occurrences.push((text, point));
+                occurrences.push(Occurrence { text, point, seed: row.seed });
             }
         }
     }
-    for (text, affected) in show::grouped(occurrences.into_iter()) {
+
+    for (_, mut affected) in
+        show::grouped(occurrences.iter().map(|each| (Parts::of(&each.text).problem, each)))
+    {
+        let text = merged_text(&affected);
+        affected.dedup_by_key(|each| (each.point.swept, each.seed));
         let mut only_with = Vec::new();
-        for (key, value) in affected[0].swept {
+        for (key, value) in affected[0].point.swept {
             let has_value = |point: &Point<'_>| point.value(key) == value;
-            if affected.iter().copied().all(has_value) && !points.all.iter().all(has_value) {
+            if affected.iter().all(|each| has_value(each.point)) && !points.all.iter().all(has_value) {
                 only_with.push((key.clone(), value.clone()));
             }
         }
@@ -145,9 +214,9 @@ pub fn caption(notes: &[Note]) -> Vec<String> {
     notes.iter().map(|note| sentence(&note.line())).collect()
 }
 
-/// Converts a note to a sentence of a caption, which omits the advice and a program's output.
+/// Converts a note to a sentence of a caption, which omits the advice and the details.
 pub fn sentence(note: &str) -> String {
-    let endings = ["; next: ", "; its output, ", "; its other output, "];
-    let end = endings.iter().filter_map(|ending| note.find(ending)).min().unwrap_or(note.len());
+    let endings = DETAILS.iter().chain(&["; next: "]);
+    let end = endings.filter_map(|ending| note.find(ending)).min().unwrap_or(note.len());
     format!("Note: {}.", &note[..end])
 }

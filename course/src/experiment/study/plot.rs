@@ -155,7 +155,7 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
     }
     reached.retain(|number| *number != UNREACHED);
     let Some(max) = reached.iter().max() else {
-        bail!("there is nothing to plot, because most runs did not produce `{}`", measure.name)
+        bail!("there is nothing to plot, because no combination has a median of `{}`", measure.name)
     };
     let (unit, scale) = match measure.unit {
         Unit::Time => unit_of(*max as f64),

@@ -59,6 +59,7 @@ impl Quartiles {
     /// Formats the median and interquartile range as `8ms (7ms..9ms)`. The range is omitted if it is empty.
     pub fn show(&self) -> String {
         let number = |number| match number {
+            UNREACHED if self.unit == Unit::Decimal => "undefined".to_owned(),
             UNREACHED => "not reached".to_owned(),
             number if self.unit == Unit::Time => self.unit.show(rounded(number)),
             number if self.unit == Unit::Decimal => self.unit.show(rounded_decimal(number)),
@@ -111,6 +112,7 @@ impl Point<'_> {
     ///
     /// For a time, a run that is unfinished or lacks the measure counts as slower than all others
     /// ([`UNREACHED`]). A missing count is 0, and a missing decimal number, such as the mean of no values, is left out.
+    /// If a `@value` of one run does not fit, its rank is unknown, so all quartiles are [`UNREACHED`].
     pub fn quartiles(&self, measure: &str) -> Option<Quartiles> {
         if let Some(Measured { unit, number, .. }) = self.expected
             && measure == EXPECTED
@@ -122,6 +124,9 @@ impl Point<'_> {
             self.rows.iter().filter_map(|row| ranked_value(row, measure, unit)).collect();
         if numbers.is_empty() {
             return None;
+        }
+        if unit == Unit::Decimal && numbers.contains(&UNREACHED) {
+            numbers.fill(UNREACHED);
         }
         let [low, median, high] = [25, 50, 75].map(|percent| rank(&mut numbers, percent));
         Some(Quartiles { unit, low, median, high })
@@ -170,7 +175,8 @@ fn ranked_value(row: &Row, measure: &str, unit: Unit) -> Option<u64> {
     if unit == Unit::Time && !row.is_finished() {
         return Some(UNREACHED);
     }
-    match (row.measures.iter().find(|measured| measured.name == measure), unit) {
+    let own = row.measures.iter().find(|measured| measured.name == measure);
+    match (own.or_else(|| measures::of_only_kind(&row.measures, measure)), unit) {
         (Some(measured), _) => measured.in_unit(unit),
         (None, Unit::Time) => Some(UNREACHED),
         (None, Unit::Decimal) => None,

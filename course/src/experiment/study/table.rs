@@ -2,7 +2,7 @@
 //!
 //! The file is replaced atomically as runs finish, so that an interrupted study can resume from it.
 
-use super::overload;
+use super::{notes, overload};
 use crate::experiment::spreadsheet;
 use anyhow::{Context, Result, bail};
 use course_run::measures::{self, Measured};
@@ -54,6 +54,14 @@ impl Row {
     /// Returns the value of a measure, if the run has reported it.
     pub fn measure(&self, name: &str) -> Option<u64> {
         Some(self.measures.iter().find(|measured| measured.name == name)?.number)
+    }
+
+    /// Returns whether `name` is a measure such as `write silence`, which the row lacks although it has that kind.
+    pub fn lacks_outage(&self, name: &str) -> bool {
+        let Some((kind, _)) = measures::split_outage(name) else { return false };
+        self.measure(kind).is_some()
+            && self.measure(name).is_none()
+            && measures::of_only_kind(&self.measures, name).is_none()
     }
 
     /// Returns the value of a parameter, or an empty string if the experiment does not set it.
@@ -137,6 +145,11 @@ fn parse_row(record: &[String], head: &[&str], seed_column: usize, path: &Path) 
             }
         } else {
             row.others.push(text);
+        }
+    }
+    for value in head.iter().filter_map(|heading| heading.strip_suffix(DECIMAL)) {
+        if row.measure(value).is_none() && notes::has_unfit_value(&row, value) {
+            row.measures.push(Measured::new(value, Unit::Decimal, measures::UNREACHED));
         }
     }
     measures::mark_unreached(&mut row.measures);
@@ -277,7 +290,7 @@ impl<'a> Columns<'a> {
             // Text that the user has written in this column is kept as it is.
             let text = course_run::sweep::value(&row.others, name);
             cells.push(match row.measures.iter().find(|measured| measured.name == name) {
-                Some(measured) if unit == Unit::Time && measured.number == measures::UNREACHED => {
+                Some(measured) if unit != Unit::Count && measured.number == measures::UNREACHED => {
                     String::new()
                 }
                 Some(measured) if measured.unit == Unit::Decimal => Unit::Decimal.show(measured.number),

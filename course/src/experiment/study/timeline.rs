@@ -17,7 +17,7 @@ use simnet::lab::operations::Rate;
 use simnet::lab::operations::time_series::{FaultSpan, TimeSeries};
 use simnet::lab::result::outcome::Outcome;
 use simnet::lab::result::timeline::rounded;
-use simnet_chart::timeline::{Mark, Run, Timeline};
+use simnet_chart::timeline::{Kind, Mark, Run, Timeline};
 use simnet_chart::{Axis, abbreviate};
 use std::path::Path;
 
@@ -145,7 +145,7 @@ fn explanation(series: &[&TimeSeries], runs: &[Named]) -> Vec<String> {
         sentences
             .push(format!("Latency: {latency}. Throughput: the mean of each period with a steady rate."));
     }
-    if series.iter().any(|series| series.completed() > series.requests_us.len() as u64) {
+    if series.iter().copied().any(is_sampled) {
         sentences.push(
             "Of more than 2,000 requests, the dots show the fastest, the slowest and the quartiles in each of 400 intervals."
                 .to_owned(),
@@ -158,11 +158,23 @@ fn explanation(series: &[&TimeSeries], runs: &[Named]) -> Vec<String> {
     sentences
 }
 
+/// Returns whether some completed requests have no dot.
+fn is_sampled(series: &TimeSeries) -> bool {
+    if series.by_kind.is_empty() {
+        return series.completed() > series.requests_us.len() as u64;
+    }
+    series.by_kind.values().any(is_sampled)
+}
+
 /// Returns the axis of the latencies. Unless a flag decides, it is logarithmic if they span a wide range.
 fn latency_axis(runs: &[Run], unit: &str, flags: &Flags) -> Result<Axis> {
     let title = style::label("latency", unit);
-    let mut latencies: Vec<f64> =
-        runs.iter().flat_map(|run| &run.requests).map(|(_, latency)| *latency).collect();
+    let mut latencies: Vec<f64> = runs
+        .iter()
+        .flat_map(|run| &run.kinds)
+        .flat_map(|kind| &kind.requests)
+        .map(|(_, latency)| *latency)
+        .collect();
     if latencies.is_empty() {
         latencies.push(1.0);
     }
@@ -208,15 +220,26 @@ impl Scales {
             let span = self.at(leader.from_us)..self.at(leader.until_us.unwrap_or(end_us));
             leaders.push(Mark { label: format!("{} leads", leader.node), span });
         }
-        let point =
-            |&(started_us, latency_us): &(u64, u64)| (self.at(started_us), latency_us as f64 / self.latency);
+        let mut kinds: Vec<Kind> = series.by_kind.iter().map(|(name, own)| self.kind(name, own)).collect();
+        if kinds.is_empty() && series.completed() + series.incomplete > 0 {
+            kinds.push(self.kind(outcome.times.main_latency.as_deref().unwrap_or_default(), series));
+        }
         Run {
             name,
-            requests: series.requests_us.iter().map(point).collect(),
-            incomplete: series.incomplete_us.iter().map(|us| self.at(*us)).collect(),
+            kinds,
             throughput: self.throughput(series, end_us),
             faults: self.faults(&series.faults, end_us),
             leaders,
+        }
+    }
+
+    fn kind(&self, name: &str, series: &TimeSeries) -> Kind {
+        let point =
+            |&(started_us, latency_us): &(u64, u64)| (self.at(started_us), latency_us as f64 / self.latency);
+        Kind {
+            name: name.to_owned(),
+            requests: series.requests_us.iter().map(point).collect(),
+            incomplete: series.incomplete_us.iter().map(|us| self.at(*us)).collect(),
         }
     }
 

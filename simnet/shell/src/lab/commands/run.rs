@@ -95,25 +95,23 @@ pub(crate) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
         shares_clock: true,
     };
 
+    // A report for people lists the notes, so they are not printed before it.
+    let is_quiet = is_run_by_tool() || run_report::is_interactive(arguments);
+    let mut notes = Notes { is_quiet, ..Notes::default() };
     match &arguments.on {
         WorldKind::Sim => {
-            // A report for people follows at once, and it lists the notes.
-            let is_quiet = is_run_by_tool() || run_report::is_interactive(arguments);
-            let mut notes = Notes { is_quiet, ..Notes::default() };
             notes.add_all(known_notes);
             simulated(shell, arguments, roles, conditions, seed, notes)
         }
         world @ (WorldKind::Local | WorldKind::Docker | WorldKind::Mininet) => {
             in_real_world(world, conditions.placed.clone(), &roster.names, seed, &arguments.exec, |world| {
                 // On Mininet, two copies of this program run the code above, but only one gets here.
-                let mut notes = Notes::default();
                 notes.add_all(known_notes);
                 live::run(shell, arguments, world, (protocol.name, roles), conditions, seed, &notes)
             })
         }
         WorldKind::Kubernetes => {
             let mut world = kubernetes(shell, arguments, limit)?;
-            let mut notes = Notes::default();
             notes.add_all(known_notes);
             live::run(shell, arguments, &mut world, (protocol.name, roles), conditions, seed, &notes)
         }

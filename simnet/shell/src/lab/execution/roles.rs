@@ -253,7 +253,7 @@ impl<S: Setup> Roles for Typed<S> {
             done || self.0.is_enough(&Progress::new(sim.outputs(), &|node| sim.first_output_index(node)));
         let ending = RunSummary {
             done,
-            caveats: caveats(&recording, &locations.names, self.0.requested_cadence(), done),
+            caveats: caveats(&recording, &locations.names, self.0.requested_cadence()),
             outcome: self.outcome(sim.outputs(), &|node| sim.process(node), sim.tally()),
             times: conditions.times(&recording),
             log: recording.log,
@@ -311,7 +311,7 @@ impl<S: Setup> Roles for Typed<S> {
         let done = self.0.is_done(&progress) || self.0.is_enough(&progress);
         let ending = RunSummary {
             done,
-            caveats: caveats(&recording, &conditions.locations.names, self.0.requested_cadence(), done),
+            caveats: caveats(&recording, &conditions.locations.names, self.0.requested_cadence()),
             outcome: self.outcome(node_outputs, &|node| replay.process(node), &replay.replayed.tally),
             times: conditions.times(&recording),
             log: recording.log,

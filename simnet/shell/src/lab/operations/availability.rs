@@ -10,9 +10,6 @@ use std::ops::Range;
 
 /// The number of silences to report.
 const MAX_SILENCES: usize = 5;
-/// A pause between two failures is idle time if it is this long, and exceeds the pauses around it by this factor.
-const MIN_IDLE_US: u64 = 1_000_000;
-const IDLE_FACTOR: u64 = 10;
 
 /// The number of requests that completed in a period.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,8 +36,8 @@ impl Throughput {
 }
 
 /// Returns the time until which an operation was waited for.
-pub(super) fn awaited_until(row: &Row, end_us: u64) -> u64 {
-    if row.status == Status::Pending { end_us.max(row.start_us) } else { row.end_us }
+fn awaited_until(row: &Row, end_us: u64) -> u64 {
+    if row.status == Status::Pending { end_us } else { row.end_us }
 }
 
 /// Returns the throughput of the operations that started after the warm-up period.
@@ -68,78 +65,56 @@ fn has_blocked_client(log: &Log) -> bool {
     last_requests.values().any(|row| row.status == Status::Pending)
 }
 
-/// Returns the longest periods without a success in which an operation was pending, or which lie between two failures.
-/// They are (start, end) pairs, longest first.
-pub(super) fn longest_silences(log: &Log, warmup_us: u64, end_us: u64) -> Vec<(u64, u64)> {
-    let mut starts_us: Vec<u64> = log.owed().map(|row| row.start_us).collect();
-    starts_us.sort_unstable();
-    let mut starts_us = starts_us.into_iter().peekable();
-    let mut by_end: Vec<&Row> = log.owed().collect();
-    // The rows are almost in this order, which only the stable sort exploits.
-    by_end.sort_by_key(|row| (awaited_until(row, end_us), row.status != Status::Ok));
-
-    let mut longest = Vec::new();
-    // The periods since the last success in which operations were pending, and some failed.
-    let mut failed: Vec<Range<u64>> = Vec::new();
-    // Whether an operation has failed since `silent_since_us`, while others are still pending.
-    let mut has_failure = false;
-    let mut success_us = None;
-    let mut pending = 0_usize;
-    let mut silent_since_us = 0;
-    for row in by_end {
-        let at_us = awaited_until(row, end_us);
-        while let Some(start_us) = starts_us.next_if(|start_us| *start_us <= at_us) {
-            if pending == 0 {
-                silent_since_us = start_us;
-            }
-            pending += 1;
-        }
-
-        pending -= 1;
-        if row.status == Status::Ok {
-            let mut next_us = Some(silent_since_us);
-            if std::mem::take(&mut has_failure) {
-                failed.push(silent_since_us..at_us);
-                next_us = None;
-            }
-            for silence in join_failures(&std::mem::take(&mut failed), success_us, next_us) {
-                keep_if_long(&mut longest, silence, warmup_us);
-            }
-            if let Some(next_us) = next_us {
-                keep_if_long(&mut longest, next_us..at_us, warmup_us);
-            }
-            silent_since_us = at_us;
-            success_us = Some(at_us);
-        } else {
-            has_failure = pending > 0;
-            if pending == 0 {
-                failed.push(silent_since_us..at_us);
-            }
-        }
-    }
-    for silence in join_failures(&failed, success_us, None) {
-        keep_if_long(&mut longest, silence, warmup_us);
-    }
-    longest
+/// The `silence` and the `gap` of some operations.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Outages {
+    /// The longest silences, as (start, end) pairs, longest first.
+    pub silences_us: Vec<(u64, u64)>,
+    /// The longest time between two successes at one receiver, and at least the longest silence.
+    pub gap_us: Option<u64>,
 }
 
-/// Joins the `failed` periods between a success at `success_us` and an attempt at `next_us` into one silence, or into
-/// two if the clients were idle in one of the pauses.
-fn join_failures(failed: &[Range<u64>], success_us: Option<u64>, next_us: Option<u64>) -> Vec<Range<u64>> {
-    let (Some(first), Some(last)) = (failed.first(), failed.last()) else { return Vec::new() };
-    let whole = first.start..last.end;
-    let mut pauses: Vec<Range<u64>> = failed.windows(2).map(|pair| pair[0].end..pair[1].start).collect();
-    pauses.sort_by_key(|pause| pause.end - pause.start);
-    let Some(longest) = pauses.pop() else { return vec![whole] };
-
-    pauses.extend(success_us.map(|success_us| success_us..first.start));
-    pauses.extend(next_us.map(|next_us| last.end..next_us));
-    let usual_us = pauses.iter().map(|pause| pause.end - pause.start).max().unwrap_or(u64::MAX);
-    if longest.end - longest.start > usual_us.saturating_mul(IDLE_FACTOR).max(MIN_IDLE_US) {
-        vec![whole.start..longest.start, longest.end..whole.end]
-    } else {
-        vec![whole]
+impl Outages {
+    pub(super) fn of(mut rows: Vec<&Row>, warmup_us: u64, end_us: u64) -> Self {
+        // The rows are almost in this order, which only the stable sort exploits.
+        rows.sort_by_key(|row| row.start_us);
+        let silences_us = longest_silences(&rows, warmup_us, end_us);
+        // One silence may span the failures of several receivers, each of which was there for only a part of it.
+        let silence_us = silences_us.first().map(|(from_us, until_us)| until_us - from_us);
+        Outages { gap_us: longest_gap(&rows, warmup_us, end_us).max(silence_us), silences_us }
     }
+}
+
+/// Returns the times at which an outage can end, in order: each success, and the end of the last operation.
+fn outage_ends(rows: &[&Row], end_us: u64) -> Vec<u64> {
+    let successes = rows.iter().filter(|row| row.status == Status::Ok);
+    let mut ends_us: Vec<u64> = successes.map(|row| row.end_us).collect();
+    ends_us.extend(rows.iter().map(|row| awaited_until(row, end_us)).max());
+    ends_us.sort();
+    ends_us.dedup();
+    ends_us
+}
+
+/// Returns the longest periods from a moment at which an operation is pending until the next success. The `rows` are
+/// in the order of their starts.
+fn longest_silences(rows: &[&Row], warmup_us: u64, end_us: u64) -> Vec<(u64, u64)> {
+    // A success that takes no time is never pending, whereas a failure is pending at least at its start.
+    let mut upcoming =
+        rows.iter().filter(|row| row.status != Status::Ok || row.start_us < row.end_us).peekable();
+    let mut longest = Vec::new();
+    let mut previous_us = 0;
+    let mut pending_until_us = 0;
+    for until_us in outage_ends(rows, end_us) {
+        let mut from_us = if pending_until_us > previous_us { previous_us } else { until_us };
+        while let Some(row) = upcoming.next_if(|row| row.start_us < until_us) {
+            from_us = from_us.min(row.start_us);
+            pending_until_us = pending_until_us.max(awaited_until(row, end_us));
+        }
+        keep_if_long(&mut longest, from_us..until_us, warmup_us);
+        previous_us = until_us;
+    }
+    longest
 }
 
 /// Adds the part of `silence` after the warm-up period to `longest`, if it is one of the longest.
@@ -155,25 +130,22 @@ fn keep_if_long(longest: &mut Vec<(u64, u64)>, silence: Range<u64>, warmup_us: u
 
 /// Returns the longest time between two successes at one receiver. So that an outage at either end of the run counts
 /// too, a receiver's first gap begins with its first operation, and its last one lasts while it waits in vain.
-pub(super) fn longest_gap(log: &Log, warmup_us: u64, end_us: u64) -> Option<u64> {
+fn longest_gap(rows: &[&Row], warmup_us: u64, end_us: u64) -> Option<u64> {
     let mut by_receiver: BTreeMap<Option<NodeId>, Vec<&Row>> = BTreeMap::new();
-    for row in log.owed() {
+    for row in rows {
         by_receiver.entry(row.receiver).or_default().push(row);
     }
     // An operation that any node may complete waits in vain only while none has a success.
-    if let Some(rows) = by_receiver.get_mut(&None) {
-        rows.extend(log.owed().filter(|row| row.receiver.is_some()));
+    if let Some(unclaimed) = by_receiver.get_mut(&None) {
+        unclaimed.extend(rows.iter().filter(|row| row.receiver.is_some()));
     }
 
     let mut longest_us = None;
-    for rows in by_receiver.values() {
-        let successes = rows.iter().filter(|row| row.status == Status::Ok);
-        let mut edges_us: Vec<u64> = successes.map(|row| row.end_us).collect();
-        edges_us.extend(rows.iter().map(|row| row.start_us).min());
-        edges_us.extend(rows.iter().map(|row| awaited_until(row, end_us)).max());
-        edges_us.sort();
-        for pair in edges_us.windows(2) {
-            longest_us = longest_us.max(pair[1].checked_sub(pair[0].max(warmup_us)));
+    for own in by_receiver.values() {
+        let mut from_us = own.iter().map(|row| row.start_us).min()?;
+        for until_us in outage_ends(own, end_us) {
+            longest_us = longest_us.max(until_us.checked_sub(from_us.max(warmup_us)));
+            from_us = until_us;
         }
     }
     longest_us

@@ -3,6 +3,7 @@
 use anyhow::Context;
 use serde::{Deserialize, Serialize};
 use simnet_core::{Name, NodeId};
+use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::path::Path;
 
@@ -198,15 +199,28 @@ impl Log {
         self.rows.extend(other.rows.into_iter().map(|row| Row { kind: Kind(row.kind.0 + offset), ..row }));
     }
 
+    pub(super) fn main_rows(&self) -> impl Iterator<Item = &Row> + Clone {
+        self.rows.iter().filter(|row| !self.info(row.kind).is_secondary)
+    }
+
     /// Returns the rows of the main kinds that were not skipped.
     pub(super) fn owed(&self) -> impl Iterator<Item = &Row> + Clone {
-        self.rows.iter().filter(|row| row.status != Status::Skipped && !self.info(row.kind).is_secondary)
+        self.main_rows().filter(|row| row.status != Status::Skipped)
+    }
+
+    /// Returns the [owed](Self::owed) rows by the name of their kind, or nothing unless they have several kinds.
+    pub(super) fn split_by_kind(&self) -> BTreeMap<&str, Vec<&Row>> {
+        let mut by_kind: BTreeMap<&str, Vec<&Row>> = BTreeMap::new();
+        for row in self.owed() {
+            by_kind.entry(&self.info(row.kind).name).or_default().push(row);
+        }
+        if by_kind.len() > 1 { by_kind } else { BTreeMap::new() }
     }
 
     /// Counts the rows of the main kinds.
     pub(crate) fn counts(&self) -> Counts {
         let mut counts = Counts::default();
-        for row in self.rows.iter().filter(|row| !self.info(row.kind).is_secondary) {
+        for row in self.main_rows() {
             match row.status {
                 Status::Ok => counts.ok += 1,
                 Status::Failed => counts.failed += 1,

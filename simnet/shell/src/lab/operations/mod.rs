@@ -22,7 +22,7 @@ mod tests;
 pub mod time_series;
 mod times;
 
-pub use availability::Throughput;
+pub use availability::{Outages, Throughput};
 pub use caveats::Cadence;
 pub(crate) use caveats::caveats;
 pub use deliveries::Deliveries;

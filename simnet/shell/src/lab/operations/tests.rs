@@ -174,7 +174,7 @@ fn stopwatch_counts_each_request_once_although_a_restart_reuses_keys() {
     let times = times(&run.finish(Vec::new(), 100));
     assert_eq!(times.operations, Some(Counts { ok: 2, failed: 2, pending: 0, skipped: 0 }));
     assert_eq!(["read", "write", "write and sync"].map(|name| times.latencies[name].p50_us), [2, 2, 5]);
-    assert_eq!(times.silences_us[0], (30, 34));
+    assert_eq!(times.silences_us[..2], [(1, 12), (30, 34)]);
 }
 
 /// Returns the start and the end of each failover. `terms` has the time, the node and its new term, if any. A node's
@@ -311,32 +311,22 @@ fn outage_and_slowdown_keep_their_edges() {
 }
 
 #[test]
-fn fault_gets_a_note_only_if_it_delays_a_receiver_or_a_sender() {
-    // c1 publishes from 3 s on, and m1 subscribes at 5 s.
-    let mut log = Log::default();
-    let kind = log.kind("sample");
-    for at_ms in (3_000..8_000).step_by(20) {
-        log.now_us = 1_000 * at_ms;
-        for receiver in 1..=if at_ms < 5_000 { 1 } else { 2 } {
-            let row = log.start(kind, C1, Some(NodeId(receiver)));
-            log.set(row, Status::Ok);
-        }
-    }
-    let notes = |from_ms: u64, until_ms: u64| {
-        let until_us = Some(1_000 * until_ms);
+fn only_a_stopped_sender_gets_a_note() {
+    let notes = |kind: &str, node: &str| {
+        let what = format!("{kind} {node}");
         let fault = FaultSpan {
-            what: String::new(),
-            node: None,
-            is_crash: false,
-            from_us: 1_000 * from_ms,
-            until_us,
+            what,
+            node: Some(node.into()),
+            is_crash: kind == "crash",
+            from_us: 5,
+            until_us: None,
         };
-        let recording =
-            Recording { log: log.clone(), faults: vec![fault], end_us: 9_000_000, ..Recording::default() };
-        caveats(&recording, &locations().names, None, true).concat()
+        let log = completed_at([0, 1, 2, 9_000_000].into_iter());
+        caveats(&Recording { log, faults: vec![fault], ..Recording::default() }, &locations().names, None)
+            .concat()
     };
 
-    assert_eq!([notes(1_000, 1_100), notes(6_000, 7_000), notes(8_200, 8_900)], [""; 3]);
-    assert!(notes(0, 2_900).contains("no operation started at c1,"));
-    assert!(notes(0, 4_900).contains("no delivery was owed to m1,"));
+    assert_eq!([notes("isolate", "c1"), notes("crash", "c2"), notes("pause", "m1")], [""; 3]);
+    assert!(notes("crash", "c1").starts_with("a sender was crashed"));
+    assert!(notes("pause", "c1").starts_with("a sender was paused"));
 }

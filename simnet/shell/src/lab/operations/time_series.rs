@@ -5,6 +5,7 @@ use super::log::{Log, Row, Status};
 use serde::{Deserialize, Serialize};
 use simnet_core::report::percentile;
 use simnet_core::trace::Name;
+use std::collections::BTreeMap;
 
 /// Up to this many requests are listed one by one.
 const MAX_LISTED: usize = 2_000;
@@ -34,6 +35,9 @@ pub struct TimeSeries {
     pub completions: Vec<u64>,
     /// The faults and link cuts, in the order in which they began.
     pub faults: Vec<FaultSpan>,
+    /// If the run has several kinds of operation, the series of each, without the faults.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub by_kind: BTreeMap<String, TimeSeries>,
 }
 
 /// The period in which a fault or a link cut was active.
@@ -53,6 +57,10 @@ pub struct FaultSpan {
 }
 
 impl FaultSpan {
+    pub(super) fn is_pause(&self) -> bool {
+        self.what.starts_with("pause ")
+    }
+
     /// Returns the sides of a partition, and nothing for another fault. A trace has only the description, such as
     /// `partition {a b} | {c}`.
     pub(crate) fn sides(&self) -> Vec<Vec<&str>> {
@@ -64,12 +72,20 @@ impl FaultSpan {
 impl TimeSeries {
     /// Summarizes a run that ended at `end_us`.
     pub(super) fn of(log: &Log, latency: String, faults: Vec<FaultSpan>, end_us: u64) -> Self {
-        let completed = log.owed().filter(|row| row.status == Status::Ok);
+        let mut by_kind = BTreeMap::new();
+        for (kind, rows) in log.split_by_kind() {
+            by_kind.insert(kind.to_string(), Self::of_rows(rows.iter().copied(), kind.to_string(), end_us));
+        }
+        TimeSeries { faults, by_kind, ..Self::of_rows(log.owed(), latency, end_us) }
+    }
+
+    fn of_rows<'a>(rows: impl Iterator<Item = &'a Row> + Clone, latency: String, end_us: u64) -> Self {
+        let completed = rows.clone().filter(|row| row.status == Status::Ok);
         let end_us = completed.clone().map(|row| row.end_us).fold(end_us, u64::max);
         let interval_us = end_us.div_ceil(INTERVALS).max(1);
 
         let mut incomplete_us: Vec<u64> =
-            log.owed().filter(|row| row.status != Status::Ok).map(|row| row.start_us).collect();
+            rows.filter(|row| row.status != Status::Ok).map(|row| row.start_us).collect();
         let incomplete = incomplete_us.len() as u64;
         incomplete_us.sort_unstable();
         if incomplete_us.len() > MAX_LISTED {
@@ -92,7 +108,7 @@ impl TimeSeries {
             incomplete_us,
             bin_us,
             completions,
-            faults,
+            ..TimeSeries::default()
         }
     }
 

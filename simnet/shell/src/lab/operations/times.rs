@@ -1,6 +1,6 @@
 //! Computes the timing statistics of a report from the recording of a run.
 
-use super::availability::{self, Throughput};
+use super::availability::{self, Outages, Throughput};
 use super::failover::{FAILOVER, Failover, Leadership};
 use super::log::{Counts, Kind, Log, Row, Status};
 use super::recording::Recording;
@@ -31,8 +31,8 @@ pub struct Times {
     /// The median time between two consecutive outputs of a node, keyed by their kinds as `A to B`. Pairs
     /// that begin with a request are in `latencies` instead.
     pub medians_us: BTreeMap<String, u64>,
-    /// The longest periods in which requests were pending or kept failing, and none completed, as (start, end) pairs,
-    /// longest first.
+    /// The longest periods from a moment at which an operation is pending until the next success, as (start, end)
+    /// pairs, longest first.
     pub silences_us: Vec<(u64, u64)>,
     /// The leadership terms, in the order in which they started.
     pub leaders: Vec<Leadership>,
@@ -56,6 +56,13 @@ pub struct Times {
     /// The longest time between two successes at one receiver.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gap_us: Option<u64>,
+    /// The silences and the gap of each kind of operation, if the run has several.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub by_kind: BTreeMap<String, Outages>,
+    /// The time until which the pending operations count: the end of the run, without a system's final wait.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub end_us: Option<u64>,
     /// The latency that a study shows by default.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub main_latency: Option<String>,
@@ -140,12 +147,7 @@ impl Times {
         };
         if !log.rows.is_empty() {
             times.operations = Some(log.counts());
-            let end_us = end_us - final_wait_us;
-            times.silences_us = availability::longest_silences(log, warmup_us, end_us);
-            // One silence may span the failures of several receivers, each of which was there for only a part of it.
-            let silence_us = times.silences_us.first().map(|(from_us, until_us)| until_us - from_us);
-            times.gap_us = availability::longest_gap(log, warmup_us, end_us).max(silence_us);
-            times.throughput = Some(availability::throughput(log, warmup_us, end_us));
+            times.add_availability(log, warmup_us, end_us - final_wait_us);
         }
 
         for (pair, periods_us) in &outputs.pairs_us {
@@ -185,6 +187,20 @@ impl Times {
     pub(crate) fn failover_note(&self) -> Option<String> {
         self.omitted.get(FAILOVER)?;
         Some("a fault hit a leader, which had no successor by the end of the run, so `failover` is not reached".to_string())
+    }
+
+    fn add_availability(&mut self, log: &Log, warmup_us: u64, end_us: u64) {
+        // A node's clock may be slightly ahead of the one that has timed the end.
+        let end_us = log.owed().map(|row| row.start_us).fold(end_us, u64::max);
+        self.end_us = Some(end_us);
+        self.throughput = Some(availability::throughput(log, warmup_us, end_us));
+
+        let overall = Outages::of(log.owed().collect(), warmup_us, end_us);
+        self.silences_us = overall.silences_us;
+        self.gap_us = overall.gap_us;
+        for (kind, rows) in log.split_by_kind() {
+            self.by_kind.insert(kind.to_string(), Outages::of(rows, warmup_us, end_us));
+        }
     }
 
     /// Adds the latency `name` of `rows`: overall, for each site and for each node.

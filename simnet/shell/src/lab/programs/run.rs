@@ -103,7 +103,7 @@ fn check_flags(lab: &str, arguments: &Arguments) -> Result<()> {
 
 /// Returns the notes on the keys and flags that have no effect in these labs.
 fn ignored_settings(arguments: &Arguments) -> Result<Notes> {
-    let mut notes = Notes::default();
+    let mut notes = Notes { is_quiet: is_run_by_tool(), ..Notes::default() };
     // `cargo course run` passes the flag to every lab, and reports a missing trace itself.
     if arguments.trace.is_some() && !is_run_by_tool() {
         notes.add("ignoring --trace, because this lab does not run simnet processes and so records no trace");
@@ -197,12 +197,7 @@ impl<P: Programs> Run<P> {
         let locations = NodeLocations::new(&self.roster.names, self.placed.as_ref());
         let times = Times::of(&recording, &locations, self.measure.reporting(arguments.time_series));
         if !clients.is_empty() {
-            notes.add_all(caveats(
-                &recording,
-                &self.roster.names,
-                self.file.roles.requested_cadence(),
-                waits.is_empty(),
-            ));
+            notes.add_all(caveats(&recording, &self.roster.names, self.file.roles.requested_cadence()));
         }
         recording.log.save(arguments.operations.as_deref(), &self.roster.names)?;
 

@@ -13,10 +13,13 @@ use simnet_core::WorldKind;
 use simnet_core::delay::format_us;
 use simnet_core::report::{INVARIANT_VIOLATED, UNDECIDED};
 use simnet_core::text::sanitize;
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 /// The maximum number of rows in the latency table.
 const MAX_LATENCY_ROWS: usize = 16;
+/// The maximum number of kinds whose outages are listed.
+const MAX_KINDS: usize = 6;
 /// The table omits the throughput of a run with fewer requests, because it would say little.
 const MIN_REQUESTS_FOR_RATE: u64 = 20;
 /// The end of a warning about an overloaded host.
@@ -111,16 +114,9 @@ fn facts_table(outcome: &Outcome) -> String {
         facts.add_row(["throughput".to_owned(), format!("{rate} per second")]);
     }
     let has_faults = outcome.faults.values().any(|count| *count > 0);
-    if has_faults {
-        for (measure, value) in outages(&outcome.times) {
-            facts.add_row([measure.to_owned(), value]);
-        }
-    }
-    if let Some(Counts { ok, failed, pending, skipped }) = outcome.times.operations
-        && (has_faults || failed + pending > 0)
-    {
-        let counts = format!("{ok} ok, {failed} failed, {pending} pending, {skipped} skipped");
-        facts.add_row(["outcomes".to_owned(), counts]);
+    let Counts { failed, pending, .. } = outcome.times.operations.unwrap_or_default();
+    if has_faults || failed + pending > 0 {
+        facts.add_rows(outages(&outcome.times));
     }
     facts.add_row(["nodes".to_owned(), names(&outcome.nodes)]);
 
@@ -147,21 +143,59 @@ fn facts_table(outcome: &Outcome) -> String {
 }
 
 /// Returns the name and the formatted value of each measure of an outage that a run has.
-fn outages(times: &Times) -> Vec<(&'static str, String)> {
-    let show = |us| format_us(timeline::rounded(us));
+fn outages(times: &Times) -> Vec<[String; 2]> {
     let mut rows = Vec::new();
-    if let Some(&(from_us, until_us)) = times.silences_us.first() {
-        rows.push(("silence", format!("{}, from {}", show(until_us - from_us), show(from_us))));
+    if let Some(silence) = format_silence(&times.silences_us) {
+        rows.push(["silence".to_owned(), format!("{silence} (longest wait until any operation succeeded)")]);
     }
-    if let Some(gap_us) = times.gap_us {
-        rows.push(("gap", show(gap_us)));
+    if let Some(gap) = times.gap_us.map(format_rounded) {
+        rows.push(["gap".to_owned(), format!("{gap} (longest time without a success at one receiver)")]);
     }
+    rows.extend(outages_by_kind(times));
+
     if times.omitted.contains_key(FAILOVER) {
-        rows.push((FAILOVER, "not reached".to_owned()));
+        rows.push([FAILOVER.to_owned(), "not reached".to_owned()]);
     } else if let Some(failover) = times.latencies.get(FAILOVER) {
-        rows.push((FAILOVER, show(failover.p50_us)));
+        rows.push([FAILOVER.to_owned(), format_rounded(failover.p50_us)]);
+    }
+    if let Some(Counts { ok, failed, pending, skipped }) = times.operations {
+        let counts = format!(
+            "{ok} ok, {failed} failed, {pending} pending, {skipped} skipped (not owed to the receiver)"
+        );
+        rows.push(["outcomes".to_owned(), counts]);
     }
     rows
+}
+
+/// Like [`outages`], for the kinds with the longest silences.
+fn outages_by_kind(times: &Times) -> Vec<[String; 2]> {
+    let mut kinds = Vec::from_iter(&times.by_kind);
+    kinds.sort_by_key(|(_, own)| {
+        Reverse(own.silences_us.first().map(|(from_us, until_us)| until_us - from_us))
+    });
+
+    let mut rows = Vec::new();
+    for (kind, own) in kinds.iter().take(MAX_KINDS) {
+        if let Some(silence) = format_silence(&own.silences_us) {
+            rows.push([format!("{kind} silence"), silence]);
+        }
+        if let Some(gap_us) = own.gap_us {
+            rows.push([format!("{kind} gap"), format_rounded(gap_us)]);
+        }
+    }
+    if kinds.len() > MAX_KINDS {
+        rows.push(["other kinds".to_owned(), format!("{} more with --json", kinds.len() - MAX_KINDS)]);
+    }
+    rows
+}
+
+fn format_silence(silences_us: &[(u64, u64)]) -> Option<String> {
+    let &(from_us, until_us) = silences_us.first()?;
+    Some(format!("{}, from {}", format_rounded(until_us - from_us), format_rounded(from_us)))
+}
+
+fn format_rounded(us: u64) -> String {
+    format_us(timeline::rounded(us))
 }
 
 /// Formats the number and size of the messages of each type, and their totals.
@@ -202,7 +236,8 @@ fn format_value(value: &Value) -> String {
 /// Formats the table of request latencies: overall, per client and per site.
 fn latencies(outcome: &Outcome) -> String {
     let Times { latencies, omitted, .. } = &outcome.times;
-    let names: BTreeSet<&String> = latencies.keys().chain(omitted.keys()).collect();
+    let mut names: BTreeSet<&String> = latencies.keys().chain(omitted.keys()).collect();
+    names.retain(|name| !repeats_a_row(name, outcome));
     if names.is_empty() {
         return String::new();
     }
@@ -214,7 +249,7 @@ fn latencies(outcome: &Outcome) -> String {
     shown.sort();
 
     let mut headings = vec!["latency", ">count", ">p50", ">p90", ">p99", ">max"];
-    if !omitted.is_empty() {
+    if names.iter().any(|name| omitted.contains_key(*name)) {
         headings.push(">never completed");
     }
     let mut rows = table::with_header(&headings);
@@ -222,7 +257,7 @@ fn latencies(outcome: &Outcome) -> String {
         let span = latencies.get(name).copied().unwrap_or_default();
         let mut cells = vec![name.clone(), span.count.to_string()];
         for us in [span.p50_us, span.p90_us, span.p99_us, span.longest_us] {
-            cells.push(if span.count == 0 { "–".to_string() } else { format_us(timeline::rounded(us)) });
+            cells.push(if span.count == 0 { "–".to_string() } else { format_rounded(us) });
         }
         cells.push(omitted.get(name).unwrap_or(&0).to_string());
         rows.add_row(&cells[..headings.len()]);
@@ -230,6 +265,19 @@ fn latencies(outcome: &Outcome) -> String {
     let more = names.len().saturating_sub(MAX_LATENCY_ROWS);
     let more = if more == 0 { String::new() } else { format!("… {more} more with --json\n") };
     format!("\n{}{more}", table::text(&rows))
+}
+
+/// Returns whether the latency `name` is a single failover, which the facts show, or is that of a site and equals that
+/// of a node.
+fn repeats_a_row(name: &str, outcome: &Outcome) -> bool {
+    let Times { latencies, omitted, .. } = &outcome.times;
+    if name == FAILOVER {
+        return latencies.get(name).is_none_or(|failover| failover.count == 1 && !omitted.contains_key(name));
+    }
+    let Some((kind, _site)) = name.rsplit_once(" at ") else { return false };
+    let mut of_nodes = outcome.nodes.iter().map(|node| format!("{kind} of {node}"));
+    of_nodes
+        .any(|other| latencies.get(&other) == latencies.get(name) && omitted.get(&other) == omitted.get(name))
 }
 
 /// Returns whether the latency `name` is that of one node or site.
@@ -279,6 +327,17 @@ mod tests {
         assert_eq!(["true", "null", "[]", r#""b""#].map(format), ["yes", "none", "none", "b"]);
         assert_eq!(format(r#"{"l1":"b","l2":null,"seen":[1,2]}"#), "l1: b, l2: none, seen: (1, 2)");
         assert_eq!(format(r#"{"a":{"x":1,"y":2},"b":{}}"#), "a: (x: 1, y: 2)\nb: none");
+    }
+
+    #[test]
+    fn site_with_one_node_has_no_row_of_its_own() {
+        let report = r#"{"world":"sim","seed":1,"nodes":["a","b","c"],"outcome":{},"violations":[],"messages":{},
+            "faults":{"crash":1},"trace_hash":"","virtual_us":1,"real_us":1,"times":{"omitted":
+            {"x":7,"x of a":1,"x of b":2,"x of c":4,"x at h1":1,"x at h2":6,"failover":1}}}"#;
+
+        let page = page("", &outcome::parse(report).unwrap(), 0);
+        let rows = ["x of a", "x at h1", "x at h2", "failover"].map(|name| page.matches(name).count());
+        assert_eq!(rows, [1, 0, 1, 1], "{page}");
     }
 
     #[test]

@@ -16,6 +16,13 @@ pub const MEASURES: &str = "measures";
 #[doc(hidden)]
 pub const VALUES: &str = "reported_values";
 
+/// Returns the beginning of the note on a `@value` that no measure can hold. A study's CSV file records only by this note
+/// that an empty cell is such a value, so the text is a part of that format.
+#[doc(hidden)]
+pub fn unfit_value_note(name: &str) -> String {
+    format!("ignoring the value `{name}`")
+}
+
 /// The parsed report of one run.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Outcome {

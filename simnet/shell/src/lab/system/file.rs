@@ -11,9 +11,13 @@ use std::path::Path;
 
 const SINGLE_BRACKETS: &str = "`nodes` must be a list of tables; next: begin each entry with [[nodes]], in double brackets, and give it a `name`";
 
+/// The default of `final_wait`.
+const FINAL_WAIT: Micros = Micros(2_000_000);
+
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct File {
+    final_wait: Option<Micros>,
     #[serde(default)]
     roles: Map<String, Value>,
     nodes: Vec<Entry>,
@@ -51,6 +55,8 @@ pub(super) struct Node {
 
 /// A valid system file, with the roles of one experiment.
 pub(super) struct System {
+    /// How long a run waits for the next result, once its clients and faults have finished.
+    pub final_wait: Micros,
     pub roles: Map<String, Value>,
     pub entries: Vec<Entry>,
     /// The nodes, indexed by node ID.
@@ -74,7 +80,8 @@ impl System {
         }
         let file: File =
             toml::from_str(&text).map_err(|error| anyhow!("{name}: {}", error.to_string().trim_end()))?;
-        let mut system = System { roles: file.roles, entries: file.nodes, nodes: Vec::new() };
+        let final_wait = file.final_wait.unwrap_or(FINAL_WAIT);
+        let mut system = System { final_wait, roles: file.roles, entries: file.nodes, nodes: Vec::new() };
         system.check().context(name.clone())?;
 
         if let Some(path) = experiment {

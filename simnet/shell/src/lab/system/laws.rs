@@ -128,7 +128,7 @@ impl Workload {
     fn measure(&self) -> (Times, Vec<String>) {
         let random = &mut Random::new(self.seed, Purpose::Swarm);
         let mut lines = self.lines();
-        let mut rows = Rows::default();
+        let mut rows = Rows::new(!self.lost.is_empty());
         while lines.iter().any(|own| !own.is_empty()) {
             let node = random.below(NODES.len() as u64) as usize;
             if let Some(text) = lines[node].pop_front() {
@@ -196,16 +196,14 @@ fn silence_and_gap_cover_an_outage() {
 }
 
 #[test]
-fn idle_time_is_no_silence() {
+fn idle_time_is_a_silence_only_after_a_failure() {
     for workload in workloads() {
-        // An unreported failure leaves its operation pending, so that its receiver is not idle.
-        let losses = u64::from(workload.failure != Failure::Unreported);
-        for (first, count) in [(54, 1), (55, 1), (54, 2)] {
-            let workload =
-                Workload { idle_before: 55, lost: first..first + count * losses, ..workload.clone() };
-            let longest_us = workload.timeout_us().max(workload.latency_us);
-            assert!(silence_us(&workload.measure().0) <= longest_us, "{workload:?}");
-        }
+        let after_success = Workload { idle_before: 55, ..workload.clone() };
+        assert_eq!(silence_us(&after_success.measure().0), workload.latency_us, "{workload:?}");
+
+        let after_failure = Workload { lost: 54..55, ..after_success };
+        let expected_us = IDLE_US + workload.every_us + workload.latency_us;
+        assert_eq!(silence_us(&after_failure.measure().0), expected_us, "{workload:?}");
     }
 }
 

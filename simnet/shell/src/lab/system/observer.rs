@@ -13,6 +13,7 @@ use crate::lab::operations::Recording;
 use crate::lab::operations::time_series::FaultSpan;
 use crate::local::process::node::unix_us;
 use crate::local::run::live_run::RunEvent;
+use crate::local::run::notes::concerning;
 use serde::Deserialize;
 use serde::de::Error;
 use serde_json::Value;
@@ -21,18 +22,16 @@ use std::collections::BTreeMap;
 use std::env::var_os;
 use std::path::{Path, PathBuf};
 
-/// How long a run waits for the next of its last operations.
-const STALL_US: u64 = 2_000_000;
-/// How often it checks on them.
+/// How often a run checks on its last operations.
 const CHECK_INTERVAL_US: u64 = 100_000;
 /// The maximum number of rows and publications, which take up to 100 bytes each.
 const MAX_OPERATIONS: u64 = 5_000_000;
 /// By how much a program's timestamp may be outside the run.
 const CLOCK_TOLERANCE_US: u64 = 1_000_000;
-/// The number of nodes whose output a note on an empty log shows.
-const MAX_SHOWN: usize = 3;
 
 const AFTER_THE_END: &str = "it came after the end of the run; flush the output, or print the line's time";
+const NO_OPERATION: &str =
+    "reported no operation, nor did any other node: print `@start`, `@publish` or `@value` on stdout";
 const SUDO_HINT: &str =
     "hint: sudo replaces the PATH; to keep a virtual environment, use `sudo --preserve-env=VIRTUAL_ENV`";
 
@@ -85,6 +84,22 @@ struct Ending {
     awaited: usize,
     checked_us: u64,
     progress_us: u64,
+    /// Whether `final_wait` has passed without a result.
+    has_timed_out: bool,
+}
+
+/// What has gone wrong at a node.
+struct Problem {
+    /// A phrase that follows the node's name, and is the same for each node and run with this problem.
+    phrase: String,
+    /// The part of the note that may differ between them.
+    details: String,
+}
+
+impl Problem {
+    fn new(phrase: impl Into<String>) -> Self {
+        Problem { phrase: phrase.into(), details: String::new() }
+    }
 }
 
 /// Returns the path of a node's log in the directory `logs`.
@@ -100,38 +115,39 @@ impl NodeState {
             .count += 1;
     }
 
-    /// Returns what has gone wrong at this node, as phrases that follow its name.
-    fn problems(&self) -> Vec<String> {
+    fn problems(&self) -> Vec<Problem> {
         let mut problems = Vec::new();
         if let Some(failure) = &self.failure {
-            problems.push(format!("has failed ({failure})"));
+            problems.push(Problem::new(format!("has failed ({failure})")));
         }
         if self.has_escaped {
-            problems.push(ESCAPED.to_string());
+            problems.push(Problem::new(ESCAPED));
         } else if self.is_overdue {
-            problems
-                .push(format!("was killed {EXIT_TIMEOUT:?} after SIGTERM, so its files may be incomplete"));
+            let phrase = format!("was killed {EXIT_TIMEOUT:?} after SIGTERM, so its files may be incomplete");
+            problems.push(Problem::new(phrase));
         }
         if self.has_left_requests {
-            problems.push(
-                "exited with pending requests, which count as failed; `@ok` must begin a line on stdout"
-                    .to_string(),
-            );
+            problems.push(Problem::new(
+                "exited with pending requests, which count as failed; `@ok` must begin a line on stdout",
+            ));
         }
         for (why, Malformed { count, first }) in &self.malformed {
-            problems.push(format!("printed malformed lines: {count} like `{first}` ({why})"));
+            problems.push(Problem {
+                phrase: format!("printed malformed lines ({why})"),
+                details: format!("; it printed {count} like `{first}`"),
+            });
         }
         problems
     }
 }
 
 impl<'a> Observer<'a> {
-    pub fn new(system: &'a System, logs: &'a Path, last_fault_us: u64) -> Self {
+    pub fn new(system: &'a System, logs: &'a Path, last_fault_us: u64, may_lose: bool) -> Self {
         Observer {
             system,
             logs,
             nodes: vec![NodeState::default(); system.nodes.len()],
-            rows: Rows::default(),
+            rows: Rows::new(may_lose),
             values: Values::default(),
             terms: Terms::new(system),
             launched_us: unix_us(),
@@ -258,6 +274,7 @@ impl<'a> Observer<'a> {
             awaited: usize::MAX,
             checked_us: 0,
             progress_us: now_us,
+            has_timed_out: false,
         });
         if now_us >= ending.checked_us + CHECK_INTERVAL_US {
             let awaited = self.rows.awaited(ending.since_us);
@@ -268,7 +285,36 @@ impl<'a> Observer<'a> {
             }
         }
         let is_complete = ending.awaited == 0 && !self.terms.awaits_successor();
-        is_complete || ending.checked_us >= ending.progress_us + STALL_US
+        ending.has_timed_out =
+            ending.checked_us >= ending.progress_us.saturating_add(self.system.final_wait.0);
+        is_complete || ending.has_timed_out
+    }
+
+    /// Returns the note for a run that has ended while it was still waiting.
+    fn stopped_waiting(&mut self) -> Option<String> {
+        let ending = self.ending.as_ref()?;
+        let state = if ending.awaited > 0 && self.rows.has_outstanding(ending.since_us) {
+            "operations were still outstanding"
+        } else if self.terms.awaits_successor() {
+            "a group had no leader"
+        } else {
+            return None;
+        };
+
+        if ending.has_timed_out {
+            Some(format!(
+                "the run stopped waiting after {} without a result, while {state}; \
+                 next: to wait longer, set `final_wait` at the top of the system file",
+                self.system.final_wait
+            ))
+        } else if self.fatal.is_none() && self.nodes.iter().any(|node| !node.is_down) {
+            Some(format!(
+                "the run reached its `limit` before the end of `final_wait`, while {state}; \
+                 next: to wait longer, raise `limit` in the experiment"
+            ))
+        } else {
+            None
+        }
     }
 
     /// Returns the time from time 0 to the latest event.
@@ -311,26 +357,12 @@ impl<'a> Observer<'a> {
         for name in self.values.remove(|name| self.rows.has_kind(name)) {
             notes.push(format!("ignoring `@value {name}`, because a kind of operation has that name"));
         }
+        notes.extend(self.stopped_waiting());
         let first_fault_us = faults.first().map(|fault| fault.from_us.saturating_add(self.epoch_us));
         let (mut log, on_deliveries) = std::mem::take(&mut self.rows).finish(first_fault_us);
         notes.extend(on_deliveries);
         log.start_at(self.epoch_us);
-
-        for (index, state) in self.nodes.iter().enumerate() {
-            notes.extend(state.problems().iter().map(|problem| self.note(index, problem)));
-            if state.has_finished && self.system.entry(&self.system.nodes[index]).ends_in_background() {
-                notes.push(self.note(index, IN_BACKGROUND));
-            }
-        }
-        if log.counts() == Default::default() && self.values.size == 0 {
-            let mut suspects: Vec<usize> = self.clients().collect();
-            if suspects.is_empty() {
-                suspects.extend(0..self.nodes.len());
-            }
-            for index in suspects.into_iter().take(MAX_SHOWN) {
-                notes.push(self.note(index, "reported no operation, nor did any other node: print `@start`, `@publish` or `@value` on stdout"));
-            }
-        }
+        notes.extend(self.notes_on_nodes(log.counts() == Default::default() && self.values.size == 0));
 
         let end_us = self.elapsed_us();
         let final_wait_us = match self.last_client_exit_us {
@@ -341,6 +373,36 @@ impl<'a> Observer<'a> {
         };
         let leaders = self.terms.leaders(&faults);
         (Recording { log, leaders, faults, end_us, final_wait_us, ..Recording::default() }, notes)
+    }
+
+    /// Returns one note for each problem, with the output of the first node that has it.
+    fn notes_on_nodes(&self, is_run_empty: bool) -> Vec<String> {
+        let mut found: Vec<(Problem, Vec<usize>)> = Vec::new();
+        for (index, state) in self.nodes.iter().enumerate() {
+            let entry = self.system.entry(&self.system.nodes[index]);
+            let mut problems = state.problems();
+            if state.has_finished && entry.ends_in_background() {
+                problems.push(Problem::new(IN_BACKGROUND));
+            }
+            if is_run_empty && (entry.client || self.clients().next().is_none()) {
+                problems.push(Problem::new(NO_OPERATION));
+            }
+            for problem in problems {
+                match found.iter_mut().find(|(known, _)| known.phrase == problem.phrase) {
+                    Some((_, nodes)) => nodes.push(index),
+                    None => found.push((problem, vec![index])),
+                }
+            }
+        }
+
+        let mut notes = Vec::new();
+        for (Problem { phrase, mut details }, nodes) in found {
+            if nodes.len() > 1 {
+                details += &concerning(nodes.iter().map(|index| &*self.system.nodes[*index].name));
+            }
+            notes.push(self.note(nodes[0], &(phrase + &details)));
+        }
+        notes
     }
 
     fn note(&self, index: usize, what: &str) -> String {

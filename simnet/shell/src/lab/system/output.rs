@@ -1,7 +1,8 @@
 //! Reads what a program prints, in bounded memory and disk space. Lines that start with `@` go to the driver, and all
-//! others to the node's log file.
+//! others to the node's log file. A `@value` goes to both, because the report has only a median.
 
 use super::protocol::Report;
+use super::values::is_value;
 use crate::local::process::node::unix_us;
 use rustix::fs::{Mode, OFlags};
 use rustix::io::{FdFlags, fcntl_setfd};
@@ -65,11 +66,11 @@ fn pseudo_terminal() -> io::Result<(File, OwnedFd)> {
     Ok((reader.into(), terminal))
 }
 
-/// Reports the lines of `source` that start with `marker`, and logs the others.
+/// Reports the lines of `source` that start with `marker`, and logs the others and the values.
 fn forward(source: impl Read, marker: Option<u8>, log: &Mutex<LogFile>) {
     let mut source = BufReader::new(source);
     let mut marked = Vec::new();
-    let mut others = Vec::new();
+    let mut logged = Vec::new();
     let mut piece = Vec::new();
     loop {
         let starts_line = piece.is_empty() || piece.ends_with(b"\n");
@@ -82,8 +83,11 @@ fn forward(source: impl Read, marker: Option<u8>, log: &Mutex<LogFile>) {
         if starts_line && piece.first() == marker.as_ref() {
             marked.extend(piece.trim_ascii_end());
             marked.push(b'\n');
+            if is_value(&String::from_utf8_lossy(&piece)) {
+                logged.extend(&piece);
+            }
         } else {
-            others.extend(&piece);
+            logged.extend(&piece);
         }
 
         // Pass on all that has been read before the next read can block.
@@ -94,10 +98,10 @@ fn forward(source: impl Read, marker: Option<u8>, log: &Mutex<LogFile>) {
             Report::Lines { read_us: unix_us(), text: String::from_utf8_lossy(&marked).into_owned() }.send();
             marked.clear();
         }
-        if !others.is_empty() {
+        if !logged.is_empty() {
             // A full disk must not stop the measurement.
-            let _ = log.lock().unwrap_or_else(PoisonError::into_inner).append(&others);
-            others.clear();
+            let _ = log.lock().unwrap_or_else(PoisonError::into_inner).append(&logged);
+            logged.clear();
         }
     }
 }

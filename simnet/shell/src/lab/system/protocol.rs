@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// The message for [`Report::Escaped`], which follows the node's name.
-pub(super) const ESCAPED: &str = "has a process that left its process group, so that faults miss it and it may still be running; \
-    next: run no daemon, and give `timeout` the flag --foreground";
+pub(super) const ESCAPED: &str = "has a process that left its process group and was not found through a parent, so that \
+    faults miss it and it may still be running; next: run no daemon";
 
 /// The message for a `run` that ends in `&`, which follows the node's name.
 pub(super) const IN_BACKGROUND: &str = "has a `run` that ends in `&`, so its script exited and its program was killed; \

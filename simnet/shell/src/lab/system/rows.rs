@@ -39,6 +39,11 @@ struct EarlyResult {
 }
 
 impl Rows {
+    /// Returns no rows yet. An experiment `may_lose` messages if it configures a fault or a loss.
+    pub fn new(may_lose: bool) -> Self {
+        Rows { history: History { may_lose, ..History::default() }, ..Rows::default() }
+    }
+
     /// Applies a line of `node`, or returns what is wrong with it.
     pub fn add(&mut self, node: NodeId, line: Line<'_>) -> Result<(), &'static str> {
         let kind = self.kind(line.kind)?;
@@ -151,11 +156,19 @@ impl Rows {
 
     /// Returns the number of operations that started until `until_us`, and may still complete.
     pub fn awaited(&mut self, until_us: u64) -> usize {
-        self.log.now_us = until_us;
-        let requests =
-            self.requests.values().flat_map(BTreeMap::values).filter(|row| !self.log.starts_later(**row));
-        requests.count()
+        self.pending_requests(until_us)
             + self.topics.values().map(|topic| topic.awaited(&self.history, until_us)).sum::<usize>()
+    }
+
+    /// Returns whether one of the [awaited](Self::awaited) operations has no result.
+    pub fn has_outstanding(&mut self, until_us: u64) -> bool {
+        self.pending_requests(until_us) > 0
+            || self.topics.values().any(|topic| topic.has_outstanding(&self.history, until_us))
+    }
+
+    fn pending_requests(&mut self, until_us: u64) -> usize {
+        self.log.now_us = until_us;
+        self.requests.values().flat_map(BTreeMap::values).filter(|row| !self.log.starts_later(**row)).count()
     }
 
     /// Returns the node and the text of each result that belongs to no operation.

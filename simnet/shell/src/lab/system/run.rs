@@ -135,7 +135,7 @@ impl Run<'_> {
             is_traced: false,
             stages: Some(&stages),
         };
-        let mut observer = Observer::new(&self.system, logs, self.last_fault_us(world));
+        let mut observer = Observer::new(&self.system, logs, self.last_fault_us(world), self.may_lose());
         let command = |options: &Options| self.wrapper(options, ports[options.me.index()]);
         let started = wall_clock();
         let playback =
@@ -182,8 +182,7 @@ impl Run<'_> {
         report.times = Times::of(&recording, &locations, self.measure.reporting(self.arguments.time_series));
         report.notes.extend(report.times.failover_note());
         report.notes.extend(observer.terms.note(report.times.latencies.contains_key(FAILOVER)));
-        let is_done = report.waits.is_empty() && !observer.has_failed_client();
-        report.notes.extend(caveats(&recording, &self.roster.names, None, is_done));
+        report.notes.extend(caveats(&recording, &self.roster.names, None));
 
         let values = observer.values.medians(&self.roster.names, &mut report.notes);
         if !values.is_empty() {
@@ -195,7 +194,8 @@ impl Run<'_> {
 
     fn ignored_keys(&self) -> Result<Notes> {
         let keys = Keys::read(self.arguments.experiment.as_deref())?;
-        let mut notes = Notes::default();
+        // The tool prints the notes of the report.
+        let mut notes = Notes { is_quiet: true, ..Notes::default() };
         if !self.arguments.on.has_links() {
             notes.add_all(keys.note(&["topology", "placement"], "the local world does not emulate links"));
         }
@@ -215,6 +215,12 @@ impl Run<'_> {
             return Ok(nodes.map(|node| FIRST_EMULATED_PORT + node * PORTS_PER_NODE).collect());
         }
         nodes.map(|_| ports::reserve(PORTS_PER_NODE).context("this machine has too few free ports")).collect()
+    }
+
+    /// Returns whether the experiment has a fault, or an emulated link with a cut or a loss.
+    fn may_lose(&self) -> bool {
+        let mut links = self.placed.iter().flat_map(|placed| &placed.graph().links);
+        !self.file.faults.faults.is_empty() || links.any(|link| link.loss_ppm > 0 || !link.down_us.is_empty())
     }
 
     /// Returns the time at which the last link cut or supported fault begins or ends.

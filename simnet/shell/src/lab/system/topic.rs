@@ -76,6 +76,8 @@ pub(super) struct History {
     /// The exits of each node, by incarnation.
     pub exits: BTreeMap<NodeId, Vec<Exit>>,
     pub first_fault_us: Option<u64>,
+    /// Whether the experiment configures a fault or a loss.
+    pub may_lose: bool,
 }
 
 /// The status of an operation, and the time at which it got that status.
@@ -98,6 +100,8 @@ pub(super) struct Delivery {
 pub(super) struct Resolved {
     pub deliveries: Vec<Delivery>,
     pub notes: BTreeSet<&'static str>,
+    /// The publication times of the deliveries that have no result, and whose receiver has not exited.
+    outstanding_us: Vec<u64>,
 }
 
 /// Orders publications by their time, and equal times by their number.
@@ -237,10 +241,18 @@ impl Topic {
         deliveries.iter().filter(|delivery| delivery.publication.at_us <= until_us).count()
     }
 
+    /// Returns whether one of the [awaited](Self::awaited) messages has no result, not even a `@fail`.
+    pub fn has_outstanding(&self, history: &History, until_us: u64) -> bool {
+        if self.receivers.is_empty() || self.has_subscription {
+            return self.awaited(history, until_us) > 0;
+        }
+        self.resolve(history).outstanding_us.iter().any(|at_us| *at_us <= until_us)
+    }
+
     pub fn resolve(&self, history: &History) -> Resolved {
         let mut resolved = Resolved::default();
         if self.is_work_queue() {
-            self.resolve_jobs(&mut resolved);
+            self.resolve_jobs(history, &mut resolved);
             if history.first_fault_us.is_some() {
                 resolved.notes.insert(TAKEN_FOR_QUEUE);
             }
@@ -266,18 +278,22 @@ impl Topic {
     }
 
     /// Adds a delivery for each result, and one for each job without any, from the last to the first.
-    fn resolve_jobs(&self, resolved: &mut Resolved) {
+    fn resolve_jobs(&self, history: &History, resolved: &mut Resolved) {
         let mut streams: BTreeMap<NodeId, Stream> = BTreeMap::new();
         for (number, &publication) in self.publications.iter().enumerate().rev() {
             let stream = streams.entry(publication.node).or_default();
             let mut results = 0;
             for (&node, receiver) in &self.receivers {
                 let Some(&outcome) = receiver.results.get(&number) else { continue };
-                stream.add(outcome);
+                // Unless something can lose a job, one that later jobs have overtaken is only slow.
+                if history.may_lose {
+                    stream.add(outcome);
+                }
                 resolved.deliveries.push(Delivery { publication, receiver: Some(node), outcome });
                 results += 1;
             }
             if results == 0 {
+                resolved.outstanding_us.push(publication.at_us);
                 resolved.deliveries.push(Delivery {
                     publication,
                     receiver: None,
@@ -331,7 +347,12 @@ impl Topic {
                     resolved.notes.extend(note);
                     Outcome { status, at_us: exit.at_us }
                 }
-                (None, Some(_)) => stream.missing(publication),
+                (None, Some(subscription)) => {
+                    if subscription.exit.is_none() {
+                        resolved.outstanding_us.push(publication.at_us);
+                    }
+                    stream.missing(publication)
+                }
             };
             stream.add(outcome);
             resolved.deliveries.push(Delivery { publication, receiver: Some(node), outcome });

@@ -1,6 +1,7 @@
 //! Collects the numbers that programs report with `@value NAME NUMBER`.
 
 use super::line::{MAX_BYTES, RESERVED_KINDS};
+use crate::lab::result::outcome::unfit_value_note;
 use serde_json::{Map, Value};
 use simnet_core::report::percentile;
 use simnet_core::{Name, NodeId};
@@ -10,8 +11,11 @@ use std::ops::RangeInclusive;
 const MAX_NAMES: usize = 100;
 /// The numbers other than 0 that a measure can hold with its 3 decimal places.
 const RANGE: RangeInclusive<f64> = 0.001..=1e12;
+/// Rounding a median by more than this share gets a note.
+const MAX_ROUNDING: f64 = 0.01;
 /// The name under which a study shows `measure.expected`.
 const EXPECTED: &str = "expected";
+const NOT_A_NUMBER: &str = "the number must be finite, without a unit";
 
 /// The samples of all values of a run.
 #[derive(Default)]
@@ -45,7 +49,7 @@ impl Values {
         }
         self.all[index].by_node.entry(node).or_default().push(number);
         self.size += 1;
-        Ok(())
+        if number.is_finite() { Ok(()) } else { Err(NOT_A_NUMBER) }
     }
 
     /// Removes the values for whose names `is_taken` holds, and returns those names.
@@ -54,29 +58,34 @@ impl Values {
     }
 
     /// Returns the median of each value and, if several of the `nodes` have reported it, that of each node.
-    /// One that no measure can hold is left out, and gets one of `notes`.
+    /// It is null if no measure can hold one of the numbers. That, and a large rounding error, adds one of `notes`.
     pub fn medians(&self, nodes: &[Name], notes: &mut Vec<String>) -> Map<String, Value> {
-        let mut groups: Vec<(String, Vec<f64>)> = Vec::new();
+        let mut all = Map::new();
         for Samples { name, by_node } in &self.all {
-            groups.push((name.clone(), by_node.values().flatten().copied().collect()));
+            let overall = median(by_node.values().flatten().copied().collect());
+            let mut medians = vec![(name.clone(), overall)];
             if by_node.len() > 1 {
                 for (node, numbers) in by_node {
-                    groups.push((format!("{name} of {}", nodes[node.index()]), numbers.clone()));
+                    medians.push((format!("{name} of {}", nodes[node.index()]), median(numbers.clone())));
                 }
             }
-        }
 
-        let mut medians = Map::new();
-        for (name, numbers) in groups {
-            match median(numbers) {
-                Some(median) => _ = medians.insert(name, median),
-                None => notes.push(format!(
-                    "ignoring the value `{name}`, because its median is not 0 or from 0.001 to 1e12; \
-                     next: print it in another unit, or without its sign"
-                )),
+            if overall.is_none() {
+                notes.push(format!(
+                    "{}, which has no median and meets no bound, because one of its numbers is neither 0 nor from \
+                     0.001 to 1e12; next: print it in another unit, or without its sign",
+                    unfit_value_note(name)
+                ));
             }
+            if medians.iter().any(|(_, median)| median.is_some_and(is_distorted_by_rounding)) {
+                notes.push(format!(
+                    "rounding to 3 decimal places changes the value `{name}` by more than 1%; \
+                     next: print it in a smaller unit, such as ms instead of s"
+                ));
+            }
+            all.extend(medians.into_iter().map(|(name, median)| (name, to_json(median))));
         }
-        medians
+        all
     }
 }
 
@@ -89,17 +98,27 @@ fn parse(line: &str) -> Result<(&str, f64), &'static str> {
     if RESERVED_KINDS.contains(&name) || name == EXPECTED {
         return Err("the name is that of another measure");
     }
-    match number.parse::<f64>() {
-        Ok(number) if number.is_finite() => Ok((name, number)),
-        _ => Err("the number must be finite, without a unit"),
-    }
+    Ok((name, number.parse().map_err(|_| NOT_A_NUMBER)?))
 }
 
-fn median(mut numbers: Vec<f64>) -> Option<Value> {
-    numbers.sort_by(f64::total_cmp);
-    let median = percentile(&numbers, 50).expect("a value has a sample");
-    if median != 0.0 && !RANGE.contains(&median) {
+/// Returns the median of `numbers`, if a measure can hold each of them.
+fn median(mut numbers: Vec<f64>) -> Option<f64> {
+    if numbers.iter().any(|number| *number != 0.0 && !RANGE.contains(number)) {
         return None;
     }
-    Some(if median.fract() == 0.0 { (median as u64).into() } else { median.into() })
+    numbers.sort_by(f64::total_cmp);
+    percentile(&numbers, 50)
+}
+
+#[allow(clippy::float_arithmetic, reason = "a finished run's value cannot affect any run")]
+fn is_distorted_by_rounding(number: f64) -> bool {
+    let thousandths = number * 1_000.0;
+    (thousandths.round() - thousandths).abs() > MAX_ROUNDING * thousandths
+}
+
+fn to_json(median: Option<f64>) -> Value {
+    match median {
+        Some(whole) if whole.fract() == 0.0 => (whole as u64).into(),
+        other => other.into(),
+    }
 }

@@ -8,6 +8,8 @@ use crate::lab::commands::custom_commands::block_on;
 use crate::lab::experiment;
 use crate::local::process::control::{FromNode, FromWrapper, LeaderChange, ToNode, ToWrapper};
 use crate::local::process::node::unix_us;
+use crate::local::run::descendants::Descendants;
+use crate::local::run::world::{ProcessSignal, signal_group};
 use anyhow::{Context, Result, bail};
 use serde::Deserialize;
 use simnet_core::delay::Micros;
@@ -31,7 +33,7 @@ const MAX_PROBE_OUTPUT_BYTES: u64 = 4_096;
 /// The default of `ready_within`.
 const READY_WITHIN: Micros = Micros(60_000_000);
 const TICK_INTERVAL: Duration = Duration::from_millis(200);
-/// How long to wait for the end of a killed program's output. A process that has left the group may keep it open.
+/// How long to wait for the end of a killed program's output. A daemon may keep it open.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a program may take to exit after SIGTERM.
 pub(super) const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -83,8 +85,12 @@ async fn serve(spec: &Spec) -> Result<()> {
     let inherited = output::exit_pipe(&mut readers)?;
     let child = group.spawn(command).context("could not start `bash`")?;
     drop(inherited);
+    if let Some(id) = child.id() {
+        send(&FromWrapper::Program(id));
+    }
 
-    let mut program = Program { group, child, readers };
+    let mut program =
+        Program { group, child, readers, terminated: Descendants::default(), has_escaped: false };
     let result = tokio::select! {
         biased;
         request = tick_until_end(&mut driver) => Ok(request),
@@ -96,7 +102,11 @@ async fn serve(spec: &Spec) -> Result<()> {
             _ = tick_until_end(&mut driver) => {}
         }
     }
-    program.stop(spec).await;
+    program.stop().await;
+    // After Ctrl-C or an error, there may be no report with this note.
+    if program.has_escaped && !matches!(result, Ok(Some(_))) {
+        warn(format_args!("warning: {} {ESCAPED}", spec.variables["NODE"]));
+    }
     result.map(drop)
 }
 
@@ -116,7 +126,7 @@ fn listen_to_driver() -> UnboundedReceiver<FromDriver> {
     receiver
 }
 
-/// Returns the driver's request to terminate, or `None` when stdin is closed.
+/// Returns the driver's request to end the program, or `None` when stdin is closed.
 async fn tick_until_end(driver: &mut UnboundedReceiver<FromDriver>) -> Option<ToWrapper> {
     loop {
         match timeout(TICK_INTERVAL, driver.recv()).await {
@@ -131,6 +141,10 @@ struct Program {
     group: Group,
     child: Child,
     readers: JoinSet<()>,
+    /// The processes outside the group that have got SIGTERM.
+    terminated: Descendants,
+    /// Whether a process has survived the end of the program.
+    has_escaped: bool,
 }
 
 impl Program {
@@ -152,7 +166,7 @@ impl Program {
             );
         }
 
-        self.stop(shell.spec).await;
+        self.stop().await;
         report_leadership(false);
         Report::Finished { failure: if status.success() { None } else { Some(status.to_string()) } }.send();
         pending().await
@@ -161,6 +175,7 @@ impl Program {
     /// Sends SIGTERM to all processes of the program, and waits a bounded time until they have exited.
     async fn terminate(&mut self) {
         Report::Terminating.send();
+        self.terminated.signal_new(self.group.id(), self.child.id(), ProcessSignal::Terminate);
         self.group.terminate();
         let exit = async {
             let _ = self.child.wait().await;
@@ -172,15 +187,21 @@ impl Program {
     }
 
     /// Kills all processes of the program, and passes on the rest of their output.
-    async fn stop(&mut self, spec: &Spec) {
+    async fn stop(&mut self) {
+        // Paused processes can neither fork nor react to the end of the others.
+        signal_group(self.group.id(), ProcessSignal::Stop);
+        let mut descendants = Descendants::default();
+        descendants.pause(self.group.id(), self.child.id());
+        descendants.release(ProcessSignal::Kill);
+        self.terminated.release(ProcessSignal::Kill);
         self.group.kill();
+
         let _ = self.child.kill().await;
         while let Ok(Some(_)) = timeout(DRAIN_TIMEOUT, self.readers.join_next()).await {}
         if !self.readers.is_empty() {
             self.readers.detach_all();
             Report::Escaped.send();
-            // After Ctrl-C, the driver reads no more reports.
-            warn(format_args!("warning: {} {ESCAPED}", spec.variables["NODE"]));
+            self.has_escaped = true;
         }
     }
 }

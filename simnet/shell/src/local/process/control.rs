@@ -52,6 +52,8 @@ pub(crate) enum FromWrapper {
     /// The ID of the program's process group, which the driver pauses instead of the wrapper. The wrapper kills that
     /// group when its stdin is closed.
     ProcessGroup(u32),
+    /// The ID of the process that has been started in that group.
+    Program(u32),
     /// The program, which was started before time 0, is ready.
     Ready,
 }
@@ -62,4 +64,6 @@ pub(crate) enum FromWrapper {
 pub(crate) enum ToWrapper {
     /// The run is over. The wrapper lets its program exit in order, and then exits too.
     Terminate,
+    /// Kill the program at once. Unlike after a closed stdin, the driver still reads the reports.
+    Kill,
 }

@@ -1,6 +1,7 @@
 //! Drives a live run: handles events from its nodes, and injects the planned faults.
 
 use super::actions::{Action, ActionKind, CutLinks, actions_of, links_of, rules_of, sort};
+use super::descendants::Descendants;
 use super::host_load::LoadMeter;
 use super::injection::Injection;
 use super::lateness::{Lateness, Step};
@@ -104,7 +105,7 @@ pub(super) struct Driver<'a> {
 }
 
 /// The state of a node, as the driver knows it.
-#[derive(Clone, Default)]
+#[derive(Default)]
 struct Node {
     /// Whether the node has halted and is waiting to be killed.
     is_halted: bool,
@@ -116,6 +117,7 @@ struct Node {
     crashed_by: Option<usize>,
     /// The index of the fault that paused the node.
     paused_by: Option<usize>,
+    paused_descendants: Descendants,
     restart: Option<Restart>,
     /// When the node last joined or restarted, or 0 if it has run from the start.
     up_since: Duration,
@@ -124,7 +126,6 @@ struct Node {
 }
 
 /// A restart whose process is not listening yet.
-#[derive(Clone)]
 struct Restart {
     spawned: Instant,
     /// The action that has caused it, unless a `KillTrigger` has.
@@ -154,7 +155,7 @@ impl<'a> Driver<'a> {
             watch,
             done: false,
             kills: 0,
-            nodes: vec![Node::default(); description.roster.names.len()],
+            nodes: std::iter::repeat_with(Node::default).take(description.roster.names.len()).collect(),
             cuts: CutLinks::default(),
             losses: BTreeMap::new(),
             idle_faults: BTreeSet::new(),
@@ -756,6 +757,10 @@ impl<'a> Driver<'a> {
         warn(format_args!("paused {name}"));
         let at_us = self.effective_us(fault, self.faults[fault].scheduled.at.0);
         self.injections.push(Injection::exact(event(at_us, Kind::Pause, Some(name))));
+        // The search takes a while, so it follows the recorded start of the pause.
+        if let Some(group) = launch.process_group(node) {
+            self.nodes[node.index()].paused_descendants.pause(group, launch.program_id(node));
+        }
         Ok(())
     }
 
@@ -768,6 +773,7 @@ impl<'a> Driver<'a> {
         let at_us = self.effective_us(fault, self.faults[fault].until_us());
         self.injections.push(Injection::exact(event(at_us, Kind::Resume, Some(name.clone()))));
         if let Some(group) = launch.process_group(node) {
+            self.nodes[node.index()].paused_descendants.release(ProcessSignal::Continue);
             signal_group(group, ProcessSignal::Continue);
         } else if self.means[fault] == Means::World {
             self.world.resume(node, process).map_err(failed(format!("could not resume {name}")))?;

@@ -89,6 +89,8 @@ struct Member {
     is_respawning: bool,
     /// The process group of the node's program, if the node is a wrapper.
     group: Option<u32>,
+    /// The process that a wrapper has started in that group.
+    program: Option<u32>,
 }
 
 impl Member {
@@ -264,8 +266,14 @@ impl Launch {
         self.members[node.index()].group
     }
 
+    /// Returns the PID of the node's program, if the node is a wrapper that has started it.
+    pub(super) fn program_id(&self, node: NodeId) -> Option<u32> {
+        self.members[node.index()].program
+    }
+
     /// Makes a wrapper kill its program, and returns the outputs that had not been read yet.
     pub(super) async fn kill_program(&mut self, node: NodeId) -> Vec<Value> {
+        self.members[node.index()].send(&ToWrapper::Kill).await;
         self.members[node.index()].stdin = None;
         let deadline = Instant::now() + SHUTDOWN_TIMEOUT;
         while !self.members[node.index()].ended && timeout_at(deadline, self.receive()).await.is_ok() {}
@@ -363,6 +371,7 @@ impl Launch {
             joins_at: None,
             is_respawning: false,
             group: None,
+            program: None,
         })
     }
 
@@ -448,6 +457,10 @@ impl Launch {
             }
             Content::Wrapper(FromWrapper::ProcessGroup(group)) => {
                 member.group = Some(group);
+                return;
+            }
+            Content::Wrapper(FromWrapper::Program(id)) => {
+                member.program = Some(id);
                 return;
             }
             Content::Wrapper(FromWrapper::Ready) => return self.events.push_back((node, Update::Ready)),

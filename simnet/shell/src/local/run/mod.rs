@@ -2,6 +2,7 @@
 //! traces.
 
 mod actions;
+pub(crate) mod descendants;
 pub mod docker;
 pub(crate) mod driver;
 mod external;

@@ -2,7 +2,8 @@
 //! cannot inject.
 //!
 //! The run's JSON report lists them, so that a study can show them beside its results. A study merges equal
-//! notes, so a note's text must not depend on the seed.
+//! notes, so a note's text must not depend on the seed, except for the details at its end, such as the nodes that it
+//! concerns.
 
 use simnet_core::text::warn;
 
@@ -37,5 +38,17 @@ impl Notes {
     /// Records that the run ended before `what`, a fault or a link cut, was due.
     pub fn add_too_late(&mut self, what: &str) {
         self.add(format!("skipping {what}, because the run ended before that time"));
+    }
+}
+
+/// Returns the details of a note that name its `nodes`.
+#[cfg(feature = "lab")]
+pub(crate) fn concerning<'a>(nodes: impl IntoIterator<Item = &'a str>) -> String {
+    const MAX_NAMED: usize = 3;
+    let mut nodes = nodes.into_iter();
+    let named: Vec<&str> = nodes.by_ref().take(MAX_NAMED).collect();
+    match nodes.count() {
+        0 => format!("; this concerns {}", named.join(", ")),
+        more => format!("; this concerns {} and {more} more", named.join(", ")),
     }
 }

@@ -275,10 +275,13 @@ pub trait World {
     }
 }
 
-/// A portable stand-in for SIGSTOP, SIGCONT and SIGKILL.
-pub(super) enum ProcessSignal {
+/// A portable stand-in for SIGSTOP, SIGCONT, SIGTERM and SIGKILL.
+#[derive(Clone, Copy)]
+pub(crate) enum ProcessSignal {
     Stop,
     Continue,
+    #[cfg(all(unix, feature = "lab"))]
+    Terminate,
     Kill,
 }
 
@@ -287,12 +290,12 @@ pub(crate) fn kill(process: u32) -> io::Result<()> {
     signal(process, ProcessSignal::Kill)
 }
 
-fn signal(process: u32, kind: ProcessSignal) -> io::Result<()> {
+pub(super) fn signal(process: u32, kind: ProcessSignal) -> io::Result<()> {
     send(process, kind, false)
 }
 
-/// Signals every process of a wrapper's program. A group whose program has exited needs no signal.
-pub(super) fn signal_group(group: u32, kind: ProcessSignal) {
+/// Signals the process group of a wrapper's program. A group whose program has exited needs no signal.
+pub(crate) fn signal_group(group: u32, kind: ProcessSignal) {
     let _ = send(group, kind, true);
     // The group's first process kills it if the wrapper dies, so that process must not stay paused.
     let _ = signal(group, ProcessSignal::Continue);
@@ -306,6 +309,8 @@ fn send(process: u32, kind: ProcessSignal, is_group: bool) -> io::Result<()> {
     let signal = match kind {
         ProcessSignal::Stop => Signal::STOP,
         ProcessSignal::Continue => Signal::CONT,
+        #[cfg(feature = "lab")]
+        ProcessSignal::Terminate => Signal::TERM,
         ProcessSignal::Kill => Signal::KILL,
     };
     let sent = if is_group { kill_process_group(pid, signal) } else { kill_process(pid, signal) };

@@ -452,3 +452,14 @@ fn paused_group_ends_when_any_process_of_the_tool_is_killed() {
         }
     }
 }
+
+#[test]
+fn aborted_study_prints_the_notes_of_its_earlier_runs() {
+    let nodes =
+        server("s", "[ $SEED = 7 ]; sleep 600") + &client("[ $SEED = 7 ] || sleep 600; echo @value x -1");
+    let course = system(&nodes, "");
+
+    let output = run(&course, &["--runs", "2"]);
+
+    assert!(output.stderr.contains("has no median"), "{}", output.stderr);
+}

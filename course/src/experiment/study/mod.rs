@@ -144,6 +144,7 @@ pub fn run(request: &Request) -> Result<u8> {
 
     let mut rows = study.saved_rows()?;
     if let Some(status) = study.run_missing(&mut rows, &mut performed)? {
+        notes::warn_without_report(&study.notes, &rows);
         if let (Some(path), Some(failed)) = (&flags.timeline, performed.failed) {
             let caption = timeline::caption(&failed.outcome);
             timeline::plot(request, &[failed], caption, path)?;

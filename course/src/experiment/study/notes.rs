@@ -106,6 +106,16 @@ fn of_row(row: &Row) -> impl Iterator<Item = &str> {
     sweep::value(&row.others, COLUMN).split(SEPARATOR).filter(|note| !note.is_empty())
 }
 
+/// Prints the notes of a study that ends without a report: its `own`, and the first of `rows` for each problem.
+pub(super) fn warn_without_report(own: &[String], rows: &[Row]) {
+    let mut problems = BTreeSet::new();
+    for note in own.iter().map(String::as_str).chain(rows.iter().flat_map(of_row)) {
+        if problems.insert(Parts::of(note).problem) {
+            simnet::text::warn(format_args!("warning: {note}"));
+        }
+    }
+}
+
 /// Returns whether a run has a note that its `measure`, such as `offset` or `offset of c1`, does not fit.
 pub(super) fn has_unfit_value(row: &Row, measure: &str) -> bool {
     let value = measure.split(' ').next().unwrap_or(measure);

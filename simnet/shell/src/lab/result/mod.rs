@@ -146,7 +146,7 @@ fn facts_table(outcome: &Outcome) -> String {
 fn outages(times: &Times) -> Vec<[String; 2]> {
     let mut rows = Vec::new();
     if let Some(silence) = format_silence(&times.silences_us) {
-        rows.push(["silence".to_owned(), format!("{silence} (longest wait until any operation succeeded)")]);
+        rows.push(["silence".to_owned(), format!("{silence} (longest wait without any success)")]);
     }
     if let Some(gap) = times.gap_us.map(format_rounded) {
         rows.push(["gap".to_owned(), format!("{gap} (longest time without a success at one receiver)")]);

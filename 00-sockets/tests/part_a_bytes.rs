@@ -187,7 +187,14 @@ fn part_a_twenty_factorial_and_beyond_are_right() {
     expect(rule, Some(FACTORIAL_20), factorial(20));
     expect(rule, Some(51_090_942_171_709_440_000), factorial(21));
     expect(rule, Some(295_232_799_039_604_140_847_618_609_643_520_000_000), factorial(34));
-    expect(rule, None, factorial(35));
+    let mut product = 1;
+    for number in 1..=34 {
+        product *= u128::from(number);
+        expect(format!("{rule} ({number}!)"), Some(product), factorial(number));
+    }
+    for number in 35..=200 {
+        expect(format!("{rule} ({number}!)"), None, factorial(number));
+    }
     expect("factorial(u64::MAX) promptly returns None", None, factorial(u64::MAX));
     expect(rule, Reply::TooLarge(35).to_bytes(), answer(&35_u64.to_be_bytes()));
 }
@@ -337,6 +344,11 @@ fn part_a_a_frame_is_its_length_and_its_payload() {
     let rule = "a frame is the payload's length as a big-endian u32, followed by the payload";
     expect(rule, vec![0, 0, 0, 3, b'a', b'b', b'c'], framed(&[b"abc"]));
     expect(rule, vec![0, 0, 1, 44, 7], framed(&[&[7; 300]])[..5].to_vec());
+    expect("an empty payload has a header too", vec![0, 0, 0, 0], framed(&[b""]));
+    let mut out = vec![9];
+    frame::encode(&[7], &mut out);
+    expect("`encode` keeps the bytes that `out` already holds", vec![9, 0, 0, 0, 1, 7], out);
+
     expect("a length equal to the limit is allowed", Ok(300), frame::announced([0, 0, 1, 44], 300));
     let refused = frame::announced([0, 0, 1, 45], 300);
     expect("a length above the limit is rejected", Err(TooLong { announced: 301, limit: 300 }), refused);

@@ -392,6 +392,21 @@ fn part_c_a_client_that_is_refused_is_not_held_for_ever() {
         let rule = format!("{model}: a lingering close lasts until EOF or its deadline");
         expect_full_wait(&rule, timeout, begun.elapsed());
     }
+
+    check_that_a_lingering_close_reads_a_bounded_amount();
+}
+
+/// A rejected client sends far more than the server may discard and the socket buffers can hold.
+fn check_that_a_lingering_close_reads_a_bounded_amount() {
+    let server = TestServer::start(Model::Iterative, Settings::default());
+    let mut peer = server.connect();
+    peer.send(&[0xFF; 4]);
+
+    let mebibyte = vec![7; 1 << 20];
+    let written = (0..128).try_for_each(|_| peer.stream.write_all(&mebibyte));
+
+    let rule = "a lingering close reads at most `MAX_DISCARDED_BYTES`";
+    expect_that(rule, "a connection that closes before 128 MiB are sent", written.is_err(), written);
 }
 
 /// An invalid payload in a valid frame gets an error reply, and the connection stays usable.

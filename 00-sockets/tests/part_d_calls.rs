@@ -93,7 +93,12 @@ fn part_d_what_is_no_call_is_refused_and_changes_nothing() {
         let rule = format!("a malformed call is answered with the Malformed error's text (call {bytes:?})");
         expect_that(rule, "Refused", holds, answer);
     }
-    expect("malformed calls leave the registry unchanged", before, registry);
+    expect("malformed calls leave the registry unchanged", &before, &registry);
+
+    let answer = Answer::from_bytes(&dispatch(&mut registry, &append("w")));
+    expect("`dispatch` executes a valid call once", Some("vw"), registry.get("k"));
+    expect("`dispatch` returns the marshaled answer", Ok(Answer::Length(2)), answer);
+
     // No proper prefix of a call is a valid call.
     let whole = Call::Append { key: "key".into(), text: "text".into() }.to_bytes();
     for length in 0..whole.len() {
@@ -250,12 +255,20 @@ fn ids(sent: &[Sent<Message>]) -> Vec<RequestId> {
 fn part_d_a_client_asks_until_it_is_answered_and_no_longer() {
     let (mut client, first) = client(2);
     expect("the client sends its first request at startup", vec![RequestId(1)], ids(&first));
+    let outputs = client.take_outputs();
+    let [Output::Called(call)] = &outputs[..] else {
+        panic!(
+            "rule broken: the client begins one call at a time\n  expected: [Called(..)]\n  got: {outputs:?}"
+        )
+    };
+    let transmission = vec![Outgoing { to: Roles::SERVER, message: request(1, call.to_bytes()) }];
+    expect("a request goes to the server, and holds the call in flight", &transmission, &outgoing(first));
+
     for _ in 0..3 {
         let delays: Vec<Duration> = client.timers().map(|(_, delay)| delay).collect();
         expect("each transmission sets one timer, to `self.timeout`", vec![TIMEOUT], delays);
         let again = client.fire_next_timer().map(|(_, sent)| outgoing(sent));
-        let rule = "each timeout retransmits the same request, and sets the timer again";
-        expect(rule, Some(outgoing(first.clone())), again);
+        expect("each timeout retransmits the same request", Some(&transmission), again.as_ref());
     }
     for id in [0, 2] {
         let other = client.receive(NodeId(0), reply(id, Answer::Done));

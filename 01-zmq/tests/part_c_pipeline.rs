@@ -31,6 +31,8 @@ fn part_c_the_best_speed_up_is_bounded_by_workers_and_by_the_longest_task() {
         (0, 0, 3, 300),
         (500, 300, 4, 166),
         (1 << 62, 1, 4, 400),
+        (u64::MAX, u32::MAX, 4, 400),
+        (u64::MAX, 1, u32::MAX, 429_496_729_500),
     ] {
         let rule = format!(
             "the best speedup for {total_ms} ms of work, a longest task of {longest_ms} ms and {workers} workers"

@@ -4,11 +4,15 @@ mod harness;
 mod raw;
 mod readable;
 
-use harness::{ANY_PORT, TIMEOUT, run_test, waiting};
+use harness::{ANY_PORT, TIMEOUT, run_test, waiting, with_rule};
 use raw::Raw;
 use readable::expect;
 use simnet::rule::expect_ok;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::task::Poll;
 use std::time::Duration;
+use tokio::net::TcpListener;
 use zeromq::{RouterSocket, Socket, SocketRecv, SocketSend, ZmqMessage};
 use zmq::attach::{frames, message};
 use zmq::endpoint;
@@ -33,6 +37,18 @@ async fn send(dealer: &mut Dealer, frames: Frames) -> Result<(), Away> {
     waiting("the test", "`Dealer::send` to return", dealer.send(frames)).await
 }
 
+/// Calls `recv` after the server has closed the connection.
+async fn recv_lost(dealer: &mut Dealer) -> Arrival {
+    let receiving = waiting("the test", "`Dealer::recv` to return `Lost`", dealer.recv());
+    with_rule("`recv` reports a disconnection", receiving).await
+}
+
+/// Calls `recv` after the server has restarted.
+async fn recv_back(dealer: &mut Dealer) -> Arrival {
+    let receiving = waiting("the test", "`Dealer::recv` to reconnect and return `Back`", dealer.recv());
+    with_rule("`recv` reconnects to the restarted server, and reports it", receiving).await
+}
+
 async fn receive(server: &mut RouterSocket) -> ZmqMessage {
     waiting("the test's server", "a message that was passed to `Dealer::send`", server.recv()).await.unwrap()
 }
@@ -54,11 +70,7 @@ fn part_d_a_dealer_gives_back_what_it_cannot_hand_over() {
         // that connection.
         receive(&mut server).await;
         server.close().await;
-        expect(
-            "`recv` reports a disconnection without a send",
-            Arrival::Lost,
-            waiting("the test", "`Dealer::recv` to return `Lost`", dealer.recv()).await,
-        );
+        expect("`recv` reports a disconnection without a send", Arrival::Lost, recv_lost(&mut dealer).await);
         let request = frames_of(&["", "kept"]);
         let rule = "a message that cannot be sent is returned to the caller";
         expect(rule, Err(Away(request.clone())), send(&mut dealer, request.clone()).await);
@@ -67,7 +79,7 @@ fn part_d_a_dealer_gives_back_what_it_cannot_hand_over() {
         expect(
             "`recv` reconnects to the restarted server, and reports it",
             Arrival::Back,
-            waiting("the test", "`Dealer::recv` to reconnect and return `Back`", dealer.recv()).await,
+            recv_back(&mut dealer).await,
         );
         for number in 0..100 {
             let sent = send(&mut dealer, numbered(number)).await;
@@ -87,10 +99,16 @@ fn part_d_a_dealer_gives_back_what_it_cannot_hand_over() {
         );
     });
     run_test(check_that_reconnecting_has_no_timeout());
+    run_test(check_arrivals("`recv` returns the messages that have arrived, and then `Lost`", Dealer::recv));
+    run_test(check_arrivals(
+        "`recv` is cancel safe: a dropped call loses no message or event",
+        recv_with_cancellations,
+    ));
+    run_test(check_that_a_canceled_reconnect_is_repeated());
 }
 
-/// The server closes the connection, and completes no further handshake. The paused clock skips the wait.
-async fn check_that_reconnecting_has_no_timeout() {
+/// Connects a dealer to a server whose every byte the test controls. The listener keeps the port reserved.
+async fn connect_to_raw_server() -> (Dealer, Raw, TcpListener) {
     let (listener, endpoint) = raw::listen().await;
     let accepting = async {
         let mut server = Raw::accept(&listener).await;
@@ -98,9 +116,70 @@ async fn check_that_reconnecting_has_no_timeout() {
         server
     };
     let (dealer, server) = tokio::join!(Dealer::connect(&endpoint, TIMEOUT), accepting);
-    let mut dealer = dealer.unwrap();
+    (dealer.unwrap(), server, listener)
+}
+
+/// Calls `recv` until a call returns. The first call is dropped when it waits for the first time, the second when it
+/// waits for the second time, and so on.
+async fn recv_with_cancellations(dealer: &mut Dealer) -> Arrival {
+    let mut allowed_waits = 0;
+    loop {
+        let mut call = pin!(dealer.recv());
+        let mut waits = 0;
+        let polling = poll_fn(|context| match call.as_mut().poll(context) {
+            Poll::Ready(arrival) => Poll::Ready(Some(arrival)),
+            Poll::Pending if waits == allowed_waits => Poll::Ready(None),
+            Poll::Pending => {
+                waits += 1;
+                Poll::Pending
+            }
+        });
+        if let Some(arrival) = polling.await {
+            return arrival;
+        }
+        allowed_waits += 1;
+    }
+}
+
+/// The server sends 20 messages and closes the connection, before the first call of `recv`.
+async fn check_arrivals(rule: &'static str, recv: impl AsyncFn(&mut Dealer) -> Arrival) {
+    let (mut dealer, mut server, _listener) = connect_to_raw_server().await;
+    for number in 0..20 {
+        server.send(&[number.to_string().as_bytes()]).await;
+    }
     drop(server);
-    let lost = waiting("the test", "`Dealer::recv` to return `Lost`", dealer.recv()).await;
+
+    for expected in (0..20).map(numbered).map(Arrival::Message).chain([Arrival::Lost]) {
+        let receiving = waiting("the test", "`Dealer::recv` to return", recv(&mut dealer));
+        expect(rule, expected, with_rule(rule, receiving).await);
+    }
+}
+
+/// A timeout drops a call of `recv` while the server is down. The server then restarts.
+async fn check_that_a_canceled_reconnect_is_repeated() {
+    let (mut server, endpoint) = router(ANY_PORT).await;
+    let mut dealer = Dealer::connect(&endpoint, TIMEOUT).await.unwrap();
+    send(&mut dealer, numbered(0)).await.unwrap();
+    receive(&mut server).await;
+    server.close().await;
+    expect("`recv` reports a disconnection", Arrival::Lost, recv_lost(&mut dealer).await);
+
+    let arrival = tokio::time::timeout(Duration::from_millis(1), dealer.recv()).await;
+    expect("after `Lost`, `recv` returns nothing until it has reconnected", None, arrival.ok());
+    let (mut server, _) = router(&endpoint).await;
+
+    let rule = "`recv` is cancel safe: if a call is dropped while it reconnects, the next call reconnects";
+    let receiving = waiting("the test", "`Dealer::recv` to reconnect and return `Back`", dealer.recv());
+    expect(rule, Arrival::Back, with_rule(rule, receiving).await);
+    expect(rule, Ok(()), send(&mut dealer, numbered(1)).await);
+    with_rule(rule, receive(&mut server)).await;
+}
+
+/// The server closes the connection, and completes no further handshake. The paused clock skips the wait.
+async fn check_that_reconnecting_has_no_timeout() {
+    let (mut dealer, server, _listener) = connect_to_raw_server().await;
+    drop(server);
+    let lost = recv_lost(&mut dealer).await;
     expect("`recv` reports a disconnection", Arrival::Lost, lost);
 
     tokio::time::pause();
@@ -135,17 +214,9 @@ fn part_d_what_is_not_answered_is_sent_again_to_the_next_server() {
             unanswered.answered(u64::from(reply[0][0] - b'0')),
         );
         server.close().await;
-        expect(
-            "`recv` reports the disconnection",
-            Arrival::Lost,
-            waiting("the test", "`Dealer::recv` to return `Lost`", dealer.recv()).await,
-        );
+        expect("`recv` reports the disconnection", Arrival::Lost, recv_lost(&mut dealer).await);
         let (mut server, _) = router(&endpoint).await;
-        expect(
-            "`recv` reports the reconnect",
-            Arrival::Back,
-            waiting("the test", "`Dealer::recv` to reconnect and return `Back`", dealer.recv()).await,
-        );
+        expect("`recv` reports the reconnect", Arrival::Back, recv_back(&mut dealer).await);
         for (number, request) in unanswered.again() {
             send(&mut dealer, [numbered(number as usize), request.clone()].concat()).await.unwrap();
         }

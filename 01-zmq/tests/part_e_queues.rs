@@ -5,7 +5,7 @@ mod raw;
 mod readable;
 mod stepped_clock;
 
-use harness::{ANY_PORT, TIMEOUT, run_test, waiting};
+use harness::{ANY_PORT, TIMEOUT, run_test, waiting, with_rule};
 use raw::Raw;
 use readable::expect;
 use simnet::rule::{expect_ok, expect_that};
@@ -92,7 +92,9 @@ fn part_e_a_push_finds_the_receiver_that_came_back() {
             }
         };
         let sending = waiting("the test", "the `Push` to reconnect once and send 1000 messages", sending);
-        let ((sent, returns), (got, _second)) = tokio::join!(sending, receiving);
+        let rule = "a `Push` reconnects once after a disconnection, and later messages reuse that connection";
+        let ((sent, returns), (got, _second)) =
+            with_rule(rule, async { tokio::join!(sending, receiving) }).await;
         expect("the number of reconnects is counted", 1, returns);
         let gapless: Vec<_> = (got.first().copied().unwrap_or(sent + 1)..=sent).collect();
         expect("no message is lost or duplicated after the reconnect", gapless, got.clone());
@@ -312,6 +314,21 @@ fn part_e_without_credit_a_sender_waits_or_is_refused() {
         expect(rule, Err(NotSent::Gone { on_the_way: 3 }), gone);
     });
     run_test(check_that_empty_grants_do_not_extend_the_wait());
+    run_test(check_that_a_disconnection_ends_the_wait());
+}
+
+/// The receiver disconnects without granting any credit.
+async fn check_that_a_disconnection_ends_the_wait() {
+    let (mut receiver, endpoint) = bound::<RouterSocket>(ANY_PORT).await;
+    let mut sender = Sender::connect(&endpoint, TIMEOUT).await.unwrap();
+    waiting("the test's receiver", "the sender's request for credit", receiver.recv()).await.unwrap();
+
+    let body = numbered(0);
+    let sending = waiting("the test", "`send` to return `Gone`", sender.send(&body));
+    let rule = "`send` returns `Gone` if the receiver disconnects while it waits for credit";
+    let (sent, _) = with_rule(rule, async { tokio::join!(sending, receiver.close()) }).await;
+
+    expect(rule, Err(NotSent::Gone { on_the_way: 0 }), sent);
 }
 
 /// The receiver keeps granting 0 credits for twice the timeout.
@@ -348,6 +365,10 @@ async fn check_that_empty_grants_do_not_extend_the_wait() {
 
 #[test]
 fn part_e_whatever_the_window_all_arrives_in_order() {
+    // A wrong grant would make the transfers below wait forever, so the grants are checked first.
+    run_test(check_that_each_sender_gets_its_own_credit());
+    run_test(check_that_credit_is_returned_before_the_wait());
+
     run_test(async {
         for window in [1, 2, 7, 1000] {
             let mut receiver = Receiver::bind(ANY_PORT, window).await.unwrap();
@@ -382,7 +403,6 @@ fn part_e_whatever_the_window_all_arrives_in_order() {
             expect("every message arrives once, in order", (0..500).map(numbered).collect::<Vec<_>>(), got);
         }
     });
-    run_test(check_that_each_sender_gets_its_own_credit());
 }
 
 /// Two bare DEALERs act as senders, so that the test sees each grant.
@@ -400,8 +420,9 @@ async fn check_that_each_sender_gets_its_own_credit() {
         let body = waiting("the receiver", "a message", receiver.recv()).await;
         let rule = "`recv` returns neither a request for credit nor a message without an envelope";
         expect(rule, frames_of(&[name]), body.unwrap());
-        let grant = waiting("the test's sender", "its first grant", sender.recv()).await;
-        expect("a new sender is granted the whole window", frames_of(&["", "3"]), frames(grant.unwrap()));
+        let rule = "a new sender is granted the whole window";
+        let grant = with_rule(rule, waiting("the test's sender", "its first grant", sender.recv())).await;
+        expect(rule, frames_of(&["", "3"]), frames(grant.unwrap()));
 
         let early = tokio::time::timeout(SHORT_TIMEOUT, sender.recv()).await;
         let rule = "a message's credit is returned by the next call of `recv`, and not when it arrives";
@@ -409,10 +430,28 @@ async fn check_that_each_sender_gets_its_own_credit() {
         senders.push(sender);
     }
 
-    let grant = waiting("the test's first sender", "the credit for its message", senders[0].recv()).await;
-    expect(
-        "a consumed message returns 1 credit to its own sender",
-        frames_of(&["", "1"]),
-        frames(grant.unwrap()),
-    );
+    let rule = "a consumed message returns 1 credit to its own sender";
+    let receiving = waiting("the test's first sender", "the credit for its message", senders[0].recv());
+    expect(rule, frames_of(&["", "1"]), frames(with_rule(rule, receiving).await.unwrap()));
+}
+
+/// A sender has spent its only credit, so no further message arrives until the receiver returns that credit.
+async fn check_that_credit_is_returned_before_the_wait() {
+    let mut receiver = Receiver::bind(ANY_PORT, 1).await.unwrap();
+    let mut sender = DealerSocket::new();
+    endpoint::connect(&mut sender, &receiver.endpoint, TIMEOUT).await.unwrap();
+    for texts in [&[""][..], &["", "first"]] {
+        sender.send(message(frames_of(texts))).await.unwrap();
+    }
+    waiting("the receiver", "a message", receiver.recv()).await.unwrap();
+    waiting("the test's sender", "its first grant", sender.recv()).await.unwrap();
+
+    let sending = async {
+        waiting("the test's sender", "the credit for its message", sender.recv()).await.unwrap();
+        sender.send(message(frames_of(&["", "second"]))).await.unwrap();
+    };
+    let rule = "`recv` returns the previous message's credit before it waits for the next message";
+    let (body, ()) = with_rule(rule, async { tokio::join!(receiver.recv(), sending) }).await;
+
+    expect("`recv` returns the body of the next message", frames_of(&["second"]), body.unwrap());
 }

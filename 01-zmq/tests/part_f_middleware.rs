@@ -299,7 +299,7 @@ fn part_f_a_name_is_given_once() {
         ("the same endpoint under another name", registrant(Role::Publisher, "bob", 1), "h:1"),
         ("a name with a space", registrant(Role::Publisher, "a b", 3), "name"),
         ("an empty name", registrant(Role::Publisher, "", 3), "name"),
-        ("a broker in a run with the Direct strategy", registrant(Role::Broker, "bob", 3), "0 of 0"),
+        ("a broker in a run with the Direct strategy", registrant(Role::Broker, "bob", 3), "0 of 0 brokers"),
         (
             "a different dissemination strategy",
             Registrant { dissemination: Dissemination::Broker, ..registrant(Role::Publisher, "bob", 3) },
@@ -348,6 +348,7 @@ fn check_conflicts_in_their_order() {
 
     for (what, client, wrong, word) in [
         ("the same data from another client", 2, ann.clone(), "ann is taken"),
+        ("a name that is taken", 2, ann.clone(), "-n"),
         ("the same name from the same client, with other data", 1, Registrant { session: 9, ..ann }, ""),
         ("a used endpoint when all slots are filled", 2, registrant(Role::Publisher, "bob", 1), "h:1"),
         ("a second registration of one client", 1, registrant(Role::Subscriber, "bob", 0), ""),
@@ -610,6 +611,11 @@ fn part_f_a_subscriber_goes_through_its_states() {
     broker.invoke(&mut Random::new(1, Purpose::Workload));
     let order = broker.invoke(&mut Random::new(1, Purpose::Workload));
     expect("a broker registers without topics", Order::Register(Vec::new()), order);
+    broker.registered();
+    broker.ready();
+    let order = broker.invoke(&mut Random::new(1, Purpose::Workload));
+    let holds = matches!(&order, Order::Lookup(topics) if topics.len() == Topic::ALL.len());
+    expect_that("a broker chooses all topics, and looks them up", "Lookup, with 9 topics", holds, order);
 }
 
 #[test]
@@ -617,13 +623,19 @@ fn part_f_a_request_is_made_until_it_is_answered() {
     let resend = Duration::from_millis(60);
     let mut stub = Stub::new(Some(resend));
     let asked = Asked { number: 1, request: Request::IsReady };
-    let expected = vec![Effect::Ask(asked.clone()), Effect::SetTimer(Timer::Ask, resend)];
-    expect(
-        "a request is sent, and then its retransmission timer is set",
-        &expected,
-        &effects(|turn| stub.ask(Request::IsReady, turn)),
-    );
-    expect("a retransmission keeps the request's number", &expected, &effects(|turn| stub.ask_again(turn)));
+    let request = Effect::Ask(asked.clone());
+    let timer = Effect::SetTimer(Timer::Ask, resend);
+    let first = effects(|turn| stub.ask(Request::IsReady, turn));
+    let second = effects(|turn| stub.ask_again(turn));
+    for (transmission, got) in [("the first transmission", first), ("a retransmission", second)] {
+        let rule = format!("{transmission} sends the pending request with its original number");
+        expect_that(rule, &format!("{request:?}"), got.contains(&request), &got);
+        let rule = format!("{transmission} sets the timer to the retransmission interval");
+        expect_that(rule, &format!("{timer:?}"), got.contains(&timer), &got);
+        let rule = format!("{transmission} emits only the request and then the timer");
+        expect(rule, vec![request.clone(), timer.clone()], got);
+    }
+
     let answer = |number| Answered { number, response: Response::Ready };
     let mut got = None;
     for number in [0, 2] {

@@ -49,6 +49,8 @@ fn part_d_equal_ways_give_the_offset_itself() {
     let even = i64::MAX - 1;
     let far = Exchange { t1: 0, t2: even, t3: even, t4: 0 }.offset().map(|offset| offset.offset_ns);
     expect("an offset that fits in an i64 is returned, even if twice the offset does not", Some(even), far);
+    let far = Exchange { t1: i64::MIN, t2: i64::MAX, t3: i64::MAX, t4: i64::MIN };
+    expect("an offset that does not fit in an i64 gives no estimate", None, far.offset());
 }
 
 #[test]
@@ -60,6 +62,18 @@ fn part_d_the_error_is_half_the_delay() {
         asymmetric.is_some_and(|offset| offset.offset_ns == 500 && (500..=501).contains(&offset.error_ns)),
         asymmetric,
     );
+
+    for (outbound, processing, inbound) in [(60, 5000, 0), (30, 10, 40), (0, 7, 3001), (0, 0, 0)] {
+        let exchange = exchange(50, outbound, processing, inbound);
+        let half = (outbound + inbound) / 2;
+        let got = exchange.offset();
+        expect_that(
+            format!("the error bound is half the delay, which excludes the processing time; {exchange:?}"),
+            &format!("a bound of {half} or {}", half + 1),
+            got.is_some_and(|offset| (half..=half + 1).contains(&offset.error_ns)),
+            got,
+        );
+    }
 }
 
 #[test]
@@ -70,6 +84,10 @@ fn part_d_what_cannot_be_is_no_exchange() {
         Exchange { t1: 100, t2: 100, t3: 100, t4: 99 },
         Exchange { t1: 100, t2: 100, t3: 99, t4: 200 },
         Exchange { t1: i64::MIN, t2: 0, t3: 0, t4: i64::MAX },
+        Exchange { t1: i64::MAX, t2: 0, t3: 0, t4: i64::MIN },
+        Exchange { t1: 0, t2: i64::MIN, t3: i64::MAX, t4: 0 },
+        Exchange { t1: 0, t2: i64::MAX, t3: i64::MIN, t4: 0 },
+        Exchange { t1: 0, t2: i64::MAX, t3: 0, t4: i64::MAX },
     ] {
         expect_labeled(
             format!("{rule}; {wrong:?}"),
@@ -78,8 +96,6 @@ fn part_d_what_cannot_be_is_no_exchange() {
             (wrong.delay_ns(), wrong.offset()),
         );
     }
-    let far = Exchange { t1: i64::MIN, t2: i64::MAX, t3: i64::MAX, t4: i64::MIN };
-    expect("an offset that does not fit in an i64 gives no estimate", None, far.offset());
 }
 
 #[test]
@@ -107,6 +123,24 @@ fn part_d_the_true_offset_is_within_the_bound() {
         large_errors > 1000,
         large_errors,
     );
+
+    check_that_the_bound_covers_rounding();
+}
+
+/// If one direction has all of an odd delay, the true offset is at the very end of the interval.
+fn check_that_the_bound_covers_rounding() {
+    for offset in -4..=4 {
+        for (outbound, inbound) in [(1, 0), (0, 1), (3, 0), (0, 3)] {
+            let exchange = exchange(offset, outbound, 10, inbound);
+            let got = exchange.offset();
+            expect_that(
+                format!("the true offset is within the error bound despite integer rounding; {exchange:?}"),
+                &format!("an interval that contains {offset}"),
+                got.is_some_and(|got| (got.offset_ns - offset).abs() <= got.error_ns),
+                got,
+            );
+        }
+    }
 }
 
 #[test]

@@ -73,8 +73,9 @@ fn part_b_padding_is_as_little_as_aligns_what_comes() {
     }
     let mut buffer = Backward::default();
     buffer.number(1.0_f64.to_le_bytes());
-    let table = buffer.vtable(0, &[]);
-    let whole = buffer.finish(table);
+    buffer.number(2_u32.to_le_bytes());
+    let root = buffer.number(3_u32.to_le_bytes());
+    let whole = buffer.finish(root);
     let rule = "`pad` records the largest alignment, so that `finish` aligns the whole buffer";
     expect_that(rule, "a length that is a multiple of 8", whole.len() % 8 == 0, whole.len());
 }
@@ -116,6 +117,8 @@ fn part_b_strings_and_vectors_have_their_length_before_them() {
             place % 4 == 0,
             place,
         );
+        let rule = format!("the padding of the string {text:?} is as short as possible (its place)");
+        expect(rule, expected.len().next_multiple_of(4), place);
     }
     let mut buffer = Backward::default();
     let place = buffer.numbers(&[1, 2, 0xffff_ffff]);
@@ -139,6 +142,8 @@ fn part_b_strings_and_vectors_have_their_length_before_them() {
 #[test]
 fn part_b_a_vtable_says_how_far_into_the_table_each_field_is() {
     let mut buffer = Backward::default();
+    // These bytes follow the table in the buffer, so they do not count towards its size.
+    buffer.put(&[1; 4]);
     let end = buffer.place();
     let second = buffer.number(5_u32.to_le_bytes());
     let first = buffer.number(6_u16.to_le_bytes());
@@ -150,7 +155,7 @@ fn part_b_a_vtable_says_how_far_into_the_table_each_field_is() {
         .chunks(2)
         .map(|two| usize::from(u16::from_le_bytes(two.try_into().unwrap())))
         .collect();
-    let expected = vec![10, table - end, table - first, 0, table - second];
+    let expected = vec![10, 12, 6, 0, 8];
     expect(
         "a vtable is [vtable size, table size, field 0, field 1, field 2], with 0 for the absent field 1",
         expected,

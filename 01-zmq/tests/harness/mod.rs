@@ -3,7 +3,7 @@
 
 #![allow(dead_code, reason = "each test file uses only some of these helpers")]
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::future::Future;
 use std::pin::pin;
 use std::time::Duration;
@@ -54,6 +54,8 @@ pub fn run_test_within(limit: Duration, test: impl Future<Output = ()>) {
 thread_local! {
     /// A description of each wait that is in progress. Each test has its own thread and runtime.
     static WAITS: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
+    /// The rule that a timeout reports. A timeout alone does not show which side is wrong, so the default names none.
+    static RULE: Cell<&'static str> = const { Cell::new("every call returns, and every awaited message arrives") };
 }
 
 /// An entry of [`WAITS`], which is removed when the wait ends or is canceled.
@@ -76,14 +78,23 @@ pub async fn waiting<T>(waiter: &str, awaited: &str, future: impl Future<Output 
     future.await
 }
 
+/// Awaits `future`, which completes unless `rule` is broken. If the test times out meanwhile, its failure names `rule`.
+pub async fn with_rule<T>(rule: &'static str, future: impl Future<Output = T>) -> T {
+    let outer = RULE.replace(rule);
+    let result = future.await;
+    RULE.set(outer);
+    result
+}
+
 /// Fails the test, and names the waits that are in progress.
 fn report_timeout(limit: Duration) -> ! {
     let mut waits = WAITS.with_borrow(|waits| waits.join(", and "));
     if waits.is_empty() {
         waits = "the test was still waiting for one of its own sockets".to_string();
     }
+    let rule = RULE.get();
     panic!(
-        "rule broken: every wait has a timeout\n  expected: the test finishes within {limit:?}\n  got: timed out: after {limit:?}, {waits}"
+        "rule broken: {rule}\n  expected: the test finishes within {limit:?}\n  got: timed out: after {limit:?}, {waits}"
     )
 }
 

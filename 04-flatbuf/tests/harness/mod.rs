@@ -95,7 +95,7 @@ fn report_timeout(limit: Duration) -> ! {
         waits = "the test was still waiting for one of its own sockets".to_string();
     }
     panic!(
-        "rule broken: every wait has a timeout\n  expected: the test finishes within {limit:?}\n  got: timed out: after {limit:?}, {waits}"
+        "rule broken: every call returns, and every awaited message arrives\n  expected: the test finishes within {limit:?}\n  got: timed out: after {limit:?}, {waits}"
     )
 }
 

@@ -148,6 +148,8 @@ fn framed(payloads: &[&[u8]]) -> Vec<u8> {
     bytes
 }
 
+/// A 64-bit result survives marshaling, whereas htonl corrupts 13!.
+///
 /// `htonl` converts 32 bits, so a C program that passes 64-bit results through it corrupts 13!.
 #[test]
 fn part_a_thirteen_factorial_does_not_fit_through_htonl() {
@@ -159,6 +161,8 @@ fn part_a_thirteen_factorial_does_not_fit_through_htonl() {
     expect("13! survives marshaling and unmarshaling", Ok(reply), arrived);
 }
 
+/// Numbers use network byte order, regardless of the machine's own.
+///
 /// A number sent in native byte order is misread by a machine with the opposite order.
 #[test]
 fn part_a_bytes_go_most_significant_first() {
@@ -177,6 +181,7 @@ fn part_a_bytes_go_most_significant_first() {
     expect("an error message is encoded as UTF-8 after the kind byte", vec![2, b'n', b'o'], text);
 }
 
+/// Factorials up to 34! are exact, and overflow is reported instead of wrapping.
 #[test]
 fn part_a_twenty_factorial_and_beyond_are_right() {
     expect("naive code: 20! fits in 64 bits", 2_432_902_008_176_640_000, naive::factorial(20));
@@ -199,6 +204,7 @@ fn part_a_twenty_factorial_and_beyond_are_right() {
     expect(rule, Reply::TooLarge(35).to_bytes(), answer(&35_u64.to_be_bytes()));
 }
 
+/// A payload with a wrong length, an unknown kind or invalid UTF-8 is rejected with a descriptive error.
 #[test]
 fn part_a_a_payload_that_is_no_message_is_refused_with_reasons() {
     let rule = "an invalid payload is an error that states what was read and what was expected";
@@ -235,6 +241,8 @@ fn part_a_a_payload_that_is_no_message_is_refused_with_reasons() {
     );
 }
 
+/// The buffer is filled despite short reads.
+///
 /// A `read` may return fewer bytes than were requested.
 #[test]
 fn part_a_a_short_read_is_not_the_whole() {
@@ -254,6 +262,8 @@ fn part_a_a_short_read_is_not_the_whole() {
     expect("read_full stops at EOF, and returns the number of bytes read", Ok(5), got);
 }
 
+/// All bytes are written despite short writes, and a write of 0 bytes is an error.
+///
 /// A `write` may accept fewer bytes than it was given.
 #[test]
 fn part_a_a_short_write_is_not_the_whole() {
@@ -273,6 +283,8 @@ fn part_a_a_short_write_is_not_the_whole() {
     expect("write_full fails if a write accepts 0 bytes", Err(ErrorKind::WriteZero), refused);
 }
 
+/// A read or write that a signal interrupts (EINTR) is retried.
+///
 /// A signal can end a blocked call with `EINTR` before it has transferred any bytes.
 #[test]
 fn part_a_an_interruption_is_no_error() {
@@ -315,6 +327,8 @@ fn part_a_real_errors_come_through() {
     expect("read_full does not read again once the buffer is full", Ok(4), read);
 }
 
+/// Three frames in one read are decoded as three messages.
+///
 /// A single `read` may return several messages.
 #[test]
 fn part_a_messages_that_arrive_together_are_told_apart() {
@@ -339,6 +353,7 @@ fn part_a_messages_that_arrive_together_are_told_apart() {
     }
 }
 
+/// A frame is a 4-byte big-endian length followed by the payload.
 #[test]
 fn part_a_a_frame_is_its_length_and_its_payload() {
     let rule = "a frame is the payload's length as a big-endian u32, followed by the payload";
@@ -354,6 +369,8 @@ fn part_a_a_frame_is_its_length_and_its_payload() {
     expect("a length above the limit is rejected", Err(TooLong { announced: 301, limit: 300 }), refused);
 }
 
+/// A header that announces 4 GiB is rejected before any allocation.
+///
 /// A 4-byte header can announce 4 GiB, which a trusting receiver would try to allocate.
 #[test]
 fn part_a_a_hostile_length_is_refused_before_anything_is_allocated() {

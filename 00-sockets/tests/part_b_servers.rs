@@ -116,17 +116,20 @@ fn session_rejects_an_oversized_frame() {
     expect_reply_and_rejection(Model::Iterative, &mut client);
 }
 
+/// The iterative server answers every request on a connection.
 #[test]
 fn part_b_the_iterative_server_answers() {
     answers(Model::Iterative);
     session_rejects_an_oversized_frame();
 }
 
+/// The thread-per-connection server answers every request on a connection.
 #[test]
 fn part_b_the_server_with_threads_answers() {
     answers(Model::Threads);
 }
 
+/// The event-loop server answers every request on a connection.
 #[test]
 fn part_b_the_server_with_poll_answers() {
     answers(Model::Poll);
@@ -160,12 +163,15 @@ fn check_that_a_failed_write_ends_the_connection() {
     expect_that(rule, "Gone", matches!(ending, Ending::Gone(_)), ending);
 }
 
+/// The async server answers every request on a connection.
 #[test]
 fn part_b_the_async_server_answers() {
     answers(Model::Async);
     rejects_an_oversized_frame(Model::Async);
 }
 
+/// All four models handle single bytes, 100 pipelined requests and a half-close.
+///
 /// The client sends one request byte by byte and then 100 at once, half-closes, and reads the replies.
 #[test]
 fn part_b_however_requests_are_cut_each_is_answered_once_in_order() {
@@ -251,6 +257,7 @@ fn part_b_in_the_iterative_server_one_stalled_client_keeps_everybody_waiting() {
     expect("the client that waited in the backlog is served", Some(expected(5)), second.reply());
 }
 
+/// 50 stalled clients delay no other client, and are served when they continue.
 #[test]
 fn part_b_in_the_other_models_nobody_waits_for_stalled_clients() {
     for model in CONCURRENT_MODELS {
@@ -386,6 +393,8 @@ fn check_that_a_reply_restarts_the_timeout(model: Model, reply_bytes: usize) {
 const UNUSED_LOOPBACK: Ipv4Addr =
     if cfg!(target_os = "linux") { Ipv4Addr::new(127, 0, 0, 77) } else { Ipv4Addr::LOCALHOST };
 
+/// A restarted server can bind its port despite TIME_WAIT, but two servers cannot share it.
+///
 /// A connection that the server closed first stays in `TIME_WAIT` for a minute. Without `SO_REUSEADDR`, a
 /// restarted server cannot bind the port during that time.
 #[test]

@@ -165,6 +165,7 @@ fn check_that_every_reply_frame_counts(listener: &TcpListener) {
     expect_that(rule, "Err(Closed(2))", matches!(answer, Err(ClientError::Closed(2))), answer);
 }
 
+/// A refused connection and an unknown host name each produce a clear error.
 #[test]
 fn part_c_nobody_listens() {
     let (_held, address) = closed_port();
@@ -185,6 +186,8 @@ fn part_c_nobody_listens() {
     );
 }
 
+/// The client times out if the server never replies.
+///
 /// The connection is established, but the server never replies.
 #[test]
 fn part_c_a_silent_server_is_not_waited_for_for_ever() {
@@ -200,6 +203,8 @@ fn part_c_a_silent_server_is_not_waited_for_for_ever() {
     drop(listener);
 }
 
+/// The 200 ms deadline expires even if the server sends a byte every 50 ms.
+///
 /// The server announces 1024 bytes and then sends them slowly, so that no single read times out.
 #[test]
 fn part_c_an_answer_has_one_bound_however_its_bytes_come() {
@@ -263,6 +268,8 @@ fn check_that_an_expired_deadline_is_an_error() {
     }
 }
 
+/// Another protocol, an unknown kind of reply and a truncated reply produce distinct errors.
+///
 /// The server uses another protocol, sends an unknown kind of reply, or truncates its reply.
 #[test]
 fn part_c_a_server_that_speaks_something_else_is_told_from_ours() {
@@ -293,6 +300,8 @@ fn part_c_a_server_that_speaks_something_else_is_told_from_ours() {
     }
 }
 
+/// Connecting to a server with a full backlog times out. Linux only.
+///
 /// When the backlog is full, Linux drops connection attempts instead of refusing them. A `connect` without a
 /// timeout then blocks for two minutes.
 #[test]
@@ -425,6 +434,8 @@ fn part_c_a_malformed_request_costs_one_answer() {
     }
 }
 
+/// In all four models, a reset or EOF inside a frame ends only that session.
+///
 /// A client disconnects inside a frame, either with a reset or with a normal close.
 #[test]
 fn part_c_a_client_that_vanishes_costs_nothing() {
@@ -456,6 +467,7 @@ fn part_c_a_client_that_vanishes_costs_nothing() {
     }
 }
 
+/// A datagram's whole length is counted, and one without a sequence number is rejected.
 #[test]
 fn part_c_a_datagram_is_counted_whole() {
     let mut counter = Counter::default();
@@ -498,6 +510,8 @@ fn part_c_a_datagram_that_does_not_fit_is_cut_off_without_a_word() {
     expect("a maximum-size buffer receives the whole datagram", 1000, got);
 }
 
+/// An unanswered request is retransmitted, and replies to other requests are ignored.
+///
 /// A scripted server drops the first request. It answers the retransmission with replies to an earlier and a
 /// later request, two correct replies and garbage. The test does not depend on how often the client retransmits
 /// meanwhile.
@@ -588,6 +602,7 @@ fn check_that_ignored_datagrams_do_not_change_the_wait(kind: &str, spoil: fn(Cou
     expect_ok(RETRANSMITS, "a reply", counted);
 }
 
+/// The UDP client falls back to the next address, and gives up after a bounded number of attempts.
 #[test]
 fn part_c_a_server_of_datagrams_that_is_not_there_is_noticed() {
     let silent = UdpSocket::bind(any_port()).unwrap();

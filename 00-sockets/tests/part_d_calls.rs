@@ -55,6 +55,7 @@ fn server(semantics: Semantics) -> Solo<Node> {
     Solo::start(NodeId(0), move || Node::Server(Server::new(semantics))).0
 }
 
+/// Calls survive marshaling and unmarshaling.
 #[test]
 fn part_d_calls_and_answers_survive_the_wire() {
     let calls = [
@@ -107,6 +108,7 @@ fn part_d_what_is_no_call_is_refused_and_changes_nothing() {
     }
 }
 
+/// Serial number arithmetic: 0 follows 65535, and is newer.
 #[test]
 fn part_d_numbers_come_round() {
     expect("next increments the request ID", RequestId(8), RequestId(7).next());
@@ -175,6 +177,7 @@ fn durability(sent: &[Sent<Message>]) -> Vec<&'static str> {
     sent.iter().map(|sent| if sent.durable { AFTER_SYNC } else { "a message sent before sync" }).collect()
 }
 
+/// At-most-once: a duplicate gets the stored answer, an older request gets none, and clients are independent.
 #[test]
 fn part_d_a_copy_gets_the_same_answer_and_is_not_carried_out() {
     let mut server = server(Semantics::AtMostOnce);
@@ -207,6 +210,7 @@ fn check_duplicates_across_the_wraparound() {
     expect(rule, ServerState::new("xyz", 3), state(server.process()));
 }
 
+/// The server syncs before it replies, and its registry and client table survive a crash.
 #[test]
 fn part_d_an_answer_leaves_when_its_call_is_durable() {
     let mut server = server(Semantics::AtMostOnce);
@@ -251,6 +255,7 @@ fn ids(sent: &[Sent<Message>]) -> Vec<RequestId> {
     sent.iter().map(|sent| id_of(&sent.message)).collect()
 }
 
+/// The client retransmits until it is answered, and accepts only the matching reply.
 #[test]
 fn part_d_a_client_asks_until_it_is_answered_and_no_longer() {
     let (mut client, first) = client(2);
@@ -295,6 +300,7 @@ fn check_that_a_malformed_answer_completes_its_call() {
     expect_that(rule, "[Answered(Refused(..)), Called(..)]", holds, outputs);
 }
 
+/// The client does not reuse a request ID after a crash.
 #[test]
 fn part_d_a_client_never_uses_a_number_twice() {
     let (mut client, first) = client(3);
@@ -356,6 +362,8 @@ fn part_d_the_difference_shows_in_the_registry() {
     }
 }
 
+/// 70,000 calls, enough to wrap the request IDs, are each executed once despite loss and duplication.
+///
 /// The client makes more calls than there are request IDs, under loss, duplication and reordering.
 #[test]
 fn part_d_seventy_thousand_calls_are_carried_out_once() {
@@ -380,6 +388,7 @@ fn part_d_seventy_thousand_calls_are_carried_out_once() {
     expect("the number of executions equals the number of calls", 70_000, executions);
 }
 
+/// 2,000 seeds of network faults with 1 to 3 clients: invariants 1 to 4 hold.
 #[test]
 fn part_d_calls_survive_any_weather() {
     let reached = [situation::COPY, situation::OLD_COPY, situation::STALE_ANSWER];
@@ -390,6 +399,7 @@ fn part_d_calls_survive_any_weather() {
         .run(|trial| Scene::from_seed(trial.seed, false).check_safety_and_liveness(trial));
 }
 
+/// 2,000 seeds with client and server crashes, including inside handlers: invariants 1 to 4 hold.
 #[test]
 fn part_d_calls_survive_any_storm_with_crashes() {
     Campaign::new(this_test!())

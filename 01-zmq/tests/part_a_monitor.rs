@@ -33,6 +33,7 @@ fn address(port: u16) -> String {
     at(port).to_string()
 }
 
+/// A disconnection reports the number and the address of its connection.
 #[test]
 fn part_a_a_loss_names_the_connection_that_is_lost() {
     let mut ledger = Ledger::default();
@@ -48,6 +49,8 @@ fn part_a_a_loss_names_the_connection_that_is_lost() {
     expect("`connected` returns the number of open connections", 0, ledger.connected());
 }
 
+/// A disconnection that overtakes its connection is reported after it, and the connection is not counted as open.
+///
 /// `zeromq` reports connections and disconnections from different tasks, so they can be reordered.
 #[test]
 fn part_a_a_loss_that_is_told_first_is_not_forgotten() {
@@ -70,6 +73,8 @@ fn part_a_a_loss_that_is_told_first_is_not_forgotten() {
     expect(rule, vec![Event::Accepted(Connection(3), address(3))], ledger.record(accepted(3, "c")));
 }
 
+/// A duplicate disconnection, as a REP socket reports it, does not affect the peer's next connection.
+///
 /// The REP socket of `zeromq` reports each disconnection twice.
 #[test]
 fn part_a_an_end_that_is_told_twice_is_one_end() {
@@ -90,6 +95,8 @@ fn part_a_an_end_that_is_told_twice_is_one_end() {
     expect(rule, vec![Event::Accepted(Connection(4), address(4))], ledger.record(accepted(4, "b")));
 }
 
+/// An identity has at most one open connection.
+///
 /// A peer reconnects with a fixed identity, and the socket never reported that its old connection closed.
 #[test]
 fn part_a_who_comes_again_under_its_name_is_one_connection() {
@@ -123,6 +130,7 @@ async fn next(
     with_timeout(rule, "the test", &format!("the monitor's event for {cause}"), waiting).await
 }
 
+/// On a real socket with three peers, each event has the right number, address and count.
 #[tokio::test]
 async fn part_a_a_sockets_life_is_told_in_order() {
     let mut socket = PullSocket::new();

@@ -70,6 +70,7 @@ async fn expect_world(rule: &str, socket: &mut ReqSocket) {
     expect_success(rule, "the client", "the server's reply `World`", ask(socket, TIMEOUT)).await;
 }
 
+/// `Hello` gets the reply `World`, and any other request gets an error reply.
 #[test]
 fn part_a_hello_is_answered_by_world_and_all_else_by_a_reason() {
     expect("`Hello` is answered with `World`", "World", answer(&[b"Hello"]).as_str());
@@ -107,6 +108,7 @@ async fn part_a_each_request_gets_its_reply_over_tcp_and_ipc() {
     }
 }
 
+/// A request with wrong text or extra frames gets a reply too, and the server keeps serving.
 #[tokio::test]
 async fn part_a_a_bad_request_is_answered_and_the_next_one_served() {
     let mut server = Server::start("tcp://127.0.0.1:0").await;
@@ -166,6 +168,7 @@ async fn check_that_a_failed_reply_is_reported() {
     expect_world("the server keeps serving after a failed send", &mut client(&server.at).await).await;
 }
 
+/// Eight concurrent clients get 25 replies each.
 #[tokio::test]
 async fn part_a_many_clients_are_each_answered() {
     let server = Server::start("tcp://127.0.0.1:0").await;
@@ -180,6 +183,8 @@ async fn part_a_many_clients_are_each_answered() {
     with_timeout(rule, "the 8 clients", "25 replies each from the server", all).await;
 }
 
+/// A client stops waiting when its timeout expires, and reports the timeout.
+///
 /// The server accepts requests but never replies.
 #[tokio::test]
 async fn part_a_a_silent_server_is_given_up() {
@@ -200,6 +205,7 @@ async fn part_a_a_silent_server_is_given_up() {
     expect_that("a REQ cannot send again until it has received a reply", "Broken(…)", holds, again);
 }
 
+/// An error reply and an unexpected reply cause different errors.
 #[tokio::test]
 async fn part_a_a_reply_that_is_none_is_not_taken_for_one() {
     let mut other = RepSocket::new();

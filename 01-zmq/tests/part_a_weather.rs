@@ -30,6 +30,7 @@ fn mean(values: &[i32]) -> Average {
     average
 }
 
+/// A report is three integers in their valid ranges, and any other text is rejected.
 #[test]
 fn part_a_a_report_is_three_numbers() {
     for (zip, temperature, humidity) in [(1, -80, 10), (10_001, 0, 0), (99_999, 134, 100)] {
@@ -46,6 +47,7 @@ fn part_a_a_report_is_three_numbers() {
     }
 }
 
+/// The mean is rounded to the nearest tenth, including negative means, ties and an empty input.
 #[test]
 fn part_a_an_average_is_exact_to_the_tenth() {
     for (values, expected) in [
@@ -68,6 +70,7 @@ fn part_a_an_average_is_exact_to_the_tenth() {
     expect("a tie is rounded away from zero", "-0.1", mean(&twenty).to_string().as_str());
 }
 
+/// A subscription survives encoding and decoding, and malformed ones are rejected.
 #[test]
 fn part_a_a_subscription_is_a_byte_and_a_topic() {
     for topic in [&b""[..], b"10001", b"\xff\0"] {
@@ -139,6 +142,8 @@ fn pace(subscribers: usize) -> Pace {
     Pace { every: Duration::ZERO, subscribers }
 }
 
+/// The first ten reports with a prefix are averaged, and the subscriber then unsubscribes.
+///
 /// The publisher waits for its subscriber, so the subscriber gets the seed's first reports and the average is
 /// known.
 #[tokio::test]
@@ -170,6 +175,8 @@ async fn part_a_the_first_reports_of_a_prefix_are_averaged_over_tcp_and_ipc() {
     }
 }
 
+/// A publisher that waits for two subscribers sends its first report to both.
+///
 /// If the publisher started before the second subscription, the late subscriber would miss the first report.
 #[tokio::test]
 async fn part_a_nothing_is_published_before_the_subscribers_are_there() {
@@ -194,6 +201,7 @@ async fn part_a_nothing_is_published_before_the_subscribers_are_there() {
     }
 }
 
+/// The publisher receives subscriptions at full speed, and survives subscribers that disconnect.
 #[tokio::test]
 async fn part_a_a_publisher_publishes_on_whoever_comes_and_goes() {
     let mut publisher = Publisher::start("tcp://127.0.0.1:0", 7, pace(0)).await;
@@ -238,6 +246,8 @@ async fn check_that_publishing_ends_with_the_reports() {
     expect_that("each report follows a pause", "at least 3s for 3 pauses of 1s", took >= 3 * every, took);
 }
 
+/// The subscriber subscribes to exactly its prefix, so that the publisher does the filtering.
+///
 /// The test acts as the publisher, so it sees the exact subscription and chooses the reports.
 #[tokio::test]
 async fn part_a_a_subscriber_asks_for_its_prefix_and_no_more() {
@@ -262,6 +272,7 @@ async fn part_a_a_subscriber_asks_for_its_prefix_and_no_more() {
     expect("exactly the first `samples` reports are averaged", mean(&[10, 20, 60]), got);
 }
 
+/// A timeout and a malformed report cause different errors.
 #[tokio::test]
 async fn part_a_no_report_and_what_is_none_are_told_apart() {
     let mut publisher = XPubSocket::new();

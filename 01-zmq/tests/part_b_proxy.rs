@@ -34,6 +34,7 @@ fn rewrite(from: &str, to: &str) -> Rule {
     Rule::Rewrite { from: from.into(), to: to.into() }
 }
 
+/// Only the first subscription to a topic and its last unsubscription go upstream.
 #[test]
 fn part_b_a_topic_goes_up_with_the_first_and_is_taken_back_with_the_last() {
     let mut subscriptions = Subscriptions::default();
@@ -58,6 +59,7 @@ fn part_b_a_topic_goes_up_with_the_first_and_is_taken_back_with_the_last() {
     expect("a topic without subscriptions has no entry", 0, subscriptions.wanted().count());
 }
 
+/// An unsubscription from an unknown topic is neither forwarded nor counted.
 #[test]
 fn part_b_the_end_of_what_nobody_wants_changes_nothing() {
     let mut subscriptions = Subscriptions::default();
@@ -77,6 +79,7 @@ fn part_b_the_end_of_what_nobody_wants_changes_nothing() {
     );
 }
 
+/// Messages, bytes and drops are counted by topic, in a table of bounded size.
 #[test]
 fn part_b_what_goes_by_is_counted_by_topic() {
     let mut inspector = Inspector::new(vec![Rule::Drop(b"noise:9".to_vec())]);
@@ -100,6 +103,7 @@ fn part_b_what_goes_by_is_counted_by_topic() {
     expect("messages of further topics are counted under `OTHERS`", MOST_TOPICS as u64 + 2, rest);
 }
 
+/// The first matching rule decides whether a message is rewritten, dropped or passed.
 #[test]
 fn part_b_the_first_rule_that_fits_decides() {
     let rules = vec![rewrite("temp:", "t:"), Rule::Drop(b"temp".to_vec()), rewrite("", "all:")];
@@ -183,6 +187,7 @@ fn subscriber(subscriptions: &[Subscription]) -> Vec<u8> {
     handshake("SUB").into_iter().chain(frames).collect()
 }
 
+/// However a subscriber's bytes are split, each of its subscriptions is canceled once, and no other subscriber's is.
 #[test]
 fn part_b_who_has_gone_leaves_no_subscription_behind() {
     let long = [b'x'; 300];
@@ -229,6 +234,7 @@ fn part_b_who_has_gone_leaves_no_subscription_behind() {
     expect("after `goodbye`, no subscription counts toward the limit", None, error);
 }
 
+/// Oversized frames, reserved flags, messages before the handshake and too many subscriptions are rejected.
 #[test]
 fn part_b_hostile_bytes_do_not_pass() {
     let after = |bytes: &[u8]| {
@@ -362,6 +368,7 @@ async fn expect_publication(subscriber: &mut SubSocket, expected: &str) {
     expect(rule, expected, String::try_from(got).expect("text").as_str());
 }
 
+/// For two subscribers to a topic, a publisher receives one subscription, and one unsubscription at the end.
 #[tokio::test]
 async fn part_b_publishers_hear_of_a_topic_once_and_of_its_end() {
     let mut test_proxy = TestProxy::start(vec![]).await;
@@ -409,6 +416,7 @@ async fn part_b_a_subscriber_that_vanishes_is_unsubscribed() {
     expect_subscription(&mut publisher, end("raw")).await;
 }
 
+/// A publisher that connects late receives the current subscriptions.
 #[tokio::test]
 async fn part_b_a_publisher_that_comes_late_hears_what_is_wanted() {
     let mut test_proxy = TestProxy::start(vec![]).await;
@@ -426,7 +434,7 @@ async fn part_b_a_publisher_that_comes_late_hears_what_is_wanted() {
     }
 }
 
-/// Three publishers and three subscribers, over Unix sockets.
+/// With three publishers and three subscribers over Unix sockets, each subscriber receives all matching messages.
 #[tokio::test]
 async fn part_b_each_gets_what_it_wants_of_what_everybody_publishes() {
     let dir = tempfile::tempdir().unwrap();
@@ -475,6 +483,7 @@ async fn part_b_each_gets_what_it_wants_of_what_everybody_publishes() {
     }
 }
 
+/// Rewriting and dropping work over real sockets.
 #[tokio::test]
 async fn part_b_what_is_rewritten_reaches_whoever_wants_it_then() {
     let test_proxy = TestProxy::start(vec![rewrite("temp:", "t/"), Rule::Drop(b"noise".to_vec())]).await;

@@ -49,6 +49,7 @@ impl Upcalls for Application {
     }
 }
 
+/// A reading survives formatting and parsing, and malformed text is rejected.
 #[test]
 fn part_b_a_reading_is_a_topic_and_a_station() {
     for written in [reading("temp", 70, "s1"), reading("pressure", 0, "x"), reading("é", u32::MAX, "s:1")] {
@@ -75,6 +76,7 @@ fn part_b_a_reading_is_a_topic_and_a_station() {
     }
 }
 
+/// A subscription to 7 also matches 70 to 79, unless it is exact.
 #[test]
 fn part_b_a_value_is_a_beginning_unless_it_is_meant_exactly() {
     let check = |exactly, value, received: u32, should_match: bool| {
@@ -96,6 +98,7 @@ fn part_b_a_value_is_a_beginning_unless_it_is_meant_exactly() {
     }
 }
 
+/// Each quantity has its own upcall, and anything else goes to `unexpected`.
 #[test]
 fn part_b_the_application_is_called_with_what_has_come() {
     let mut application = Application::default();
@@ -139,6 +142,7 @@ impl SocketRecv for FakeSocket {
     }
 }
 
+/// Four sockets, two of them always busy, are served round-robin, and no message is lost.
 #[tokio::test]
 async fn part_b_a_busy_socket_keeps_no_other_waiting() {
     let has = |count| FakeSocket(std::iter::repeat_n("x", count).collect());
@@ -179,6 +183,8 @@ async fn next_subscription(station: &mut XPubSocket) -> ZmqMessage {
     expect_success(rule, "the test's station", "the subscriber's 3 subscriptions", station.recv()).await
 }
 
+/// Of 6,000 readings from two stations, every matching one reaches its upcall, with prefix and with exact matching.
+///
 /// The test acts as two stations, so it sees their subscriptions and chooses their readings.
 #[tokio::test]
 async fn part_b_readings_of_all_stations_reach_their_calls() {
@@ -227,6 +233,7 @@ async fn part_b_readings_of_all_stations_reach_their_calls() {
     }
 }
 
+/// A timeout is an error, a malformed reading causes an upcall, and the next reading is delivered.
 #[tokio::test]
 async fn part_b_silence_and_strange_readings_are_told() {
     let wanted = wanted(false);

@@ -21,6 +21,7 @@ use zmq::pipeline::source::{SourceError, send_batch, wait_for_workers};
 use zmq::pipeline::task::{Cost, SpeedUp, Task, tasks};
 use zmq::pipeline::worker::{Worked, work};
 
+/// The best speedup is the smaller of the number of workers and the total cost divided by the longest task.
 #[test]
 fn part_c_the_best_speed_up_is_bounded_by_workers_and_by_the_longest_task() {
     for (total_ms, longest_ms, workers, hundredths) in [
@@ -85,6 +86,7 @@ fn part_c_every_worker_gets_as_much_to_do() {
     expect("tasks of equal duration are ordered by ID", vec![1, 2, 3], order);
 }
 
+/// The pipeline's messages survive formatting and parsing.
 #[test]
 fn part_c_a_message_is_read_as_it_was_written() {
     let done = Message::Done { batch: 7, id: 3, worker: "w1".to_string() };
@@ -102,6 +104,7 @@ fn part_c_a_message_is_read_as_it_was_written() {
     }
 }
 
+/// The barrier counts the workers that are connected at the same time, each once.
 #[test]
 fn part_c_a_worker_that_has_gone_does_not_count() {
     let accepted = |number| Event::Accepted(Connection(number), "there".to_string());
@@ -135,6 +138,7 @@ fn done(batch: u64, id: u32, worker: &str) -> Message {
     Message::Done { batch, id, worker: worker.to_string() }
 }
 
+/// Duplicates, unknown tasks and results of other batches are ignored, and the report is correct.
 #[test]
 fn part_c_each_task_counts_once() {
     let mut batch = Batch::default();
@@ -188,6 +192,8 @@ fn part_c_a_number_that_a_stranger_announces_is_not_believed() {
     expect(rule, Step::Complete, batch.take(&done(1, 0, "x"), 0));
 }
 
+/// A result that overtakes `begin` counts, and starts the clock.
+///
 /// The source and the workers use different connections, so their messages can arrive in any order.
 #[test]
 fn part_c_a_result_may_overtake_the_beginning() {
@@ -278,6 +284,7 @@ async fn run(at: (&str, &str), workers: u32, batch: Vec<Task>) -> (Report, Vec<W
     (report, worked)
 }
 
+/// The speedup of 4 workers over TCP, and of 8 over Unix sockets, is within 15% of the best possible.
 #[tokio::test]
 async fn part_c_workers_are_as_many_times_faster_as_they_are_over_tcp_and_ipc() {
     use_stepped_clock();
@@ -335,6 +342,7 @@ async fn check_that_the_sink_gets_begin_first() {
     expect(rule, begin.to_string(), String::try_from(got).unwrap());
 }
 
+/// The source times out with one of two workers, and starts with both.
 #[tokio::test]
 async fn part_c_no_task_is_dealt_before_all_workers_are_there() {
     let mut to_workers = PushSocket::new();
@@ -357,6 +365,8 @@ async fn part_c_no_task_is_dealt_before_all_workers_are_there() {
     expect_success(rule, "the source", awaited, wait_for_workers(&mut events, 2, TIMEOUT)).await;
 }
 
+/// The sink times out, and reports whether nothing arrived or which results are missing.
+///
 /// The sink receives nothing at first, and then too few results and a malformed one.
 #[tokio::test]
 async fn part_c_a_sink_says_what_is_missing() {

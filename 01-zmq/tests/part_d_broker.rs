@@ -62,6 +62,7 @@ async fn raw_server(broker: &str) -> DealerSocket {
     server
 }
 
+/// A full queue returns the item and drops nothing.
 #[test]
 fn part_d_a_queue_refuses_what_has_no_room() {
     let mut queue = Queue::new(2);
@@ -77,6 +78,7 @@ fn part_d_a_queue_refuses_what_has_no_room() {
     );
 }
 
+/// Requests are queued up to the limit while no server is connected, and then sent in order.
 #[test]
 fn part_d_requests_wait_for_a_server_and_no_more_than_may() {
     let mut flow = Flow::new(2);
@@ -103,6 +105,7 @@ fn part_d_requests_wait_for_a_server_and_no_more_than_may() {
     expect("each request is sent once", None, flow.to_send());
 }
 
+/// A reply is matched by its request number, and duplicate, unknown and malformed replies are ignored.
 #[test]
 fn part_d_a_reply_is_matched_by_its_number() {
     let mut unanswered = Unanswered::default();
@@ -135,6 +138,7 @@ fn part_d_a_reply_is_matched_by_its_number() {
     expect(rule, reply(4, "de", "DE"), take(&mut unanswered, frames_of(&["4", "", "D", "E"])));
 }
 
+/// Two clients with 50 requests in flight each get every reply once from three servers, in any order.
 #[test]
 fn part_d_many_requests_of_two_clients_are_each_answered_once() {
     run_test(async {
@@ -169,6 +173,7 @@ fn part_d_many_requests_of_two_clients_are_each_answered_once() {
     });
 }
 
+/// Twenty replies that arrive twice and in reverse order are matched correctly.
 #[test]
 fn part_d_replies_in_the_opposite_order_find_their_requests() {
     run_test(async {
@@ -223,6 +228,7 @@ fn part_d_without_a_server_requests_wait_at_the_client() {
     });
 }
 
+/// A client without replies times out, and reports how many requests are unanswered.
 #[test]
 fn part_d_a_client_of_a_silent_broker_says_what_it_waits_for() {
     run_test(async {
@@ -243,6 +249,8 @@ fn part_d_a_client_of_a_silent_broker_says_what_it_waits_for() {
     });
 }
 
+/// Unanswered requests are resent after the broker restarts.
+///
 /// The broker crashes while a server holds all requests without answering. A new broker starts on the same
 /// endpoints.
 #[test]

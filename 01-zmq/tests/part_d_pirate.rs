@@ -38,6 +38,7 @@ async fn router() -> (RouterSocket, String) {
     (socket, endpoint)
 }
 
+/// The number of tries is bounded, and each try sends the same frames.
 #[test]
 fn part_d_a_request_is_tried_so_often_and_no_more() {
     let mut attempts = Attempts::new(7, "hello", 3);
@@ -49,6 +50,7 @@ fn part_d_a_request_is_tried_so_often_and_no_more() {
     expect("further calls also return `None`", None, attempts.again());
 }
 
+/// A reply with another number, or a malformed one, does not answer the request.
 #[test]
 fn part_d_only_its_own_reply_answers_a_request() {
     let attempts = Attempts::new(7, "hello", 3);
@@ -106,6 +108,7 @@ fn part_d_without_numbers_every_later_reply_is_the_wrong_one() {
     });
 }
 
+/// Each retry uses a new socket, and a stale reply is ignored.
 #[test]
 fn part_d_a_late_reply_is_never_taken_for_another() {
     run_test(async {
@@ -174,6 +177,7 @@ fn part_d_a_late_reply_is_never_taken_for_another() {
     });
 }
 
+/// Every request is answered by a server that crashes after every second reply.
 #[test]
 fn part_d_a_server_that_dies_and_returns_is_asked_until_it_answers() {
     run_test(async {
@@ -222,6 +226,7 @@ fn part_d_a_server_that_dies_and_returns_is_asked_until_it_answers() {
     });
 }
 
+/// After its last try, the client fails with a one-line error and sends nothing more.
 #[test]
 fn part_d_a_client_gives_up_and_says_so_in_one_line() {
     run_test(async {
@@ -337,6 +342,7 @@ fn run_until(heart: &mut Heart, to: Duration) -> Vec<(Duration, Act)> {
     done
 }
 
+/// A silent peer is presumed dead once, after exactly interval × liveness, and its return is noticed.
 #[test]
 fn part_d_who_is_silent_is_found_after_interval_times_liveness() {
     let mut heart = Heart::new(PACE, Duration::ZERO);
@@ -370,6 +376,7 @@ fn part_d_who_is_silent_is_found_after_interval_times_liveness() {
     );
 }
 
+/// Heartbeats go to a silent peer too, and sending does not count as a sign of the peer's life.
 #[test]
 fn part_d_a_beat_goes_out_every_interval_unless_something_else_did() {
     let mut heart = Heart::new(PACE, Duration::ZERO);
@@ -401,6 +408,7 @@ fn part_d_a_beat_goes_out_every_interval_unless_something_else_did() {
     expect(rule, vec![ms(100)], beats(run_until(&mut heart, ms(150))));
 }
 
+/// After a pause of 50 intervals, only one is counted.
 #[test]
 fn part_d_who_was_asleep_does_not_blame_the_other() {
     let mut heart = Heart::new(PACE, Duration::ZERO);
@@ -425,6 +433,8 @@ fn part_d_who_was_asleep_does_not_blame_the_other() {
     expect("after a late call at 130ms, both deadlines count from that call", expected, done);
 }
 
+/// For 200 seeds, jitter causes no false positive, and both sides detect a partition in time.
+///
 /// Simulates two detectors in virtual time. The network first adds jitter, and then partitions them.
 #[test]
 fn part_d_jitter_is_no_alarm_and_a_cut_is_found_in_time() {
@@ -486,6 +496,8 @@ fn part_d_jitter_is_no_alarm_and_a_cut_is_found_in_time() {
     }
 }
 
+/// Over real sockets, a connected but silent peer is detected, and so is its return.
+///
 /// The connection stays open but the peer is silent, which only the heartbeat count can detect.
 #[test]
 fn part_d_a_peer_that_hangs_is_found_and_found_again() {

@@ -53,6 +53,7 @@ async fn receive(server: &mut RouterSocket) -> ZmqMessage {
     waiting("the test's server", "a message that was passed to `Dealer::send`", server.recv()).await.unwrap()
 }
 
+/// A dealer reports a disconnection, returns an unsent message and reconnects, even if calls of `recv` are canceled.
 #[test]
 fn part_d_a_dealer_gives_back_what_it_cannot_hand_over() {
     run_test(async {

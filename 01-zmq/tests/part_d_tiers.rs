@@ -67,6 +67,7 @@ fn counts(expected: &[(&str, u64)]) -> BTreeMap<String, u64> {
     expected.iter().map(|(route, count)| (route.to_string(), *count)).collect()
 }
 
+/// The return addresses precede the first empty frame, and a message without one is rejected.
 #[test]
 fn part_d_an_envelope_is_opened_at_its_first_empty_frame() {
     for (message, path, body) in [
@@ -84,6 +85,7 @@ fn part_d_an_envelope_is_opened_at_its_first_empty_frame() {
     expect(rule, Err(NoEnvelope { frames: 0 }), Envelope::open(Vec::new()));
 }
 
+/// Servers get equal shares, an unavailable one is skipped, and it is selected again when it returns.
 #[test]
 fn part_d_turns_are_exactly_even() {
     for count in 1..6 {
@@ -123,6 +125,7 @@ fn part_d_turns_are_exactly_even() {
     expect("no server is selected if there are none", None, RoundRobin::new(0).turn());
 }
 
+/// A tier replies or forwards with unchanged return addresses, and refuses malformed requests.
 #[test]
 fn part_d_a_tier_puts_its_name_before_the_text_and_keeps_the_way_back() {
     let asked = frames_of(&["id2", "id1", "", "tier1.1->C1 request# 7"]);
@@ -210,6 +213,8 @@ fn part_d_a_client_takes_turns_among_first_tiers() {
     });
 }
 
+/// Two requests are in flight at once, and each reply reaches its own client.
+///
 /// The next tier holds both requests, and answers the second first. A tier built from REP and REQ would block
 /// after the first.
 #[test]
@@ -243,6 +248,7 @@ fn part_d_a_second_request_does_not_wait_for_the_first_reply() {
     });
 }
 
+/// A malformed request is refused, and the tier keeps serving.
 #[test]
 fn part_d_a_request_that_is_none_costs_nobody_else_anything() {
     run_test(async {
@@ -274,6 +280,7 @@ fn part_d_a_request_that_is_none_costs_nobody_else_anything() {
     });
 }
 
+/// A server that has crashed gets no requests until it has restarted.
 #[test]
 fn part_d_a_tier_that_is_lost_is_passed_over_until_it_returns() {
     run_test(async {
@@ -306,6 +313,8 @@ fn part_d_a_tier_that_is_lost_is_passed_over_until_it_returns() {
     });
 }
 
+/// Of 10,000 requests, a tier has at most 1,000 in flight, and each reply lets one more through.
+///
 /// A client sends without limit, and the next tier answers nothing. A tier that kept reading would run out of
 /// memory, or deadlock on its full channels.
 #[test]
@@ -347,6 +356,7 @@ fn part_d_a_tier_takes_in_no_more_than_it_can_hold() {
     });
 }
 
+/// A client that gets no reply or cannot connect fails with a one-line error.
 #[test]
 fn part_d_a_reply_that_does_not_come_is_not_waited_for_for_ever() {
     run_test(async {

@@ -66,6 +66,7 @@ fn part_e_a_publisher_that_begins_at_once_is_not_heard() {
     });
 }
 
+/// The publisher distinguishes a join from an ordinary subscription, an unsubscription and a malformed frame.
 #[test]
 fn part_e_a_gate_welcomes_who_has_subscribed_last_to_its_own() {
     let mut gate = Gate::default();
@@ -84,6 +85,7 @@ fn part_e_a_gate_welcomes_who_has_subscribed_last_to_its_own() {
     }
 }
 
+/// A subscriber has not joined until its join topic arrives, and then receives every message.
 #[test]
 fn part_e_nothing_is_published_before_all_have_joined() {
     run_test(async {
@@ -179,6 +181,7 @@ fn part_e_what_comes_before_the_welcome_is_kept() {
     });
 }
 
+/// Joining a plain PUB, which sends no welcome, times out, even while other messages arrive.
 #[test]
 fn part_e_a_publisher_that_does_not_confirm_is_not_waited_for_for_ever() {
     run_test(async {
@@ -308,6 +311,7 @@ fn tries() -> u64 {
     }
 }
 
+/// 200 startups with three subscribers each lose no message.
 #[test]
 fn part_e_the_first_message_is_never_lost() {
     let dir = tempfile::tempdir().unwrap();

@@ -71,6 +71,8 @@ async fn pinged<S: Socket + SocketRecv>(kind: &str) -> (String, S, Raw) {
     (format!("{}; then {state}", results.join(", ")), socket, peer)
 }
 
+/// After a PING, PULL and ROUTER disconnect, REP can no longer reply, and DEALER continues.
+///
 /// A libzmq peer with `ZMQ_HEARTBEAT_IVL` sends PING commands, but `zeromq` supports only READY.
 #[test]
 fn part_e_a_heartbeat_of_libzmq_ends_the_connection() {
@@ -107,6 +109,7 @@ async fn hangs_up<S: Socket + SocketRecv>(kind: &str, within: Duration) -> &'sta
     if timeout(within, peer.recv()).await == Ok(None) { "closed" } else { "open" }
 }
 
+/// Dropping a ROUTER closes its connections, but dropping a PULL does not.
 #[test]
 fn part_e_a_pull_that_is_dropped_keeps_its_connections() {
     run_test(async {
@@ -117,6 +120,7 @@ fn part_e_a_pull_that_is_dropped_keeps_its_connections() {
     });
 }
 
+/// Without a peer, PUSH, DEALER and REQ return the message in an error.
 #[test]
 fn part_e_without_a_peer_a_send_fails_at_once() {
     run_test(async {
@@ -134,6 +138,7 @@ fn part_e_without_a_peer_a_send_fails_at_once() {
     });
 }
 
+/// `connect` returns only after the peer's READY, so it needs a timeout.
 #[test]
 fn part_e_connect_waits_for_the_handshake() {
     run_test(async {
@@ -166,6 +171,7 @@ fn part_e_connect_waits_for_the_handshake() {
     });
 }
 
+/// Sending to an unknown identity is an error on a ROUTER.
 #[test]
 fn part_e_a_router_says_when_it_knows_nobody_of_that_name() {
     run_test(async {
@@ -180,6 +186,8 @@ fn part_e_a_router_says_when_it_knows_nobody_of_that_name() {
     });
 }
 
+/// A publisher that is connecting to a listening SUB never receives a subscription made at that moment.
+///
 /// A SUB subscribes to a new topic while it is still sending its earlier subscriptions to a slow new
 /// publisher.
 #[test]
@@ -214,6 +222,8 @@ fn part_e_a_subscription_passes_over_who_is_joining() {
     });
 }
 
+/// Of a burst of 150,000 messages, exactly the first 100,000 arrive.
+///
 /// A PUB never blocks. Its high-water mark is 100,000 messages, both before and after they are distributed to
 /// subscribers.
 #[test]
@@ -253,6 +263,7 @@ fn part_e_a_burst_is_lost_beyond_what_the_queue_holds() {
     });
 }
 
+/// A PUB that is dropped right after ten sends delivers none of them.
 #[test]
 fn part_e_a_publisher_dropped_after_a_burst_has_published_nothing() {
     run_test(async {

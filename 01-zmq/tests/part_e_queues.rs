@@ -47,6 +47,7 @@ async fn pull(listener: &TcpListener) -> Raw {
     peer
 }
 
+/// After a reconnect, no message is lost or duplicated.
 #[test]
 fn part_e_a_push_finds_the_receiver_that_came_back() {
     run_test(async {
@@ -107,6 +108,7 @@ fn part_e_a_push_finds_the_receiver_that_came_back() {
     });
 }
 
+/// A send times out if the receiver does not return.
 #[test]
 fn part_e_a_push_whose_receiver_stays_away_says_so() {
     run_test(async {
@@ -169,6 +171,7 @@ fn part_e_what_is_in_the_queue_is_lost_with_the_program() {
     });
 }
 
+/// 64 MB of queued messages all arrive if the socket lingers.
 #[test]
 fn part_e_who_lingers_loses_nothing() {
     run_test(async {
@@ -182,6 +185,7 @@ fn part_e_who_lingers_loses_nothing() {
     });
 }
 
+/// Lingering times out if the peer does not read, and returns immediately if the queue is empty.
 #[test]
 fn part_e_lingering_is_bounded() {
     run_test(async {
@@ -197,6 +201,7 @@ fn part_e_lingering_is_bounded() {
     });
 }
 
+/// A sender spends no more credit than it was granted, and a consumed message is no longer in flight.
 #[test]
 fn part_e_credit_is_spent_and_earned() {
     let mut credit = Credit::default();
@@ -244,6 +249,8 @@ fn part_e_a_send_that_succeeds_says_nothing_of_the_queue() {
     });
 }
 
+/// Without credit, a sender waits or gets an error, and nothing is dropped.
+///
 /// The test acts as the receiver, so it decides exactly how much credit is granted.
 #[test]
 fn part_e_without_credit_a_sender_waits_or_is_refused() {
@@ -363,6 +370,7 @@ async fn check_that_empty_grants_do_not_extend_the_wait() {
     expect("grants of 0 give no credit", Err(NotSent::NoCredit { on_the_way: 0 }), sent);
 }
 
+/// For windows of 1 to 1000, all messages arrive in order, and the number in flight never exceeds the window.
 #[test]
 fn part_e_whatever_the_window_all_arrives_in_order() {
     // A wrong grant would make the transfers below wait forever, so the grants are checked first.

@@ -39,6 +39,7 @@ fn endpoint(port: u16) -> Endpoint {
     Endpoint { address: "h".to_string(), port }
 }
 
+/// Each of the nine topics has a seeded generator, and no topic's name is a prefix of another's.
 #[test]
 fn part_f_nine_topics_measure_the_same_under_the_same_seed() {
     let measure = |seed| {
@@ -68,6 +69,7 @@ fn part_f_nine_topics_measure_the_same_under_the_same_seed() {
     );
 }
 
+/// Frequencies from 0.001 Hz to 1,000,000 Hz, including fractions, give the right periods.
 #[test]
 fn part_f_a_frequency_need_not_be_whole() {
     for (text, us) in [
@@ -95,6 +97,7 @@ fn part_f_a_frequency_need_not_be_whole() {
     expect("a parsed frequency is printed as it was written", Ok("0.25".to_string()), shown);
 }
 
+/// Invalid frequencies are rejected with an error that quotes the input.
 #[test]
 fn part_f_a_frequency_that_is_none_is_refused() {
     for text in [
@@ -130,6 +133,7 @@ fn part_f_a_frequency_that_is_none_is_refused() {
     }
 }
 
+/// A config.ini with comments, extra whitespace and keys in any case is parsed.
 #[test]
 fn part_f_config_says_direct_or_broker() {
     let text = |strategy: &str| {
@@ -152,6 +156,7 @@ fn part_f_config_says_direct_or_broker() {
     expect(rule, Ok(Config { dissemination: Dissemination::Broker }), Config::read(reversed));
 }
 
+/// Each mistake in config.ini is rejected with a one-line error that locates it.
 #[test]
 fn part_f_config_says_in_which_line_it_is_not_understood() {
     let good = "[Discovery]\nStrategy=Centralized\n[Dissemination]\nStrategy=Direct\n";
@@ -180,6 +185,7 @@ fn part_f_config_says_in_which_line_it_is_not_understood() {
     }
 }
 
+/// Malformed and oversized messages are rejected with a one-line error.
 #[test]
 fn part_f_what_is_no_message_is_refused_in_one_line() {
     let asked = Asked { number: 3, request: Request::LookupByTopic(vec![Topic::AirQuality]) };
@@ -278,6 +284,7 @@ fn is_refused(answers: &[Sent], word: &str) -> bool {
     matches!(answers, [Sent { response: Response::Refused(why), .. }] if why.contains(word) && !why.contains('\n'))
 }
 
+/// A conflicting registration is refused, but a retransmitted one is accepted.
 #[test]
 fn part_f_a_name_is_given_once() {
     let mut service = discovery(2, 1, Dissemination::Direct);
@@ -363,6 +370,7 @@ fn check_conflicts_in_their_order() {
     }
 }
 
+/// Each of the three barriers opens at the right moment, and answers every waiting participant.
 #[test]
 fn part_f_readiness_is_told_when_it_is_so() {
     let mut service = discovery(1, 2, Dissemination::Direct);
@@ -410,6 +418,7 @@ fn part_f_readiness_is_told_when_it_is_so() {
     );
 }
 
+/// A participant that disconnects frees its slot or, once all have registered, aborts the run for all others.
 #[test]
 fn part_f_who_goes_too_early_is_noticed() {
     let mut service = discovery(1, 1, Dissemination::Direct);
@@ -452,6 +461,7 @@ fn part_f_who_goes_too_early_is_noticed() {
     );
 }
 
+/// A lookup returns the publisher's or the broker's endpoint, and only the requested topics.
 #[test]
 fn part_f_where_to_subscribe_is_the_discoverys_business() {
     for dissemination in [Dissemination::Direct, Dissemination::Broker] {
@@ -508,6 +518,7 @@ fn part_f_where_to_subscribe_is_the_discoverys_business() {
     expect(rule, vec![sent(2, 2, Response::Found(vec![provider]))], ask(&mut service, 2, 2, lookup));
 }
 
+/// Upcalls move a publisher from INITIALIZE to COMPLETED, and it publishes once per iteration.
 #[test]
 fn part_f_a_publisher_goes_through_its_states() {
     let mut random = random();
@@ -564,6 +575,7 @@ fn part_f_a_publisher_goes_through_its_states() {
     expect("an upcall in the wrong state has no effect", Completed, publisher.state());
 }
 
+/// Upcalls move a subscriber from INITIALIZE through LOOKUP and SUBSCRIBE to COMPLETED.
 #[test]
 fn part_f_a_subscriber_goes_through_its_states() {
     let mut random = random();
@@ -618,6 +630,7 @@ fn part_f_a_subscriber_goes_through_its_states() {
     expect_that("a broker chooses all topics, and looks them up", "Lookup, with 9 topics", holds, order);
 }
 
+/// A request is retransmitted with its original number until it is answered, and the response is accepted once.
 #[test]
 fn part_f_a_request_is_made_until_it_is_answered() {
     let resend = Duration::from_millis(60);
@@ -658,6 +671,7 @@ fn publication(topic: Topic, publisher: &str, content: Content) -> Publication {
     Publication { topic, publisher: publisher.to_string(), content }
 }
 
+/// Publishers and the broker send welcomes only for the topics that they publish or receive.
 #[test]
 fn part_f_a_subscription_is_welcomed_on_its_topic() {
     let mut outgoing = Outgoing::new("p".to_string());
@@ -735,6 +749,7 @@ fn status(incoming: &Incoming) -> String {
     format!("received {received}, missed {missed}, {state}")
 }
 
+/// Reordered and duplicated samples are delivered once and in order, and lost ones are counted.
 #[test]
 fn part_f_each_sample_once_in_its_publishers_order() {
     let mut incoming = listener();
@@ -796,6 +811,7 @@ fn part_f_samples_that_came_early_are_bounded() {
     expect("all announced samples that never arrive count as missed", expected, status(&incoming));
 }
 
+/// A subscriber sends `Subscribed` when all of its subscriptions are confirmed, and not before.
 #[test]
 fn part_f_a_participant_subscribes_until_it_is_welcome() {
     let resend = Duration::from_millis(60);
@@ -896,6 +912,7 @@ fn fault_free_run(trial: &Trial, dissemination: Dissemination) -> Sim<Node> {
     sim
 }
 
+/// For 200 seeds with 3 publishers and reordered messages, direct dissemination loses no sample.
 #[test]
 fn part_f_where_nothing_is_lost_everything_is_heard() {
     Campaign::new(this_test!())
@@ -904,6 +921,7 @@ fn part_f_where_nothing_is_lost_everything_is_heard() {
         .run(|trial| fault_free_run(trial, Dissemination::Direct));
 }
 
+/// For 200 seeds with 3 publishers and reordered messages, dissemination through a broker loses no sample.
 #[test]
 fn part_f_through_a_broker_nothing_is_lost_either() {
     Campaign::new(this_test!())
@@ -912,6 +930,7 @@ fn part_f_through_a_broker_nothing_is_lost_either() {
         .run(|trial| fault_free_run(trial, Dissemination::Broker));
 }
 
+/// Under loss, duplication and partitions, all invariants hold and every participant is released.
 #[test]
 fn part_f_the_middleware_survives_any_weather() {
     let reached = [goals::OVERTAKEN, goals::COPY, goals::MISSED, goals::REGISTERED_AGAIN, goals::PASSED_ON];

@@ -91,6 +91,7 @@ fn check_all_samples_arrive(config: &str, broker: bool) -> Vec<String> {
     lines
 }
 
+/// With five programs over ZeroMQ, two subscribers each receive all 200 samples.
 #[test]
 fn part_f_direct_programs_lose_nothing_at_the_start_nor_the_end() {
     let lines = check_all_samples_arrive(CONFIG, false);
@@ -107,6 +108,7 @@ fn part_f_direct_programs_lose_nothing_at_the_start_nor_the_end() {
     );
 }
 
+/// With a broker as a sixth program, two subscribers each receive all 200 samples.
 #[test]
 fn part_f_through_a_broker_programs_lose_nothing_either() {
     check_all_samples_arrive(&broker_config("broker"), true);
@@ -147,6 +149,7 @@ fn refused(args: &[&str], fragments: &[&str]) {
     expect_that(rule, &fragments.join(" … "), holds && status == 2, Exited { status, output: &lines });
 }
 
+/// Each mistake in starting a program gives one error line and exit status 2.
 #[test]
 fn part_f_what_is_wrong_gets_one_line() {
     let (mut service, at) = discovery(&["-P", "2", "-S", "1", "-c", CONFIG]);
@@ -173,6 +176,7 @@ fn part_f_what_is_wrong_gets_one_line() {
     service.wait_for("refused: the discovery's config.ini says Direct");
 }
 
+/// Killing a publisher aborts the run, and every other program reports which participant disconnected.
 #[test]
 fn part_f_when_one_dies_the_others_are_told() {
     let (service, at) = discovery(&["-P", "2", "-S", "1", "-c", CONFIG]);
@@ -197,6 +201,7 @@ fn part_f_when_one_dies_the_others_are_told() {
     }
 }
 
+/// The invariants also hold with real processes, with and without a broker.
 #[test]
 fn part_f_the_local_world_keeps_the_rules() {
     let dir = env!("CARGO_TARGET_TMPDIR");

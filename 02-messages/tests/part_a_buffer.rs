@@ -68,6 +68,7 @@ fn part_a_a_hub_makes_a_buffer() {
     expect_with("a delay of up to 5 ms causes up to 4 nulls", 4, seen.nulls, longest_null_run);
 }
 
+/// An empty buffer returns null, and can still return messages afterward.
 #[test]
 fn part_a_an_empty_buffer_returns_null() {
     let rule = "(A3) recv returns null if no message is waiting, and messages may still arrive later";
@@ -79,6 +80,7 @@ fn part_a_an_empty_buffer_returns_null() {
     expect_recv(rule, &mut fifo, P, &[Some(2), None]);
 }
 
+/// Messages are returned in send order, even when sends and receives are interleaved.
 #[test]
 fn part_a_fifo_returns_the_oldest_first() {
     let mut fifo = Fifo::new();
@@ -91,6 +93,7 @@ fn part_a_fifo_returns_the_oldest_first() {
     expect_recv(rule, &mut fifo, P, &[Some(3), Some(4), Some(5)]);
 }
 
+/// recv(p) returns only the messages for p, and leaves the others in the buffer.
 #[test]
 fn part_a_each_reader_has_a_buffer_of_its_own() {
     let mut fifo = Fifo::new();
@@ -101,11 +104,13 @@ fn part_a_each_reader_has_a_buffer_of_its_own() {
     expect_recv(laws::SENT, &mut fifo, P, &[Some(1), Some(3), None]);
 }
 
+/// With 1,000 seeds, 60 messages to 3 receivers are each returned exactly once, with no delay and no reordering.
 #[test]
 fn part_a_fifo_returns_each_message_exactly_once() {
     check_invariants(promise(0, 0), |_| Fifo::new());
 }
 
+/// Every message is returned exactly once, and overtaking reaches its bound without exceeding it.
 #[test]
 fn part_a_reordering_returns_each_message_exactly_once() {
     for max_overtakes in [0, 1, 3, 10] {
@@ -120,6 +125,7 @@ fn part_a_reordering_returns_each_message_exactly_once() {
     }
 }
 
+/// Over 1,000 seeds, 3 messages are returned in all 6 possible orders.
 #[test]
 fn part_a_reordering_returns_messages_in_every_order() {
     let mut orders = BTreeSet::new();
@@ -144,6 +150,7 @@ fn expect_frequency(rule: &str, count: u64, trials: u64, one_in: u64) {
     require(rule, count.abs_diff(mean) <= 5 * deviation, expected, format!("count: {count}"));
 }
 
+/// Every message is returned exactly once, and overtaking reaches its bound without exceeding it.
 #[test]
 fn part_a_reordering_returns_each_message_equally_likely() {
     const TRIALS: u64 = 6_000;
@@ -187,6 +194,7 @@ fn part_a_reordering_returns_each_message_equally_likely() {
     );
 }
 
+/// With probabilities of 0%, 20% and 50%, that share of 10,000 calls returns null, within 5 standard deviations.
 #[test]
 fn part_a_delaying_says_null_as_often_as_it_is_told() {
     const TRIALS: u64 = 10_000;
@@ -219,6 +227,7 @@ fn part_a_delaying_says_null_as_often_as_it_is_told() {
     );
 }
 
+/// With 3 bounds and 1,000 seeds each, runs of nulls reach the bound without exceeding it.
 #[test]
 fn part_a_delaying_says_null_only_so_often() {
     for max_nulls in [0, 1, 4] {
@@ -253,6 +262,7 @@ fn part_a_delaying_counts_the_nulls_of_each_reader() {
     expect_recv(rule, &mut buffer, P, &[None, None, Some(4)]);
 }
 
+/// A delaying buffer that wraps a reordering buffer respects both bounds, for 1,000 seeds.
 #[test]
 fn part_a_buffers_stand_on_each_other() {
     let make = |seed| Delaying::new(seed, Chance::percent(30), 3, Reordering::new(seed, 5));
@@ -283,6 +293,7 @@ fn times_us() -> Vec<u64> {
     (0..400).map(|number: u64| number * 1_000 + number * number % 7 * 100).collect()
 }
 
+/// With 100 seeds, each of 400 messages is delivered exactly once, within 50 ms.
 #[test]
 fn part_a_a_hub_of_your_own_delivers_everything_in_time() {
     for seed in 0..100 {
@@ -299,6 +310,7 @@ fn part_a_a_hub_of_your_own_delivers_everything_in_time() {
     }
 }
 
+/// Some message overtakes another on the same link, and the same seed gives the same delays.
 #[test]
 fn part_a_a_hub_of_your_own_lets_messages_overtake() {
     let arrivals = routed(7, &times_us());

@@ -94,6 +94,7 @@ fn feed(receiver: &mut Solo<Node>, segment: Message) -> (Vec<(u32, u32)>, Vec<St
     (acks, delivered.collect())
 }
 
+/// A new receiver sends nothing and sets no timer.
 #[test]
 fn part_b_a_receiver_is_silent_until_something_comes() {
     let (receiver, sent) = Solo::start(RECEIVER, || Node::Receiver(Receiver::new(SETTINGS)));
@@ -118,6 +119,7 @@ fn expect_distance(from: u32, to: u32, numbers: u32, expected: u32) {
     });
 }
 
+/// The addition and the distance of sequence numbers wrap around correctly.
 #[test]
 fn part_b_numbers_wrap_around() {
     expect_after(9, 1, 10, 0);
@@ -140,6 +142,7 @@ fn part_b_numbers_wrap_around() {
     }
 }
 
+/// Messages of 0 to 49 bytes are split into fragments of 1 to 50 bytes and reassembled, twice in a row.
 #[test]
 fn part_b_cuts_and_joins() {
     for length in 0..50_usize {
@@ -180,6 +183,7 @@ fn part_b_cuts_and_joins() {
     }
 }
 
+/// The sender starts with one full window whose sequence numbers wrap around, and sets its timer.
 #[test]
 fn part_b_sends_a_window_and_waits() {
     // The first two messages fill the window with the fragments "ab", "c", "de" and "f".
@@ -217,6 +221,7 @@ fn part_b_sends_a_window_and_waits() {
     );
 }
 
+/// A cumulative acknowledgment slides the window, and new segments fill it.
 #[test]
 fn part_b_an_acknowledgement_makes_room() {
     let (mut sender, _) = sender(&["a", "b", "c", "d", "e", "f"]);
@@ -227,6 +232,7 @@ fn part_b_an_acknowledgement_makes_room() {
     expect_segments("`next` acknowledges all segments before it", &sent, &[3]);
 }
 
+/// Stale acknowledgments, and those for segments that were never sent, have no effect.
 #[test]
 fn part_b_an_old_acknowledgement_changes_nothing() {
     let (mut sender, _) = sender(&["a", "b", "c", "d", "e", "f", "g", "h"]);
@@ -243,6 +249,7 @@ fn part_b_an_old_acknowledgement_changes_nothing() {
     }
 }
 
+/// Only unacknowledged segments are retransmitted, with their original contents.
 #[test]
 fn part_b_sends_again_what_has_not_come() {
     let (mut sender, _) = sender(&["a", "b", "c", "d"]);
@@ -264,6 +271,7 @@ fn part_b_sends_again_what_has_not_come() {
     expect_segments("an acknowledgment that moves the window also confirms segment `of`", &sent, &[9, 1]);
 }
 
+/// The timeout doubles up to its maximum, and is reset when the window moves.
 #[test]
 fn part_b_waits_longer_each_time() {
     let (mut sender, _) = sender(&["a", "b"]);
@@ -289,6 +297,7 @@ fn part_b_waits_longer_each_time() {
     expect_timers(rule, &sender, &[(Timer::Resend, ms(20))]);
 }
 
+/// The timer is canceled once every segment is acknowledged.
 #[test]
 fn part_b_falls_silent_when_everything_has_come() {
     let (mut sender, _) = sender(&["a", "b"]);
@@ -296,6 +305,7 @@ fn part_b_falls_silent_when_everything_has_come() {
     expect_no_timers("the timer is canceled once every segment is acknowledged", &sender);
 }
 
+/// Out-of-order segments are buffered until the gap before them is filled.
 #[test]
 fn part_b_hands_on_in_order() {
     let mut receiver = receiver();
@@ -305,6 +315,7 @@ fn part_b_hands_on_in_order() {
     expect_reply(rule, &mut receiver, segment(8, "a"), (8, 1), &["a", "b", "c"]);
 }
 
+/// A duplicate segment is discarded, but acknowledged.
 #[test]
 fn part_b_takes_each_segment_once() {
     let mut receiver = receiver();
@@ -323,6 +334,7 @@ fn part_b_takes_each_segment_once() {
     }
 }
 
+/// Fragments are joined in sequence number order, regardless of their arrival order.
 #[test]
 fn part_b_joins_what_it_hands_on() {
     let mut receiver = receiver();
@@ -342,6 +354,7 @@ fn every_schedule(numbers: u32, window: Option<u32>) -> Answer {
     roles.question(&roles.bounds()).check("02-messages", &roles.to_string())
 }
 
+/// In every schedule of 5 messages on lossy FIFO links, each is delivered exactly once and in order.
 #[test]
 fn part_b_no_schedule_breaks_a_tiny_link() {
     for numbers in 2..=5 {
@@ -430,6 +443,7 @@ fn part_b_is_patient_and_then_silent() {
     });
 }
 
+/// In 4,000 storms without crashes, every invariant holds, and every message is delivered once the faults stop.
 #[test]
 fn part_b_carries_everything_through_any_storm() {
     Campaign::new(this_test!())

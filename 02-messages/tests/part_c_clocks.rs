@@ -25,6 +25,7 @@ fn vector(counts: [u64; 3]) -> VectorClock {
     VectorClock::from_counts(counts.to_vec())
 }
 
+/// Both clocks start at 0, which shows that the setup works.
 #[test]
 fn part_c_nothing_has_happened_yet() {
     assert_eq!(LamportClock::default().time(), 0, "rule broken: a Lamport clock starts at 0");
@@ -33,6 +34,7 @@ fn part_c_nothing_has_happened_yet() {
     assert_eq!(known, [0, 0, 0], "rule broken: a vector clock starts with all entries at 0");
 }
 
+/// A Lamport clock advances with every event, and the event gets the new time.
 #[test]
 fn part_c_each_event_is_later_than_the_one_before() {
     let mut clock = LamportClock::default();
@@ -53,6 +55,7 @@ fn part_c_each_event_is_later_than_the_one_before() {
     }
 }
 
+/// For all clock values and timestamps from 0 to 19, a receipt gets the smallest time that is later than both.
 #[test]
 fn part_c_a_receipt_is_later_than_its_sending_and_than_all_before_it() {
     for local in 0..20 {
@@ -77,6 +80,7 @@ fn part_c_a_receipt_is_later_than_its_sending_and_than_all_before_it() {
     }
 }
 
+/// Timestamps are ordered by time, and then by process ID.
 #[test]
 fn part_c_the_total_order_leaves_no_two_events_unordered() {
     let stamps: Vec<Stamp> =
@@ -94,6 +98,7 @@ fn part_c_the_total_order_leaves_no_two_events_unordered() {
     }
 }
 
+/// In a small example, 5 events at 3 processes get the expected vector timestamps.
 #[test]
 fn part_c_a_vector_counts_what_happened_before() {
     // p sends to q, and q sends to r. Meanwhile, r has an internal event.
@@ -120,6 +125,7 @@ fn part_c_a_vector_counts_what_happened_before() {
     }
 }
 
+/// For all pairs of small vectors, a receipt takes the maximum of each entry and counts as one more local event.
 #[test]
 fn part_c_a_receipt_knows_all_that_was_known_at_either_end() {
     for local in vectors(3) {
@@ -139,6 +145,7 @@ fn part_c_a_receipt_knows_all_that_was_known_at_either_end() {
     }
 }
 
+/// All 729 pairs of vectors with 3 entries below 3 compare correctly as less, greater, equal or concurrent.
 #[test]
 fn part_c_vectors_compare_by_every_process() {
     let all = vectors(3);
@@ -177,6 +184,7 @@ fn part_c_clocks_agree_with_what_happened_before_in_any_weather() {
         .run(|trial| TestCase::<Roles>::from_seed(trial.seed).check_safety_and_liveness(trial));
 }
 
+/// C1 to C3 hold in every schedule of 3 processes with one action each, with arbitrary delay and loss.
 #[test]
 fn part_c_no_schedule_of_three_processes_breaks_the_clock_conditions() {
     let roles = Roles::small();

@@ -66,6 +66,7 @@ fn expect_granted(rule: &str, solo: &mut Solo<Mutex>, expected: bool) {
     require(rule, granted == expected, outcome(expected), got);
 }
 
+/// A process that never wants the resource sends nothing.
 #[test]
 fn part_c_who_wants_nothing_asks_for_nothing() {
     let (solo, sent) = process(0);
@@ -74,6 +75,7 @@ fn part_c_who_wants_nothing_asks_for_nothing() {
     expect_no_timers(rule, &solo);
 }
 
+/// Rule 1: a request goes to every other process with one timestamp, and is not granted before any reply.
 #[test]
 fn part_c_a_request_goes_to_all_others_under_one_stamp() {
     let (mut solo, _) = process(1);
@@ -87,6 +89,7 @@ fn part_c_a_request_goes_to_all_others_under_one_stamp() {
     expect_granted("rule 5 (ii): no other process has sent a message yet", &mut solo, false);
 }
 
+/// Rule 2: the acknowledgment has a later timestamp, whether the requester's clock is ahead or behind.
 #[test]
 fn part_c_a_request_is_acknowledged_with_a_later_stamp() {
     let (mut solo, _) = process(0);
@@ -105,6 +108,7 @@ fn part_c_a_request_is_acknowledged_with_a_later_stamp() {
     }
 }
 
+/// Rule 5 (ii): every other process must send a later message. The same time with a lower process ID is not later.
 #[test]
 fn part_c_waits_until_all_others_were_heard_later_than_its_request() {
     let (mut solo, _) = process(1);
@@ -136,6 +140,7 @@ fn part_c_waits_until_all_others_were_heard_later_than_its_request() {
     expect_granted(rule, &mut solo, true);
 }
 
+/// Rules 4 and 5 (i): the lower process ID wins a tie, and its release lets the next request proceed.
 #[test]
 fn part_c_waits_for_a_request_that_comes_before_its_own() {
     // With equal times, the request of p1 precedes that of p2, and the request of p3 follows it.
@@ -172,6 +177,7 @@ fn part_c_waits_for_a_request_that_comes_before_its_own() {
     );
 }
 
+/// Rule 3: a release goes to every other process with a later timestamp, and the process can request again.
 #[test]
 fn part_c_a_release_is_told_to_all_and_makes_room_in_the_queue() {
     let (mut solo, _) = process(2);
@@ -202,6 +208,7 @@ fn part_c_a_release_is_told_to_all_and_makes_room_in_the_queue() {
     expect_granted("rule 3: a process removes its released request from its own queue", &mut solo, true);
 }
 
+/// However 4 duplicated messages arrive, each is delivered once, in order, and as early as possible.
 #[test]
 fn part_c_hands_over_in_the_order_of_sending_and_once() {
     // Generate every order in which 4 messages can arrive twice each.
@@ -370,6 +377,7 @@ fn part_c_no_schedule_of_channels_put_in_order_breaks_exclusion() {
     expect_states_above(1_000, &answer);
 }
 
+/// On FIFO channels, mutual exclusion holds in every schedule of 2 processes with 2 requests each.
 #[test]
 fn part_c_no_schedule_of_two_processes_breaks_exclusion() {
     let roles = Roles::small();

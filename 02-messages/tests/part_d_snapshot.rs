@@ -101,6 +101,7 @@ fn expect_report(rule: &str, got: Vec<Sent<Message<Bank>>>, to: NodeId, number: 
     expect(rule, got, &[(to, report)]);
 }
 
+/// A process that initiates no snapshot stays idle, which shows that the setup works.
 #[test]
 fn part_d_without_snapshots_nothing_is_recorded() {
     let (mut solo, sent) = branch(0);
@@ -111,6 +112,7 @@ fn part_d_without_snapshots_nothing_is_recorded() {
     require(rule, outputs.is_empty(), "no output", describe_outputs(&outputs));
 }
 
+/// The marker-sending rule: an initiator records its state once, and sends exactly one marker per channel.
 #[test]
 fn part_d_an_initiator_records_its_state_and_sends_a_marker_along_every_channel() {
     let (mut solo, _) = branch(1);
@@ -133,6 +135,7 @@ fn part_d_an_initiator_records_its_state_and_sends_a_marker_along_every_channel(
     );
 }
 
+/// The marker-receiving rule: the first marker triggers the recording, and the last one triggers the report.
 #[test]
 fn part_d_the_first_marker_makes_a_process_record_and_pass_it_on() {
     let (mut solo, _) = branch(0);
@@ -147,6 +150,7 @@ fn part_d_the_first_marker_makes_a_process_record_and_pass_it_on() {
     expect_report(rule, sent, P, 1, part(100, &[], &[]));
 }
 
+/// A channel's state holds only the transfers that arrive after the recording and before the channel's marker.
 #[test]
 fn part_d_a_channel_holds_what_comes_between_the_recording_and_its_marker() {
     let (mut solo, _) = branch(0);
@@ -172,6 +176,7 @@ fn part_d_a_channel_holds_what_comes_between_the_recording_and_its_marker() {
     expect_with(rule, 158, solo.process().computation().state(), |balance| format!("balance {balance}"));
 }
 
+/// Two overlapping snapshots of different initiators record their channel states independently.
 #[test]
 fn part_d_snapshots_under_way_at_once_do_not_mix() {
     let (mut solo, _) = branch(0);
@@ -200,6 +205,7 @@ fn part_d_snapshots_under_way_at_once_do_not_mix() {
     );
 }
 
+/// A snapshot completes when the parts of all 3 processes have arrived, and no earlier.
 #[test]
 fn part_d_an_initiator_puts_together_the_parts_of_all() {
     let (mut solo, _) = branch(1);
@@ -221,6 +227,7 @@ fn part_d_an_initiator_puts_together_the_parts_of_all() {
     require(rule, got == expected, describe_outputs(&expected), describe_outputs(&got));
 }
 
+/// A process without channels completes its snapshots without waiting for markers, for 20 seeds.
 #[test]
 fn part_d_a_lone_process_is_its_own_snapshot() {
     let roles = BankRoles { branches: 1, initiators: 1, snapshots: 2, ..BankRoles::default() };
@@ -231,6 +238,7 @@ fn part_d_a_lone_process_is_its_own_snapshot() {
     });
 }
 
+/// Under random faults on FIFO channels, every snapshot completes, is consistent and has all the money.
 #[test]
 fn part_d_snapshots_add_up_in_any_weather_that_keeps_order() {
     Campaign::new(this_test!())
@@ -330,6 +338,7 @@ fn part_d_snapshots_add_up_on_channels_put_in_order_in_any_weather_that_loses_no
         });
 }
 
+/// Of 5 global states, only the one without work at any process or in any channel counts as terminated.
 #[test]
 fn part_d_work_on_its_way_is_work() {
     let global = |work: [u32; 2], in_flight: &[u32]| Global::<Diffusing> {
@@ -364,6 +373,7 @@ fn part_d_work_on_its_way_is_work() {
     }
 }
 
+/// In 2,000 storms, termination is always announced eventually, and never while work remains or is in flight.
 #[test]
 fn part_d_claims_termination_in_the_end_and_never_falsely() {
     Campaign::new(this_test!())
@@ -381,6 +391,7 @@ fn explore(roles: &impl Setup) {
     expect_states_above(100, &answer);
 }
 
+/// Snapshots are correct in every schedule of 2 branches on FIFO channels.
 #[test]
 fn part_d_no_schedule_of_a_small_bank_breaks_a_snapshot() {
     // Check two concurrent snapshots, and then a single snapshot with more transfers.
@@ -388,6 +399,7 @@ fn part_d_no_schedule_of_a_small_bank_breaks_a_snapshot() {
     explore(&BankRoles { transfers: 2, initiators: 1, ..BankRoles::small() });
 }
 
+/// Termination is never announced falsely in any schedule of 2 processes on FIFO channels.
 #[test]
 fn part_d_no_schedule_of_a_small_computation_leads_to_a_false_claim() {
     explore(&DiffusingRoles::small());

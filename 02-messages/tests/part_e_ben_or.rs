@@ -76,6 +76,7 @@ fn deliver(solo: &mut Solo<BenOr>, messages: &[Message]) -> Vec<Sent<Message>> {
     sent
 }
 
+/// Round 1 starts with a broadcast of the initial value.
 #[test]
 fn part_e_begins_with_a_report_to_all() {
     let (solo, sent) = process(3, 1);
@@ -83,6 +84,7 @@ fn part_e_begins_with_a_report_to_all() {
     expect_round("a process's own report does not complete a phase when n = 3", &solo, 1);
 }
 
+/// Each phase ends with exactly n - f messages, counting the process's own.
 #[test]
 fn part_e_waits_for_all_but_f() {
     let (mut solo, _) = process(5, 2);
@@ -117,6 +119,7 @@ fn part_e_waits_for_all_but_f() {
     expect_broadcasts(rule, &solo.receive(NodeId(3), proposal(1, None)), 5, &[report(2, Zero)]);
 }
 
+/// A proposal needs a majority of all n processes, and not only of the received reports.
 #[test]
 fn part_e_proposes_only_what_more_than_half_of_all_report() {
     // 0 has a majority of the 3 received reports, but not of the 5 processes.
@@ -151,6 +154,7 @@ fn part_e_proposes_only_what_more_than_half_of_all_report() {
     );
 }
 
+/// A process decides a value once it has f + 1 proposals for it.
 #[test]
 fn part_e_decides_when_more_than_f_propose() {
     let (mut solo, _) = process(5, 2);
@@ -173,6 +177,7 @@ fn part_e_decides_when_more_than_f_propose() {
     }
 }
 
+/// A single proposal is adopted as the preference, but is not decided.
 #[test]
 fn part_e_adopts_what_a_single_process_proposes() {
     let (mut solo, _) = process(5, 2);
@@ -188,6 +193,7 @@ fn part_e_adopts_what_a_single_process_proposes() {
     );
 }
 
+/// Over 400 rounds without proposals, the coin is balanced, is independent between 2 seeds, and leads to no decision.
 #[test]
 fn part_e_flips_a_coin_when_nobody_proposes() {
     let [flips, others] = [0, 1].map(flips);
@@ -232,6 +238,7 @@ fn flips(seed: u64) -> Vec<Bit> {
     flips
 }
 
+/// In both phases, 5 copies of one message count once.
 #[test]
 fn part_e_counts_processes_not_messages() {
     let (mut solo, _) = process(5, 2);
@@ -255,6 +262,7 @@ fn part_e_counts_processes_not_messages() {
     expect_decisions("repeated proposals from one process do not decide", &mut solo, &[]);
 }
 
+/// Messages for future rounds are stored until they are needed, and messages for past rounds have no effect.
 #[test]
 fn part_e_keeps_what_comes_too_early_and_forgets_what_comes_too_late() {
     let (mut solo, _) = process(3, 1);
@@ -281,6 +289,7 @@ fn part_e_keeps_what_comes_too_early_and_forgets_what_comes_too_late() {
     expect_round("a message for a past round has no effect", &solo, 3);
 }
 
+/// A process that has decided takes part in one more round, and then halts.
 #[test]
 fn part_e_goes_one_more_round_for_the_others() {
     let (mut solo, _) = process(3, 1);
@@ -335,6 +344,7 @@ fn part_e_decides_in_the_first_round_when_all_begin_alike() {
 /// A limit on the rounds for the seeds of this test. The algorithm itself has no such bound.
 const MAX_ROUNDS: u32 = 40;
 
+/// Without faults, 3 and 5 processes with mixed initial values decide within 40 rounds, for 2,000 seeds each.
 #[test]
 fn part_e_decides_with_probability_1() {
     for values in [&[Zero, One, One][..], &[Zero, One, Zero, One, One]] {
@@ -360,6 +370,7 @@ fn part_e_decides_with_probability_1() {
     }
 }
 
+/// With up to f crashes, every invariant holds and every running process decides.
 #[test]
 fn part_e_all_that_are_up_decide_the_same_bit() {
     Campaign::new(this_test!())
@@ -389,6 +400,7 @@ fn standstill(coin: Coin) -> TestCase<Roles> {
     test_case
 }
 
+/// With a stuck coin, a lossless network prevents a decision for 9,000 rounds.
 #[test]
 fn part_e_without_a_coin_some_weather_prevents_a_decision_for_ever() {
     let test_case = standstill(Coin::Stuck);
@@ -411,6 +423,7 @@ fn part_e_without_a_coin_some_weather_prevents_a_decision_for_ever() {
     });
 }
 
+/// With a fair coin, the same network allows a decision within 500 ms, for 500 seeds.
 #[test]
 fn part_e_with_a_coin_the_same_weather_does_not() {
     let test_case = standstill(Coin::Fair);
@@ -454,6 +467,7 @@ fn part_e_without_a_coin_some_round_changes_nothing() {
     );
 }
 
+/// BO1 to BO6 hold in every schedule of 2 rounds among 3 processes with mixed initial values.
 #[test]
 fn part_e_no_schedule_of_three_processes_breaks_a_lemma() {
     let roles = Roles::small();

@@ -92,6 +92,7 @@ fn to(nodes: &[NodeId], message: Message) -> Vec<(NodeId, Message)> {
     nodes.iter().map(|node| (*node, message)).collect()
 }
 
+/// A new participant sends nothing, and sets a timer so that it does not wait forever.
 #[test]
 fn part_e_a_participant_says_nothing_before_it_is_asked() {
     let make = || Node::Participant(Participant::new(COORDINATOR, vec![P[1]], Vote::Yes, pace()));
@@ -103,6 +104,7 @@ fn part_e_a_participant_says_nothing_before_it_is_asked() {
     });
 }
 
+/// The coordinator syncs its Begin record, and then sends VoteReq to every participant.
 #[test]
 fn part_e_the_coordinator_asks_all_for_their_votes() {
     let (solo, sent) = coordinator();
@@ -113,6 +115,7 @@ fn part_e_the_coordinator_asks_all_for_their_votes() {
     expect_timers("phase 1 sets the Resend and GiveUp timers", &solo, &timers);
 }
 
+/// A participant syncs its Yes before sending it, and repeats it if VoteReq arrives again.
 #[test]
 fn part_e_a_yes_is_durable_before_it_is_said() {
     let mut solo = participant(Vote::Yes);
@@ -130,6 +133,7 @@ fn part_e_a_yes_is_durable_before_it_is_said() {
     expect_timers("after a Yes vote, the Ask timer replaces GiveUp", &solo, &[(Timer::Ask, pace().ask)]);
 }
 
+/// A participant that votes No aborts, and outputs that decision once.
 #[test]
 fn part_e_a_no_is_an_abort() {
     let mut solo = participant(Vote::No);
@@ -150,6 +154,7 @@ fn part_e_a_no_is_an_abort() {
     expect_no_timers("a participant that has aborted cancels its timers", &solo);
 }
 
+/// The coordinator needs a Yes from each distinct participant, and syncs its commit before sending it.
 #[test]
 fn part_e_commits_when_all_have_said_yes() {
     let (mut solo, _) = coordinator();
@@ -173,6 +178,7 @@ fn part_e_commits_when_all_have_said_yes() {
     expect_sent("a coordinator that has not decided does not answer a DecisionReq", &sent, &[]);
 }
 
+/// After one No, the abort goes to every participant, and is also the reply to a late Yes.
 #[test]
 fn part_e_one_no_aborts() {
     let (mut solo, _) = coordinator();
@@ -192,6 +198,7 @@ fn part_e_one_no_aborts() {
     expect_decisions("the coordinator outputs its decision once", &mut solo, &[]);
 }
 
+/// VoteReq and Commit are retransmitted to exactly the participants that have not answered.
 #[test]
 fn part_e_sends_again_to_those_that_are_silent() {
     let (mut solo, _) = coordinator();
@@ -220,6 +227,7 @@ fn part_e_sends_again_to_those_that_are_silent() {
     expect_no_timers("the last acknowledgment stops the retransmissions", &solo);
 }
 
+/// The coordinator aborts if votes are still missing at its timeout.
 #[test]
 fn part_e_does_not_wait_for_votes_for_ever() {
     let (mut solo, _) = coordinator();
@@ -233,6 +241,7 @@ fn part_e_does_not_wait_for_votes_for_ever() {
     expect_no_timers("a coordinator that has aborted cancels its timers", &solo);
 }
 
+/// A participant syncs a commit before each Ack, and does not acknowledge an abort.
 #[test]
 fn part_e_a_decision_is_noted_and_acknowledged() {
     let mut solo = prepared();
@@ -262,6 +271,7 @@ fn part_e_a_decision_is_noted_and_acknowledged() {
     expect_no_timers("a participant that restarts with a decision sets no timer", &solo);
 }
 
+/// A participant in doubt asks for the decision at each of 30 timeouts, and never decides on its own.
 #[test]
 fn part_e_who_is_in_doubt_asks_and_decides_nothing() {
     let mut solo = prepared();
@@ -277,6 +287,7 @@ fn part_e_who_is_in_doubt_asks_and_decides_nothing() {
     expect_timers("a participant in doubt asks at a fixed interval", &solo, &[(Timer::Ask, pace().ask)]);
 }
 
+/// A participant that times out before voting aborts, and then votes No even after a crash.
 #[test]
 fn part_e_who_was_not_asked_aborts_alone() {
     let mut solo = participant(Vote::Yes);
@@ -292,6 +303,7 @@ fn part_e_who_was_not_asked_aborts_alone() {
     );
 }
 
+/// A participant sends a peer the decision if it knows it or may still abort, and nothing if it is in doubt.
 #[test]
 fn part_e_a_participant_helps_another() {
     for decision in [Decision::Commit, Decision::Abort] {
@@ -319,6 +331,7 @@ fn part_e_a_participant_helps_another() {
     expect_sent("(E7) a participant that has aborted votes No", &sent, &[(COORDINATOR, Message::No)]);
 }
 
+/// A coordinator that restarts without a commit record aborts, and does not request votes again.
 #[test]
 fn part_e_a_coordinator_presumes_abort() {
     let (mut solo, _) = coordinator();
@@ -341,6 +354,7 @@ fn part_e_a_coordinator_presumes_abort() {
     }
 }
 
+/// A commit survives a crash, and is retransmitted until every participant has acknowledged it.
 #[test]
 fn part_e_a_coordinator_remembers_its_commit() {
     let (mut solo, _) = coordinator();
@@ -371,6 +385,7 @@ fn part_e_a_coordinator_remembers_its_commit() {
     );
 }
 
+/// A participant that has voted Yes is still in doubt after a crash, and asks for the decision.
 #[test]
 fn part_e_a_participant_remembers_its_vote() {
     let mut solo = prepared();
@@ -402,6 +417,7 @@ fn part_e_a_participant_remembers_its_vote() {
     );
 }
 
+/// AC4: without failures, 1 to 7 participants commit within 3 message delays, using 4 messages each, for 100 seeds.
 #[test]
 fn part_e_commits_with_four_messages_a_participant() {
     for count in [1, 2, 3, 7] {
@@ -431,6 +447,7 @@ fn has_decided(sim: &Sim<Node>, decision: Decision) -> usize {
     sim.outputs().iter().filter(|timed| timed.output == Output(decision)).count()
 }
 
+/// Every safety invariant holds in 4,000 storms with crashes, torn writes, lost writes and full disks.
 #[test]
 fn part_e_keeps_its_conditions_through_crashes() {
     Campaign::new(this_test!())
@@ -456,6 +473,7 @@ fn part_e_keeps_its_conditions_through_crashes() {
         .run(|trial| TestCase::<Roles>::from_seed(trial.seed).check_safety(trial));
 }
 
+/// AC5: after each of 4,000 storms, all nodes recover and decide within a time limit.
 #[test]
 fn part_e_all_decide_once_all_have_recovered() {
     Campaign::new(this_test!())
@@ -465,6 +483,8 @@ fn part_e_all_decide_once_all_have_recovered() {
         .run(|trial| TestCase::<Roles>::from_seed(trial.seed).check_safety_and_liveness(trial));
 }
 
+/// No crash makes a node forget a vote or a decision that it has sent.
+///
 /// Crashes every node in the middle of its handlers, on slow disks. This exposes any message that is sent
 /// before the sync it depends on.
 #[test]
@@ -486,6 +506,7 @@ fn part_e_says_nothing_that_a_crash_can_take_back() {
         .run(|trial| test_case.check_safety(trial));
 }
 
+/// AC1 to AC3 and E6 to E8 hold in every schedule with 2 participants and 2 crashes.
 #[test]
 fn part_e_no_schedule_of_two_participants_and_two_crashes_breaks_a_condition() {
     for votes in [[Vote::Yes, Vote::Yes], [Vote::Yes, Vote::No]] {
@@ -541,6 +562,7 @@ fn part_e_two_phase_commit_blocks() {
     }
 }
 
+/// Participants that are all in doubt wait until the coordinator restarts, and then adopt its decision.
 #[test]
 fn part_e_waits_for_the_coordinator_to_return() {
     let roles = Roles::voting(&[Vote::Yes; 3]);

@@ -28,6 +28,7 @@ fn escaped(text: &str, element: Element) -> String {
     line
 }
 
+/// Each element escapes exactly the characters that the specification lists for it.
 #[test]
 fn part_a_each_element_has_its_own_escapes() {
     let rule =
@@ -44,6 +45,7 @@ fn part_a_each_element_has_its_own_escapes() {
     );
 }
 
+/// Backslashes survive encoding, and are parsed as in the specification's table.
 #[test]
 fn part_a_a_backslash_is_doubled_only_where_it_would_escape() {
     let rule = "a backslash is doubled only before a backslash, before a special character, or at the end";
@@ -65,6 +67,7 @@ fn part_a_a_backslash_is_doubled_only_where_it_would_escape() {
     expect(rule, r"a\=b".to_string(), unescape(r"a\=b", Element::Measurement).0);
 }
 
+/// `unescape` stops at the first unescaped special character, and reports how many bytes it consumed.
 #[test]
 fn part_a_an_element_ends_at_the_first_character_that_means_something() {
     let rule = "an element ends before the first unescaped special character";
@@ -88,6 +91,7 @@ fn part_a_an_element_ends_at_the_first_character_that_means_something() {
     }
 }
 
+/// Floats, the full ranges of signed and unsigned integers, and all ten spellings of booleans are parsed.
 #[test]
 fn part_a_values_are_read_as_the_specification_lists_them() {
     let rule = |text| format!("`{text}` is a valid value");
@@ -112,6 +116,7 @@ fn part_a_values_are_read_as_the_specification_lists_them() {
     }
 }
 
+/// Near misses such as `NaN`, `+1i` and `1e999` are rejected.
 #[test]
 fn part_a_what_is_no_value_is_refused() {
     for text in [
@@ -145,6 +150,7 @@ fn part_a_what_is_no_value_is_refused() {
     }
 }
 
+/// Finite floats survive encoding and parsing bit for bit; NaN and the infinities are rejected.
 #[test]
 fn part_a_a_float_is_written_so_that_it_is_read_as_itself() {
     for value in [
@@ -189,6 +195,7 @@ fn part_a_a_float_is_written_so_that_it_is_read_as_itself() {
     }
 }
 
+/// Timestamps convert to and from all four precisions, and round toward the past.
 #[test]
 fn part_a_a_time_is_what_its_precision_says() {
     use Precision::{Microseconds, Milliseconds, Nanoseconds, Seconds};
@@ -216,6 +223,7 @@ fn part_a_a_time_is_what_its_precision_says() {
     );
 }
 
+/// Timestamps outside the database's range are errors, and no conversion overflows.
 #[test]
 fn part_a_a_moment_that_the_database_has_not_is_refused() {
     let last = 9_223_372_036_854_775_806;
@@ -242,6 +250,7 @@ fn part_a_a_moment_that_the_database_has_not_is_refused() {
     }
 }
 
+/// The examples of the specification are encoded byte for byte.
 #[test]
 fn part_a_a_point_is_written_as_the_specification_shows() {
     let rule = "a line is the measurement, the sorted tags, the sorted fields and the timestamp";
@@ -273,6 +282,7 @@ fn part_a_a_point_is_written_as_the_specification_shows() {
     expect(rule, r#"m a\\="\\",b=true,f=0.5,i=-3i,u=3u"#.to_string(), line(&point));
 }
 
+/// Each kind of point that cannot be encoded gives the matching error.
 #[test]
 fn part_a_what_has_no_line_is_refused() {
     let field = |point: Point| point.field("f", 1.0);
@@ -322,6 +332,7 @@ fn part_a_what_has_no_line_is_refused() {
     is(|error| matches!(error, LineError::Time(..)), field(Point::new("m").at(i64::MAX)), "Time");
 }
 
+/// The limits on strings, index keys and lines are exact, both when encoding and when parsing.
 #[test]
 fn part_a_nothing_is_longer_than_it_may_be() {
     let rule = "a string has at most 65,536 bytes, and an index key (measurement, tags, 4 bytes, field key) at most 65,535";
@@ -408,6 +419,7 @@ fn check_what_the_limits_count() {
     expect_that(rule, "an error for a second key of 65,536 bytes", is_rejected, "a point");
 }
 
+/// Lines with escapes in every element or with extra spaces are parsed; comments and blank lines give no point.
 #[test]
 fn part_a_a_line_is_read_as_it_was_meant() {
     let rule = "a line is parsed into its measurement, tags, fields and timestamp";
@@ -441,6 +453,7 @@ fn part_a_a_line_is_read_as_it_was_meant() {
     }
 }
 
+/// 16 syntax errors are reported at the right byte, and 7 empty elements are reported as empty.
 #[test]
 fn part_a_a_line_that_is_none_is_refused_where_it_goes_wrong() {
     let at = |line: &str| match parse(line) {
@@ -491,6 +504,7 @@ fn part_a_a_line_that_is_none_is_refused_where_it_goes_wrong() {
     }
 }
 
+/// A duplicate tag key or field key in a line is an error.
 #[test]
 fn part_a_what_comes_twice_is_refused() {
     let rule = "a duplicate tag key or field key is an error";
@@ -554,6 +568,7 @@ fn config(cases: u32) -> ProptestConfig {
 proptest! {
     #![proptest_config(config(2000))]
 
+    /// 2,000 random points that are full of special characters round-trip through one line each.
     #[test]
     fn part_a_what_is_written_is_read_as_it_was(point in point()) {
         let line = line(&point);
@@ -562,6 +577,7 @@ proptest! {
         expect("equal points are encoded as equal lines", line.clone(), crate::line(&read(&line)));
     }
 
+    /// 2,000 random strings cause no panic, and any point parsed from them round-trips.
     #[test]
     fn part_a_whatever_comes_is_a_point_or_an_error(line in ".{0,60}") {
         if let Ok(Some(point)) = parse(&line)
@@ -571,6 +587,7 @@ proptest! {
         }
     }
 
+    /// 2,000 lines with one corrupted character cause no panic, and any point parsed from them round-trips.
     #[test]
     fn part_a_a_line_that_is_changed_is_a_point_or_an_error(point in point(), at in any::<prop::sample::Index>(), with in "[,= \\\\\"#\ni1]") {
         let mut chars: Vec<char> = line(&point).chars().collect();

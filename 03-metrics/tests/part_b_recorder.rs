@@ -59,6 +59,7 @@ fn without_blocking<T: Send + 'static>(
     }
 }
 
+/// A full queue drops and counts new items without blocking, and delivers the accepted ones in order.
 #[test]
 fn part_b_what_has_no_room_is_dropped_and_counted() {
     let (offer, take) = bounded(3);
@@ -85,6 +86,7 @@ fn part_b_what_has_no_room_is_dropped_and_counted() {
     );
 }
 
+/// `take` returns at most the requested number of items, and leaves the rest in the queue.
 #[test]
 fn part_b_what_is_taken_makes_room() {
     let (offer, take) = bounded(2);
@@ -104,6 +106,7 @@ fn part_b_what_is_taken_makes_room() {
     );
 }
 
+/// `take` waits for the first item, but no longer than its timeout.
 #[test]
 fn part_b_to_take_waits_for_the_first_and_no_longer_than_its_bound() {
     let (offer, take) = bounded::<u32>(2);
@@ -122,6 +125,7 @@ fn part_b_to_take_waits_for_the_first_and_no_longer_than_its_bound() {
     expect("`offer` returns true for an accepted item", Some(true), offers.join().ok());
 }
 
+/// Offers are dropped and counted once the receiver is gone.
 #[test]
 fn part_b_after_the_end_all_is_dropped_and_counted() {
     let (offer, take) = bounded(2);
@@ -135,6 +139,7 @@ fn part_b_after_the_end_all_is_dropped_and_counted() {
     );
 }
 
+/// Each of 80,000 offers from four threads is counted once, and every accepted item is delivered.
 #[test]
 fn part_b_nothing_is_counted_twice_by_many_threads() {
     const EACH: u64 = 20_000;
@@ -166,6 +171,7 @@ fn part_b_nothing_is_counted_twice_by_many_threads() {
     );
 }
 
+/// Timestamps are unique when the clock stands still or goes back, also for 20,000 calls from four threads.
 #[test]
 fn part_b_no_two_stamps_are_the_same() {
     let stamps = Stamps::default();
@@ -238,6 +244,7 @@ fn irregular(count: u64) -> Vec<u64> {
     (1..=count).map(|number| number * number * 37 % 9_999_991 + number).collect()
 }
 
+/// For 10,000 irregular latencies, each percentile is at most 0.1% above the exact one, and the mean is exact.
 #[test]
 fn part_b_a_histogram_knows_percentiles_to_one_in_a_thousand() {
     let mut values = irregular(10_000);
@@ -270,6 +277,7 @@ fn part_b_a_histogram_knows_percentiles_to_one_in_a_thousand() {
     expect_that("the minimum is at most 0.1% too low", &values[0].to_string(), near, of.min);
 }
 
+/// An empty histogram has no percentiles, and a latency of 0 is recorded.
 #[test]
 fn part_b_of_nothing_there_are_no_percentiles() {
     let mut latencies = Latencies::default();
@@ -286,6 +294,7 @@ fn part_b_of_nothing_there_are_no_percentiles() {
     expect("a cleared histogram has no percentiles", None, latencies.percentiles());
 }
 
+/// Latencies above one hour are recorded as one hour, and counted separately.
 #[test]
 fn part_b_what_is_too_long_counts_as_the_longest_and_is_counted() {
     let mut latencies = Latencies::default();
@@ -305,6 +314,7 @@ fn part_b_what_is_too_long_counts_as_the_longest_and_is_counted() {
     expect_labeled("no percentile exceeds one hour", "p90, p99", (longest, longest), (of.p90, of.p99));
 }
 
+/// Merging two histograms gives the same statistics as recording everything in one.
 #[test]
 fn part_b_histograms_add_up() {
     let mut one = Latencies::default();
@@ -357,6 +367,7 @@ impl Sink for BlockingSink {
     }
 }
 
+/// While the sink is blocked, 100 points are recorded without blocking: 10 are queued and 90 are dropped.
 #[test]
 fn part_b_a_sink_that_hangs_stops_nobody() {
     let (blocked_tx, blocked_rx) = channel();
@@ -388,6 +399,7 @@ fn part_b_a_sink_that_hangs_stops_nobody() {
     expect("accepted points are written in order", (0..=10).map(point).collect::<Vec<_>>(), inner.points());
 }
 
+/// Points and latencies that are recorded after shutdown are dropped and counted.
 #[test]
 fn part_b_what_comes_after_the_end_is_dropped_and_counted() {
     let (recorder, drain) = Recorder::start(MemorySink::default(), options(10));
@@ -403,6 +415,7 @@ fn part_b_what_comes_after_the_end_is_dropped_and_counted() {
     expect("offers after shutdown are counted as dropped", 2, recorder.counts().dropped);
 }
 
+/// Counters, gauges and latency meters are written as points with the right fields.
 #[test]
 fn part_b_counters_gauges_and_latencies_become_points() {
     let sink = MemorySink::default();
@@ -455,6 +468,7 @@ fn part_b_counters_gauges_and_latencies_become_points() {
     );
 }
 
+/// Three points recorded within one clock tick get three different timestamps.
 #[test]
 fn part_b_points_without_a_time_get_different_ones() {
     let sink = MemorySink::default();
@@ -471,6 +485,7 @@ fn part_b_points_without_a_time_get_different_ones() {
     );
 }
 
+/// The number of meters is limited, and a name belongs to one kind of meter.
 #[test]
 fn part_b_there_are_so_many_meters_and_each_is_of_one_kind() {
     let (recorder, drain) = Recorder::start(MemorySink::default(), options(10));
@@ -521,6 +536,7 @@ impl Sink for FailingSink {
     }
 }
 
+/// Points that a sink fails to write are counted as lost, with the reason.
 #[test]
 fn part_b_what_a_sink_cannot_take_is_counted_as_lost() {
     let (recorder, drain) = Recorder::start(FailingSink { hangs: None }, options(10));
@@ -538,6 +554,7 @@ fn part_b_what_a_sink_cannot_take_is_counted_as_lost() {
     expect("points that the sink fails to write are counted as lost, with the reason", wanted, summary);
 }
 
+/// Shutdown returns even if the sink is blocked forever.
 #[test]
 fn part_b_an_end_is_bounded_also_where_the_sink_hangs() {
     let (_never, hangs) = channel();

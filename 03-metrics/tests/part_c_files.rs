@@ -40,6 +40,7 @@ fn write(sink: &mut FileSink, numbers: std::ops::RangeInclusive<u64>) {
     expect("every valid point is counted as taken", points.len() as u64, taken.taken);
 }
 
+/// Every batch is written to the file immediately, one point per line, and can be read back.
 #[test]
 fn part_c_what_is_written_is_read_back() {
     let dir = temp_dir();
@@ -65,6 +66,7 @@ fn part_c_what_is_written_is_read_back() {
     );
 }
 
+/// A point that cannot be encoded is counted, and the rest of its batch is written.
 #[test]
 fn part_c_a_point_without_a_line_is_refused_and_the_others_are_written() {
     let dir = temp_dir();
@@ -81,6 +83,7 @@ fn part_c_a_point_without_a_line_is_refused_and_the_others_are_written() {
     expect("the other points of the batch are written", vec![point(1), point(2)], points_of(&path).0);
 }
 
+/// Bytes after the last newline are not part of any complete line.
 #[test]
 fn part_c_whole_lines_end_with_their_last_break() {
     let rule = "complete lines end after the last newline";
@@ -96,6 +99,7 @@ fn part_c_whole_lines_end_with_their_last_break() {
     }
 }
 
+/// A torn last line is reported and skipped even if it parses, but a line that lacks only its newline is read.
 #[test]
 fn part_c_a_torn_line_is_named_and_no_point() {
     let dir = temp_dir();
@@ -146,6 +150,7 @@ fn part_c_a_torn_line_is_named_and_no_point() {
     }
 }
 
+/// Appending after a crash first removes the torn line, even one of 200,000 bytes.
 #[test]
 fn part_c_a_file_goes_on_after_a_crash() {
     let dir = temp_dir();
@@ -173,6 +178,7 @@ fn part_c_a_file_goes_on_after_a_crash() {
     }
 }
 
+/// A file that another sink has locked is refused, and errors suggest a fix.
 #[test]
 fn part_c_two_programs_do_not_write_into_each_others_lines() {
     let dir = temp_dir();
@@ -195,6 +201,7 @@ fn part_c_two_programs_do_not_write_into_each_others_lines() {
     );
 }
 
+/// Malformed lines, including invalid UTF-8, are counted and reported by number, and the other lines are read.
 #[test]
 fn part_c_bad_lines_are_passed_over_counted_and_named() {
     let text = b"# a comment\n\nm f=1 1\nm f=x 2\nm f=\xff 3\r\nm f=2 4\r\nnonsense\n";
@@ -242,6 +249,7 @@ fn part_c_bad_lines_are_passed_over_counted_and_named() {
     );
 }
 
+/// Lines of 3 MiB are skipped, and the lines around them are read.
 #[test]
 fn part_c_a_line_without_end_does_not_fill_the_memory() {
     let long = "x".repeat(3 << 20);
@@ -270,6 +278,7 @@ fn by_definition(values: &[f64], hundredths: usize) -> f64 {
     enough.fold(f64::MAX, f64::min)
 }
 
+/// For 11 sample sizes from 1 to 250, the percentiles match their definition.
 #[test]
 fn part_c_percentiles_are_what_their_definition_says() {
     for count in [1, 2, 3, 4, 9, 10, 11, 99, 100, 101, 250] {
@@ -300,6 +309,7 @@ fn part_c_percentiles_are_what_their_definition_says() {
     expect("an empty slice has no percentiles", None, Percentiles::of(&mut []));
 }
 
+/// Ranks are exact at their boundaries, for any count up to `usize::MAX`.
 #[test]
 fn part_c_a_rank_is_exact_for_any_number_of_values() {
     let rule = "the index is ceil(count × hundredths / 10,000) − 1, within 0..count";
@@ -347,6 +357,7 @@ fn query() -> Query {
     Query { field: "latency_ns".into(), by: vec!["topic".into()], ..Query::default() }
 }
 
+/// A time range includes its start and excludes its end.
 #[test]
 fn part_c_a_range_has_its_beginning_and_not_its_end() {
     let points: Vec<Point> = (0..10)
@@ -371,6 +382,7 @@ fn part_c_a_range_has_its_beginning_and_not_its_end() {
     }
 }
 
+/// A point is selected only if it matches the measurement and every tag of the filter.
 #[test]
 fn part_c_a_filter_takes_those_with_the_tag() {
     let points = [
@@ -416,6 +428,7 @@ fn part_c_a_filter_takes_those_with_the_tag() {
     }
 }
 
+/// Points are grouped by zero, one or two tags, and a missing tag counts as an empty value.
 #[test]
 fn part_c_points_are_put_into_groups_by_their_tags() {
     let no_tag = Point::new("delivery").field("latency_ns", 5_u64).at(9);
@@ -442,6 +455,7 @@ fn part_c_points_are_put_into_groups_by_their_tags() {
     );
 }
 
+/// Points without a numeric field or a timestamp are counted, but give no sample.
 #[test]
 fn part_c_what_has_no_number_is_counted_and_left_out() {
     let text = Point::new("delivery").field("latency_ns", "fast").at(1);
@@ -469,6 +483,7 @@ fn samples(times: &[i64]) -> Vec<Sample> {
         .collect()
 }
 
+/// The rate counts intervals, is absent for a time span of 0, and does not overflow.
 #[test]
 fn part_c_a_rate_is_of_the_pauses_between() {
     let second = 1_000_000_000;
@@ -499,6 +514,7 @@ fn part_c_a_rate_is_of_the_pauses_between() {
     );
 }
 
+/// Windows start at multiples of their length, also before 1970, and every sample is in exactly one.
 #[test]
 fn part_c_windows_begin_at_multiples_of_their_length() {
     let windows = |times: &[i64], every| -> Vec<(i64, u64, f64)> {

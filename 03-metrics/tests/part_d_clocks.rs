@@ -24,6 +24,7 @@ fn exchange(offset: i64, outbound: i64, processing: i64, inbound: i64) -> Exchan
     Exchange { t1, t2, t3, t4: t3 - offset + inbound }
 }
 
+/// The round-trip delay excludes the server's processing time, and is independent of the offset.
 #[test]
 fn part_d_the_delay_is_without_the_time_at_the_server() {
     expect(
@@ -40,6 +41,7 @@ fn part_d_the_delay_is_without_the_time_at_the_server() {
     expect("an exchange within one clock tick is valid", Some(0), exchange(9, 0, 0, 0).delay_ns());
 }
 
+/// With symmetric delays, the estimate equals the true offset.
 #[test]
 fn part_d_equal_ways_give_the_offset_itself() {
     for offset in [0, 1, -1, 5_000_000_000, -5_000_000_000] {
@@ -53,6 +55,7 @@ fn part_d_equal_ways_give_the_offset_itself() {
     expect("an offset that does not fit in an i64 gives no estimate", None, far.offset());
 }
 
+/// If one direction has all of the delay, the error is half the delay, and so is the bound.
 #[test]
 fn part_d_the_error_is_half_the_delay() {
     let asymmetric = exchange(0, 1000, 0, 0).offset();
@@ -76,6 +79,7 @@ fn part_d_the_error_is_half_the_delay() {
     }
 }
 
+/// Exchanges with negative durations are invalid, and no timestamp causes an overflow.
 #[test]
 fn part_d_what_cannot_be_is_no_exchange() {
     let rule = "an exchange with a negative duration or an overflowing delay is invalid";
@@ -98,6 +102,7 @@ fn part_d_what_cannot_be_is_no_exchange() {
     }
 }
 
+/// In 10,000 random exchanges, the true offset is within the bound, and the bound is not needlessly wide.
 #[test]
 fn part_d_the_true_offset_is_within_the_bound() {
     let mut random = Random::new(7, Purpose::Network);
@@ -143,6 +148,7 @@ fn check_that_the_bound_covers_rounding() {
     }
 }
 
+/// The fastest valid exchange provides the estimate.
 #[test]
 fn part_d_the_best_of_several_is_the_quickest() {
     let several = [exchange(50, 900, 10, 100), exchange(50, 30, 10, 40), exchange(50, 0, 10, 3000)];
@@ -164,6 +170,7 @@ fn part_d_the_best_of_several_is_the_quickest() {
     }
 }
 
+/// The estimate for a whole run tightly covers those from before and after it, even at the limits of `i64`.
 #[test]
 fn part_d_what_holds_throughout_covers_before_and_after() {
     let offset = |offset_ns, error_ns| Offset { offset_ns, error_ns };
@@ -201,6 +208,7 @@ fn part_d_what_holds_throughout_covers_before_and_after() {
     expect("an error bound above i64::MAX saturates", i64::MAX, widest.error_ns);
 }
 
+/// One-way latency is corrected by the offset, and is not clamped to 0.
 #[test]
 fn part_d_one_way_is_by_one_clock() {
     let rule = "the receive time is converted to the sender's clock before subtracting";
@@ -225,6 +233,7 @@ fn part_d_one_way_is_by_one_clock() {
     }
 }
 
+/// Equal machine ids mean a shared clock, and an empty id matches nothing.
 #[test]
 fn part_d_one_machine_has_one_clock() {
     for (rule, ours, theirs, same) in [
@@ -240,6 +249,7 @@ fn part_d_one_machine_has_one_clock() {
     expect("the machine id is stable", machine(), machine());
 }
 
+/// A reply to a different request is ignored, and malformed messages are errors.
 #[test]
 fn part_d_a_reply_is_to_its_request() {
     let reply = Reply { t1: 10, t2: 20, t3: 30, machine: "m".into() };
@@ -266,6 +276,7 @@ fn part_d_a_reply_is_to_its_request() {
     }
 }
 
+/// Eight exchanges with a local time server give a bound that contains the true offset, 0.
 #[test]
 fn part_d_a_clock_of_this_machine_is_asked_and_is_ours() {
     let clock = expect_ok("the time server starts", "a server", Clock::bind("tcp://127.0.0.1:0"));
@@ -298,6 +309,7 @@ fn part_d_a_clock_of_this_machine_is_asked_and_is_ours() {
     );
 }
 
+/// Samples round-trip, and are decoded as big-endian.
 #[test]
 fn part_d_a_sample_is_read_as_it_was_written() {
     for (end, number, sent_ns, publisher, size) in [
@@ -316,6 +328,7 @@ fn part_d_a_sample_is_read_as_it_was_written() {
     expect("integers are big-endian", Ok(sample), Sample::read(&golden));
 }
 
+/// Truncated, corrupted and oversized messages are errors.
 #[test]
 fn part_d_what_is_no_sample_is_an_error() {
     let good = Sample { end: false, number: 1, sent_ns: 2, publisher: "pub1".into(), size: 40 }.to_bytes();

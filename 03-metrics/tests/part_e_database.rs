@@ -45,6 +45,7 @@ fn target(url: &str) -> Target {
 
 // Tests of API tokens.
 
+/// The token is sent in requests, but redacted in Debug output and in server messages.
 #[test]
 fn part_e_a_token_is_never_shown() {
     let token = expect_ok(
@@ -68,6 +69,7 @@ fn part_e_a_token_is_never_shown() {
     );
 }
 
+/// A token with spaces, control characters or non-ASCII characters is rejected without being printed.
 #[test]
 fn part_e_a_token_that_no_header_can_hold_is_refused_unseen() {
     for wrong in ["s3cr3t token", "s3cr3t\r\nX-Evil: 1", "s3cr3tü", "s3cr3t\0", "s3cr3t\x7f", " s3cr3t"] {
@@ -90,6 +92,7 @@ fn part_e_a_token_that_no_header_can_hold_is_refused_unseen() {
 
 // Addresses and requests.
 
+/// Addresses with ports, paths and IPv6 hosts are parsed; TLS, credentials and 10 malformed URLs are rejected.
 #[test]
 fn part_e_an_address_is_read_or_refused_with_what_to_do() {
     let read = |text: &str| {
@@ -147,6 +150,7 @@ fn part_e_an_address_is_read_or_refused_with_what_to_do() {
     }
 }
 
+/// The organization and the bucket are percent-encoded, and the request states its host and length.
 #[test]
 fn part_e_a_request_says_where_its_lines_belong() {
     expect(
@@ -177,6 +181,7 @@ fn part_e_a_request_says_where_its_lines_belong() {
 
 // Responses.
 
+/// A response head is parsed as soon as it is complete, with case-insensitive header names.
 #[test]
 fn part_e_a_head_is_read_once_it_is_whole() {
     let bytes = b"HTTP/1.1 429 Too Many Requests\r\nretry-AFTER: 7\r\nDate: Sun, 06 Nov 1994 08:49:37 GMT\r\nContent-Length: 3\r\nX-Influxdb-Version: v2.7.1\r\n\r\nabcHTTP";
@@ -211,6 +216,7 @@ fn part_e_a_head_is_read_once_it_is_whole() {
     );
 }
 
+/// The head determines how the body ends and whether the connection is reusable; Retry-After is read as seconds.
 #[test]
 fn part_e_a_body_ends_as_its_head_says() {
     let read = |text: &str| {
@@ -277,6 +283,7 @@ fn part_e_a_body_ends_as_its_head_says() {
     }
 }
 
+/// TLS, SSH and other responses that are not HTTP/1.x are rejected, and so is an overlong head.
 #[test]
 fn part_e_what_does_not_speak_http_is_found_out() {
     expect("a TLS alert is recognized", Err(NotHttp::Tls), head(&[0x15, 0x03, 0x01, 0, 2, 2, 70]));
@@ -316,6 +323,7 @@ fn part_e_what_does_not_speak_http_is_found_out() {
     expect("a TLS handshake is recognized", Err(NotHttp::Tls), head(&[0x16, 0x03, 0x03, 0, 2]));
 }
 
+/// Each status gives the right verdict, and a 400 rejects lines only if its body blames one.
 #[test]
 fn part_e_a_status_says_what_to_do() {
     for status in [200, 204, 299] {
@@ -400,6 +408,7 @@ fn part_e_a_status_says_what_to_do() {
 
 // Backoff.
 
+/// The backoff doubles up to its maximum, with jitter between half and all of the nominal delay.
 #[test]
 fn part_e_pauses_double_up_to_the_longest_and_are_drawn() {
     let mut backoff = Backoff::new(100, 10_000, 7);
@@ -434,6 +443,7 @@ fn part_e_pauses_double_up_to_the_longest_and_are_drawn() {
     }
 }
 
+/// Retry-After is honored, up to five minutes.
 #[test]
 fn part_e_what_the_server_asks_for_is_heeded_up_to_a_bound() {
     let mut backoff = Backoff::new(100, 10_000, 7);
@@ -483,6 +493,7 @@ fn expect_send(delivery: &Delivery, now_us: u64, end: u64) -> Batch {
     }
 }
 
+/// Without failures, each line is sent once, in order.
 #[test]
 fn part_e_lines_are_sent_in_order_and_once() {
     let mut delivery = delivery(20);
@@ -510,6 +521,7 @@ fn part_e_lines_are_sent_in_order_and_once() {
     expect("appended lines are sent next", Step::Send { from: 200, most_lines: 8 }, delivery.next(0));
 }
 
+/// Consecutive failures back off exponentially, Retry-After is honored, and a success resets the backoff.
 #[test]
 fn part_e_a_server_that_cannot_now_is_asked_again_after_a_pause() {
     let mut delivery = delivery(5);
@@ -559,6 +571,7 @@ fn part_e_a_server_that_cannot_now_is_asked_again_after_a_pause() {
     );
 }
 
+/// After a possible server crash, exactly the unsettled lines are sent again.
 #[test]
 fn part_e_what_a_dead_server_had_just_acknowledged_is_sent_again() {
     let mut delivery = delivery(24);
@@ -596,6 +609,7 @@ fn part_e_what_a_dead_server_had_just_acknowledged_is_sent_again() {
     expect("a closed connection does not rewind `sent` past settled lines", again.to, delivery.sent());
 }
 
+/// Delivery finishes even if the server closes the connection after every response.
 #[test]
 fn part_e_a_server_that_ends_every_connection_is_got_past() {
     let mut delivery = delivery(40);
@@ -633,6 +647,7 @@ fn check_that_a_rewind_keeps_earlier_acknowledgments() {
     expect(rule, 80, delivery.settle(3 * SECOND));
 }
 
+/// A busy server does not cause acknowledged lines to be sent again.
 #[test]
 fn part_e_a_server_that_is_only_busy_has_lost_nothing() {
     let mut delivery = delivery(16);
@@ -643,6 +658,7 @@ fn part_e_a_server_that_is_only_busy_has_lost_nothing() {
     expect("the verdict Later does not rewind `sent`", 80, delivery.sent());
 }
 
+/// Acknowledged lines settle after exactly the settle period.
 #[test]
 fn part_e_what_is_settled_need_not_be_kept() {
     let mut delivery = delivery(16);
@@ -671,6 +687,7 @@ fn part_e_what_is_settled_need_not_be_kept() {
     );
 }
 
+/// Bisection isolates one bad line among 20, and the others are delivered once.
 #[test]
 fn part_e_one_bad_line_is_put_aside_and_the_others_are_delivered() {
     // The bad line occupies the offsets 50 to 60.
@@ -713,6 +730,7 @@ fn check_that_single_lines_are_put_aside() {
     expect("the sender is idle when all lines are sent, even during a backoff", Step::Idle, delivery.next(0));
 }
 
+/// After two responses with status 413, batches stay small enough for the server.
 #[test]
 fn part_e_a_batch_that_is_too_large_is_halved_for_good() {
     let mut delivery = delivery(100);
@@ -750,6 +768,7 @@ fn check_the_halving_of_a_short_batch(verdict: Verdict, growth: usize) {
     expect(rule, Step::Send { from: halved.to, most_lines }, delivery.next(0));
 }
 
+/// A refused request is retried after the maximum backoff, and loses no line.
 #[test]
 fn part_e_who_is_refused_waits_long_and_loses_nothing() {
     let mut delivery = delivery(5);
@@ -787,6 +806,7 @@ fn part_e_who_is_refused_waits_long_and_loses_nothing() {
 
 // Tests of the spool, the on-disk queue of lines for the database.
 
+/// A batch consists of complete lines, up to the limit.
 #[test]
 fn part_e_a_batch_is_whole_lines() {
     for (bytes, most, length) in [
@@ -811,6 +831,7 @@ fn spooled(spool: &mut Spool, most_lines: usize) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
+/// A reopened spool continues at its checkpoint, and neither repeats nor skips a line.
 #[test]
 fn part_e_a_spool_outlives_its_program() {
     let dir = temp_dir();
@@ -858,6 +879,7 @@ fn part_e_a_spool_outlives_its_program() {
     );
 }
 
+/// The spool enforces its size limit, rejects invalid checkpoints, and removes a torn last line.
 #[test]
 fn part_e_a_spool_has_a_bound_and_a_sound_mark() {
     let dir = temp_dir();
@@ -983,6 +1005,7 @@ fn written(written: u64) -> Delivered {
     Delivered { written, ..Delivered::default() }
 }
 
+/// 1,000 points reach a local server, with and without gzip, and the spool ends up empty.
 #[test]
 fn part_e_everything_arrives() {
     for gzip in [false, true] {
@@ -1025,6 +1048,7 @@ fn part_e_everything_arrives() {
     }
 }
 
+/// All 200 points arrive despite responses with status 429, 503, 500 and 502.
 #[test]
 fn part_e_a_busy_server_gets_everything_in_the_end() {
     let script = [
@@ -1044,6 +1068,7 @@ fn part_e_a_busy_server_gets_everything_in_the_end() {
     expect("the server receives every point", all(0..200), taken(&server));
 }
 
+/// After a Retry-After of one hour, no further request is sent, and the points stay in the spool.
 #[test]
 fn part_e_a_server_that_asks_to_wait_is_not_asked_before() {
     let dir = temp_dir();
@@ -1069,6 +1094,7 @@ fn part_e_a_server_that_asks_to_wait_is_not_asked_before() {
     expect("no request is sent during Retry-After", 0, server.all_requests().len());
 }
 
+/// All 200 points arrive although four connections break.
 #[test]
 fn part_e_a_connection_that_breaks_loses_nothing() {
     let script =
@@ -1091,6 +1117,7 @@ fn part_e_a_connection_that_breaks_loses_nothing() {
     expect("the server receives every point", all(0..200), taken(&server));
 }
 
+/// Points that were recorded before the server started are delivered.
 #[test]
 fn part_e_a_server_that_comes_later_gets_what_was_written_before() {
     let dir = temp_dir();
@@ -1114,6 +1141,7 @@ fn part_e_a_server_that_comes_later_gets_what_was_written_before() {
     expect("the server receives every point", all(0..150), taken(&server));
 }
 
+/// The next run sends the 100 points that the previous one left, and counts only its own 30.
 #[test]
 fn part_e_a_program_that_ends_leaves_its_points_to_the_next() {
     let dir = temp_dir();
@@ -1146,6 +1174,7 @@ fn part_e_a_program_that_ends_leaves_its_points_to_the_next() {
     expect("the server receives every point", all(0..130), taken(&server));
 }
 
+/// A 401 ends the shutdown wait, and the reported reason does not contain the token.
 #[test]
 fn part_e_a_refusal_ends_the_wait_and_does_not_show_the_token() {
     let dir = temp_dir();
@@ -1168,6 +1197,7 @@ fn part_e_a_refusal_ends_the_wait_and_does_not_show_the_token() {
     expect_that("the reason is reported without the token", "401, and no token", says, reason);
 }
 
+/// Over HTTP, one bad line goes to the dead-letter file with its reason, and the other 11 arrive.
 #[test]
 fn part_e_a_line_that_no_server_takes_is_put_aside() {
     let dir = temp_dir();
@@ -1210,6 +1240,7 @@ fn part_e_a_line_that_no_server_takes_is_put_aside() {
     );
 }
 
+/// With a spool of 1,000 bytes, each of 100 points is either spooled or counted as dropped.
 #[test]
 fn part_e_a_full_spool_drops_and_counts() {
     let dir = temp_dir();
@@ -1234,6 +1265,7 @@ fn part_e_a_full_spool_drops_and_counts() {
     );
 }
 
+/// Requests to a server that never responds time out and are retried, and no point is lost.
 #[test]
 fn part_e_a_silent_server_is_given_up_in_time() {
     let dir = temp_dir();
@@ -1306,6 +1338,7 @@ fn describe_findings(found: &[(String, bool)]) -> Vec<String> {
     found.iter().map(|(says, wrong)| format!("{} {says}", if *wrong { "failed" } else { "passed" })).collect()
 }
 
+/// The check distinguishes problems with the token, bucket, organization and server, and never prints the token.
 #[test]
 fn part_e_a_check_tells_token_bucket_and_lines_apart() {
     let ping = || Reply::Respond(204, "X-Influxdb-Version: v2.7.1\r\n", "");
@@ -1368,6 +1401,7 @@ fn check_that_the_first_matching_case_applies() {
     }
 }
 
+/// The check distinguishes an unknown host, a closed port, a timeout, a disconnect, SSH and TLS.
 #[test]
 fn part_e_a_check_tells_what_is_wrong_with_an_address() {
     for text in ["it does not speak HTTP", "`SSH-2.0-OpenSSH_9.2"] {
@@ -1409,6 +1443,7 @@ fn part_e_a_check_tells_what_is_wrong_with_an_address() {
     );
 }
 
+/// The Date header bounds the server's clock offset, and a wrong clock is detected.
 #[test]
 fn part_e_a_clock_that_is_wrong_is_found_to_the_second() {
     expect("an HTTP date is parsed", Some(784_111_777), http_date("Sun, 06 Nov 1994 08:49:37 GMT"));
@@ -1473,6 +1508,7 @@ fn part_e_a_clock_that_is_wrong_is_found_to_the_second() {
 
 // Flux queries.
 
+/// Names in a Flux query cannot escape from their string literals.
 #[test]
 fn part_e_a_name_in_a_query_is_no_more_than_a_name() {
     for (name, quoted) in [

@@ -18,6 +18,7 @@ use simnet::rule::{expect, expect_ok, expect_that};
 /// it unchanged.
 const WHAT: &str = "the value";
 
+/// Generated code reads the two golden buffers that flatc wrote.
 #[test]
 fn part_a_the_crate_reads_the_golden_buffers() {
     for (bytes, sample) in [(DATA, golden::data()), (END, golden::end())] {
@@ -27,6 +28,7 @@ fn part_a_the_crate_reads_the_golden_buffers() {
     }
 }
 
+/// `slice` returns a range that is in bounds, and otherwise an error that describes it, even if the end overflows.
 #[test]
 fn part_a_so_many_bytes_if_they_are_there() {
     let buffer = Buffer(&[1, 2, 3, 4]);
@@ -52,6 +54,7 @@ fn part_a_so_many_bytes_if_they_are_there() {
     }
 }
 
+/// Scalars are little-endian; an unaligned or out-of-bounds scalar is an error.
 #[test]
 fn part_a_a_number_lies_at_a_multiple_of_its_size() {
     let bytes: Vec<u8> = (1..=16).collect();
@@ -70,6 +73,7 @@ fn part_a_a_number_lies_at_a_multiple_of_its_size() {
     expect("an i32 can be negative", Ok(-2), Buffer(&[0xfe, 0xff, 0xff, 0xff]).i32(0, WHAT));
 }
 
+/// An offset is unsigned, and relative to its own position.
 #[test]
 fn part_a_an_offset_is_counted_from_where_it_stands() {
     let buffer = Buffer(&[9, 0, 0, 0, 12, 0, 0, 0, 0xff, 0xff, 0xff, 0xff]);
@@ -86,6 +90,7 @@ fn string(length: u32, rest: &[u8]) -> Vec<u8> {
     [&length.to_le_bytes(), rest].concat()
 }
 
+/// A string must be UTF-8 and null-terminated, and an error gives the position of the offending byte.
 #[test]
 fn part_a_a_string_is_a_length_its_text_and_a_zero() {
     let text = |bytes: &[u8]| Buffer(bytes).text(0, WHAT).map(str::to_string);
@@ -130,6 +135,7 @@ fn part_a_a_string_is_a_length_its_text_and_a_zero() {
     expect_that("a string at position usize::MAX - 3 is rejected", "an error", got.is_err(), got);
 }
 
+/// A vector's elements are read in place, and four counts that exceed the buffer are rejected.
 #[test]
 fn part_a_a_vector_is_a_length_and_its_numbers() {
     let bytes = [3_u32, 10, 20, 0xffff_fffe].map(u32::to_le_bytes).concat();
@@ -155,6 +161,7 @@ fn part_a_a_vector_is_a_length_and_its_numbers() {
     expect_that("a vector at position usize::MAX - 3 is rejected", "an error", got.is_err(), got);
 }
 
+/// Vtables before and after their table are found, and nine malformed vtables are rejected.
 #[test]
 fn part_a_a_table_says_where_its_vtable_is() {
     let layout = |at: usize, vtable: usize, size: usize| {
@@ -189,6 +196,7 @@ fn part_a_a_table_says_where_its_vtable_is() {
     expect_that("an empty buffer is rejected", "an error", got.is_err(), got);
 }
 
+/// A field's position comes from its vtable entry; an entry that is 0 or missing means that it is absent.
 #[test]
 fn part_a_a_field_is_where_the_vtable_says_or_absent() {
     let table = Table::root(Buffer(DATA)).unwrap();
@@ -209,6 +217,7 @@ fn part_a_a_field_is_where_the_vtable_says_or_absent() {
     expect("a field after an absent field is still found", Ok(Some(16)), table.field(1));
 }
 
+/// The hand-written reader reads both golden buffers without copying.
 #[test]
 fn part_a_the_golden_buffers_are_read() {
     for (bytes, sample) in [(DATA, golden::data()), (END, golden::end())] {
@@ -226,6 +235,7 @@ fn part_a_the_golden_buffers_are_read() {
     }
 }
 
+/// Absent scalars are 0, absent strings and vectors are `None`, and empty ones are present.
 #[test]
 fn part_a_an_absent_field_is_its_default() {
     let mut builder = FlatBufferBuilder::new();
@@ -307,6 +317,7 @@ fn agrees(bytes: &[u8]) -> bool {
     ours.is_ok()
 }
 
+/// The reader and the crate's verifier agree on all 138 prefixes of the golden buffers.
 #[test]
 fn part_a_every_buffer_that_is_cut_short_is_judged_as_the_verifier_does() {
     for bytes in [DATA, END] {
@@ -318,6 +329,7 @@ fn part_a_every_buffer_that_is_cut_short_is_judged_as_the_verifier_does() {
     }
 }
 
+/// The reader and the crate's verifier agree on the verdict and the values for 20,000 mutated buffers.
 #[test]
 fn part_a_damaged_buffers_are_judged_as_the_verifier_does() {
     let mut mutations = Mutations::new(41);

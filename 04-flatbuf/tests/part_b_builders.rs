@@ -44,6 +44,7 @@ fn reference_bytes(sample: &Sample) -> Vec<u8> {
     builder.finished_data().to_vec()
 }
 
+/// The crate's builder writes the same bytes as flatc.
 #[test]
 fn part_b_the_crate_lays_a_buffer_out_as_flatc_does() {
     for (bytes, sample) in [(DATA, golden::data()), (END, golden::end())] {
@@ -51,6 +52,7 @@ fn part_b_the_crate_lays_a_buffer_out_as_flatc_does() {
     }
 }
 
+/// Padding is minimal in eight cases, and the finished buffer has the largest alignment used.
 #[test]
 fn part_b_padding_is_as_little_as_aligns_what_comes() {
     for (existing, length, to, zeros) in [
@@ -80,6 +82,7 @@ fn part_b_padding_is_as_little_as_aligns_what_comes() {
     expect_that(rule, "a length that is a multiple of 8", whole.len() % 8 == 0, whole.len());
 }
 
+/// A written offset is aligned, and points to its target.
 #[test]
 fn part_b_an_offset_leads_to_its_place() {
     let mut buffer = Backward::default();
@@ -101,6 +104,7 @@ fn part_b_an_offset_leads_to_its_place() {
     );
 }
 
+/// Strings and vectors start with an aligned length; strings are null-terminated, and elements are in order.
 #[test]
 fn part_b_strings_and_vectors_have_their_length_before_them() {
     for text in ["", "END", "DATA", "topic", "é"] {
@@ -139,6 +143,7 @@ fn part_b_strings_and_vectors_have_their_length_before_them() {
     expect_bytes(rule, &expected, &bytes[bytes.len() - place..][..expected.len()]);
 }
 
+/// A vtable has its own size, the table's size, and an entry per field that is 0 for an absent field.
 #[test]
 fn part_b_a_vtable_says_how_far_into_the_table_each_field_is() {
     let mut buffer = Backward::default();
@@ -163,6 +168,7 @@ fn part_b_a_vtable_says_how_far_into_the_table_each_field_is() {
     );
 }
 
+/// The hand-written writer reproduces both golden buffers byte for byte.
 #[test]
 fn part_b_what_is_written_by_hand_is_what_flatc_writes() {
     for (bytes, sample) in [(DATA, golden::data()), (END, golden::end())] {
@@ -174,6 +180,7 @@ fn part_b_what_is_written_by_hand_is_what_flatc_writes() {
     }
 }
 
+/// The hand-written writer and the crate's builder produce the same bytes for 1,120 samples.
 #[test]
 fn part_b_by_hand_and_by_the_crate_all_bytes_are_the_same() {
     for sample in samples() {
@@ -182,6 +189,7 @@ fn part_b_by_hand_and_by_the_crate_all_bytes_are_the_same() {
     }
 }
 
+/// One reused builder writes 1,120 samples that read back unchanged.
 #[test]
 fn part_b_a_sample_is_written_with_the_builder() {
     let mut writer = Writer::default();
@@ -208,6 +216,7 @@ fn part_b_a_sample_is_written_with_the_builder() {
     }
 }
 
+/// Later buffers reuse the builder's memory, and contain nothing of earlier ones.
 #[test]
 fn part_b_the_builder_keeps_its_memory() {
     let mut writer = Writer::default();
@@ -230,6 +239,7 @@ fn part_b_the_builder_keeps_its_memory() {
     expect_bytes("a short buffer contains nothing of a longer previous one", END, &small);
 }
 
+/// An absent name or vector is converted to an empty one.
 #[test]
 fn part_b_what_is_absent_becomes_empty() {
     let mut builder = FlatBufferBuilder::new();
@@ -250,6 +260,7 @@ fn flat(bytes: &[u8]) -> Flat<'_> {
     expect_ok("the written buffer passes the verifier", "a message", root_as_message(bytes))
 }
 
+/// A message with a struct, an enum, a union and nested tables has the same fields as flatc's.
 #[test]
 fn part_b_a_station_says_one_of_everything() {
     let bytes = station::write(&golden::readings());
@@ -284,6 +295,7 @@ fn part_b_a_station_says_one_of_everything() {
     );
 }
 
+/// Each union member is written with its tag and contents, and a missing body with the tag NONE.
 #[test]
 fn part_b_each_member_of_the_union_is_written_as_itself() {
     let alarm = station::write(&golden::alarm());
@@ -317,6 +329,7 @@ fn part_b_each_member_of_the_union_is_written_as_itself() {
     expect("the reason of a `Goodbye` is written", Some("dusk".to_string()), read);
 }
 
+/// An optional scalar of 0 is written, and absent fields and defaults are omitted.
 #[test]
 fn part_b_zero_and_absent_are_two_things() {
     let with = |battery_percent| Message { battery_percent, ..golden::goodbye() };

@@ -74,6 +74,7 @@ async fn receive(
     received
 }
 
+/// A huge frame causes no large allocation, and a peer that announces 2^62 bytes is disconnected.
 #[test]
 fn part_c_nine_bytes_of_a_stranger_take_no_memory() {
     run_test(async {
@@ -131,6 +132,7 @@ fn allocations(action: impl FnOnce()) -> u64 {
     COUNT.with(Cell::get) - before
 }
 
+/// Verifying and reading 1000 buffers allocates nothing.
 #[test]
 fn part_c_a_look_at_a_frame_allocates_nothing() {
     expect(
@@ -158,6 +160,7 @@ fn part_c_a_look_at_a_frame_allocates_nothing() {
     );
 }
 
+/// After the first buffer, writing 1000 more allocates nothing.
 #[test]
 fn part_c_a_buffer_like_the_last_one_allocates_nothing() {
     let mut writer = Writer::default();

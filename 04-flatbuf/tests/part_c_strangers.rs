@@ -125,6 +125,7 @@ fn invalid(got: Result<impl Sized, Refusal>) -> Option<InvalidFlatbuffer> {
     }
 }
 
+/// The limits on tables and apparent size scale with the buffer's length, without overflow.
 #[test]
 fn part_c_limits_follow_from_the_length() {
     let limits = Limits { longest: 1 << 20, depth: 5, looks: 16 };
@@ -147,6 +148,7 @@ fn part_c_limits_follow_from_the_length() {
     );
 }
 
+/// A 2 KiB buffer that describes 40^5 tables is rejected early, and 1000 legitimate readings are accepted.
 #[test]
 fn part_c_a_small_buffer_does_not_make_much_work() {
     let bytes = bomb(6, 40);
@@ -187,6 +189,7 @@ fn part_c_a_small_buffer_does_not_make_much_work() {
     expect("a valid buffer with 1000 readings is accepted", Ok(legitimate), got);
 }
 
+/// Nested tables are accepted up to the depth limit, and rejected beyond it.
 #[test]
 fn part_c_tables_in_tables_have_a_depth() {
     let shallow = Limits { depth: 5, ..limits() };
@@ -203,6 +206,7 @@ fn part_c_tables_in_tables_have_a_depth() {
     }
 }
 
+/// A buffer above the size limit is rejected before its contents are read.
 #[test]
 fn part_c_what_is_too_long_is_refused_before_anything_is_looked_at() {
     let short = Limits { longest: 79, ..limits() };
@@ -227,6 +231,7 @@ fn part_c_what_is_too_long_is_refused_before_anything_is_looked_at() {
     );
 }
 
+/// Prefixes of five golden buffers are rejected exactly when the verifier rejects them, with its error.
 #[test]
 fn part_c_no_view_of_a_buffer_that_is_cut_short() {
     for bytes in [DATA, END] {
@@ -259,6 +264,8 @@ fn part_c_no_view_of_a_buffer_that_is_cut_short() {
     }
 }
 
+/// No reader panics on 20,000 mutated buffers.
+///
 /// Tries 20,000 mutated buffers, or the number in `SIMNET_MUTATIONS`.
 #[test]
 fn part_c_no_damaged_buffer_makes_a_reader_panic() {
@@ -296,6 +303,7 @@ fn part_c_no_damaged_buffer_makes_a_reader_panic() {
     );
 }
 
+/// A buffer is read correctly at 16 consecutive memory addresses, including unaligned ones.
 #[test]
 fn part_c_a_buffer_is_read_at_any_address() {
     let mut unaligned = 0;
@@ -314,6 +322,7 @@ fn part_c_a_buffer_is_read_at_any_address() {
     expect_that("the test covers unaligned addresses", "more than 0", unaligned > 0, unaligned);
 }
 
+/// Short and long frame headers are parsed only when they are complete.
 #[test]
 fn part_c_the_head_of_a_frame_is_read_when_it_is_whole() {
     let long = |length: u64| [&[2][..], &length.to_be_bytes()].concat();
@@ -355,6 +364,7 @@ fn frame_lengths(mut bytes: &[u8]) -> Vec<u64> {
     lengths
 }
 
+/// The gate cuts oversized messages and stops at invalid headers, however the bytes are split.
 #[test]
 fn part_c_no_frame_that_is_too_long_passes_however_it_is_cut() {
     let before =
@@ -425,6 +435,7 @@ fn part_c_no_frame_that_is_too_long_passes_however_it_is_cut() {
     expect_that("a peer that does not speak ZMTP stops the gate", "Some(NotZmtp { .. })", is_not_zmtp, stop);
 }
 
+/// A wrong file identifier is rejected, and so is a buffer that is too short to have one.
 #[test]
 fn part_c_a_buffer_of_another_schema_is_refused() {
     for bytes in [READINGS, ALARM, GOODBYE] {
@@ -456,6 +467,7 @@ fn part_c_a_buffer_of_another_schema_is_refused() {
     expect("the identifier in the error is escaped", Err(escaped), identified(b"STN1S\n\xff1"));
 }
 
+/// Timestamps, positions, battery levels and readings are validated, in 17 invalid and boundary cases.
 #[test]
 fn part_c_what_cannot_be_is_refused_though_the_bytes_are_right() {
     for (bytes, value) in
@@ -520,6 +532,7 @@ fn part_c_what_cannot_be_is_refused_though_the_bytes_are_right() {
     expect("the reason of a `Goodbye` is read", Ok(goodbye), read(&bytes, &limits()));
 }
 
+/// Union tags and enum values from a newer schema are read as unknown.
 #[test]
 fn part_c_what_is_not_known_yet_is_read_as_unknown() {
     let body = |bytes: &[u8]| read(bytes, &limits()).map(|message| message.body);
@@ -553,6 +566,7 @@ fn part_c_what_is_not_known_yet_is_read_as_unknown() {
     }
 }
 
+/// Timestamps convert to within 500 ns, and seven invalid ones give `None`.
 #[test]
 fn part_c_a_stamp_may_be_no_time() {
     for time in [0, 1, 999_999_999, 1_000_000_000, 1_700_000_000_250_000_000, 4_000_000_000_123_456_789] {

@@ -10,6 +10,7 @@ use simnet::rule::{expect, expect_that};
 use std::time::Duration;
 use zmq::endpoint::EndpointError;
 
+/// A subscriber process receives every sample of a publisher process, and reports the latencies.
 #[test]
 fn part_d_two_programs_and_every_sample() {
     let args =
@@ -56,6 +57,7 @@ fn part_d_two_programs_and_every_sample() {
     expect_line("the publisher prints its summary", "published 200 samples and END", &output);
 }
 
+/// Each of seven usage errors prints one line and exits with status 2.
 #[test]
 fn part_d_what_is_wrong_gets_one_line_and_status_2() {
     let closed_port = ClosedPort::reserve();
@@ -86,6 +88,7 @@ fn part_d_what_is_wrong_gets_one_line_and_status_2() {
     }
 }
 
+/// In `run --on local`, two subscribers receive every sample.
 #[test]
 fn part_d_the_local_world_hears_every_sample() {
     // The limit allows for a busy machine, and is below the lab's `longest_wait`.

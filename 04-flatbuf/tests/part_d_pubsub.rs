@@ -57,6 +57,7 @@ fn progress(received: u64, missed: u64, ended: bool) -> Text {
     text(format!("received {received}, missed {missed}, ended {ended}"))
 }
 
+/// Gaps in the sequence numbers and the END marker are reported and counted.
 #[test]
 fn part_d_what_is_missing_is_counted_and_the_end_is_told() {
     let mut stream = Stream::default();
@@ -87,6 +88,7 @@ fn part_d_what_is_missing_is_counted_and_the_end_is_told() {
     expect(rule, counters(5, 0, 0, 0), counters(stream.received, stream.missed, stream.again, stream.odd));
 }
 
+/// END as the first message, and the largest sequence numbers, are counted without overflow.
 #[test]
 fn part_d_a_stream_of_nothing_has_an_end() {
     for (seq_no, missed) in [(1, 0), (0, 0), (1001, 1000), (u32::MAX, u64::from(u32::MAX) - 1)] {
@@ -127,6 +129,7 @@ fn counted(numbers: impl IntoIterator<Item = u32>) -> Text {
     counters(stream.received, stream.missed, stream.again, stream.odd)
 }
 
+/// Counting continues after the publisher restarts, and a corrupted sequence number loses only its own sample.
 #[test]
 fn part_d_a_restart_or_a_wrong_number_costs_no_more_than_itself() {
     let rule = "samples are counted again after the publisher restarts (samples 0..70, then 0..100)";
@@ -144,6 +147,7 @@ fn part_d_a_restart_or_a_wrong_number_costs_no_more_than_itself() {
     }
 }
 
+/// A message of one frame is returned without a copy, and a message of two is rejected.
 #[test]
 fn part_d_a_message_is_one_frame_as_it_lies() {
     let buffer = Bytes::from(golden::DATA.to_vec());
@@ -208,6 +212,7 @@ async fn publish_all(rule: &str, publisher: &mut Publisher, plan: &Plan, now: im
     }
 }
 
+/// 1000 samples arrive in order, followed by END with the number 1001 and no data.
 #[test]
 fn part_d_a_thousand_samples_and_the_end() {
     run_test(async {
@@ -246,6 +251,7 @@ fn part_d_a_thousand_samples_and_the_end() {
     });
 }
 
+/// The names and data of 41 samples point into the received frames.
 #[test]
 fn part_d_what_a_view_shows_lies_in_the_frame() {
     run_test(async {
@@ -298,6 +304,7 @@ fn part_d_what_a_view_shows_lies_in_the_frame() {
     });
 }
 
+/// With two scripted clocks, every timestamp and every latency is correct.
 #[test]
 fn part_d_a_sample_is_stamped_as_it_leaves() {
     run_test(async {
@@ -346,6 +353,7 @@ fn part_d_a_sample_is_stamped_as_it_leaves() {
     });
 }
 
+/// Invalid messages are reported, counted and skipped.
 #[test]
 fn part_d_a_frame_that_is_no_sample_is_told_and_passed_over() {
     run_test(async {
@@ -431,6 +439,7 @@ fn only_consecutive_rejections_end_the_stream() {
     });
 }
 
+/// The subscriber gives up after 1000 consecutive invalid messages.
 #[test]
 fn part_d_nonsense_is_given_up() {
     run_test(async {
@@ -458,6 +467,7 @@ fn part_d_nonsense_is_given_up() {
     });
 }
 
+/// A subscriber that joins after 25 samples reports 25 missed samples.
 #[test]
 fn part_d_who_comes_late_knows_what_it_has_missed() {
     run_test(async {
@@ -483,6 +493,7 @@ fn part_d_who_comes_late_knows_what_it_has_missed() {
     });
 }
 
+/// Missing subscribers, a silent publisher and a closed port each time out with their own error.
 #[test]
 fn part_d_nobody_waits_for_ever() {
     run_test(async {
@@ -522,6 +533,7 @@ fn part_d_nobody_waits_for_ever() {
     });
 }
 
+/// Five subscribers that disconnect affect neither the publisher nor the remaining subscriber.
 #[test]
 fn part_d_a_subscriber_that_vanishes_stops_nobody() {
     run_test(async {
@@ -548,6 +560,8 @@ fn part_d_a_subscriber_that_vanishes_stops_nobody() {
     });
 }
 
+/// A plain SUB socket receives only the buffers, and the subscriber works with a plain PUB socket.
+///
 /// Other ZeroMQ programs send and expect one frame that contains only the buffer.
 #[test]
 fn part_d_plain_sockets_of_zeromq_understand_both() {

@@ -49,6 +49,7 @@ fn change(at: &str, kind: Kind) -> Change {
     Change { at: format!("Evolution.{at}"), kind }
 }
 
+/// A binary schema is parsed, with its fields, defaults, structs and unions.
 #[test]
 fn part_e_a_schema_is_a_buffer_too() {
     let first = schema(version!("first").0);
@@ -87,6 +88,7 @@ fn sample() -> first::Sample {
     }
 }
 
+/// The old reader reads buffers of its own version, with each union member and with none.
 #[test]
 fn part_e_the_old_reader_reads_its_own() {
     let read = |bytes: &[u8]| first::read(bytes, &limits());
@@ -112,6 +114,7 @@ fn part_e_the_old_reader_reads_its_own() {
     expect("the union member `Rain` is read as `Detail::Rain`", Ok(Detail::Rain(2.5)), rain);
 }
 
+/// Forward compatibility: the old reader reads a new buffer, and reports the unknown union member.
 #[test]
 fn part_e_the_old_reader_reads_what_a_new_writer_has_written() {
     let expected = first::Sample {
@@ -132,6 +135,7 @@ fn part_e_the_old_reader_reads_what_a_new_writer_has_written() {
     );
 }
 
+/// Backward compatibility: the new reader uses defaults for fields that an old writer omits, also in a union member.
 #[test]
 fn part_e_the_new_reader_reads_what_an_old_writer_has_written() {
     let got = second::read(version!("first").1, &limits());
@@ -156,6 +160,7 @@ fn part_e_the_new_reader_reads_what_an_old_writer_has_written() {
     expect("a field that was added to a union member (`Rain.hours`) has its default", Ok(expected), got);
 }
 
+/// An optional scalar of 0 is used, and an absent one falls back to the older field.
 #[test]
 fn part_e_the_new_reader_tells_absent_from_zero() {
     let got = second::read(version!("second").1, &limits());
@@ -186,6 +191,7 @@ fn part_e_the_new_reader_tells_absent_from_zero() {
     expect("`value` = 5 is used if `precise` is absent", Ok(5.0), precise(None));
 }
 
+/// Appended fields and members and a deprecation are compatible; undoing them is not.
 #[test]
 fn part_e_the_second_version_may_follow_the_first() {
     let found = from_first(version!("second").0);
@@ -206,6 +212,7 @@ fn part_e_the_second_version_may_follow_the_first() {
     );
 }
 
+/// Inserted, swapped and removed fields are reported.
 #[test]
 fn part_e_a_field_that_moves_is_found() {
     let moved = |field: &str, old, new| change(&format!("Sample.{field}"), Kind::Moved { old, new });
@@ -232,6 +239,7 @@ fn part_e_a_field_that_moves_is_found() {
     );
 }
 
+/// Fields removed from the end of a table, and a removed table, are reported.
 #[test]
 fn part_e_a_field_that_is_gone_is_found() {
     let back = changes(&schema(version!("second").0), &schema(version!("first").0));
@@ -252,6 +260,7 @@ fn part_e_a_field_that_is_gone_is_found() {
     expect("a removed table is reported as `Gone`", vec!["Evolution.Snow"], gone);
 }
 
+/// A changed type, a changed default and a scalar that became optional are reported.
 #[test]
 fn part_e_a_field_that_means_something_else_is_found() {
     let value = |kind| vec![change("Sample.value", kind)];
@@ -284,6 +293,7 @@ fn part_e_a_field_that_means_something_else_is_found() {
     expect("a renamed field is still checked for its default", expected.concat(), found);
 }
 
+/// A field that gains or loses `required`, and a new required field, are reported.
 #[test]
 fn part_e_what_is_required_is_found() {
     let found = from_first(version!("required").0);
@@ -328,6 +338,7 @@ fn part_e_what_is_required_is_found() {
     expect("a renamed field is still checked for `required`", expected, found);
 }
 
+/// Inserted enum values and union members, and a removed enum value, are reported.
 #[test]
 fn part_e_numbers_that_mean_something_else_are_found() {
     let renumbered =
@@ -361,6 +372,7 @@ fn part_e_numbers_that_mean_something_else_are_found() {
     expect(rule, vec![renumbered("Detail.Wind", 1, "Wind")], changes(&first, &retargeted));
 }
 
+/// A struct with an added, swapped or retyped field is reported.
 #[test]
 fn part_e_a_struct_is_for_ever() {
     let found = from_first(version!("struct-grown").0);
@@ -401,6 +413,7 @@ fn part_e_a_struct_is_for_ever() {
     expect("renaming a struct's field does not change its layout", Vec::new(), found);
 }
 
+/// Renamed fields and types are reported, but are not breaking.
 #[test]
 fn part_e_another_name_is_the_same_bytes() {
     let found = from_first(version!("renamed").0);

@@ -1,4 +1,6 @@
 //! The directory of a lab's pages and figures. A lab has them in `handout/`, or else beside its README.
+//!
+//! The book's URLs omit `handout/`, so they are the same for both layouts.
 
 use course_run::lab::{Folder, Lab};
 use std::path::Path;

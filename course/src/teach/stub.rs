@@ -1,4 +1,6 @@
 //! A stub for the instructor commands. In a starter, this file replaces the `teach` module.
+//!
+//! **Invariant:** the other modules import from `teach` only what this stub provides.
 
 use crate::learn::mistakes::Mistake;
 use crate::learn::tasks::Task;

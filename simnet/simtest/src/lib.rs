@@ -1,6 +1,9 @@
 //! Deterministic simulation testing for [Maelstrom](https://github.com/jepsen-io/maelstrom) nodes in any
 //! language. `docs/simtest.md` is the manual of the program; this library lets tests do the same.
 //!
+//! **Invariants:** except in real-time mode, only one node runs at a time, and simulated time stands still until it
+//! is idle. Whatever a node does, the result is a report in bounded time and memory, and no child outlives the test.
+//!
 //! A seed generates a [`Case`]: the requests of a [`Workload`], and faults. The case runs in [`simnet`],
 //! where the clients and services are ordinary processes, and the nodes under test are either child programs
 //! ([`test_program`]) or implementations of [`Server`] ([`test_in_process`]). The workload's checker then

@@ -1,5 +1,7 @@
 //! Loads the Rust primer from `primer/primer.toml`.
 //!
+//! **Invariant:** no lab depends on the primer, and the starters that grading builds do not contain it.
+//!
 //! The **primer** teaches the Rust that the labs need, in **chapters**. It is not a lab, so [`all`](super::all) and
 //! [`find`](super::find) never return it, and grading never sees it. The commands that do lead there get it as a
 //! [`Lab`] whose parts are the chapters, and whose tests have no points.

@@ -1,5 +1,7 @@
 //! Campaigns: running one test over many seeds.
 //!
+//! **Invariant:** shrinking has a budget of events, and a wall-clock limit only as a backstop.
+//!
 //! A [`Campaign`] spreads its seeds over all cores, and reports the lowest failing seed regardless of the
 //! number of threads. It runs that seed again to confirm that it repeats, shrinks the run, and prints the
 //! violated invariant, the command that replays the seed, and a space-time diagram.

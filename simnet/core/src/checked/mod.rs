@@ -1,5 +1,7 @@
 //! Bounded model checking: explores every schedule of a small cluster. Traces call this world `checked`.
 //!
+//! **Invariant:** a counterexample is an ordinary trace.
+//!
 //! A [`Question`] is a cluster, its invariants, and the bounds that keep its state space finite.
 //! [`Question::check`] explores every interleaving of message deliveries and timers, every pattern of delayed
 //! and lost messages, and a crash between any two effects. It returns the shortest **counterexample**, a

@@ -1,4 +1,6 @@
 //! Traces of runs, and their space-time diagrams for the terminal and the browser.
+//!
+//! **Invariant:** recording does not change a run.
 
 pub mod diagram;
 pub mod page;

@@ -1,5 +1,7 @@
 //! The **interception layer**, which the feature `intercept` enables. It makes the C library's random bytes follow
 //! the seed. `program/system_calls.rs` adds the clocks and the network of a node.
+//!
+//! **Invariant:** all of the layer's `unsafe` code is in the crate `simnet/intercept`.
 
 pub(crate) mod json;
 #[cfg(feature = "stand-in")]

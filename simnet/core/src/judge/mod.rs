@@ -1,4 +1,6 @@
 //! Checking a run: invariant monitors, client histories, counters, the report, and single-node tests.
+//!
+//! **Invariant:** a checker that gives up reports "unknown", never "passed".
 
 pub mod calls;
 pub mod history;

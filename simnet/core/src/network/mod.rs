@@ -1,4 +1,6 @@
 //! Network models and fault injection: everything that can happen to a message between two nodes.
+//!
+//! **Invariant:** every fault counts how often it took effect.
 
 pub mod buffer;
 pub mod delay;

@@ -1,4 +1,7 @@
 //! The interface between the simulator and the operating system that async programs run on.
+//!
+//! A cluster's kernel outlives each process. It closes the sockets of a killed program, schedules wakeups from the
+//! test, and enables the faults that only programs can observe.
 
 use crate::node::NodeId;
 use crate::node::cluster::Roster;

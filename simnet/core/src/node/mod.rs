@@ -1,4 +1,6 @@
 //! The interface that a protocol is written against: the process, its context, storage and randomness.
+//!
+//! **Invariant:** a handler acts only through its `Context`.
 
 pub mod admission;
 mod background_checkpoint;

@@ -1,6 +1,8 @@
 //! Deterministic simulation testing for ordinary async Rust. Your service runs on nodes that crash, over a
 //! network that loses, duplicates and reorders packets.
 //!
+//! **Invariant:** a program's sockets, files and timers are all simulated.
+//!
 // These link targets take precedence over those of the included page, which are files of the repository.
 //! [`Campaign`]: crate::Campaign
 //! [`DiskOutcome`]: crate::DiskOutcome

@@ -1,6 +1,8 @@
 //! Deterministic discrete-event simulation: one thread, virtual time, and every random choice derived from a
 //! seed.
 //!
+//! **Invariant:** the code and the seed determine the run.
+//!
 //! A [`Sim`] repeatedly pops the earliest event from its queue, calls the handler of one process, and applies
 //! the effects that the handler requested. Virtual time jumps from one event to the next, so an idle hour
 //! costs nothing.

@@ -1,5 +1,7 @@
 //! Helpers for reading users' files, printing to the terminal and formatting text.
 //!
+//! **Invariant:** a user's file may have a byte order mark or CRLF line endings, or be UTF-16.
+//!
 //! | to | call |
 //! |---|---|
 //! | read a small file, such as a configuration or a scenario | [`read`] |

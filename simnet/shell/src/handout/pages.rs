@@ -1,4 +1,7 @@
 //! The list of a handout's pages.
+//!
+//! **Invariant:** the README's table is the only such list. Rust code reads it with this module, and scripts with
+//! `mininet/handout.py`.
 
 use simnet_core::text::{self, TextError};
 use std::path::Path;

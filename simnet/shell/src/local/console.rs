@@ -1,5 +1,7 @@
 //! The output of a node. After [`start`], a thread writes it, so that a slow or stopped terminal does not block the
 //! node's event loop. Both streams share one queue, which keeps their lines in order.
+//!
+//! **Invariant:** a running node prints only through this module.
 
 use simnet_core::text::{self, plural};
 use std::collections::VecDeque;

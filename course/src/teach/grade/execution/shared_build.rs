@@ -1,5 +1,8 @@
 //! The one starter and the one Cargo build that all labs share, so that the framework is compiled at most once.
 //!
+//! **Invariant:** a score does not depend on what was graded before, and this build never holds the solution of the
+//! lab that is graded.
+//!
 //! Cargo compares only modification times, so a target directory must belong to a single source directory. Otherwise a
 //! lab could be linked with the unsolved build of a lab that it imports.
 

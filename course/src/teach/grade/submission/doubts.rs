@@ -1,6 +1,8 @@
 //! Decides whether an upload is **doubtful**: whether its score may be that of other code than the student meant to
 //! hand in.
 //!
+//! A doubt holds the score back, unless the score is full and the file is a stray one in the graded directory.
+//!
 //! Every file that the student has changed must be compiled, or lose to another version by the documented precedence,
 //! or belong to something else than the lab. Names and contents are compared here only to raise a doubt, and never to
 //! choose a file.

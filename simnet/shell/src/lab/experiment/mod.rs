@@ -1,4 +1,7 @@
 //! Parses experiment files, which are written in TOML or in JSON with the same keys.
+//!
+//! **Invariant:** an experiment file never executes anything. Its values reach a system's programs only as
+//! environment variables.
 
 pub(crate) mod ignored_keys;
 #[doc(hidden)]

@@ -1,6 +1,10 @@
 //! The **log of operations** of a run, and the measures that are computed from it. Apart from the items that
 //! [`lab`](crate::lab) re-exports, this module serves the course's own labs and tool, and is not a stable interface.
 //!
+//! **Invariant:** latencies, outages and throughput are functions of the log's rows, and `failover` is computed from
+//! the faults and the changes of leader. The measures obey the laws in `docs/experiments/measures.md`. Campaigns
+//! write no log.
+//!
 //! | step | files |
 //! |---|---|
 //! | `recording.rs` watches a run, and has rows written by | `outputs.rs`, `stopwatch.rs`, or a lab's [`Logger`] with `deliveries.rs` |

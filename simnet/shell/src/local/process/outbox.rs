@@ -1,6 +1,9 @@
 //! Applies `--delay` and the [rules of faults](super::fault_rules) to the messages that a node sends. This module
 //! does no I/O.
 //!
+//! **Invariant:** a node applies network faults only here. It bypasses the outbox if it has neither a fault nor
+//! `--delay`.
+//!
 //! Each message waits in one queue until it is due. A cut holds a message by making it due at the cut's end.
 
 use super::fault_rules::{Effect, FaultReport, NEVER, Rule};

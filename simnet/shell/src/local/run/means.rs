@@ -1,4 +1,6 @@
 //! Decides who injects each fault of a live run, and notes where its effect differs from that in the simulation.
+//!
+//! **Invariant:** no other module decides whether the world or the nodes inject a fault.
 
 use super::notes::Notes;
 use super::targets::Planned;

@@ -1,6 +1,9 @@
 //! The **notes** of a run: the ways in which it differs from its experiment file, such as a fault that its world
 //! cannot inject.
 //!
+//! **Invariant:** every such difference is a note, and never only a printed line. A world supplies its own through
+//! `World::notes`.
+//!
 //! The run's JSON report lists them, so that a study can show them beside its results. A study merges equal
 //! notes, so a note's text must not depend on the seed, except for the details at its end, such as the nodes that it
 //! concerns.

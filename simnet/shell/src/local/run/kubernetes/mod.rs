@@ -1,5 +1,7 @@
 //! The Kubernetes world: runs each node in its own pod.
 //!
+//! **Invariant:** a run changes only the one Job that it has created.
+//!
 //! A run creates one object, a Job (`job.rs`) with a pod per node. The first process of each pod is the lab's own
 //! program, as an **agent** (`agent.rs`), to which the driver keeps a `kubectl attach` session open. The node is a
 //! second process, which the driver starts with `kubectl exec`. A crash kills only the node, so the pod keeps its

@@ -196,7 +196,7 @@ impl<'a> Build<'a> {
                 .with_context(|| format!("the test {} did not finish", test.name))?;
             let has_passed = String::from_utf8_lossy(&outcome.output).contains(&secret);
             if outcome.end == Termination::Exited(TEST_FAILED) {
-                self.grader.ensure_failure_is_own(&outcome, self.slot, &self.system)?;
+                self.grader.ensure_failure_is_own(&outcome, &confined.limits, self.slot, &self.system)?;
             }
             Ok((outcome, has_passed))
         })

@@ -226,7 +226,7 @@ impl Grader<'_> {
             let ended = self.confined(test, slot, system, limits).run(Some(&secret))?;
             let score = test_score(part, test, &ended, &secret, &limits);
             if score.verdict == Verdict::Failed || ended.end == Termination::OutOfTime {
-                self.ensure_failure_is_own(&ended, slot, system)?;
+                self.ensure_failure_is_own(&ended, &limits, slot, system)?;
             }
             Ok((score, ended.may_be_disturbed()))
         };
@@ -277,19 +277,33 @@ impl Grader<'_> {
     }
 
     /// Fails if the machine may have made a test fail or hang.
-    pub fn ensure_failure_is_own(&self, ended: &Outcome, slot: &Slot, system: &System) -> Result<()> {
+    pub fn ensure_failure_is_own(
+        &self,
+        ended: &Outcome,
+        limits: &Limits,
+        slot: &Slot,
+        system: &System,
+    ) -> Result<()> {
         // With namespaces, the scratch directories are in memory.
         if slot.isolation == Isolation::Container {
             fault::ensure_free_space(&slot.root())?;
         }
         // A simulated test never reads a clock, so a delay cannot change its result.
         let uses_real_time = self.lab.sheet.longest_wait > 0 || matches!(system, System::Whole);
-        let delay_ms = ended.wall_ms.saturating_sub(ended.own_ms);
-        if uses_real_time && delay_ms > HARMFUL_DELAY_MS.max(ended.own_ms) {
+        if uses_real_time && let Some(delay_ms) = harmful_delay_ms(ended, limits) {
             bail!("it failed after the machine had delayed it by {} s", delay_ms / 1_000);
         }
         Ok(())
     }
+}
+
+/// Returns by how long the machine has delayed a failed test, if that may have caused the failure.
+///
+/// A delay can make a test wait in vain, but it cannot make the test compute for most of its limit.
+fn harmful_delay_ms(ended: &Outcome, limits: &Limits) -> Option<u64> {
+    let has_mostly_computed = 2 * ended.cpu_ms > limits.cpu_ms.min(limits.wall_ms);
+    let delay_ms = ended.wall_ms.saturating_sub(ended.own_ms);
+    if !has_mostly_computed && delay_ms > HARMFUL_DELAY_MS.max(ended.own_ms) { Some(delay_ms) } else { None }
 }
 
 /// The parts of the host's system that a test can see.
@@ -377,4 +391,41 @@ fn skip_debug_output(text: &str, max_bytes: usize) -> &str {
     let begin = text.find("rule broken: ").unwrap_or(end).min(end);
     let begin = (0..=begin).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0);
     &text[begin..]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::teach::grade::isolation::confine::Observed;
+
+    #[test]
+    fn delay_excuses_only_a_test_that_has_not_mostly_computed() {
+        let limits = Limits {
+            wall_ms: 20_000,
+            cpu_ms: 20_000,
+            memory_mb: 0,
+            address_space_mb: 0,
+            tasks: 0,
+            file_mb: 0,
+            scratch_mb: 0,
+        };
+        let looping = Outcome {
+            end: Termination::OutOfTime,
+            cpu_ms: 19_900,
+            wall_ms: 80_000,
+            own_ms: 20_000,
+            observed: Observed::default(),
+            output: Vec::new(),
+            written: 0,
+        };
+        let waiting = Outcome { cpu_ms: 100, ..looping.clone() };
+        let quick = Outcome { end: Termination::Exited(101), own_ms: 100, ..waiting.clone() };
+        let undisturbed = Outcome { wall_ms: 21_000, ..waiting.clone() };
+
+        assert_eq!(harmful_delay_ms(&looping, &limits), None);
+        assert_eq!(harmful_delay_ms(&looping, &Limits { wall_ms: 80_000, ..limits }), None);
+        assert_eq!(harmful_delay_ms(&waiting, &limits), Some(60_000));
+        assert_eq!(harmful_delay_ms(&quick, &limits), Some(79_900));
+        assert_eq!(harmful_delay_ms(&undisturbed, &limits), None);
+    }
 }

@@ -110,8 +110,9 @@ fn outer(config: Confined) -> Result<()> {
         None if status.success() => serde_json::from_str(&fs::read_to_string(&path)?)?,
         None => bail!("the sandbox's inner process failed with {status}"),
     };
-    let cpu_ms = children_cpu_ms()?;
-    time.cpu = time.cpu.max(Duration::from_millis(cpu_ms));
+    // A process that was killed at a limit may be missing from the reaped children, but not from the samples.
+    time.cpu = time.cpu.max(Duration::from_millis(children_cpu_ms()?));
+    let cpu_ms = u64::try_from(time.cpu.as_millis())?;
     let own_ms = u64::try_from(time.total().as_millis())?;
     fs::write(&path, serde_json::to_string(&Report { end, cpu_ms, own_ms, observed })?)?;
     Ok(())

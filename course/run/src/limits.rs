@@ -48,10 +48,14 @@ pub fn with_memory_limit(program: &Path, memory_mb: u64) -> Command {
     limited
 }
 
-/// How often the child is checked for its exit.
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// The shortest and the longest pause between two checks of the child.
+const MIN_PAUSE: Duration = Duration::from_millis(10);
+const MAX_PAUSE: Duration = Duration::from_millis(250);
 
-/// How often the child's processes are sampled.
+/// The ratio of the child's age to that pause. A quick test is noticed at once, and waiting for a slow one costs little.
+const AGE_PER_PAUSE: u32 = 20;
+
+/// The shortest time between two samples of the child's processes.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(40);
 
 /// Runs `command` and captures its output. The process and its descendants are killed once their own time reaches
@@ -91,6 +95,7 @@ fn wait(
     let clock = Clock::start();
     let mut tree = ProcessTree::of(child.id());
     let mut last_sample = Duration::ZERO;
+    let mut pause = MIN_PAUSE;
     loop {
         let Usage { time, peak_mb } = usage;
         time.elapsed = clock.elapsed();
@@ -108,7 +113,7 @@ fn wait(
             // The child is listed until it has been reaped, so only a system without `/proc` lists nothing.
             time.is_unmeasured = processes.is_empty();
             // A much longer interval means that the machine has delayed this process, and probably the child too.
-            time.add_sample(&processes, interval.min(2 * SAMPLE_INTERVAL));
+            time.add_sample(&processes, interval.min(2 * SAMPLE_INTERVAL.max(pause)));
         }
 
         if must_stop(usage) {
@@ -117,8 +122,9 @@ fn wait(
             child.wait()?;
             return Ok(None);
         }
+        pause = (clock.elapsed() / AGE_PER_PAUSE).clamp(MIN_PAUSE, MAX_PAUSE);
         #[allow(clippy::disallowed_methods, reason = "other programs run in real time")]
-        std::thread::sleep(POLL_INTERVAL);
+        std::thread::sleep(pause);
     }
 }
 

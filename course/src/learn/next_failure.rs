@@ -116,7 +116,7 @@ impl<'a> View<'a> {
 
         let mut advice = String::new();
         if let Some(failure) = self.failure {
-            advice.push_str(&hang::usual_causes(self.lab, self.test, failure));
+            advice.push_str(&hang::usual_causes(self.lab, self.test, &self.diagnosis.tasks, failure));
         }
         advice.push_str(&self.locations());
         advice.push_str(&format!("test: {}\n", self.lab.file_of(self.test)));
@@ -126,12 +126,16 @@ impl<'a> View<'a> {
         for (number, step) in (1..).zip(self.steps().iter().take(steps)) {
             advice.push_str(&hint::format_step(number, &self.subject_of_hint(), step));
         }
-        if let Some(failure) = self.failure
-            && failure.unwritten.is_none()
-        {
+        if let Some(failure) = self.failure {
             let room = Room::besides(&format!("{surrounding}{page}\n{advice}"));
-            page.push_str(&screen::render(failure, Some(&replay::command(self.lab, self.test)), room));
-            page.push('\n');
+            let output = match failure.unwritten {
+                Some(_) => screen::render_prints(failure, room),
+                None => screen::render(failure, Some(&replay::command(self.lab, self.test)), room),
+            };
+            if !output.is_empty() {
+                page.push_str(&output);
+                page.push('\n');
+            }
         }
         page + &advice
     }

@@ -1,6 +1,6 @@
 //! A student's **own parts** of a lab: those that were not handed out solved. Only they earn points.
 
-use crate::learn::paths::route::Route;
+use crate::learn::paths::route::{self, Route};
 use crate::learn::solved::Solved;
 use course_run::lab::{Lab, Part, Test};
 use course_run::show;
@@ -18,11 +18,10 @@ pub fn of(workspace: &Workspace, lab: &Lab) -> Lab {
     }
 
     // The commands that follow the path report a damaged one.
-    let route = Route::of(workspace).unwrap_or_default();
-    own.sheet.parts.retain(|part| {
-        let is_assigned = route.as_ref().is_some_and(|route| route.assigns(lab, part));
-        is_assigned || !solved.contains(&lab.folder.name, &part.id)
-    });
+    let assigned = route::assigned_parts(workspace, lab).unwrap_or_default();
+    own.sheet
+        .parts
+        .retain(|part| assigned.contains(&part.id) || !solved.contains(&lab.folder.name, &part.id));
     own
 }
 

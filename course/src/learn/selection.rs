@@ -6,6 +6,7 @@
 use anyhow::{Context, Result, ensure};
 use course_run::lab::{self, Lab, Part, Practical};
 use course_run::workspace::Workspace;
+use std::collections::BTreeSet;
 
 /// Consecutive parts of one lab.
 #[derive(Clone, Debug)]
@@ -18,6 +19,23 @@ pub struct Selection {
     pub has_last: bool,
     /// The student files of the parts before the selected ones.
     earlier_files: Vec<String>,
+}
+
+/// Returns the IDs of the parts of `lab` that any of `texts` selects. It loads no other lab, because that is slow.
+pub fn parts_in<'a>(
+    workspace: &Workspace,
+    lab: &Lab,
+    texts: impl Iterator<Item = &'a String>,
+) -> Result<BTreeSet<String>> {
+    let whole = Lab::load(lab.folder.clone())?;
+    let mut ids = BTreeSet::new();
+    for text in texts {
+        if lab::find_folder(workspace, Selection::lab_name(text))?.name == lab.folder.name {
+            let selection = Selection::within(whole.clone(), text)?;
+            ids.extend(selection.lab.sheet.parts.into_iter().map(|part| part.id));
+        }
+    }
+    Ok(ids)
 }
 
 impl Selection {
@@ -35,12 +53,20 @@ impl Selection {
 
     /// Like [`parse`](Self::parse), but also accepts `LAB:practical`.
     pub fn parse_in_path(workspace: &Workspace, text: &str) -> Result<Self> {
+        Self::within(lab::find(workspace, Self::lab_name(text))?, text)
+    }
+
+    /// Returns the `LAB` of `LAB[:PARTS]`.
+    fn lab_name(text: &str) -> &str {
+        text.split_once(':').map_or(text, |(lab, _)| lab)
+    }
+
+    /// Like [`parse_in_path`](Self::parse_in_path), given the whole `lab` that `text` names.
+    fn within(lab: Lab, text: &str) -> Result<Self> {
         match text.split_once(':') {
-            Some((lab, id)) if id.eq_ignore_ascii_case(Practical::ID) => {
-                Self::practical(&lab::find(workspace, lab)?)
-            }
-            Some((lab, parts)) => Self::parts(lab::find(workspace, lab)?, parts),
-            None => Ok(Self::whole(lab::find(workspace, text)?)),
+            Some((_, id)) if id.eq_ignore_ascii_case(Practical::ID) => Self::practical(&lab),
+            Some((_, parts)) => Self::parts(lab, parts),
+            None => Ok(Self::whole(lab)),
         }
     }
 

@@ -1,5 +1,6 @@
 //! `cargo course watch`: runs the tests on every save, and shows the next failing test to fix.
 
+mod changes;
 mod input;
 mod screen;
 
@@ -13,6 +14,7 @@ use crate::testing::graded::{EarlyReport, Remaining, Report, TestRun, Verdict};
 use crate::testing::results::LabResults;
 use crate::testing::test;
 use anyhow::{Result, bail};
+use changes::ChangedParts;
 use course_run::lab::{self, Lab, Part, Test};
 use course_run::workspace::Workspace;
 use course_run::{running, show};
@@ -66,9 +68,8 @@ enum Event {
     Input(String),
     /// The first failing test is known, but other tests have not finished.
     FirstFailure(Round, Remaining),
-    /// The part that the student is working on has a failing test. The previously passing tests of other
-    /// parts are still being rerun.
-    CurrentPartFailed(Round),
+    /// The part that the student is working on has a failing test. The parts with these names are still being rerun.
+    CurrentPartFailed(Round, Vec<String>),
     /// All tests of a round have finished.
     Ran(Result<Round>),
 }
@@ -129,7 +130,8 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         let closing = guide::closing(workspace, route.as_ref(), &lab);
         banner = match (ending, &route, assignment) {
             (Ending::Finished, Some(route), Some(assignment)) => {
-                let text = format!("All those tests pass. Now: {}", route.describe(assignment));
+                let text =
+                    format!("You have finished the previous assignment. Now: {}", route.describe(assignment));
                 show::wrap(&text, 0, table::width()) + &submit::reminder(workspace, &lab)
             }
             (Ending::Skipped(note), Some(route), Some(assignment)) => {
@@ -327,19 +329,21 @@ impl Watch<'_> {
         inbox: &Receiver<Event>,
         mut shown: Shown,
     ) -> Result<Ending> {
-        let begin = || {
+        let begin = |changed: &ChangedParts<'scope>| {
             let events = events.clone();
+            let changed = changed.clone();
             running::resume();
             scope.spawn(move || {
-                let _ = events.send(Event::Ran(self.round(&events)));
+                let _ = events.send(Event::Ran(self.round(&changed, &events)));
             });
             Tests::Running
         };
         let mut sources = input::sources(self.workspace, self.lab, self.folders).unwrap_or_default();
+        let mut changed = ChangedParts::since_last_run(self.workspace, self.lab);
         let mut first_failure: Option<Round> = None;
         let mut skip_note: Option<String> = None;
         warn(format_args!("{:>12} {}; the first build may take minutes", "Watching", self.lab.mention()));
-        let mut tests = begin();
+        let mut tests = begin(&changed);
         loop {
             let poll = if self.args.poll { POLL } else { SLOW_POLL };
             let event = inbox.recv_timeout(if first_failure.is_some() { FIRST_FAILURE_DELAY } else { poll });
@@ -355,6 +359,7 @@ impl Watch<'_> {
                     if now == sources {
                         continue;
                     }
+                    changed.add_edited(&sources, &now);
                     sources = now;
                     first_failure = None;
                     shown.banner.clear();
@@ -362,7 +367,7 @@ impl Watch<'_> {
                         warn("a file has changed, so the result above is out of date; testing again");
                     }
                     if tests == Tests::Idle {
-                        tests = begin();
+                        tests = begin(&changed);
                     } else {
                         tests = Tests::Outdated;
                         running::stop();
@@ -371,20 +376,22 @@ impl Watch<'_> {
                 Ok(Event::Ran(_)) if skip_note.is_some() => {
                     return Ok(Ending::Skipped(skip_note.unwrap_or_default()));
                 }
-                Ok(Event::Ran(_)) if tests == Tests::Outdated => tests = begin(),
-                Ok(Event::FirstFailure(..) | Event::CurrentPartFailed(_)) if tests == Tests::Outdated => {}
+                Ok(Event::Ran(_)) if tests == Tests::Outdated => tests = begin(&changed),
+                Ok(Event::FirstFailure(..) | Event::CurrentPartFailed(..)) if tests == Tests::Outdated => {}
                 Ok(Event::FirstFailure(round, Remaining::Tests)) => first_failure = Some(round),
                 Ok(Event::FirstFailure(round, Remaining::Builds)) => {
                     self.record_and_show(round, Stage::FirstFailure, &mut shown)?;
                 }
-                Ok(Event::CurrentPartFailed(round)) => {
+                Ok(Event::CurrentPartFailed(round, rerunning)) => {
                     first_failure = None;
-                    self.record_and_show(round, Stage::PartTested, &mut shown)?;
+                    self.record_and_show(round, Stage::PartTested { rerunning }, &mut shown)?;
                 }
                 Ok(Event::Ran(round)) => {
                     first_failure = None;
                     tests = Tests::Idle;
-                    self.record_and_show(round?, Stage::Complete, &mut shown)?;
+                    let round = round?;
+                    changed.remove_tested(&round.report);
+                    self.record_and_show(round, Stage::Complete, &mut shown)?;
                     match self.ending(&shown) {
                         Some(Ending::Finished) if self.waits_for_key() => {}
                         Some(ending) => return Ok(ending),
@@ -401,7 +408,8 @@ impl Watch<'_> {
                     }
                     "r" | "run" if tests == Tests::Idle => {
                         shown.screen = None;
-                        tests = begin();
+                        changed.add_all();
+                        tests = begin(&changed);
                     }
                     "s" | "skip" if skip_note.is_none() && self.part_to_skip().is_some() => {
                         let part = self.part_to_skip().expect("the guard has checked it");
@@ -454,8 +462,8 @@ impl Watch<'_> {
     /// Runs the tests of the current part, and then those of the other parts to detect regressions.
     ///
     /// If the current part passes, all other tests run. Otherwise its failure is reported immediately, and
-    /// only the previously passing tests run.
-    fn round(&self, events: &Sender<Event>) -> Result<Round> {
+    /// only the previously passing tests of the `changed` parts run.
+    fn round(&self, changed: &ChangedParts, events: &Sender<Event>) -> Result<Round> {
         let before = LabResults::read(self.workspace, self.lab).unwrap_or_default();
         let part = self.only.or_else(|| before.next_part(self.lab)).unwrap_or(&self.lab.sheet.parts[0]);
         let send_failure = |report, remaining| {
@@ -471,15 +479,20 @@ impl Watch<'_> {
         }
         let part_passes =
             tests.iter().all(|test| test.verdict.earns_points() || matches!(test.verdict, Verdict::Unmet(_)));
-        let is_next =
-            |listed: &Part, test: &Test| listed.id != part.id && (part_passes || before.has_passed(test));
-        if self.only.is_some() || !self.lab.tests().any(|(part, test)| is_next(part, test)) {
+        let is_next = |listed: &Part, test: &Test| {
+            listed.id != part.id && (part_passes || (changed.contains(listed) && before.has_passed(test)))
+        };
+        let parts = self.lab.sheet.parts.iter();
+        let next_parts: Vec<String> =
+            parts.filter(|part| part.tests.iter().any(|test| is_next(part, test))).map(Part::name).collect();
+        if self.only.is_some() || next_parts.is_empty() {
             return Ok(Round { report, before });
         }
         if !part_passes {
             let report = Report::Ran { tests: tests.clone(), took: *took, warnings: warnings.clone() };
             // Sending fails only when the loop has ended.
-            let _ = events.send(Event::CurrentPartFailed(Round { report, before: before.clone() }));
+            let _ =
+                events.send(Event::CurrentPartFailed(Round { report, before: before.clone() }, next_parts));
         }
         let others = if part_passes {
             let notify = &|others, remaining| send_failure(self.combine(&report, others), remaining);

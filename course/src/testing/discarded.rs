@@ -7,6 +7,7 @@ use course_run::show;
 use course_run::workspace::{Workspace, files};
 use simnet::lab::result::table;
 use std::collections::BTreeSet;
+use std::fs;
 
 /// The maximum number of changes that a warning lists.
 const MAX_LISTED: usize = 4;
@@ -128,6 +129,10 @@ fn changed_provided_files(workspace: &Workspace, lab: &Lab) -> Vec<Change> {
             continue;
         };
 
+        if own == original {
+            continue;
+        }
+
         let kind = match file.split('/').next() {
             Some("src") => Kind::ProvidedSource,
             Some("tests") => Kind::Test,
@@ -170,6 +175,7 @@ fn changed_framework_files(workspace: &Workspace) -> Vec<Change> {
     for file in files::list_recursive(&originals.join("simnet")).unwrap_or_default() {
         let path = format!("simnet/{file}");
         if file.ends_with(".rs")
+            && fs::read(originals.join(&path)).ok() != fs::read(workspace.root.join(&path)).ok()
             && let Ok(original) = files::read(&originals.join(&path))
             && let Ok(own) = files::read(&workspace.root.join(&path))
             && original != own
@@ -200,6 +206,15 @@ fn files_outside_submission(workspace: &Workspace, lab: &Lab) -> Vec<Change> {
 ///
 /// An item is recognized by its name, so only a name counts that neither lab had when it was handed out.
 fn items_of_earlier_labs(workspace: &Workspace, lab: &Lab) -> Vec<Change> {
+    let mut added = Vec::new();
+    let folders = lab::with_imports(workspace, std::slice::from_ref(&lab.folder)).unwrap_or_default();
+    for folder in folders.iter().filter(|folder| **folder != lab.folder) {
+        added.extend(added_public_items(workspace, folder).into_iter().map(|item| (folder, item)));
+    }
+    if added.is_empty() {
+        return Vec::new();
+    }
+
     let mut used = BTreeSet::new();
     let mut defined = BTreeSet::new();
     for text in given::own_sources(workspace, lab).values() {
@@ -210,17 +225,14 @@ fn items_of_earlier_labs(workspace: &Workspace, lab: &Lab) -> Vec<Change> {
     }
 
     let mut changes = Vec::new();
-    let folders = lab::with_imports(workspace, std::slice::from_ref(&lab.folder)).unwrap_or_default();
-    for folder in folders.iter().filter(|folder| **folder != lab.folder) {
-        for item in added_public_items(workspace, folder) {
-            let Kind::ItemOfEarlierLab(name) = &item.kind else { continue };
-            if used.contains(name)
-                && !defined.contains(name)
-                && !was_handed_out(workspace, folder, name)
-                && !was_handed_out(workspace, &lab.folder, name)
-            {
-                changes.push(item);
-            }
+    for (folder, item) in added {
+        let Kind::ItemOfEarlierLab(name) = &item.kind else { continue };
+        if used.contains(name)
+            && !defined.contains(name)
+            && !was_handed_out(workspace, folder, name)
+            && !was_handed_out(workspace, &lab.folder, name)
+        {
+            changes.push(item);
         }
     }
     changes
@@ -256,7 +268,10 @@ fn added_public_items(workspace: &Workspace, folder: &lab::Folder) -> Vec<Change
         let path = format!("{}/src/{file}", folder.name);
         let own = files::read(&workspace.root.join(&path)).unwrap_or_default();
         let original = files::read(&originals.join(&path)).unwrap_or_default();
-        if !file.ends_with(".rs") || own == original {
+        // Most files only have their tasks filled in, and splitting them into tokens is slow.
+        let has_new_public_line =
+            own != original && own.lines().any(|line| line.contains("pub ") && !original.contains(line));
+        if !file.ends_with(".rs") || !has_new_public_line {
             continue;
         }
         let tokens = tokens::read(&own);

@@ -177,8 +177,7 @@ impl Failure {
 
     /// Returns whether the test was stopped at a time limit that it may have reached through no fault of the code.
     pub fn may_be_due_to_load(&self) -> bool {
-        (self.text.starts_with(TIMED_OUT) && !self.text.contains(CHECK_FOR_A_LOOP))
-            || self.text.contains(DELAYED)
+        (self.was_stopped() && !self.text.contains(CHECK_FOR_A_LOOP)) || self.text.contains(DELAYED)
     }
 
     /// Adds a note if the test has given up waiting for something, and the machine has delayed it for longer than it ran.
@@ -197,12 +196,17 @@ impl Failure {
 
     /// Returns whether the test was stopped or has crashed, so that only the end of its output is kept.
     pub fn has_lost_output(&self) -> bool {
-        self.text.starts_with(TIMED_OUT) || self.text.starts_with(EXITED_EARLY) || self.is_out_of_memory()
+        self.was_stopped() || self.text.starts_with(EXITED_EARLY) || self.is_out_of_memory()
+    }
+
+    /// Returns whether the test was stopped at its time limit.
+    pub fn was_stopped(&self) -> bool {
+        self.text.starts_with(TIMED_OUT)
     }
 
     /// Returns whether the test waited in vain, or was stopped at its time limit.
     pub fn is_timeout(&self) -> bool {
-        self.text.starts_with(TIMED_OUT) || self.text.contains("got: timed out")
+        self.was_stopped() || self.text.contains("got: timed out")
     }
 
     /// Returns the path of the shrunk trace, or else of the full trace. `None` if the test wrote neither.
@@ -216,6 +220,14 @@ impl Failure {
     pub fn prints_of_drawn_run(&self) -> Option<&String> {
         let is_shrunk = self.text.contains("\n  shortened: ") || self.text.contains("\nShrunk from ");
         if is_shrunk { self.prints.last() } else { self.prints.first() }
+    }
+
+    /// Returns what the test, or the drawn run of its campaign, has printed before the first panic.
+    pub fn prints_before_panic(&self) -> String {
+        match self.prints_of_drawn_run() {
+            Some(printed) => printed.clone(),
+            None => self.text.lines().take(self.lines_before_panic).collect::<Vec<_>>().join("\n"),
+        }
     }
 
     /// Returns the `rule broken:` line and the indented lines that follow it.

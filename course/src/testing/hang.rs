@@ -1,6 +1,6 @@
 //! Explains why async code may wait forever.
 
-use crate::learn::tasks;
+use crate::learn::tasks::{self, Task};
 use crate::syntax::{self, functions};
 use crate::testing::failure::Failure;
 use course_run::lab::{Lab, Test};
@@ -13,12 +13,18 @@ awaiting one thing while another needs an answer (use `select!`), and a blocking
 `.await`.";
 
 /// Returns a paragraph with the usual causes if `failure` is a timeout in async code, and otherwise an empty string.
-pub fn usual_causes(lab: &Lab, test: &Test, failure: &Failure) -> String {
-    if failure.is_timeout() && !failure.may_be_due_to_load() && runs_async_code(lab, test) {
-        show::wrap(USUAL_CAUSES, 0, table::width())
-    } else {
-        String::new()
+/// `suspects` are the tasks in which the mistake probably is.
+pub fn usual_causes(lab: &Lab, test: &Test, suspects: &[Task], failure: &Failure) -> String {
+    if !failure.is_timeout() || failure.may_be_due_to_load() {
+        return String::new();
     }
+    // An async test reports a futile wait by itself. If it had to be stopped, one function has not returned.
+    let applies = if failure.was_stopped() {
+        suspects.iter().any(|task| is_async(task, &lab.read(&task.file).unwrap_or_default()))
+    } else {
+        runs_async_code(lab, test)
+    };
+    if applies { show::wrap(USUAL_CAUSES, 0, table::width()) } else { String::new() }
 }
 
 /// Returns whether the file of the test or of its task has async code. Without a task, all files of its part count.
@@ -37,6 +43,18 @@ fn runs_async_code(lab: &Lab, test: &Test) -> bool {
         .any(|source| syntax::without_comments(&source).contains("async "))
 }
 
+/// Returns whether `task` has async code in `source`, the text of its file.
+fn is_async(task: &Task, source: &str) -> bool {
+    let code = syntax::without_comments(source);
+    if task.is_whole_file {
+        return code.contains("async ");
+    }
+    let Some(line) = tasks::locate(task, String::new(), &code).line else { return false };
+    let all = functions::all(&code);
+    let function = all.iter().find(|function| (function.begins..=function.ends).contains(&line));
+    function.is_some_and(|function| functions::code(&code, function).contains("async "))
+}
+
 /// Returns a warning for each call of `thread::sleep` in an async function of the student's files.
 pub fn blocking_calls(lab: &Lab) -> Vec<String> {
     let mut warnings = Vec::new();
@@ -53,6 +71,11 @@ pub fn blocking_calls(lab: &Lab) -> Vec<String> {
 
 /// Returns the 1-based lines of those calls.
 fn blocking_lines(source: &str) -> Vec<usize> {
+    // Parsing every file would delay each screen of `watch`.
+    if !source.contains("thread::sleep(") {
+        return Vec::new();
+    }
+
     let code = syntax::without_comments(source);
     let lines: Vec<&str> = code.lines().collect();
     let mut found = Vec::new();
@@ -76,6 +99,16 @@ fn blocking_lines(source: &str) -> Vec<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_function_of_a_task_makes_it_async() {
+        let source = "fn turn() {\n    loop {} // not async code\n}\nasync fn ask() {\n}\n";
+        for (function, expected) in [("turn", false), ("ask", true), ("removed", false)] {
+            let task =
+                serde_json::json!({"part": "a", "task": "Part A: x", "file": "", "function": function});
+            assert_eq!(is_async(&serde_json::from_value(task).unwrap(), source), expected, "{function}");
+        }
+    }
 
     #[test]
     fn sleep_blocks_only_directly_in_an_async_function() {

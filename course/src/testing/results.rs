@@ -67,7 +67,7 @@ pub fn current_lab<'a>(workspace: &Workspace, labs: &'a [Lab]) -> Option<&'a Lab
     for lab in labs {
         let rest = skipped::remove_from(workspace, lab);
         let is_finished = match LabResults::read(workspace, lab) {
-            Some(results) => results.points(&rest) == rest.points(),
+            Some(results) => results.is_finished(&rest),
             None => solved.has_whole_lab(lab) || rest.sheet.parts.is_empty(),
         };
         if !is_finished {
@@ -269,6 +269,23 @@ impl LabResults {
     /// Returns the first part with an [open](Self::is_open) test, or `None` if the lab is finished.
     pub fn next_part<'a>(&self, lab: &'a Lab) -> Option<&'a Part> {
         lab.sheet.parts.iter().find(|part| part.tests.iter().any(|test| self.is_open(test)))
+    }
+
+    /// Returns whether every test of `lab` passes, including those without points.
+    pub fn is_finished(&self, lab: &Lab) -> bool {
+        self.next_part(lab).is_none()
+    }
+
+    /// Describes how much of `lab` is done, as in `12 of 37` or `all`.
+    pub fn describe_points(&self, lab: &Lab) -> String {
+        let points = self.points(lab);
+        if self.is_finished(lab) {
+            "all".to_owned()
+        } else if points == lab.points() {
+            format!("{points} of {points}, but not all tests pass")
+        } else {
+            format!("{points} of {}", lab.points())
+        }
     }
 
     /// Returns the total points of the passing tests.

@@ -85,6 +85,18 @@ pub fn render(failure: &Failure, command: Option<&str>, room: Room) -> String {
     head + &events + &prints
 }
 
+/// Formats only what the test of `failure` has printed, so that it fits `room`. The text is empty if it printed nothing.
+pub fn render_prints(failure: &Failure, room: Room) -> String {
+    let width = room.width.max(MIN_WIDTH);
+    let height = room.height.max(MIN_PRINT_LINES);
+    let printed = failure.prints_before_panic();
+    format_prints(&wrap_prints(&printed, width), failure, height, width)
+}
+
+fn wrap_prints(printed: &str, width: usize) -> Vec<String> {
+    printed.lines().flat_map(|line| wrap(&format!("  {line}"), width)).collect()
+}
+
 /// The lines of a failure, by their purpose.
 #[derive(Default)]
 struct Parts {
@@ -132,7 +144,7 @@ impl Parts {
         }
 
         let printed = failure.prints_of_drawn_run().cloned().unwrap_or_else(|| earlier.join("\n"));
-        parts.prints = printed.lines().flat_map(|line| wrap(&format!("  {line}"), width)).collect();
+        parts.prints = wrap_prints(&printed, width);
         parts
     }
 }
@@ -198,7 +210,7 @@ fn format_prints(printed: &[String], failure: &Failure, height: usize, width: us
     } else if shown < printed.len() {
         heading.push_str(&format!(", last {shown} of {} lines", printed.len()));
     }
-    if failure.drawn {
+    if failure.drawn && failure.unwritten.is_none() {
         heading.push_str(" (`ctx.note(…)` prints into the diagram)");
     }
     format!("{}:\n{}\n", text::truncate(&heading, width - 1), printed[printed.len() - shown..].join("\n"))
@@ -294,6 +306,17 @@ mod tests {
             render(&failure, None, ROOM),
             "panicked at a.rs:8\nout of range\nprinted in this run:\n  mine\n"
         );
+    }
+
+    #[test]
+    fn prints_above_a_todo_are_shown_without_its_panic() {
+        let panic = "\nthread 'x' panicked at a.rs:8:1:\nnot yet implemented: Part A: x\n";
+        let later = "\nthread 'y' panicked at b.rs:1:1:\nrule broken: the server replies\n";
+        let campaign = format!("other seed\n{BEGIN}\nmine\n{panic}{END}\n{panic}");
+        for output in [format!("mine\n{panic}"), format!("mine\n{panic}{later}"), campaign] {
+            assert_eq!(render_prints(&Failure::read(&output), ROOM), "printed in this run:\n  mine\n");
+        }
+        assert_eq!(render_prints(&Failure::read(&format!("{panic}{later}")), ROOM), "");
     }
 
     #[test]

@@ -45,6 +45,9 @@ const DEFAULT_LIMIT: Duration = Duration::from_secs(600);
 /// The indentation of a failure below its heading.
 const INDENT: &str = "  ";
 
+/// The indentation of the lines below an unimplemented task.
+const TASK_INDENT: &str = "      ";
+
 /// Runs the tests and prints the score. Returns exit status 1 if a test fails, and otherwise 3 if one lacks
 /// software that it needs.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
@@ -357,9 +360,18 @@ fn unwritten(lab: &Lab, tests: &[Graded]) -> String {
     }
     let mut out = "\nTasks to implement next, with the number of tests that each one blocks:\n".to_owned();
     for ((task, place), tests) in waiting {
-        out.push_str(&format!("  {task}\n      {place}   {}\n", show::count(tests.len(), "test")));
+        out.push_str(&format!("  {task}\n{TASK_INDENT}{place}   {}\n", show::count(tests.len(), "test")));
+        out.push_str(&first_prints(&tests));
     }
     out
+}
+
+/// Formats the prints of the first of `tests` that has printed anything before it reached a `todo!`.
+fn first_prints(tests: &[&Graded]) -> String {
+    let room = Room { width: table::width().saturating_sub(TASK_INDENT.len()), height: screen::MIN_HEIGHT };
+    let failures = tests.iter().filter_map(|test| test.verdict.failure());
+    let prints = failures.map(|failure| screen::render_prints(&failure, room)).find(|text| !text.is_empty());
+    prints.unwrap_or_default().lines().map(|line| format!("{TASK_INDENT}{line}\n")).collect()
 }
 
 /// Finds the `todo!` of a task in the source. The panic location is not used, because the simulation reports
@@ -417,7 +429,8 @@ fn advice(workspace: &Workspace, lab: &Lab, test: &Graded, results: &LabResults)
         None => command("hint", lab, None),
     };
     let choice = if view.has_choice() { " for no. 1" } else { "" };
-    format!("{}\n{}hint{choice}: {hint}\n", hang::usual_causes(lab, view.test, &failure), view.locations())
+    let causes = hang::usual_causes(lab, view.test, &view.diagnosis.tasks, &failure);
+    format!("{causes}\n{}hint{choice}: {hint}\n", view.locations())
 }
 
 /// Suggests the next part that the student's path assigns in `lab`, or else the path's next step.

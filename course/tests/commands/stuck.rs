@@ -199,3 +199,24 @@ fn a_timeout_in_async_code_lists_the_usual_causes() {
     starter.course(&["test", "01"]).expect(1, &["usual causes", "`thread::sleep` stops all tasks"]);
     starter.course(&["next"]).expect(0, &["usual causes"]);
 }
+
+#[test]
+fn synchronous_loop_gets_no_advice_for_async_code() {
+    let starter = Starter::of(&Fixture::new(), &[]);
+    starter.replace(COUNTER, COUNT, "loop { std::hint::black_box(0); }");
+    starter.append(COUNTER, "pub async fn unrelated() {}\n");
+
+    let output = starter.course(&["test", "01", "--part", "a", "--limit", "2"]);
+
+    output.expect(1, &["the test timed out"]);
+    assert!(!output.stdout.contains("usual causes"), "{}", output.stdout);
+}
+
+#[test]
+fn prints_above_a_todo_are_shown() {
+    let starter = Starter::of(&Fixture::new(), &[]);
+    starter.replace(COUNTER, COUNT, &format!("println!(\"steps: {{}}\", self.steps);\n{COUNT}"));
+
+    starter.course(&["test", "01"]).expect(1, &["printed in this run:\n", "  steps: 0\n"]);
+    starter.course(&["next"]).expect(0, &["printed in this run:\n", "  steps: 0\n", "write: count a step"]);
+}

@@ -176,7 +176,9 @@ fn watch_follows_the_path_and_shows_a_warning_about_the_students_code() {
         assert!(screen.contains(text), "no {text:?} in:\n{screen}");
     }
     let screen = student.screen();
-    for text in ["All those tests pass. Now: step 2 of 2, tallying", "02-tally/src/tally.rs:16"] {
+    for text in
+        ["You have finished the previous assignment. Now: step 2 of 2, tallying", "02-tally/src/tally.rs:16"]
+    {
         assert!(screen.contains(text), "no {text:?} in:\n{screen}");
     }
 }
@@ -249,6 +251,34 @@ fn passing_tests_are_rerun_after_the_failing_part() {
     assert!(screen.contains("A 1/2  B 0/1\n  now failing: Each step counts once, whatever the seed. (part_a_counts_every_step)\n\nThis test checks: Each"), "{screen}");
     student.type_line("q");
     assert_eq!(student.wait_for_exit(), Some(0));
+}
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
+fn passing_part_is_rerun_only_after_a_change_of_its_files() {
+    let mut student = Student::new(&[], None);
+    student.screen();
+    student.edit_source(COUNT, "self.steps += 1; self.steps");
+    student.screen();
+    let file_of_part_b = "01-counter/tests/part_b_undo.rs";
+    let old = "  from an earlier run: Part A\n";
+    let rerunning = "  from an earlier run: Part A; rerunning now\n";
+
+    student.edit(file_of_part_b, "let got", "let  got");
+    assert!(student.screen().contains(old));
+
+    student.type_line("r");
+    assert!(student.screen().contains(rerunning));
+    assert!(!student.screen().contains("earlier run"));
+
+    // A compile error must not hide a change of Part A's file.
+    student.edit(file_of_part_b, "counter.undo()", "counter.unknown()");
+    assert!(student.screen().contains("does not build"));
+    student.edit_source("self.steps += 1;", "self.steps += 2;");
+    assert!(student.screen().contains("does not build"));
+    student.edit(file_of_part_b, "counter.unknown()", "counter.undo()");
+    assert!(student.screen().contains(rerunning));
+    assert!(student.screen().contains("now failing: Each step counts once"));
 }
 
 /// Student code that hangs while holding a connection to the test, so that the test can detect when it is

@@ -2,7 +2,7 @@
 
 use super::{CoursePath, FILE, Paths};
 use crate::learn::hints::Section;
-use crate::learn::selection::Selection;
+use crate::learn::selection::{self, Selection};
 use crate::learn::{practical, skipped, tasks};
 use crate::testing::results::{self, LabResults};
 use anyhow::{Context, Result, ensure};
@@ -10,6 +10,7 @@ use course_run::lab::{Lab, Part, StarterResult};
 use course_run::show;
 use course_run::workspace::Workspace;
 use simnet::lab::result::table;
+use std::collections::BTreeSet;
 
 /// A path, up to one of its stages.
 pub struct Route {
@@ -286,8 +287,7 @@ impl Route {
                     practical::status(lab, &assignment.results(workspace))
                 }
                 0 => "not started".to_owned(),
-                points if points == lab.points() => "all".to_owned(),
-                points => format!("{points} of {}", lab.points()),
+                _ => assignment.results(workspace).describe_points(lab),
             };
             table.add_row([
                 assignment.step.to_string(),
@@ -307,6 +307,14 @@ impl Route {
             stages => format!("{}, stage {} of {stages}", self.path.title, self.stage),
         }
     }
+}
+
+/// Returns the IDs of the parts of `lab` that the workspace's route assigns. This is much faster than [`Route::of`].
+pub fn assigned_parts(workspace: &Workspace, lab: &Lab) -> Result<BTreeSet<String>> {
+    let Some((name, stage)) = recorded_path(workspace)? else { return Ok(BTreeSet::new()) };
+    let paths = Paths::read(workspace)?;
+    let steps = paths.find(&name)?.stages.iter().take(stage).flat_map(|stage| &stage.steps);
+    selection::parts_in(workspace, lab, steps.flat_map(|step| &step.parts))
 }
 
 /// Returns the name of the path and the stage that a starter's manifest records, if it has a path.

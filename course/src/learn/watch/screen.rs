@@ -16,12 +16,12 @@ use simnet::text;
 use std::io::stdout;
 
 /// How far a round has come.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(PartialEq, Eq)]
 pub enum Stage {
     /// The tests up to the first failure have run.
     FirstFailure,
-    /// The current part has failed, and the passing tests of the other parts are being rerun.
-    PartTested,
+    /// The current part has failed, and the passing tests of the parts with these names are being rerun.
+    PartTested { rerunning: Vec<String> },
     /// All tests of the round have run.
     Complete,
 }
@@ -56,7 +56,7 @@ pub struct Tested {
     now_passing: Vec<String>,
     /// The tests that fail now and passed before.
     now_failing: Vec<String>,
-    /// The names of the parts whose passing tests have not been rerun yet, such as `Part A`.
+    /// The names of the parts whose passing tests have not been rerun, such as `Part A`.
     old: Vec<String>,
 }
 
@@ -163,7 +163,11 @@ impl Watch<'_> {
         if tested.stage == Stage::FirstFailure {
             head.push_str("  other tests are still running\n");
         } else if !tested.old.is_empty() {
-            let next = if tested.stage == Stage::PartTested { "; rerunning now" } else { "" };
+            let next = match &tested.stage {
+                Stage::PartTested { rerunning } if *rerunning == tested.old => "; rerunning now".to_owned(),
+                Stage::PartTested { rerunning } => format!("; rerunning {}", rerunning.join(", ")),
+                _ => String::new(),
+            };
             head.push_str(&format!("  from an earlier run: {}{next}\n", tested.old.join(", ")));
         }
         head.push_str(&summarize(self.lab, "now passing", &tested.now_passing));

@@ -82,3 +82,20 @@ fn end_of_a_partly_assigned_lab_names_a_command_that_works() {
         .expect(0, &[&replay.join(" "), "once Part B of lab 01"]);
     course_in(starter.path(), &replay).expect(0, &["The whole run of seed 0"]);
 }
+
+#[test]
+fn similar_names_the_compared_parts_that_a_path_hands_out() {
+    let course = Fixture::new();
+    let stage = "solved = ['01:a']\nsteps = [{ parts = ['01:b-b'], topic = 'undoing' }]";
+    course.write(
+        "paths.toml",
+        &format!("{PATHS}[[path]]\nname = 'late'\ntitle = 'Late'\n[[path.stage]]\n{stage}\n"),
+    );
+    course.write("class/ada/01-counter/src/counter.rs", &course.read("01-counter/src/counter.rs"));
+
+    let whole = course.course(&["similar", "class", "--lab", "01"]).stderr;
+    let assigned = course.course(&["similar", "class", "--lab", "01:b-b"]);
+
+    assert!(whole.contains("  `late`: Part A\n") && !whole.contains("weekly"), "{whole}");
+    assert!(!assigned.expect(0, &[]).stderr.contains("`late`"), "{}", assigned.stderr);
+}

@@ -6,6 +6,8 @@ mod fingerprints;
 mod languages;
 mod pairs;
 
+use crate::learn::paths::Paths;
+use crate::learn::selection;
 use crate::learn::solved::Solved;
 use crate::teach::bugs::variant;
 use crate::teach::grade::download::uploads;
@@ -14,7 +16,7 @@ use crate::teach::grade::submission::submissions::{self, Submission};
 use crate::teach::grade::{choose_lab, known_class};
 use crate::teach::starter::{self, unfinished, whole_file};
 use anyhow::Result;
-use course_run::lab::Lab;
+use course_run::lab::{Lab, Part};
 use course_run::show;
 use course_run::workspace::Workspace;
 use fingerprints::{Fingerprint, Provided};
@@ -22,6 +24,11 @@ use pairs::{Class, Pair};
 use simnet::lab::result::table;
 use simnet::text::warn;
 use std::path::PathBuf;
+
+/// Introduces the lines of [`solved_on_paths`].
+const SOLVED_NOTE: &str = "\
+note: these paths hand out some of the compared parts solved, so even untouched starters match.
+If your class is on one of them, give --lab only the assigned parts.";
 
 /// Arguments of `cargo course similar`.
 #[derive(clap::Args)]
@@ -92,7 +99,30 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         let groups = pairs::group(&mut pairs);
         show::out(&format_report(lab, download.uploads.len(), &pairs, &groups, args.over));
     }
+    // A damaged paths.toml must not hide the report. `cargo course check` names its mistakes.
+    let solved = solved_on_paths(workspace, lab).unwrap_or_default();
+    if !solved.is_empty() {
+        warn(format_args!("{SOLVED_NOTE}\n{}", solved.join("\n")));
+    }
     Ok(0)
+}
+
+/// Returns a line for each path that hands out some of the compared parts of `lab` solved, without assigning them.
+fn solved_on_paths(workspace: &Workspace, lab: &Lab) -> Result<Vec<String>> {
+    let mut lines = Vec::new();
+    for path in Paths::read(workspace)?.all {
+        let steps = path.stages.iter().flat_map(|stage| &stage.steps);
+        let assigned = selection::parts_in(workspace, lab, steps.flat_map(|step| &step.parts))?;
+        let handed_out = path.stages.iter().flat_map(|stage| stage.solved.iter().chain(&stage.solved_parts));
+        let solved = selection::parts_in(workspace, lab, handed_out)?;
+
+        let provided = solved.difference(&assigned).flat_map(|id| lab.part(id));
+        let names: Vec<String> = provided.map(Part::name).collect();
+        if !names.is_empty() {
+            lines.push(format!("  `{}`: {}", path.name, names.join(", ")));
+        }
+    }
+    Ok(lines)
 }
 
 /// Returns why a copy of this submission could go unnoticed, if it could.

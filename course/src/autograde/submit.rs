@@ -180,7 +180,7 @@ fn score(scratch: &Workspace, args: &Args, given: &Workspace) -> Result<String> 
         "This score uses your own earlier labs and the public seeds. Grading uses the course's solutions of \
                     earlier labs, and may use secret seeds."
             .to_owned();
-    if total < lab.points() {
+    if !lab.graded().all(|test| has_passed(&test.name)) {
         note.push_str(&format!(" `cargo course test {}` explains a test that fails there too.", lab.short()));
     }
     let note = show::wrap(&note, 0, table::width());

@@ -51,10 +51,9 @@ pub fn run(_args: &Args, workspace: &Workspace) -> Result<u8> {
 /// Describes how much of the student's `own` parts of a lab is done. `solved` describes the other parts.
 fn status(workspace: &Workspace, own: &Lab, solved: Option<String>) -> String {
     let mut phrases = Vec::new();
-    match LabResults::read(workspace, own).map(|results| results.points(own)) {
+    match LabResults::read(workspace, own) {
         _ if own.sheet.parts.is_empty() => {}
-        Some(points) if points == own.points() => phrases.push("all".to_owned()),
-        Some(points) => phrases.push(format!("{points} of {}", own.points())),
+        Some(results) => phrases.push(results.describe_points(own)),
         None if solved.is_none() => phrases.push("not started".to_owned()),
         None => {}
     }

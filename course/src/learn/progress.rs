@@ -118,10 +118,11 @@ pub fn all_labs(workspace: &Workspace) -> Result<String> {
     let mut rest = 0;
     for lab in lab::all(workspace)? {
         let lab = own_parts::of(workspace, &lab);
-        let points = LabResults::read(workspace, &lab).map_or(0, |results| results.points(&lab));
+        let results = LabResults::read(workspace, &lab).unwrap_or_default();
+        let points = results.points(&lab);
         match points {
             _ if lab.sheet.parts.is_empty() => handed_out.push(format!("lab {}", lab.short())),
-            _ if points == lab.points() => done.push(format!("lab {}", lab.short())),
+            _ if results.is_finished(&lab) => done.push(format!("lab {}", lab.short())),
             0 => rest += 1,
             _ => started.push(format!("lab {}, {points} of {} points", lab.short(), lab.points())),
         }

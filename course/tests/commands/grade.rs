@@ -14,6 +14,7 @@ mod uploads;
 
 use crate::fixture;
 use crate::fixture::{CommandOutput, Fixture};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write};
@@ -114,6 +115,30 @@ impl Class {
         let points = self.points();
         assert!(points.values().all(|points| points == "1"), "{points:?}\n{}", self.result("results.json"));
     }
+}
+
+#[test]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
+fn failed_test_without_points_costs_nothing_and_is_exported_as_failed() {
+    require_sandbox();
+    let class = Class::new();
+    class.course.replace("01-counter/lab.toml", "points = 1", "points = 0");
+    class.submit(
+        &format!("ada/{FILE}"),
+        &class.changed("-> u64 { self.steps }", "-> u64 { self.steps.max(1) }"),
+    );
+
+    class.grade(&["--lab", "01:a-a"]).expect(0, &[]);
+
+    class.expect_points(&[("ada", 2)]);
+    let json = |text: &[u8]| serde_json::from_slice::<serde_json::Value>(text).unwrap();
+    let github = class.result("students/ada/github-output.txt");
+    let github = BASE64_STANDARD.decode(github.trim().trim_start_matches("result=")).unwrap();
+    assert_eq!(json(&github)["status"], "fail");
+    assert_eq!(json(class.result("students/ada/gradescope.json").as_bytes())["tests"][0]["status"], "failed");
+    assert_eq!(json(class.result("students/ada/classroom50.json").as_bytes())["tests"][0]["passed"], false);
+    assert!(class.result("junit.xml").contains("failures=\"1\""));
+    assert!(class.result("students/ada/index.html").contains("0/0<td class=\"no\">failed"));
 }
 
 #[test]

@@ -34,3 +34,4 @@ mod teaching_material;
 mod upgrade;
 mod usage_errors;
 mod watch;
+mod zero_points;

@@ -103,6 +103,14 @@ fn check_parts(file: &mut Checked, lab: &Lab) {
         if part.tests.is_empty() {
             let found = format!("{} without a [[part.test]]", part.name());
             file.at(&part.title, &found, "at least one graded test in every part", "add one");
+        } else if part.points() == 0 {
+            let found = format!("{} without points", part.name());
+            file.at(
+                &part.title,
+                &found,
+                "at least one point in every part",
+                "give points to one of its tests",
+            );
         }
         if !part.hours.is_finite() || part.hours <= 0.0 {
             let found = format!("hours = {}", part.hours);
@@ -147,8 +155,12 @@ fn check_tests(file: &mut Checked, lab: &Lab) {
         if !names.insert(name) {
             report("twice", "a unique name for every graded test", "remove or rename one of them");
         }
-        if test.points == 0 {
-            report("with points = 0", "at least one point", "give it points, or remove it from lab.toml");
+        if test.points == 0 && test.starter == StarterResult::Red {
+            report(
+                "with points = 0",
+                "at least one point, unless the test passes in the starter",
+                "give it points, or remove it from lab.toml",
+            );
         }
         if test.proves.trim().is_empty() {
             report("with an empty `proves`", "one sentence that states what a pass proves", "write one");

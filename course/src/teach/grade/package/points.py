@@ -169,12 +169,15 @@ def report_to_github(tests: list[TestResult]) -> None:
         lines += [f"## {LAB}: {score} of {max_score} points", "", "| Test | Points |", "|---|--:|"]
         for test in tests:
             proves = test.proves.replace("|", "\\|")
-            lines.append(f"| {proves}<br>`{test.name}` | {test.score}/{test.max_score} |")
+            points = f"{test.score}/{test.max_score}"
+            if test.max_score == 0:
+                points += " (passed)" if test.passed else " (failed)"
+            lines.append(f"| {proves}<br>`{test.name}` | {points} |")
         with Path(summary).open("a", encoding="utf-8") as output:
             output.write("\n".join(lines) + "\n")
     result = {
         "version": 1,
-        "status": "pass" if score == max_score else "fail",
+        "status": "pass" if all(test.passed for test in tests) else "fail",
         "max_score": max_score,
         "tests": [
             {

@@ -1,6 +1,6 @@
 //! Writes the result for `classroom-resources/autograding-grading-reporter`, as a line for `$GITHUB_OUTPUT`.
 
-use crate::teach::grade::scores::score::SubmissionScore;
+use crate::teach::grade::scores::score::{SubmissionScore, TestScore};
 use anyhow::Result;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use course_run::lab::Lab;
@@ -55,7 +55,7 @@ fn value(lab: &Lab, score: &SubmissionScore, max_chars: usize) -> Value {
         .collect();
     json!({
         "version": 1,
-        "status": if score.points == score.possible { "pass" } else { "fail" },
+        "status": if score.points == score.possible && score.tests.iter().all(TestScore::passed) { "pass" } else { "fail" },
         "max_score": score.possible,
         "tests": tests,
     })

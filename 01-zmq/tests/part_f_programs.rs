@@ -108,7 +108,7 @@ fn part_f_direct_programs_lose_nothing_at_the_start_nor_the_end() {
     );
 }
 
-/// With a broker as a sixth program, two subscribers each receive all 200 samples.
+/// With six programs, including a broker, two subscribers each receive all 200 samples.
 #[test]
 fn part_f_through_a_broker_programs_lose_nothing_either() {
     check_all_samples_arrive(&broker_config("broker"), true);

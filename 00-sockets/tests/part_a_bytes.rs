@@ -143,7 +143,10 @@ fn decoder_state(decoder: &Decoder) -> &'static str {
 fn framed(payloads: &[&[u8]]) -> Vec<u8> {
     let mut bytes = Vec::new();
     for payload in payloads {
-        frame::encode(payload, &mut bytes);
+        // Each frame gets a new buffer, so that an `encode` which clears its buffer fails only its own test.
+        let mut frame = Vec::new();
+        frame::encode(payload, &mut frame);
+        bytes.extend(frame);
     }
     bytes
 }

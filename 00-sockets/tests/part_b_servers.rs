@@ -186,7 +186,8 @@ fn part_b_however_requests_are_cut_each_is_answered_once_in_order() {
         let many: Vec<u8> = (0..100).flat_map(|number| request(number % 40)).collect();
         peer.send(&many);
         // After a half-close, the client sends nothing more but can still receive.
-        peer.stream.shutdown(Shutdown::Write).unwrap();
+        let rule = format!("{model}: the server keeps a connection open after a reply");
+        expect_ok(rule, "an open connection", peer.stream.shutdown(Shutdown::Write));
         for number in 0..100 {
             let rule = format!(
                 "{model}: pipelined requests are answered in order, even after a half-close (reply {number} of 100)"
@@ -246,9 +247,11 @@ fn part_b_in_the_iterative_server_one_stalled_client_keeps_everybody_waiting() {
     let gone = first.address();
     drop(first);
     let event = server.next();
-    let holds = matches!(&event, Event::Closed(address, Ending::Gone(_)) if *address == gone);
+    let holds = matches!(&event, Event::Closed(address, _) if *address == gone);
+    expect_that(rule, "Closed(first client, ..)", holds, &event);
+    let holds = matches!(&event, Event::Closed(_, Ending::Gone(_)));
     expect_that(
-        rule,
+        "EOF inside a frame is an error",
         "Closed(first client, Gone(..)), because its stream ended inside a frame",
         holds,
         event,

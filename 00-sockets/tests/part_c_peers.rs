@@ -169,7 +169,7 @@ fn check_that_every_reply_frame_counts(listener: &TcpListener) {
 #[test]
 fn part_c_nobody_listens() {
     let (_held, address) = closed_port();
-    let rule = "a refused connection is reported with the address that was tried";
+    let rule = "a refused connection is reported as Unreachable, with the address that was tried";
     let connected =
         Client::connect(LOCALHOST, address.port(), TEST_TIMEOUT).map_err(|error| (error.to_string(), error));
     let holds = matches!(&connected, Err((result, ClientError::Unreachable(..)))
@@ -197,7 +197,7 @@ fn part_c_a_silent_server_is_not_waited_for_for_ever() {
     let mut client = expect_ok("the client connects to a listening server", "a connection", connected);
     let begun = Instant::now();
     let answer = client.ask(5);
-    let rule = "the client stops waiting for a reply after its timeout";
+    let rule = "the client stops waiting for a reply after its timeout, and reports that as Silent";
     expect_that(rule, "Silent", matches!(answer, Err(ClientError::Silent(SHORT_TIMEOUT))), answer);
     expect_full_wait(rule, SHORT_TIMEOUT, begun.elapsed());
     drop(listener);

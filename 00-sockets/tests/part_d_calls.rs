@@ -65,7 +65,8 @@ fn part_d_calls_and_answers_survive_the_wire() {
     ];
     for (call, begins) in calls {
         let bytes = call.to_bytes();
-        let rule = "a call is its kind byte, then each string with a big-endian u16 length prefix";
+        let rule =
+            "a call is its kind byte, then its strings in order, each with a big-endian u16 length prefix";
         expect(rule, begins, &bytes[..begins.len().min(bytes.len())]);
         expect("a call survives marshaling and unmarshaling", Ok(call), Call::from_bytes(&bytes));
     }

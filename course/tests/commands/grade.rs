@@ -123,10 +123,9 @@ fn failed_test_without_points_costs_nothing_and_is_exported_as_failed() {
     require_sandbox();
     let class = Class::new();
     class.course.replace("01-counter/lab.toml", "points = 1", "points = 0");
-    class.submit(
-        &format!("ada/{FILE}"),
-        &class.changed("-> u64 { self.steps }", "-> u64 { self.steps.max(1) }"),
-    );
+    let checks_size = "default().steps(), 0); assert_eq!(size_of::<counter::counter::Counter>(), 8)";
+    class.course.replace("01-counter/tests/part_a_counting.rs", "default().steps(), 0)", checks_size);
+    class.submit(&format!("ada/{FILE}"), &class.changed("steps: u64,", "steps: u64, _extra: u64,"));
 
     class.grade(&["--lab", "01:a-a"]).expect(0, &[]);
 

@@ -165,7 +165,9 @@ async fn part_a_the_first_reports_of_a_prefix_are_averaged_over_tcp_and_ipc() {
         let awaited = format!("10 reports with prefix `{prefix}` from the publisher");
         let got =
             expect_success(rule, "the subscriber", &awaited, average(&mut socket, prefix, 10, TIMEOUT)).await;
-        let rule = format!("seed {seed}: the average covers the first 10 reports with prefix `{prefix}`");
+        let rule = format!(
+            "seed {seed}: the publisher waits for the subscriber, which averages the first 10 reports with prefix `{prefix}`"
+        );
         expect(rule, mean(&expected), got);
         let rule = "the subscriber subscribes and then unsubscribes, and the publisher reports both";
         let event = publisher.next("the subscription that `average` must send").await;
@@ -196,7 +198,9 @@ async fn part_a_nothing_is_published_before_the_subscribers_are_there() {
         let rule = "publishing starts once both subscriptions have arrived";
         let waiter = format!("the {who} subscriber");
         let message = expect_success(rule, &waiter, "the publisher's first report", socket.recv()).await;
-        let rule = format!("the {who} subscriber receives the first report");
+        let rule = format!(
+            "nothing is published before 2 subscriptions, so the {who} subscriber gets the first report"
+        );
         expect(rule, first.clone(), String::try_from(message).unwrap());
     }
 }

@@ -110,7 +110,7 @@ fn part_c_a_worker_that_has_gone_does_not_count() {
     let accepted = |number| Event::Accepted(Connection(number), "there".to_string());
     let gone = |number| Event::Disconnected(Connection(number), "there".to_string());
     let mut barrier = Barrier::new(2);
-    let rule = "the barrier is open only while at least 2 workers are connected";
+    let rule = "the barrier is open exactly while at least 2 workers are connected";
     for (event, open) in [
         (Event::Listening("here".to_string()), false),
         (accepted(1), false),
@@ -186,8 +186,9 @@ fn part_c_a_number_that_a_stranger_announces_is_not_believed() {
     expect_that("a batch with the maximum cost is reported without overflow", "a report", holds, &report);
 
     let mut batch = Batch::default();
-    let rule = "an early result is accepted, and dropped if its ID turns out to be too high";
+    let rule = "before `begin`, any result is accepted, and the batch is not complete";
     expect(rule, Step::Result, batch.take(&done(1, 9, "x"), 0));
+    let rule = "an early result is dropped if its ID turns out to be too high";
     expect(rule, Step::Begun, batch.take(&begin(1, 1), 0));
     expect(rule, Step::Complete, batch.take(&done(1, 0, "x"), 0));
 }
@@ -204,7 +205,8 @@ fn part_c_a_result_may_overtake_the_beginning() {
         (3000, begin(7, 2), Step::Complete),
     ] {
         let got = batch.take(&message, now);
-        expect(format!("a result that overtakes `begin` counts (message `{message}`)"), step, got);
+        let rule = "a result that overtakes `begin` counts, but the batch is not complete before `begin`";
+        expect(format!("{rule} (message `{message}`)"), step, got);
     }
     let elapsed = batch.report().map(|report| report.elapsed_us);
     expect("the elapsed time (µs) runs from the first message to the last result", Some(1000), elapsed);

@@ -94,6 +94,7 @@ fn part_d_requests_wait_for_a_server_and_no_more_than_may() {
     let refused = flow.request(frames_of(&["id", "3", "", "c"]));
     expect("a request to a full queue is refused, not dropped", Err(Refused::Full { limit: 2 }), refused);
     expect("nothing is sent while no server is connected", None, flow.to_send());
+    expect("requests stay in the queue while no server is connected (their number)", 2, flow.waiting());
     flow.joined();
     expect("the oldest request is sent first, unchanged", Some(first.clone()), flow.to_send());
     flow.give_back(first.clone());
@@ -117,6 +118,7 @@ fn part_d_a_reply_is_matched_by_its_number() {
     };
     let rule = "a reply is matched by its request number, in any order";
     expect(rule, reply(3, "c", "C"), take(&mut unanswered, frames_of(&["3", "", "C"])));
+    expect("a reply removes only its own request (number of unanswered requests)", 2, unanswered.len());
     expect(rule, reply(1, "a", "A"), take(&mut unanswered, frames_of(&["1", "", "A"])));
     for (none, why) in [
         (frames_of(&["3", "", "C"]), "a duplicate reply is ignored"),

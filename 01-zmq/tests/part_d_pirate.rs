@@ -308,7 +308,8 @@ async fn check_that_one_timeout_covers_a_whole_try() {
 
     let mut client = Client::new(&endpoint, timeout, 1).unwrap();
     let asking = waiting("the test", "`ask` to give up after 1 try", client.ask("a", |_| {}));
-    let rule = "one timeout covers a whole try: connecting (150ms here), sending and receiving";
+    let rule =
+        "a failed try takes exactly one timeout, which covers connecting (150ms here), sending and receiving";
     let answer = expect_duration(rule, timeout, asking).await;
     expect_that(rule, "an error after 1 try", matches!(answer, Err(GaveUp::Tries { tries: 1, .. })), answer);
 }

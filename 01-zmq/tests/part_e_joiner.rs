@@ -239,7 +239,11 @@ async fn check_that_other_messages_do_not_extend_the_wait() {
         },
         () = publishing => "still waiting 3s after a call with a timeout of 1s".to_string(),
     };
-    expect("joining times out although other messages arrive", "NoWelcome", &outcome);
+    expect(
+        "publications and the welcomes of other subscribers neither end nor extend the wait",
+        "NoWelcome",
+        &outcome,
+    );
 }
 
 /// Subscribers join a publisher that never pauses. Their messages must have no gaps.

@@ -284,7 +284,7 @@ fn part_e_without_credit_a_sender_waits_or_is_refused() {
                 sender.send(&numbered(number)),
             )
             .await;
-            expect("`send` succeeds with credit", Ok(()), sent);
+            expect("`send` waits until the credit arrives, and then succeeds", Ok(()), sent);
         }
         let spent = NotSent::NoCredit { on_the_way: 3 };
         sender.patience = SHORT_TIMEOUT;

@@ -389,7 +389,7 @@ fn part_f_readiness_is_told_when_it_is_so() {
     );
     let last = ask(&mut service, 3, 1, Request::Register(registrant(Role::Subscriber, "t", 0)));
     let expected = vec![sent(3, 1, Response::Registered), sent(2, 2, Response::Ready)];
-    expect("the last registration releases the waiting subscriber", expected, last);
+    expect("the last registration releases the waiting subscriber, but no publisher", expected, last);
     expect(
         "a subscriber gets `Ready` immediately once all have registered",
         vec![sent(3, 2, Response::Ready)],
@@ -543,7 +543,11 @@ fn part_f_a_publisher_goes_through_its_states() {
     use State::{Completed, Configure, Disseminate, Initialize, IsReady, Register};
     let expected =
         vec![Initialize, Configure, Register, IsReady, Disseminate, Disseminate, Completed, Completed];
-    expect("a publisher passes through its states from INITIALIZE to COMPLETED", expected, states);
+    expect(
+        "a publisher passes through its states in order, with one step in DISSEMINATE for each of its 2 iterations",
+        expected,
+        states,
+    );
     let [Order::Again, Order::Register(topics), Order::AskReady, first, second, Order::Finish, Order::Wait] =
         &orders[..]
     else {
@@ -838,7 +842,11 @@ fn part_f_a_participant_subscribes_until_it_is_welcome() {
             .cloned()
             .collect()
     };
-    expect("a subscriber subscribes at every provider", vec![to(1), to(2)], wanted(&last));
+    expect(
+        "once its requests 1 to 3 are answered, a subscriber subscribes at every provider, and waits for their welcomes",
+        vec![to(1), to(2)],
+        wanted(&last),
+    );
     let welcome = |publisher| Event::Heard(publication(Topic::Light, publisher, Content::Welcome));
     let one = effects(|turn| participant.on(welcome("p"), turn));
     let nothing = wanted(&one).iter().all(|effect| !matches!(effect, Effect::Ask(_)));

@@ -58,7 +58,7 @@ const POLL: Duration = Duration::from_secs(1);
 const SLOW_POLL: Duration = Duration::from_secs(3);
 
 /// How long the first failure is held back, so that a quick round is drawn only once.
-const FIRST_FAILURE_DELAY: Duration = Duration::from_secs(1);
+const FIRST_FAILURE_DELAY: Duration = Duration::from_millis(200);
 
 /// An input to the main loop.
 enum Event {

@@ -222,12 +222,15 @@ impl Failure {
         if is_shrunk { self.prints.last() } else { self.prints.first() }
     }
 
-    /// Returns what the test, or the drawn run of its campaign, has printed before the first panic.
-    pub fn prints_before_panic(&self) -> String {
-        match self.prints_of_drawn_run() {
-            Some(printed) => printed.clone(),
-            None => self.text.lines().take(self.lines_before_panic).collect::<Vec<_>>().join("\n"),
-        }
+    /// Returns what the test, or the drawn run of its campaign, has printed before it reached a `todo!`.
+    pub fn prints_before_todo(&self) -> String {
+        let lines: Vec<&str> = match self.prints_of_drawn_run() {
+            Some(printed) => printed.lines().collect(),
+            None => self.text.lines().take(self.lines_before_panic).collect(),
+        };
+        // A simulation catches a node's `todo!`, and prints a line of its own instead of the panic.
+        let end = lines.iter().position(|line| line.contains(UNWRITTEN)).unwrap_or(lines.len());
+        lines[..end].join("\n")
     }
 
     /// Returns the `rule broken:` line and the indented lines that follow it.

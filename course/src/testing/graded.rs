@@ -62,8 +62,8 @@ pub struct TestRun<'a> {
 /// Asks for the first failure in the order of `lab.toml` as soon as possible.
 #[derive(Clone, Copy)]
 pub struct EarlyReport<'a> {
-    /// The earlier results. The files with tests that have not passed are built first, and a test that has passed is
-    /// assumed to pass until its file is built.
+    /// The earlier results. The files with tests that have not passed are built first, and those tests run first. A test
+    /// that has passed is assumed to pass until it has run again.
     pub before: &'a LabResults,
     /// Receives the results up to the failure, unless all tests have finished. It is called again if an earlier test fails.
     pub notify: &'a (dyn Fn(Report, Remaining) + Sync),
@@ -254,7 +254,10 @@ impl<'a> TestRun<'a> {
             }
 
             state.add_build(&built, clock.elapsed());
-            for (file, tests) in files {
+            for (file, mut tests) in files {
+                if let Some(early) = self.early_report {
+                    tests.sort_by_key(|test| early.before.has_passed(test));
+                }
                 self.run_file(file, &built.program("test", file)?, tests, &state)?;
             }
         }
@@ -372,8 +375,7 @@ impl<'a> TestRun<'a> {
     fn report_first_failure(&self, early: EarlyReport, state: &RunState, progress: &mut Progress) {
         let mut tests = Vec::new();
         for test in self.selected() {
-            if early.before.has_passed(test) && state.unbuilt.iter().any(|unbuilt| unbuilt.name == test.name)
-            {
+            if early.before.has_passed(test) && progress.result(test).is_none() {
                 continue;
             }
             let Some(graded) = progress.result(test) else { return };

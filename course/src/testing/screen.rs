@@ -89,7 +89,7 @@ pub fn render(failure: &Failure, command: Option<&str>, room: Room) -> String {
 pub fn render_prints(failure: &Failure, room: Room) -> String {
     let width = room.width.max(MIN_WIDTH);
     let height = room.height.max(MIN_PRINT_LINES);
-    let printed = failure.prints_before_panic();
+    let printed = failure.prints_before_todo();
     format_prints(&wrap_prints(&printed, width), failure, height, width)
 }
 
@@ -313,7 +313,8 @@ mod tests {
         let panic = "\nthread 'x' panicked at a.rs:8:1:\nnot yet implemented: Part A: x\n";
         let later = "\nthread 'y' panicked at b.rs:1:1:\nrule broken: the server replies\n";
         let campaign = format!("other seed\n{BEGIN}\nmine\n{panic}{END}\n{panic}");
-        for output in [format!("mine\n{panic}"), format!("mine\n{panic}{later}"), campaign] {
+        let simulated = format!("mine\na.rs:8: not yet implemented: Part A: x\n{later}");
+        for output in [format!("mine\n{panic}"), simulated, format!("mine\n{panic}{later}"), campaign] {
             assert_eq!(render_prints(&Failure::read(&output), ROOM), "printed in this run:\n  mine\n");
         }
         assert_eq!(render_prints(&Failure::read(&format!("{panic}{later}")), ROOM), "");

@@ -215,6 +215,23 @@ fn first_failure_is_shown_while_a_later_test_hangs() {
 
 #[test]
 #[ignore = "slow; `.ci/run tool` runs it"]
+fn last_failure_does_not_wait_for_an_earlier_test_that_has_passed() {
+    let student = Student::new(&[], None);
+    student.screen();
+
+    let hangs =
+        "default().steps(), 0); while std::hint::black_box(true) { std::thread::park() } assert!(true)";
+    student.edit("01-counter/tests/part_a_counting.rs", "default().steps(), 0)", hangs);
+
+    let screen = student.wait_for("h: hint");
+    assert!(
+        screen.contains("still running") && screen.contains("part_a_counts_every_step (Part A"),
+        "{screen}"
+    );
+}
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
 fn watch_hides_open_hints_when_it_moves_to_the_next_task() {
     let mut student = Student::new(&["--part", "b"], None);
     let screen = student.screen();

@@ -16,5 +16,5 @@ pub mod test_kit;
 pub use child_guard::ChildGuard;
 
 /// The start of a line that explains a wait. Whether it appears depends on timing, so tests ignore it.
-#[cfg(any(feature = "handout", feature = "lab"))]
+#[cfg(any(feature = "handout", feature = "local"))]
 const WAIT_NOTICE: &str = "still waiting for ";

@@ -25,6 +25,12 @@ pub trait Message: Clone + Debug + Eq + Hash + Serialize + DeserializeOwned + 's
     fn waits_for_sync(&self) -> bool {
         true
     }
+
+    /// Returns the fields as a node in a terminal shows them, for a message that holds marshaled bytes. With the default,
+    /// `None`, the node shows them as a diagram does.
+    fn decoded_fields(&self) -> Option<String> {
+        None
+    }
 }
 
 /// Returns the size of `message` in bytes, as the real transports encode it.

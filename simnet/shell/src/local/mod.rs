@@ -23,7 +23,7 @@
 //! | `disk/` | durable storage: the journal and its data directory |
 
 pub mod clients;
-mod console;
+pub(crate) mod console;
 pub(crate) mod disk;
 pub(crate) mod process;
 pub(crate) mod record;
@@ -36,7 +36,7 @@ pub use disk::disk_space;
 pub use process::{child, cluster, embedded, engine, node, peers, standalone, stop};
 pub use record::{recording, replay};
 pub use run::{host_load, live_run, world};
-pub use wire::{fault_injector, frame, mutation, transport, zmtp};
+pub use wire::{address, fault_injector, frame, mutation, transport, zmtp};
 
 // Internals that labs do not use directly.
 #[doc(hidden)]

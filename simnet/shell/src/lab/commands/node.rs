@@ -10,6 +10,7 @@ use crate::lab::protocol::setup::Setup;
 use crate::local::process::child::{Ended, is_watched};
 use crate::local::process::node::{NodeError, Options};
 use crate::local::process::peers::{Host, PeerList};
+use crate::local::wire::address::listen_address;
 use crate::local::wire::fault_injector::WireFaults;
 use crate::local::wire::transport::TransportKind;
 use anyhow::{Context, bail};
@@ -21,7 +22,7 @@ use simnet_core::text::warn;
 use simnet_core::trace::Name;
 use simnet_core::{NodeId, TraceHash};
 use std::hash::Hasher;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -34,9 +35,9 @@ pub(crate) struct Arguments {
     /// The cluster: a comma-separated list of NAME=HOST:PORT, or a file that contains the list
     #[arg(long, value_name = "LIST|FILE", required_unless_present = "options")]
     peers: Option<String>,
-    /// The address to listen on [default: this node's entry in --peers, or all interfaces if that is a host
-    /// name]
-    #[arg(long, value_name = "ADDRESS:PORT")]
+    /// The address to listen on. A host name other than localhost means all interfaces [default: this node's entry in
+    /// --peers]
+    #[arg(long, value_name = "HOST:PORT", value_parser = listen_address)]
     listen: Option<SocketAddr>,
     /// The protocol to run [default: the experiment's, or else the lab's first]
     #[arg(long)]
@@ -121,13 +122,9 @@ pub(crate) fn node(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitC
     let unknown_node = || format!("the node must be one of: {}, got `{name}`", names.join(" "));
     let me = cluster.find(name).with_context(unknown_node)?;
 
-    // A host name may resolve to the far side of a tunnel or bridge, which cannot be bound. In that case,
-    // listen on all interfaces.
-    let own = &hosts[me.index()];
-    let all_interfaces = SocketAddr::from((Ipv4Addr::UNSPECIFIED, own.port));
     let listen = match arguments.listen {
         Some(listen) => listen,
-        None => own.address().unwrap_or(all_interfaces),
+        None => listen_address(&hosts[me.index()].to_string())?,
     };
     serve((shell.lab, protocol.name, protocol.transport), &*setup, me, (listen, &hosts), &arguments.node_args)
 }

@@ -333,7 +333,14 @@ impl<S: Setup> Roles for Typed<S> {
         within: Option<Duration>,
     ) -> Option<Result<Ended, NodeError>> {
         let is_client = self.0.clients().contains(&options.me);
-        let done = |output: &_| is_client && S::is_answer(output);
+        let mut has_remarked = false;
+        let done = |output: &_| {
+            if !has_remarked && let Some(remark) = S::remark(output) {
+                has_remarked = true;
+                crate::local::console::warn(remark);
+            }
+            is_client && S::is_answer(output)
+        };
         let open = async || self.0.gateway(options.me).await;
         let program = format!("{} {}", options.lab, S::PROTOCOL);
         let mut membership = if self.0.is_replica(options.me) {
@@ -345,6 +352,7 @@ impl<S: Setup> Roles for Typed<S> {
             membership = membership.with_initial_members(count);
         }
         let process = self.0.cluster().build(options.me)?;
-        Some(serve_narrated(process, options.clone(), membership, hosts, open, done, within))
+        let needs_storage = self.0.bounds().may_crash.contains(&options.me);
+        Some(serve_narrated(process, options.clone(), membership, needs_storage, hosts, open, done, within))
     }
 }

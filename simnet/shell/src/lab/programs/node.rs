@@ -9,6 +9,7 @@ use crate::local::process::control::{FromNode, ToNode};
 use crate::local::process::node::Options;
 use crate::local::process::peers::{Host, PeerList};
 use crate::local::process::{dns, todo};
+use crate::local::wire::address::{listen_address, remote_advice};
 use anyhow::{Context, Result, bail, ensure};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -16,7 +17,7 @@ use simnet_core::report::{INTERRUPTED, INVARIANT_VIOLATED};
 use simnet_core::text::{plural, warn};
 use std::future::pending;
 use std::io::{self, BufRead};
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::{ExitCode, exit};
 use std::time::Duration;
@@ -93,8 +94,7 @@ async fn run_manually<P: Programs>(
     let host = peers.host(P::SERVER).with_context(missing)?;
 
     if name == P::SERVER {
-        // A host name may resolve to the far side of a bridge, which cannot be bound.
-        let listen = host.address().unwrap_or((Ipv4Addr::UNSPECIFIED, host.port).into());
+        let listen = listen_address(&host.to_string())?;
         let (mut server, endpoint) = roles.bind(&format!("tcp://{listen}"), timeout).await?;
         warn(format_args!("{name} listens on {endpoint}"));
         let clients = roles.clients().join(" ");
@@ -112,8 +112,9 @@ async fn run_manually<P: Programs>(
     };
     let clients = roles.clients().join(" ");
     let wait = format!(
-        "the last message of {} at {host}, which sends once these nodes are running: {clients}",
-        P::SERVER
+        "the last message of {} at {host}, which sends once these nodes are running: {clients}{}",
+        P::SERVER,
+        remote_advice(host, "entry in --peers")
     );
     let observed = waiting::explain(wait, observe).await?;
     let summary = roles.summarize(&[Client { name: name.into(), path: None, observed }]);

@@ -284,6 +284,12 @@ pub trait Setup:
         false
     }
 
+    /// Returns a remark without which `output` would mislead. A manually started node prints its first one to stderr.
+    fn remark(output: &<Self::Node as Process>::Output) -> Option<&'static str> {
+        let _ = output;
+        None
+    }
+
     /// Opens the gateway through which external programs reach `node`. It is called just before the process
     /// starts, and only in worlds with real sockets.
     fn gateway(&self, node: NodeId) -> impl Future<Output = io::Result<Option<GatewayOf<Self>>>> {

@@ -9,6 +9,7 @@ use super::peers::{Host, resolve_hosts};
 use crate::local::clients::gateway::Gateway;
 use crate::local::console::{self, warn};
 use crate::local::or_never;
+use crate::local::wire::address::warn_if_unreachable;
 use crate::local::wire::transport::Bound;
 use serde::Serialize;
 use simnet_core::trace::line;
@@ -18,6 +19,7 @@ use std::future::pending;
 use std::io::{self, BufRead, IsTerminal};
 use std::net::SocketAddr;
 use std::pin::Pin;
+use std::sync::Once;
 use std::time::Duration;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::time::sleep;
@@ -62,8 +64,12 @@ enum Reporting<P> {
     Nothing,
     /// The changes of its leadership, to the parent process.
     Leadership(LeaderWatch<P>),
-    /// Its messages, to a person. A node with a gateway is a service, and stays quiet nevertheless.
-    Narration,
+    /// What the person who has started it needs: the lack of a data directory and, in a terminal, its messages. A node
+    /// with a gateway is a service, and does not show those.
+    Person {
+        /// Whether the node is known to need storage. Otherwise, its first sync shows that.
+        needs_storage: bool,
+    },
 }
 
 /// Runs one node of a [`LiveRun`](crate::local::live_run::LiveRun) until the driver (the parent process that
@@ -202,12 +208,24 @@ pub(crate) fn is_watched() -> bool {
     io::stdout().is_terminal() && io::stderr().is_terminal()
 }
 
+/// Warns that `node` was started without `--data`. Only the first call in a program prints anything.
+pub fn warn_of_volatile_state(node: &str) {
+    static WARNED: Once = Once::new();
+    WARNED.call_once(|| {
+        warn(format_args!(
+            "note: {node} keeps its state in memory only, so a restart loses it; --data DIR keeps it"
+        ));
+    });
+}
+
 /// Runs one node like [`serve_member`]. If a person watches it, it prints its [narration](super::narration) to stderr.
 #[cfg_attr(not(feature = "lab"), allow(dead_code))]
+#[allow(clippy::too_many_arguments, reason = "all but one are those of `serve_member`")]
 pub(crate) fn serve_narrated<P: Observe>(
     process: P,
     options: Options,
     membership: Membership,
+    needs_storage: bool,
     (listen, hosts): (SocketAddr, &[Host]),
     open: impl AsyncFnOnce() -> io::Result<Option<Gateway<P::Message>>>,
     mut done: impl FnMut(&P::Output) -> bool,
@@ -215,7 +233,7 @@ pub(crate) fn serve_narrated<P: Observe>(
 ) -> Result<Ended, NodeError> {
     let configured = StaticAddresses { listen, fixed: &[], hosts, membership: Some(membership) };
     let open = Box::pin(async { open().await });
-    let reporting = if is_watched() { Reporting::Narration } else { Reporting::Nothing };
+    let reporting = Reporting::Person { needs_storage };
     run_node(process, options, Some(configured), open, &mut done, within, reporting)
 }
 
@@ -254,18 +272,27 @@ fn run_node<P: Observe>(
             Notification::Halted => send_to_parent(&FromNode::Halted),
         };
     };
+    let name = options.names[options.me.index()].clone();
+    let is_volatile = options.data.is_none();
     let open = async {
         let gateway = open.await?;
         let is_service = gateway.is_some();
-        let core = TypedCore::new(process, gateway, notify);
-        let core = match reporting {
-            Reporting::Leadership(watch) => core.with_leader_watch(watch),
-            Reporting::Narration if !is_service => {
-                console::start()?;
-                core.with_narration()
+        let mut core = TypedCore::new(process, gateway, notify);
+        match reporting {
+            Reporting::Leadership(watch) => core = core.with_leader_watch(watch),
+            Reporting::Person { needs_storage } => {
+                if is_volatile && needs_storage {
+                    warn_of_volatile_state(&name);
+                } else if is_volatile {
+                    core = core.with_warning_at_first_sync(name);
+                }
+                if is_watched() && !is_service {
+                    console::start()?;
+                    core = core.with_narration();
+                }
             }
-            Reporting::Narration | Reporting::Nothing => core,
-        };
+            Reporting::Nothing => {}
+        }
         Ok(Box::new(core) as Box<dyn NodeCore>)
     };
     run_to_completion(options, configured, Box::pin(open), &finished, within)
@@ -314,6 +341,7 @@ fn run_to_completion<'a>(
                 }
                 let name = &options.names[options.me.index()];
                 warn(format_args!("{name} listens on {} over {}", bound.address(), options.transport));
+if listen.ip().is_loopback() { warn_if_unreachable(bound.address(), hosts, "its entry in the peer list"); }
                 (bound, hosts.iter().map(Host::to_string).collect(), membership)
             }
             // Without configured addresses, the parent process supplies them.

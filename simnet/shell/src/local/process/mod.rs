@@ -14,6 +14,7 @@ mod node_disk;
 mod outbox;
 pub mod peers;
 mod polling;
+mod silence;
 pub mod standalone;
 pub mod stop;
 mod timers;

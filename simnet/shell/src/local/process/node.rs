@@ -7,6 +7,7 @@ use super::node_core::{NodeCore, TypedCore};
 use super::node_disk::Disk;
 use super::outbox::{Outbox, Outgoing};
 use super::polling::Polling;
+use super::silence::{self, Silence};
 use crate::local::clients::gateway::Gateway;
 use crate::local::console::warn;
 use crate::local::disk::storage::{Opened, StorageError};
@@ -234,6 +235,8 @@ struct EventLoop<'a, I: ?Sized> {
     inner: &'a mut I,
     clock: RunClock,
     wire: Wire,
+    addresses: Addresses,
+    silence: Silence,
     /// All envelopes pass through the gate, which keeps the members of different clusters apart.
     gate: Gate,
     disk: Disk,
@@ -333,7 +336,8 @@ pub(super) async fn run_with_hosts(
     // Give each node a different sequence of injected faults.
     let wire_seed = options.seed.wrapping_add(u64::from(options.me.0) << 32);
     let outbox = Outbox::new(options.names.len(), options.delay, bound.keeps_order(), wire_seed);
-    let wire = bound.over(wire_seed, options.wire).start(identity, addresses);
+    let wire = bound.over(wire_seed, options.wire).start(identity, addresses.clone());
+    let silence = Silence::new(options.me, &hosts);
     wire.counts().set_labels(NodeLabels { names: options.names.clone(), hosts });
 
     let mut event_loop = EventLoop {
@@ -341,6 +345,8 @@ pub(super) async fn run_with_hosts(
         inner,
         clock,
         wire,
+        addresses,
+        silence,
         gate,
         disk,
         marker_due_us: None,
@@ -480,6 +486,7 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
     /// Passes `envelope` to the gate, and delivers every envelope that the gate then admits.
     fn receive(&mut self, envelope: Envelope) -> Result<(), NodeError> {
         let now_us = self.clock.now_us();
+        self.silence.received(envelope.from);
         self.gate.receive(envelope, now_us)?;
         self.flush_gate();
         while let Some(envelope) = self.gate.next_admitted() {
@@ -568,16 +575,27 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
     fn wakes_at(&mut self) -> Option<Instant> {
         let delayed = self.outbox.next_due_us();
         let engine = if self.halted { None } else { self.inner.wakes_at() };
-        let earliest_us = [delayed, engine, self.marker_due_us].into_iter().flatten().min()?;
+        let earliest_us =
+            [delayed, engine, self.marker_due_us, self.silence.due_us()].into_iter().flatten().min()?;
         Some(self.clock.instant(earliest_us))
     }
 
-    /// Handles what is due: the sync marker, and the process's own events.
+    fn report_silent_peers(&mut self) {
+        let silent = self.silence.take_silent(self.inner.is_waiting());
+        if !silent.is_empty() {
+            warn(silence::describe(self.options.me, &silent, self.wire.counts(), &self.addresses));
+        }
+    }
+
+    /// Handles what is due: the sync marker, the report of silent peers, and the process's own events.
     fn wake(&mut self) -> Result<(), NodeError> {
         let now_us = self.clock.now_us();
         if self.marker_due_us.is_some_and(|at| at <= now_us) {
             self.marker_due_us = None;
             self.disk.mark()?;
+        }
+        if self.silence.due_us().is_some_and(|at| at <= now_us) {
+            self.report_silent_peers();
         }
         if !self.halted {
             self.inner.wake(now_us)?;
@@ -662,6 +680,7 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
 
     fn send(&mut self, to: NodeId, envelope: Envelope) {
         self.has_sent = true;
+        self.silence.sent(to, || self.clock.now_us());
         if self.outbox.is_transparent() {
             self.gate.send(to, envelope);
             self.flush_gate();

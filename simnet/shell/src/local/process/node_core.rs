@@ -4,6 +4,7 @@
 //! commands that all labs share. [`run`](super::node::run) uses the concrete type instead, so that its future
 //! can be `Send`.
 
+use super::child::warn_of_volatile_state;
 use super::control::LeaderChange;
 use super::engine::{Action, Engine};
 use super::narration::Narrator;
@@ -49,6 +50,8 @@ pub(super) trait NodeCore {
     /// Prints the rest of the narration, and returns its last sentence, in which `reason` is a phrase such as "was
     /// stopped". Returns `None` if the node has no narration.
     fn conclude(&mut self, reason: &str) -> Option<String>;
+    /// Returns whether the process [waits for](Observe::waits_for) something.
+    fn is_waiting(&mut self) -> bool;
     /// Starts the process, and returns its [current members](Observe::current_members).
     fn start(&mut self, written: u64, now_us: u64) -> Result<Option<Vec<NodeId>>, Violation>;
     fn receive(&mut self, envelope: &Envelope, now_us: u64) -> Result<Result<(), String>, Violation>;
@@ -75,6 +78,8 @@ pub(super) struct TypedCore<P: Observe, T> {
     /// Whether `open` creates the `narrator`.
     is_narrated: bool,
     narrator: Option<Narrator>,
+    /// The name with which to warn, at the first sync, that the node has no data directory.
+    volatile_node: Option<Name>,
 }
 
 /// Reports when a process begins or ends a term as leader.
@@ -111,6 +116,7 @@ impl<P: Observe, T: FnMut(Notification<'_, P::Output>)> TypedCore<P, T> {
             leader_watch: None,
             is_narrated: false,
             narrator: None,
+            volatile_node: None,
         }
     }
 
@@ -120,6 +126,10 @@ impl<P: Observe, T: FnMut(Notification<'_, P::Output>)> TypedCore<P, T> {
 
     pub fn with_narration(self) -> Self {
         TypedCore { is_narrated: true, ..self }
+    }
+
+    pub fn with_warning_at_first_sync(self, node: Name) -> Self {
+        TypedCore { volatile_node: Some(node), ..self }
     }
 
     /// Lets the engine handle an event, and narrates it, even if the handler has failed.
@@ -218,15 +228,30 @@ impl<P: Observe, T: FnMut(Notification<'_, P::Output>)> NodeCore for TypedCore<P
         for action in self.engine().take_actions() {
             match action {
                 Action::Send { to, letter: envelope } => envelopes.push((to, envelope)),
-                Action::Output(output) => (self.notify)(Notification::Output(&output)),
+                Action::Output(output) => {
+                    if let Some(narrator) = &mut self.narrator {
+                        narrator.report_repetitions();
+                        print_lines(narrator);
+                    }
+                    (self.notify)(Notification::Output(&output));
+                }
                 Action::Commit(writes) => commit = Some(writes),
             }
+        }
+        if commit.is_some()
+            && let Some(node) = self.volatile_node.take()
+        {
+            warn_of_volatile_state(&node);
         }
         commit
     }
 
     fn notify_halted(&mut self) {
         (self.notify)(Notification::Halted);
+    }
+
+    fn is_waiting(&mut self) -> bool {
+        self.engine().waits_for().is_some()
     }
 
     fn start(&mut self, written: u64, now_us: u64) -> Result<Option<Vec<NodeId>>, Violation> {

@@ -5,6 +5,7 @@
 //! Frames that were already written may or may not have arrived, and are not resent, so no message is
 //! delivered twice. A connection also counts as broken if the peer [stops responding](super::keepalive).
 
+use super::address::remote_advice;
 use super::framing::Framing;
 use super::keepalive::detect_dead_peer;
 use super::loss::Loss;
@@ -28,6 +29,10 @@ use tokio::time;
 /// How long one attempt to connect may take. TCP's own attempts back off for up to 2 minutes, which would
 /// delay the first connection after an outage.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// A peer that closes a connection within this time has probably refused its hello.
+const REFUSAL_WINDOW: Duration = Duration::from_secs(1);
+/// The number of such connections in a row that cause a warning. A peer that exits closes only one.
+const REFUSALS_TO_WARN: u64 = 3;
 
 /// Sends queued frames to one peer, reconnecting as needed.
 pub(super) struct Dialer {
@@ -42,14 +47,36 @@ pub(super) struct Dialer {
 impl Dialer {
     /// Sends until the queue is closed.
     pub(super) async fn run(mut self) {
+        let mut refusals = 0;
         // Hold the first frame until there is a connection, so that it is sent first.
         while let Some((_, first)) = self.outgoing.recv().await {
             let (connection, address) = self.connect().await;
             self.counts.reached(self.peer);
-            let ended = self.send_frames(connection, address, &first).await;
-            if ended.is_err_and(|error| error.kind() == ErrorKind::TimedOut) {
-                self.counts.warn_of_loss(self.identity.me, self.peer, Loss::TimedOut);
+            let opened = time::Instant::now();
+            match self.send_frames(connection, address, &first).await {
+                Err(error) if error.kind() == ErrorKind::TimedOut => {
+                    self.counts.warn_of_loss(self.identity.me, self.peer, Loss::TimedOut);
+                }
+                Err(_) if opened.elapsed() < REFUSAL_WINDOW => {
+                    refusals += 1;
+                    if refusals == REFUSALS_TO_WARN {
+                        self.warn_of_refusals();
+                    }
+                }
+                _ => refusals = 0,
             }
+        }
+    }
+
+    /// Warns that the peer keeps closing connections, unless a driver has assigned the addresses.
+    fn warn_of_refusals(&self) {
+        if self.counts.configured_host(self.peer).is_some() {
+            self.counts.warn_limited(format_args!(
+                "{}: {} closes each connection at once. It may have a different peer list or different flags, or NAT \
+                 may forward its port elsewhere; next: read its output, and start all nodes with the same list",
+                self.counts.node(self.identity.me),
+                self.counts.node(self.peer)
+            ));
         }
     }
 
@@ -70,7 +97,8 @@ impl Dialer {
             if !is_reported && started.elapsed() >= LONGEST_PAUSE {
                 is_reported = true;
                 let peer = self.counts.node(self.peer);
-                console::narrate(format_args!("cannot connect to {peer} yet; is it running?"));
+                let advice = remote_advice(address, "entry in --peers, or its --listen,");
+                console::narrate(format_args!("cannot connect to {peer} yet; is it running?{advice}"));
             }
             tokio::select! {
                 () = time::sleep(pause) => {}

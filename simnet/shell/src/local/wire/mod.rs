@@ -1,6 +1,7 @@
 //! Communication between nodes: the wire formats, the four transports, and fault injection.
 
 mod accept;
+pub mod address;
 pub mod datagram;
 mod datagram_socket;
 mod dealer;

@@ -277,7 +277,7 @@ impl WireCounts {
     }
 
     /// Returns a node's address as the user configured it.
-    fn configured_host(&self, node: NodeId) -> Option<&String> {
+    pub(crate) fn configured_host(&self, node: NodeId) -> Option<&String> {
         self.labels.get()?.hosts.get(node.index())
     }
 

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 use simnet_core::diagram::Outline;
+use simnet_core::panics::quietly;
 use simnet_core::record::body_of;
 use simnet_core::trace::{Event, Header, Kind, Name, Trace};
 use simnet_core::{Message, NodeId, WorldKind};
@@ -32,7 +33,11 @@ impl Exchange {
         let name = message.name();
         let body = match postcard::experimental::serialized_size(message) {
             Ok(bytes) if bytes > MAX_DESCRIBED_BYTES => Some(format!("({bytes} bytes)").into()),
-            _ => body_of(message, name),
+            // A student's decoder may panic, which the handler of the message then reports.
+            _ => match quietly(|| message.decoded_fields()) {
+                Ok(Some(fields)) => Some(fields.into()),
+                _ => body_of(message, name),
+            },
         };
         Exchange { direction, peers: vec![peer], name, body }
     }

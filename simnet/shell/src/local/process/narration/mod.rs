@@ -1,5 +1,8 @@
 //! The **narration** of a manually started node: the lines that show a person what it does. This module decides on
 //! the lines, and performs no I/O.
+//!
+//! The lines are in the order of their events. A line that counts several messages has the time and the position of
+//! the last one, and all pending counts are printed before any other line.
 
 mod exchange;
 #[cfg(test)]
@@ -40,6 +43,8 @@ pub(crate) struct Narrator {
     reported_us: u64,
     report_interval_us: u64,
     traffic: BTreeMap<&'static str, Traffic>,
+    /// The last message that a flood has omitted.
+    last_omitted: Moment,
     /// What the node was waiting for at the last tick.
     wait: Option<String>,
     sent: u64,
@@ -47,10 +52,18 @@ pub(crate) struct Narrator {
     lines: Vec<String>,
 }
 
+/// When a message occurred.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Moment {
+    /// The number of messages up to this one, which orders those of one event.
+    position: u64,
+    at_us: u64,
+}
+
 /// A message that has been shown.
 struct Recent {
     exchange: Exchange,
-    last_us: u64,
+    last: Moment,
     /// The number of repetitions that have not been reported yet.
     repetitions: u64,
 }
@@ -75,6 +88,7 @@ impl Narrator {
             reported_us: now_us,
             report_interval_us: TICK_US,
             traffic: BTreeMap::new(),
+            last_omitted: Moment::default(),
             wait: None,
             sent: 0,
             received: 0,
@@ -102,9 +116,10 @@ impl Narrator {
             Direction::Received => self.received += messages,
         }
 
+        let moment = Moment { position: self.sent + self.received, at_us: self.now_us };
         if let Some(recent) = self.recent.iter_mut().find(|recent| recent.exchange == exchange) {
             recent.repetitions += 1;
-            recent.last_us = self.now_us;
+            recent.last = moment;
             return;
         }
 
@@ -113,16 +128,15 @@ impl Narrator {
         if traffic.is_flood || traffic.lines > MAX_LINES_PER_TYPE {
             traffic.is_flood = true;
             traffic.omitted += messages;
+            self.last_omitted = moment;
             return;
         }
 
-        if self.now_us >= self.reported_us + TICK_US {
-            self.report_repetitions();
-        }
+        self.report_counts();
         self.report_interval_us = TICK_US;
-        self.add_line(&exchange.describe(self.me, &self.names));
+        self.add_line(self.now_us, &exchange.describe(self.me, &self.names));
         if self.recent.len() < MAX_RECENT {
-            self.recent.push(Recent { exchange, last_us: self.now_us, repetitions: 0 });
+            self.recent.push(Recent { exchange, last: moment, repetitions: 0 });
         }
     }
 
@@ -134,19 +148,21 @@ impl Narrator {
     /// Reports what has only been counted so far, and the node's `wait` if that has changed.
     pub fn tick(&mut self, wait: Option<String>, now_us: u64) {
         self.now_us = now_us;
-        let is_over = |recent: &Recent| now_us > recent.last_us + REPETITION_US;
+        let is_over = |recent: &Recent| now_us > recent.last.at_us + REPETITION_US;
         let has_last_count = self.recent.iter().any(|recent| recent.repetitions > 0 && is_over(recent));
-        if has_last_count || now_us >= self.reported_us + self.report_interval_us {
-            self.report_repetitions();
+        let has_omissions = self.traffic.values().any(|traffic| traffic.omitted > 0);
+        if has_last_count || has_omissions || now_us >= self.reported_us + self.report_interval_us {
+            self.report_counts();
             self.report_interval_us = MAX_REPORT_INTERVAL_US.min(2 * self.report_interval_us);
         }
         self.recent.retain(|recent| !is_over(recent));
-        self.report_floods();
+        self.end_calm_floods();
 
         if wait != self.wait
             && let Some(wait) = &wait
         {
-            self.add_line(&format!("{} waits for {}", self.name(), truncate(wait, MAX_WAIT_CHARS)));
+            self.report_counts();
+            self.add_line(now_us, &format!("{} waits for {}", self.name(), truncate(wait, MAX_WAIT_CHARS)));
         }
         self.wait = wait;
 
@@ -156,8 +172,7 @@ impl Narrator {
 
     /// Reports the remaining counts, and returns the last sentence. `reason` is a phrase such as "was stopped".
     pub fn conclude(&mut self, reason: &str, wait: Option<String>) -> String {
-        self.report_repetitions();
-        self.report_floods();
+        self.report_counts();
         let sent = plural(self.sent, "message");
         let mut sentence =
             format!("{} {reason}, after sending {sent} and receiving {}.", self.name(), self.received);
@@ -172,37 +187,52 @@ impl Narrator {
         std::mem::take(&mut self.lines)
     }
 
-    fn report_repetitions(&mut self) {
+    /// Reports the pending counts if a message has been repeated, so that they precede an output of the node.
+    pub fn report_repetitions(&mut self) {
+        if self.recent.iter().any(|recent| recent.repetitions > 0) {
+            self.report_counts();
+        }
+    }
+
+    /// Reports all messages that have only been counted so far.
+    fn report_counts(&mut self) {
         self.reported_us = self.now_us;
-        let mut reports = Vec::new();
+        let mut reports = BTreeMap::new();
         for recent in &mut self.recent {
             if recent.repetitions > 0 {
                 let times = plural(std::mem::take(&mut recent.repetitions), "more time");
-                reports.push(format!("{} ({times})", recent.exchange.describe(self.me, &self.names)));
+                reports.insert(
+                    recent.last,
+                    format!("{} ({times})", recent.exchange.describe(self.me, &self.names)),
+                );
             }
         }
-        for report in reports {
-            self.add_line(&report);
-        }
-    }
 
-    fn report_floods(&mut self) {
-        let mut counts = Vec::new();
-        for (name, traffic) in std::mem::take(&mut self.traffic) {
+        let mut omitted = Vec::new();
+        for (name, traffic) in &mut self.traffic {
             if traffic.omitted > 0 {
-                counts.push(format!("{} {name}", traffic.omitted));
-            }
-            if traffic.is_flood && traffic.lines > CALM_LINES_PER_TYPE {
-                self.traffic.insert(name, Traffic { is_flood: true, ..Traffic::default() });
+                omitted.push(format!("{} {name}", std::mem::take(&mut traffic.omitted)));
             }
         }
-        if !counts.is_empty() {
-            self.add_line(&format!("… too many messages to show: {}", counts.join(", ")));
+        if !omitted.is_empty() {
+            reports.insert(self.last_omitted, format!("… too many messages to show: {}", omitted.join(", ")));
+        }
+
+        for (moment, report) in reports {
+            self.add_line(moment.at_us, &report);
         }
     }
 
-    fn add_line(&mut self, text: &str) {
-        let ms = self.now_us.saturating_sub(self.started_us) / 1_000;
+    /// Begins a new interval, in which only the floods that have not slowed down continue.
+    fn end_calm_floods(&mut self) {
+        self.traffic.retain(|_, traffic| traffic.is_flood && traffic.lines > CALM_LINES_PER_TYPE);
+        for traffic in self.traffic.values_mut() {
+            traffic.lines = 0;
+        }
+    }
+
+    fn add_line(&mut self, at_us: u64, text: &str) {
+        let ms = at_us.saturating_sub(self.started_us) / 1_000;
         self.lines.push(format!("{:>3}.{:03} s  {text}", ms / 1_000, ms % 1_000));
     }
 

@@ -50,10 +50,10 @@ fn repetitions_are_reported_ever_less_often() {
 
     let expected = [
         "  0.000 s  p1 Prepare ballot=1.0 → a2",
-        "  1.000 s  p1 Prepare ballot=1.0 → a2 (24 more times)",
-        "  3.000 s  p1 Prepare ballot=1.0 → a2 (50 more times)",
-        "  7.000 s  p1 Prepare ballot=1.0 → a2 (100 more times)",
-        " 13.000 s  p1 Prepare ballot=1.0 → a2 (75 more times)",
+        "  0.960 s  p1 Prepare ballot=1.0 → a2 (24 more times)",
+        "  2.960 s  p1 Prepare ballot=1.0 → a2 (50 more times)",
+        "  6.960 s  p1 Prepare ballot=1.0 → a2 (100 more times)",
+        "  9.960 s  p1 Prepare ballot=1.0 → a2 (75 more times)",
     ];
     assert_eq!(narrator.take_lines(), expected);
 }
@@ -71,9 +71,9 @@ fn a_flood_is_counted_and_hides_no_other_type() {
 
     let expected = [
         "  0.019 s  p1 Prepare ballot=19.0 → a1",
-        "  1.000 s  … too many messages to show: 980 Prepare",
+        "  0.999 s  … too many messages to show: 980 Prepare",
+        "  1.999 s  … too many messages to show: 1000 Prepare",
         "  1.999 s  a1→p1 Promise ballot=1.0",
-        "  2.000 s  … too many messages to show: 1000 Prepare",
         "  9.000 s  p1 Prepare ballot=0.0 → a1",
     ];
     assert_eq!(narrator.take_lines()[19..], expected);
@@ -87,4 +87,23 @@ fn a_wait_is_shown_once() {
 
     assert_eq!(narrator.take_lines(), ["  1.000 s  p1 waits for a majority"]);
     assert_eq!(narrator.next_tick_us(), None);
+}
+
+#[test]
+fn counts_precede_later_events() {
+    let mut narrator = proposer();
+    narrator.record(vec![prepare(1, 1), promise(1)], 0);
+    narrator.record(vec![promise(1), prepare(1, 1)], 1_000);
+    narrator.record(vec![prepare(1, 2)], 2_000);
+    narrator.record(vec![promise(1)], 3_000);
+    narrator.tick(Some("a majority".into()), TICK_US);
+
+    let expected = [
+        "  0.001 s  a1→p1 Promise ballot=1.0 (1 more time)",
+        "  0.001 s  p1 Prepare ballot=1.0 → a1 (1 more time)",
+        "  0.002 s  p1 Prepare ballot=2.0 → a1",
+        "  0.003 s  a1→p1 Promise ballot=1.0 (1 more time)",
+        "  1.000 s  p1 waits for a majority",
+    ];
+    assert_eq!(narrator.take_lines()[2..], expected);
 }

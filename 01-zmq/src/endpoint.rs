@@ -2,6 +2,7 @@
 //! Provided code.
 
 use futures_util::future::BoxFuture;
+use simnet::local::address::remote_advice;
 use std::error::Error;
 use std::io;
 use std::os::unix::fs::FileTypeExt;
@@ -41,7 +42,10 @@ pub enum EndpointError {
     #[error("could not connect to {0}: {1}; is the host name or path correct?")]
     NoWay(String, io::Error),
     /// No peer completed the handshake within the timeout.
-    #[error("no response from {0} within {1:?}; is the other program running, and at this address?")]
+    #[error(
+        "no response from {0} within {1:?}; is the other program running, and at this address?{advice}",
+        advice = remote_advice(.0, "--host, --bind or similar flag")
+    )]
     Unreachable(String, Duration),
     /// The peer does not speak ZMTP, or has an incompatible socket type.
     #[error("the peer at {0} is not a compatible ZeroMQ socket: {1}")]

@@ -7,6 +7,7 @@ use messages::link::receiver::Receiver;
 use messages::link::sender::Sender;
 use messages::link::setup::{RECEIVER, SENDER};
 use simnet::lab::duration_flag;
+use simnet::local::address::{listen_ip, remote_advice, report_bound};
 use simnet::local::engine::{Action, Engine};
 use simnet::local::fault_injector::{FaultInjector, InjectedFaults, WireFaults};
 use simnet::local::frame::Envelope;
@@ -15,7 +16,7 @@ use simnet::report::{INVARIANT_VIOLATED, UNDECIDED, print_error, wall_clock};
 use simnet::storage::Contents;
 use simnet::{Chance, NodeId, Observe, Violation};
 use std::io::{self, Read, Write};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -40,6 +41,9 @@ const MAX_PACKET_BYTES: usize = 1_400;
 /// The maximum input size in bytes. The sender keeps the whole input in memory.
 const MAX_BYTES: u64 = 256 << 20;
 
+/// How long a sender waits for its first packet without saying so.
+const NOTICE_DELAY: Duration = Duration::from_secs(2);
+
 #[derive(clap::Subcommand)]
 pub enum End {
     /// Receive data from one sender, and write it to standard output.
@@ -47,8 +51,8 @@ pub enum End {
         /// The UDP port to listen on, or 0 for any free port. The address is printed to standard error.
         #[arg(long, default_value_t = 0)]
         port: u16,
-        /// The address to listen on.
-        #[arg(long, default_value = "127.0.0.1")]
+        /// The address to listen on. A host name other than localhost means all interfaces.
+        #[arg(long, default_value = "127.0.0.1", value_parser = listen_ip)]
         host: IpAddr,
         /// Keep running for this long (milliseconds, or with a unit) after the last packet, in case the final acknowledgment
         /// was lost.
@@ -59,7 +63,8 @@ pub enum End {
     },
     /// Send standard input to a receiver.
     Send {
-        /// The receiver's IP address and port.
+        /// The receiver, as HOST:PORT.
+        #[arg(value_parser = resolve)]
         address: SocketAddr,
         #[command(flatten)]
         network: Network,
@@ -86,6 +91,20 @@ pub struct Network {
     timeout: Duration,
 }
 
+/// Resolves `HOST:PORT`. It prefers IPv4, on which a receiver listens if it is given a name.
+fn resolve(text: &str) -> io::Result<SocketAddr> {
+    if let Ok(address) = text.parse() {
+        return Ok(address);
+    }
+    let mut address =
+        text.to_socket_addrs()?.min_by_key(SocketAddr::is_ipv6).ok_or(io::ErrorKind::NotFound)?;
+    // This machine's own name may map to 127.0.1.1, but the replies then come from 127.0.0.1.
+    if address.ip().is_loopback() {
+        address.set_ip(Ipv4Addr::LOCALHOST.into());
+    }
+    Ok(address)
+}
+
 /// Returns an address that a local sender can use, replacing a wildcard address with the loopback address.
 fn reachable(mut address: SocketAddr) -> SocketAddr {
     match address.ip() {
@@ -103,6 +122,9 @@ pub fn run(end: &End) -> anyhow::Result<ExitCode> {
             let listen = SocketAddr::new(*host, *port);
             let socket = UdpSocket::bind(listen).with_context(|| format!("cannot listen on {listen}"))?;
             simnet::text::warn(format_args!("listening on {}", reachable(socket.local_addr()?)));
+            if host.is_unspecified() {
+                report_bound(socket.local_addr()?);
+            }
             let mut endpoint = Endpoint::new(socket, None, Node::Receiver(Receiver::new(SETTINGS)), network);
             (endpoint.receive(Duration::from_millis(*linger)), endpoint)
         }
@@ -226,11 +248,23 @@ impl Endpoint {
     fn send(&mut self) -> Result<(), Stopped> {
         self.engine.start(0, self.now_us()).map_err(Stopped::Violated)?;
         self.apply_effects()?;
+        let mut has_explained = false;
         while !matches!(self.engine.process(), Node::Sender(sender) if sender.is_idle()) {
             if self.is_stalled() {
                 return Err(Stopped::Stalled);
             }
             self.step(self.timeout)?;
+            let is_unanswered = self.packets_received == 0 && wall_clock() - self.started_at > NOTICE_DELAY;
+            if is_unanswered
+                && !has_explained
+                && let Some(peer) = self.peer
+            {
+                has_explained = true;
+                simnet::text::warn(format_args!(
+                    "still waiting for a receiver at {peer}; next: start `messages link receive`{}",
+                    remote_advice(peer, "--host")
+                ));
+            }
         }
         Ok(())
     }

@@ -1,14 +1,15 @@
 //! The subcommands `proposer`, `acceptor`, `learner` and `client`. Each runs one node of a cluster whose
 //! nodes listen on consecutive ports of one host. Provided code.
 
-use anyhow::bail;
+use anyhow::{Context, bail};
 use paxos::{Roles, Timeouts};
 use simnet::NodeId;
 use simnet::lab::{NodeArgs, run_node};
+use simnet::local::address::listen_ip;
 use simnet::local::peers::Host;
 use simnet::text::{quoted, warn};
 use std::io::{self, ErrorKind, IsTerminal};
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::process::ExitCode;
 
 #[derive(clap::Args)]
@@ -19,9 +20,9 @@ pub struct Arguments {
     /// The first port; proposers, acceptors, learners and clients listen on consecutive ports, in that order
     #[arg(short, long, default_value_t = 5555)]
     port: u16,
-    /// The IP address of all nodes; to use several hosts, see `paxos node`
+    /// The host of all nodes; to use several hosts, see `paxos node`
     #[arg(short = 'a', long, default_value = "127.0.0.1")]
-    host: IpAddr,
+    host: String,
     /// The quorum size; the cluster has 2 × QUORUM − 1 acceptors
     #[arg(short, long, default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=50))]
     quorum: u32,
@@ -61,10 +62,11 @@ pub fn run(role: fn(&Roles) -> Vec<NodeId>, arguments: &Arguments) -> anyhow::Re
         );
     }
 
+    let name = arguments.host.trim_matches(['[', ']']);
     let ports = arguments.port..=u16::MAX;
-    let hosts: Vec<Host> =
-        ports.take(nodes).map(|port| Host { name: arguments.host.to_string(), port }).collect();
-    let listen = SocketAddr::new(arguments.host, hosts[me.index()].port);
+    let hosts: Vec<Host> = ports.take(nodes).map(|port| Host { name: name.to_string(), port }).collect();
+    let listen =
+        SocketAddr::new(listen_ip(&arguments.host).context("invalid --host")?, hosts[me.index()].port);
     print_advice(arguments, &roles, me);
 
     let result = run_node(super::LAB, &roles, me, listen, &hosts, &arguments.node_args);

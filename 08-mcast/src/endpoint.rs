@@ -19,11 +19,11 @@ impl Endpoint {
     /// # Errors
     /// Fails if no interface matches. The error lists the available ones.
     pub fn address(&self) -> anyhow::Result<Ipv4Addr> {
-        let wanted = &self.interface;
+        let wanted = if self.interface == "localhost" { "127.0.0.1" } else { &self.interface };
         let mut known = Vec::new();
         for interface in if_addrs::get_if_addrs()? {
             let IpAddr::V4(address) = interface.ip() else { continue };
-            let is_named = interface.name == *wanted || address.to_string() == *wanted;
+            let is_named = interface.name == wanted || address.to_string() == wanted;
             if is_named || (wanted.is_empty() && !address.is_loopback()) {
                 return Ok(address);
             }

@@ -193,8 +193,9 @@ impl Publish {
 
         // The result remains `None` if a signal interrupts the feed.
         let feed_result = Cell::new(None);
+        let queued_bytes = Cell::new(0);
         let feed = async {
-            let result = self.feed(&program, sent_rx, transmitted.clone()).await;
+            let result = self.feed(&program, sent_rx, transmitted.clone(), &queued_bytes).await;
             feed_result.set(Some(result));
             tokio::time::sleep(Duration::from_millis(self.linger)).await;
             // Give the node time to send the source path messages (SPMs) that announce the end of the
@@ -213,7 +214,11 @@ impl Publish {
         report_repairs(&tally, "RDATA");
 
         let Some(result) = feed_result.take() else {
-            warn("interrupted before all messages were sent");
+            if self.messages.is_none() && transmitted.borrow().stream_bytes >= queued_bytes.get() {
+                warn("interrupted while waiting for input");
+            } else {
+                warn("interrupted before all messages were sent");
+            }
             return Ok(ExitCode::from(INTERRUPTED));
         };
         result?;
@@ -227,12 +232,13 @@ impl Publish {
     }
 
     /// Passes messages to the source, with backpressure, and returns when their last byte has been sent.
-    /// `begun` counts the messages whose first byte has been sent.
+    /// `begun` counts the messages whose first byte has been sent, and `queued_bytes` the bytes passed so far.
     async fn feed(
         &self,
         program: &mpsc::Sender<Packet>,
         mut begun: watch::Receiver<u64>,
         mut transmitted: watch::Receiver<Transmitted>,
+        queued_bytes: &Cell<u64>,
     ) -> anyhow::Result<()> {
         let (batches_tx, mut batches) = mpsc::channel::<Vec<Parts>>(MAX_WAITING_BATCHES);
         let topic: Option<Data> = self.topic.clone().map(|topic| topic.into_bytes().into());
@@ -244,15 +250,14 @@ impl Publish {
             .spawn(move || produce_batches(topic, messages, length, &batches_tx))?;
 
         let mut queued = 0;
-        let mut queued_bytes = 0;
         while let Some(batch) = batches.recv().await {
             queued += batch.len() as u64;
-            queued_bytes += batch.iter().flatten().map(frame_bytes).sum::<u64>();
+            queued_bytes.set(queued_bytes.get() + batch.iter().flatten().map(frame_bytes).sum::<u64>());
             program.send(Packet::Publish(batch)).await.context("the source has ended")?;
             begun.wait_for(|begun| queued - begun < MAX_QUEUED).await?;
-            transmitted.wait_for(|sent| queued_bytes < sent.stream_bytes + MAX_QUEUED_BYTES).await?;
+            transmitted.wait_for(|sent| queued_bytes.get() < sent.stream_bytes + MAX_QUEUED_BYTES).await?;
         }
-        transmitted.wait_for(|sent| sent.stream_bytes >= queued_bytes).await?;
+        transmitted.wait_for(|sent| sent.stream_bytes >= queued_bytes.get()).await?;
 
         let read =
             reader.join().map_err(|_| anyhow::anyhow!("the thread that reads the messages has panicked"))?;
@@ -398,8 +403,15 @@ impl Subscribe {
             }
         };
         let node = Node::Receiver(Receiver::new(vec![NETWORK], patience));
-        let wait =
-            format!("a message; next: start `mcast publish \"{endpoint}\"`, with the interface of its host");
+        let obstacle = if interface.is_loopback() {
+            "the loopback interface receives nothing from other machines"
+        } else {
+            "NAT, a router or a firewall may block its multicast"
+        };
+        let wait = format!(
+            "a message; next: start `mcast publish \"{endpoint}\"`, with the interface of its host. If it is \
+             running, {obstacle}"
+        );
         let stop = waiting::explain_unless(&has_message, wait, stop);
         let tally = self.common.run(node, gateway, &mut notify, pin!(stop)).await?;
         report_repairs(&tally, "NAK");

@@ -2,11 +2,13 @@
 
 use super::{Service, positive_duration, round_trips};
 use simnet::delay::Micros;
+use simnet::local::address::remote_advice;
 use simnet::report::print_line;
 use simnet::text::plural;
-use sockets::client::Client;
+use sockets::client::{Client, ClientError};
 use sockets::message::Reply;
-use sockets::udp::CountClient;
+use sockets::udp::{CountClient, CountError};
+use std::net::{IpAddr, ToSocketAddrs};
 use std::process::ExitCode;
 
 fn parse_u64(text: &str) -> Result<u64, String> {
@@ -38,10 +40,21 @@ pub struct Arguments {
 
 /// Runs the client of the selected service.
 pub fn ask(arguments: &Arguments) -> anyhow::Result<ExitCode> {
-    match arguments.service {
+    let result = match arguments.service {
         Service::Factorial => factorial(arguments),
         Service::Count => count(arguments),
+    };
+    match result {
+        Err(error) if is_unreachable(&error) => {
+            anyhow::bail!("{error}{}", remote_advice(&arguments.ip, "--host"))
+        }
+        result => result,
     }
+}
+
+fn is_unreachable(error: &anyhow::Error) -> bool {
+    matches!(error.downcast_ref(), Some(ClientError::Unreachable(..)))
+        || matches!(error.downcast_ref(), Some(CountError::Unreachable(..) | CountError::Silent(..)))
 }
 
 fn factorial(arguments: &Arguments) -> anyhow::Result<ExitCode> {
@@ -61,9 +74,18 @@ fn factorial(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     Ok(status)
 }
 
+/// Replaces a name that maps to a loopback address with `localhost`. A server on all interfaces answers a datagram for
+/// 127.0.1.1 from 127.0.0.1, and the client would ignore that reply.
+fn udp_host(host: &str) -> &str {
+    let is_name = host.parse::<IpAddr>().is_err();
+    let mut addresses = (host, 0).to_socket_addrs().unwrap_or_default();
+    if is_name && addresses.any(|address| address.ip().is_loopback()) { "localhost" } else { host }
+}
+
 fn count(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let per_attempt = Micros((arguments.timeout.0 / u64::from(arguments.tries)).max(1));
-    let mut client = CountClient::new(&arguments.ip, arguments.port, per_attempt.into(), arguments.tries)?;
+    let mut client =
+        CountClient::new(udp_host(&arguments.ip), arguments.port, per_attempt.into(), arguments.tries)?;
     let length = usize::try_from(arguments.number).unwrap_or(usize::MAX);
     let (last, times) = client.count_often(length, arguments.iterations)?;
     if let Some(counted) = last {

@@ -3,6 +3,7 @@
 use super::{Service, positive_duration};
 use anyhow::{Context, bail};
 use simnet::delay::Micros;
+use simnet::local::address::listen_ip;
 use simnet::report::print_line;
 use simnet::text::warn;
 use sockets::serve::{Event, House, Model, Settings, listen};
@@ -20,8 +21,8 @@ pub struct Arguments {
     /// The service to provide.
     #[arg(long, value_enum, default_value_t = Service::Factorial)]
     service: Service,
-    /// The address to listen on. Use 0.0.0.0 or an external address to accept clients from other machines.
-    #[arg(long, default_value_t = IpAddr::V4(Ipv4Addr::LOCALHOST))]
+    /// The address to listen on. A host name other than localhost means all interfaces.
+    #[arg(long, default_value_t = IpAddr::V4(Ipv4Addr::LOCALHOST), value_parser = listen_ip)]
     host: IpAddr,
     /// The port to listen on. With 0, the OS picks a free port, which the first line of output shows.
     #[arg(long, default_value_t = 0)]

@@ -37,6 +37,13 @@ impl simnet::Message for Message {
             Message::Reply { .. } => "Reply",
         }
     }
+
+    fn decoded_fields(&self) -> Option<String> {
+        Some(match self {
+            Message::Request { id, call } => format!("id={id} call={:?}", Call::from_bytes(call).ok()?),
+            Message::Reply { id, answer } => format!("id={id} answer={:?}", Answer::from_bytes(answer).ok()?),
+        })
+    }
 }
 
 /// The timers of a client. The server has none.

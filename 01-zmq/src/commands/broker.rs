@@ -5,6 +5,8 @@ use super::terminal::{print_line, suggest};
 use anyhow::Result;
 use clap::Subcommand;
 use simnet::delay::Delay;
+use simnet::lab::waiting;
+use simnet::local::address::remote_advice;
 use zmq::broker::client::{Client, Reply};
 use zmq::broker::serve::{Broker, Event};
 use zmq::broker::server::{self, Server, Settings};
@@ -96,8 +98,10 @@ pub async fn broker(role: Role) -> Result<()> {
         }
         Role::Server { name, url, work, seed, timeout: Timeout { timeout }, loglevel } => {
             let ready = format!("{name} is connected to the broker at {url}");
+            let advice = remote_advice(&url, "--servers");
+            let wait = format!("a broker at {url}; next: start `zmq broker broker`{advice}");
             let settings = Settings { name, broker: url, work, seed, patience: timeout.into() };
-            let server = Server::connect(settings).await?;
+            let server = waiting::explain(wait, Server::connect(settings)).await?;
             print_line(&ready);
             if work == Delay::NONE {
                 suggest(

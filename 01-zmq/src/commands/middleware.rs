@@ -8,7 +8,8 @@ use clap::{Args, Subcommand};
 use hdrhistogram::Histogram;
 use simnet::Random;
 use simnet::campaign::parse_seed;
-use simnet::lab::{duration_flag, waiting};
+use simnet::lab::{Setup, duration_flag, waiting};
+use simnet::local::address::{listen_address, report_bound, warn_if_unreachable};
 use simnet::random::Purpose;
 use simnet::report::UNDECIDED;
 use simnet::text::{self, plural, warn};
@@ -27,7 +28,7 @@ use zmq::middleware::discovery::Expected;
 use zmq::middleware::frequency::Frequency;
 use zmq::middleware::message::{Endpoint, Role};
 use zmq::middleware::participant::{AnyApplication, Identity, Participant};
-use zmq::middleware::setup::{latency_histogram, latency_summary};
+use zmq::middleware::setup::{Roles, latency_histogram, latency_summary};
 use zmq::middleware::shell::{DiscoveryServer, ShellError, Sockets, run_participant};
 use zmq::middleware::topic::Topic;
 use zmq::middleware::turn::Output;
@@ -43,7 +44,7 @@ pub enum Program {
         /// The number of subscribers to wait for
         #[arg(short = 'S', long = "subscribers", value_name = "numSubs", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1000))]
         subscribers: u32,
-        /// The address to listen on
+        /// The address to listen on. A host name other than localhost means all interfaces
         #[arg(short, long, default_value = "127.0.0.1")]
         address: String,
         /// The port to listen on; 0 picks a free port
@@ -198,6 +199,7 @@ async fn discovery(endpoint: &Endpoint, expected: Expected, common: &Common) -> 
         "discovery listens on {}:{port}, dissemination {}",
         endpoint.address, expected.dissemination
     ));
+    report_if_name(&Endpoint { port, ..endpoint.clone() });
     let has_participant = Cell::new(false);
     let serve = server.serve(common.within, |line| {
         has_participant.set(true);
@@ -205,6 +207,16 @@ async fn discovery(endpoint: &Endpoint, expected: Expected, common: &Common) -> 
     });
     waiting::explain_unless(&has_participant, wait, serve).await?;
     Ok(())
+}
+
+/// Prints the address that is bound for `endpoint`, if that has a host name.
+fn report_if_name(endpoint: &Endpoint) {
+    let given = endpoint.to_string();
+    if let Ok(bound) = listen_address(&given)
+        && bound.to_string() != given
+    {
+        report_bound(bound);
+    }
 }
 
 /// Runs a publisher, a subscriber or the broker. It listens on `endpoint`, if there is one.
@@ -220,6 +232,8 @@ async fn participant(
     if let Some(endpoint) = &mut endpoint {
         endpoint.port = port;
         print_line(&format!("{name} listens on {endpoint}"));
+        report_if_name(endpoint);
+        warn_if_unreachable(endpoint, [discovery], "-a");
     }
 
     // The process ID and the port distinguish this program from another one with the same name.
@@ -233,7 +247,8 @@ async fn participant(
         suggest("a broker needs Strategy=Broker under [Dissemination], in the config.ini of all programs");
     }
     let level = common.loglevel;
-    let mut printer = Printer { name, role, level, published: 0, latencies: BTreeMap::new() };
+    let mut printer =
+        Printer { name, role, level, published: 0, has_remarked: false, latencies: BTreeMap::new() };
     let random = Random::new(*seed, Purpose::Node(stream_of(name)));
     let on_ignored = |line: String| {
         if level >= LogLevel::Debug {
@@ -281,11 +296,11 @@ fn wait_in(state: State, role: Role, level: LogLevel) -> Option<&'static str> {
         ),
         State::Disseminate if level >= LogLevel::Debug => None,
         State::Disseminate if role == Role::Publisher => {
-            Some("the last measurement; -l debug prints each sample, and -f 10 -i 50 finishes in 5 s")
+            Some("the last measurement; -l debug prints each sample, and -i and -f set their number and rate")
         }
-        State::Disseminate => {
-            Some("the last sample; -l debug prints each, and a publisher with -f 10 -i 50 finishes in 5 s")
-        }
+        State::Disseminate => Some(
+            "the last sample; -l debug prints each, and a publisher's -i and -f set their number and rate",
+        ),
         State::Completed => {
             Some("the other participants to finish; a publisher takes 1,000 s unless it has -f or -i")
         }
@@ -325,11 +340,19 @@ struct Printer<'a> {
     role: Role,
     level: LogLevel,
     published: u64,
+    has_remarked: bool,
     latencies: BTreeMap<Topic, Histogram<u64>>,
 }
 
 impl Printer<'_> {
     fn print(&mut self, output: &Output) {
+        if !self.has_remarked
+            && let Some(remark) = Roles::remark(output)
+        {
+            self.has_remarked = true;
+            warn(remark);
+        }
+
         let name = self.name;
         let debug = self.level >= LogLevel::Debug;
         let info = self.level >= LogLevel::Info;

@@ -5,6 +5,7 @@ use anyhow::{Result, bail};
 use clap::Args;
 use simnet::delay::Micros;
 use std::collections::BTreeSet;
+use std::net::Ipv6Addr;
 
 /// The flags that select the endpoint to listen on.
 #[derive(Args)]
@@ -12,7 +13,7 @@ pub struct Listen {
     /// The endpoint to listen on, `tcp://host:port` or `ipc://path`; replaces `--host` and `--port`.
     #[arg(long, conflicts_with_all = ["host", "port"])]
     listen: Option<String>,
-    /// The address to listen on; use 0.0.0.0 or an external address to accept other machines.
+    /// The address to listen on. A host name other than localhost means all interfaces.
     #[arg(long, default_value = "127.0.0.1")]
     host: String,
     /// The port to listen on; 0 picks a free port and prints it.
@@ -25,6 +26,9 @@ impl Listen {
     pub fn endpoint(&self, port: u16) -> String {
         match &self.listen {
             Some(endpoint) => endpoint.clone(),
+            None if self.host.parse::<Ipv6Addr>().is_ok() => {
+                format!("tcp://[{}]:{}", self.host, self.port.unwrap_or(port))
+            }
             None => format!("tcp://{}:{}", self.host, self.port.unwrap_or(port)),
         }
     }

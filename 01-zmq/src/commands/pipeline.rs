@@ -7,6 +7,7 @@ use futures_util::{Stream, StreamExt};
 use simnet::campaign::parse_seed;
 use simnet::delay::Micros;
 use simnet::lab::{duration_flag, waiting};
+use simnet::local::address::remote_advice;
 use simnet::report::INVARIANT_VIOLATED;
 use simnet::text::plural;
 use std::cell::Cell;
@@ -179,7 +180,8 @@ async fn run_source(source: &Source) -> Result<ExitCode> {
 
 /// Connects `socket` to the program `zmq pipeline ROLE`.
 async fn connect(socket: &mut impl Socket, role: &str, at: &str, timeout: Duration) -> Result<Outbound> {
-    let wait = format!("the {role} at {at}; next: start `zmq pipeline {role}`");
+    let wait =
+        format!("the {role} at {at}; next: start `zmq pipeline {role}`{}", remote_advice(at, "--bind"));
     Ok(waiting::explain(wait, outbound::connect(socket, at, timeout)).await?)
 }
 

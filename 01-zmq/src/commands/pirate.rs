@@ -6,6 +6,7 @@ use anyhow::Result;
 use clap::Subcommand;
 use simnet::delay::Micros;
 use simnet::lab::waiting;
+use simnet::local::address::remote_advice;
 use std::cell::Cell;
 use std::time::Duration;
 use zmq::heartbeat::heart::Pace;
@@ -94,7 +95,11 @@ pub async fn pirate(role: Role) -> Result<()> {
         Role::Client { url, iters, timeout, tries } => {
             let mut client = Client::new(&url, timeout.into(), tries)?;
             for number in 1..=iters {
-                print_line(&client.ask(&format!("request {number}"), print_try).await?);
+                match client.ask(&format!("request {number}"), print_try).await {
+                    Ok(reply) => print_line(&reply),
+                    Err(error) if number == 1 => anyhow::bail!("{error}{}", remote_advice(&url, "--host")),
+                    Err(error) => return Err(error.into()),
+                }
             }
         }
         Role::Watch { listen, url, interval, liveness, timeout: Timeout { timeout } } => {

@@ -6,6 +6,8 @@ use super::weather::{Reports, Wanted, publish_reports, subscribe};
 use anyhow::{Context, Result};
 use clap::{Args, Subcommand};
 use simnet::delay::Micros;
+use simnet::lab::waiting;
+use simnet::local::address::remote_advice;
 use std::sync::Arc;
 use std::time::Duration;
 use zeromq::{Socket, XPubSocket, XSubSocket};
@@ -114,7 +116,8 @@ pub async fn publish_through<S: Socket>(
     mut publish: impl AsyncFnMut(&mut S) -> Result<()>,
 ) -> Result<Outbound> {
     let mut socket = S::new();
-    let mut outbound = outbound::connect(&mut socket, at, timeout).await?;
+    let wait = format!("a proxy at {at}; next: start `zmq proxy proxy`{}", remote_advice(at, "--xsub"));
+    let mut outbound = waiting::explain(wait, outbound::connect(&mut socket, at, timeout)).await?;
     loop {
         print_line(&format!("publishing to {at}"));
         tokio::select! {

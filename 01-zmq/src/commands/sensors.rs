@@ -9,6 +9,7 @@ use clap::{Args, Subcommand};
 use simnet::campaign::parse_seed;
 use simnet::delay::Micros;
 use simnet::lab::waiting;
+use simnet::local::address::{is_local, remote_advice};
 use std::time::Duration;
 use zeromq::{PubSocket, Socket};
 use zmq::endpoint;
@@ -159,8 +160,12 @@ async fn listen(args: &SubscriberArgs) -> Result<()> {
         parse_wanted(&args.humidity, args.exactly)?,
     ];
     let timeout = args.timeout.into();
+    let advice = match publishers.iter().find(|at| !is_local(at)) {
+        Some(at) => remote_advice(at, "--bind"),
+        None => String::new(),
+    };
     let wait = format!(
-        "{}; next: start `zmq sensors publisher`, or pass its address with -a",
+        "{}; next: start `zmq sensors publisher`, or pass its address with -a{advice}",
         publishers.join(", ")
     );
     let mut sockets = waiting::explain(wait, subscriber::open(&publishers, &wanted, timeout)).await?;

@@ -6,6 +6,7 @@ use clap::{Args, Subcommand};
 use simnet::campaign::parse_seed;
 use simnet::delay::Micros;
 use simnet::lab::waiting;
+use simnet::local::address::remote_advice;
 use std::cell::Cell;
 use zeromq::{Socket, SubSocket, XPubSocket};
 use zmq::endpoint;
@@ -130,7 +131,10 @@ pub async fn subscribe(wanted: &Wanted, port: u16, samples: u32) -> Result<()> {
     let timeout = wanted.timeout.into();
     let mut socket = SubSocket::new();
     let at = endpoint::endpoint(&wanted.ip, port)?;
-    let wait = format!("a publisher or a proxy at {at}; next: start one, or pass its address");
+    let wait = format!(
+        "a publisher or a proxy at {at}; next: start one, or pass its address{}",
+        remote_advice(&at, "--bind, or a proxy's --xpub,")
+    );
     let outbound = waiting::explain(wait, outbound::connect(&mut socket, &at, timeout)).await?;
 
     let wait = format!(

@@ -328,6 +328,16 @@ impl Setup for Roles {
         matches!(output, Output::Released | Output::Refused(_))
     }
 
+    fn remark(output: &Output) -> Option<&'static str> {
+        match output {
+            Output::Received { latency_us: 0, .. } => Some(
+                "warning: a sample has arrived before its timestamp, so the publisher's clock is ahead of this \
+                 machine's. Such latencies are shown as 0; lab 03 measures the offset between two clocks",
+            ),
+            _ => None,
+        }
+    }
+
     /// The cluster for model checking: two publishers, one subscriber and one topic.
     fn small() -> Self {
         // Every command calls this function, so it must not parse a frequency, which is a task of Part F.

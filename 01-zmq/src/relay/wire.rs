@@ -1,6 +1,7 @@
 //! A common interface for TCP and Unix socket connections. Provided code.
 
 use crate::endpoint::{EndpointError, endpoint, listen_ipc};
+use simnet::local::address::listen_ip;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -39,14 +40,15 @@ impl Listener {
         Self::bind(&endpoint).await.map_err(|error| EndpointError::Busy(endpoint, error))
     }
 
-    /// Listens on a full endpoint. Also returns the actual endpoint, in case the port is 0.
+    /// Listens on a full endpoint. Also returns the actual endpoint, in case the port is 0 or the host is
+    /// [a name](simnet::local::address).
     ///
     /// # Errors
     /// Fails if the endpoint is in use, or if the operating system rejects it.
     pub async fn bind(endpoint: &str) -> io::Result<(Self, String)> {
         match endpoint.parse() {
             Ok(Endpoint::Tcp(host, port)) => {
-                let listener = TcpListener::bind((host.to_string().as_str(), port)).await?;
+                let listener = TcpListener::bind((listen_ip(&host.to_string())?, port)).await?;
                 let address = address_of(listener.local_addr()?);
                 Ok((Listener::Tcp(listener), address))
             }

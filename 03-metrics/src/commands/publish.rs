@@ -38,7 +38,7 @@ pub struct Arguments {
     /// picks one.
     #[arg(long, default_value_t = 5557)]
     clock_port: u16,
-    /// The address to listen on. For subscribers on other machines, give one that they can reach, or 0.0.0.0.
+    /// The address to listen on. A host name other than localhost means all interfaces.
     #[arg(long, default_value = "127.0.0.1")]
     host: String,
     /// A topic to publish. Repeat the flag (-t a -t b) to use several topics in turn.

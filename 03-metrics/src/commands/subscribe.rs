@@ -12,6 +12,7 @@ use metrics::sample::Sample;
 use metrics::{Point, Value};
 use simnet::delay::Micros;
 use simnet::lab::{block_on, waiting};
+use simnet::local::address::remote_advice;
 use simnet::local::stop::Stop;
 use simnet::text::{print_line, truncate, warn};
 use std::collections::BTreeMap;
@@ -84,7 +85,8 @@ async fn subscribe_all(arguments: &Arguments) -> Result<ExitCode> {
     let clock =
         endpoint::endpoint(&arguments.clock.clone().unwrap_or_else(|| clock_of(&publisher)), CLOCK_PORT)?;
     let awaited = format!(
-        "the publisher's clock at {clock}; next: start `metrics publish`, or pass its addresses with -p and -c"
+        "the publisher's clock at {clock}; next: start `metrics publish`, or pass its addresses with -p and -c{}",
+        remote_advice(&clock, "--host")
     );
     let mut asker = waiting::explain(awaited, Asker::connect(&clock, wait)).await.map_err(|error| {
         anyhow!("{error} (this is the --clock address, which the publisher prints on its first line)")

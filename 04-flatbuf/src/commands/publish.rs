@@ -21,8 +21,8 @@ const MAX_VEC_LEN: u32 = 1_000_000;
 /// The arguments of `flatbuf publish`.
 #[derive(Args)]
 pub struct Arguments {
-    /// The address to listen on: a host, tcp://HOST:PORT or ipc://PATH. Use 0.0.0.0 to accept subscribers
-    /// from other machines.
+    /// The address to listen on: a host, tcp://HOST:PORT or ipc://PATH. A host name other than localhost
+    /// means all interfaces.
     #[arg(long, default_value = "127.0.0.1")]
     host: String,
     /// The port to listen on, if --host is only a host. With 0, the system picks a free port, which the first

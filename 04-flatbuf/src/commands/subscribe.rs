@@ -11,6 +11,7 @@ use flatbuf::topic::Topic;
 use metrics::{Drain, FileSink, Options, Percentiles, Point, Recorder};
 use simnet::delay::Micros;
 use simnet::lab::{block_on, waiting};
+use simnet::local::address::remote_advice;
 use simnet::local::stop::Stop;
 use simnet::report::INVARIANT_VIOLATED;
 use simnet::text::{print_line, truncate};
@@ -62,7 +63,10 @@ pub fn subscribe(arguments: &Arguments) -> Result<ExitCode> {
     let limits = Limits { longest: arguments.max_bytes, ..Limits::default() };
     let mut stop = Stop::listen()?;
     block_on(async {
-        let wait = format!("a publisher at {at}; next: start `flatbuf publish`, or pass its address");
+        let wait = format!(
+            "a publisher at {at}; next: start `flatbuf publish`, or pass its address{}",
+            remote_advice(&at, "--host")
+        );
         let connect = Subscriber::connect(&at, limits, arguments.timeout.into());
         let mut subscriber = tokio::select! {
             connected = waiting::explain(wait, connect) => connected?,

@@ -107,7 +107,7 @@ async fn run(command: Command) -> Result<()> {
         }
         Command::Set { key, value, place } => {
             let copies = place.client().await?.put(&key, value.into_bytes()).await?;
-            println!("{key} is stored by {copies} nodes");
+            println!("{key} is stored by {copies} {}", if copies == 1 { "node" } else { "nodes" });
             Ok(())
         }
         Command::Get { key, debug, place } => {

@@ -2,16 +2,18 @@
 
 use anyhow::{Context, bail};
 use clap::{Args, Subcommand, ValueEnum};
+use kademlia::contact::Contact;
 use kademlia::front::dht::Dht;
 use kademlia::front::discovery::Publisher;
 use kademlia::front::{crawl, discovery};
 use kademlia::values::MOST;
 use kademlia::{Id, Value};
 use simnet::lab::{duration_flag, waiting};
-use simnet::local::child::Signals;
+use simnet::local::address::{is_local, listen_ip, remote_advice, report_bound, warn_if_unreachable};
+use simnet::local::child::{Signals, warn_of_volatile_state};
 use simnet::local::peers::Host;
 use simnet::report::{UNDECIDED, print_error, print_line};
-use simnet::text::plural;
+use simnet::text::{plural, warn};
 use std::cell::Cell;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
@@ -19,6 +21,7 @@ use std::process::ExitCode;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::net::UdpSocket;
+use tokio::sync::broadcast::{self, error::RecvError};
 use zmq::middleware::message::Endpoint;
 use zmq::middleware::topic::Topic;
 use zmq::middleware::turn::Output;
@@ -116,8 +119,9 @@ pub struct NetworkArgs {
     /// The port to listen on [default: the value of -p for bootstrap, otherwise any free port]
     #[arg(short, long, value_name = "PORT")]
     override_port: Option<u16>,
-    /// The address to listen on [default: all IPv4 addresses, and also IPv6 if the bootstrap node uses it]
-    #[arg(long, value_name = "ADDRESS")]
+    /// The address to listen on. A host name other than localhost means all interfaces
+    /// [default: all IPv4 addresses, and also IPv6 if the bootstrap node uses it]
+    #[arg(long, value_name = "ADDRESS", value_parser = listen_ip)]
     listen: Option<IpAddr>,
 }
 
@@ -228,8 +232,10 @@ impl NetworkArgs {
     /// Describes the wait for the bootstrap node.
     fn awaited_seed(&self) -> String {
         format!(
-            "the network of {}:{} (-i and -p); its first node is `kademlia bootstrap -c`",
-            self.ipaddr, self.port
+            "the network of {}:{} (-i and -p); its first node is `kademlia bootstrap -c`{}",
+            self.ipaddr,
+            self.port,
+            remote_advice(&self.ipaddr, "--listen")
         )
     }
 
@@ -245,8 +251,12 @@ impl NetworkArgs {
     /// Returns the address from which this machine reaches the bootstrap node, as the host part of an endpoint.
     async fn own_host(&self) -> anyhow::Result<String> {
         let seed = self.seed().await?;
-        if seed.ip().is_loopback() {
+        if is_local(&self.ipaddr) {
             return Ok(Ipv4Addr::LOCALHOST.to_string());
+        }
+        if seed.ip().is_loopback() {
+            // This is the machine's own name, which other machines resolve to an address that they can reach.
+            return Ok(self.ipaddr.clone());
         }
 
         // Connecting a UDP socket sends nothing, but makes the operating system choose a source address.
@@ -309,7 +319,7 @@ async fn run(command: Command) -> anyhow::Result<ExitCode> {
             let publisher = Publisher { name, endpoint, topic, subscribers, samples, every };
             run_publisher(publisher, &mut dht).await?;
             dht.stop().await?;
-            print_line(format_args!("published {samples} samples of {topic}"))?;
+            print_line(format_args!("published {} of {topic}", plural(samples, "sample")))?;
             Ok(ExitCode::SUCCESS)
         }
         Command::Subscribe { topics, timeout, network_args } => {
@@ -331,7 +341,7 @@ async fn run_set(key: &str, value: Value, network_args: &NetworkArgs) -> anyhow:
         ));
         return Ok(ExitCode::from(UNDECIDED));
     }
-    print_line(format_args!("{key} is stored by {copies} nodes"))?;
+    print_line(format_args!("{key} is stored by {}", plural(copies, "node")))?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -345,7 +355,7 @@ async fn run_get(key: &str, network_args: &NetworkArgs) -> anyhow::Result<ExitCo
 
     if network_args.debug {
         let failed = steps.iter().filter(|step| step.failed).count();
-        simnet::text::warn(format_args!("lookup: {} requests, {failed} failed, {millis} ms", steps.len()));
+        warn(format_args!("lookup: {} requests, {failed} failed, {millis} ms", steps.len()));
     }
 
     if value.is_none() && steps.iter().all(|step| step.failed) {
@@ -364,7 +374,11 @@ async fn run_get(key: &str, network_args: &NetworkArgs) -> anyhow::Result<ExitCo
 /// Publishes and prints the samples, once the subscribers have connected.
 async fn run_publisher(publisher: Publisher, dht: &mut Dht) -> anyhow::Result<()> {
     let subscribers = plural(publisher.subscribers, "subscriber");
-    let wait = format!("{subscribers}; next: start `kademlia subscribe {}`, or pass -s 0", publisher.topic);
+    let wait = format!(
+        "{subscribers}; next: start `kademlia subscribe {}`, or pass -s 0. If one is running, check that it can \
+         reach {} (-a)",
+        publisher.topic, publisher.endpoint.address
+    );
     let has_begun = Cell::new(false);
     let publish = publisher.run(dht, |output| {
         has_begun.set(true);
@@ -388,7 +402,7 @@ async fn run_subscribe(
 
     match counts {
         Ok((received, missed)) => {
-            print_line(format_args!("{received} samples received, {missed} missed"))?;
+            print_line(format_args!("{} received, {missed} missed", plural(received, "sample")))?;
             Ok(if missed == 0 { ExitCode::SUCCESS } else { ExitCode::from(UNDECIDED) })
         }
         Err(error) => {
@@ -406,8 +420,9 @@ async fn run_crawl(network_args: &NetworkArgs) -> anyhow::Result<ExitCode> {
     print_line(&network)?;
     if network.0.is_empty() {
         print_error(format_args!(
-            "no node responded at {seed}; next: start a node with kademlia bootstrap -c -p {}",
-            seed.port()
+            "no node responded at {seed}; next: start a node with kademlia bootstrap -c -p {}{}",
+            seed.port(),
+            remote_advice(&network_args.ipaddr, "--listen")
         ));
     }
     if network.is_truncated() {
@@ -432,6 +447,17 @@ fn print_sample(output: &Output) {
     };
 }
 
+/// Prints each node that joins. It runs on its own thread, so that a stopped terminal does not block the node.
+fn show_joins(mut joins: broadcast::Receiver<Contact>) {
+    loop {
+        match joins.blocking_recv() {
+            Ok(contact) => warn(format_args!("node {:.8} joins from {}", contact.id, contact.address)),
+            Err(RecvError::Lagged(count)) => warn(format_args!("… {} not shown", plural(count, "join"))),
+            Err(RecvError::Closed) => return,
+        }
+    }
+}
+
 /// Runs a node until the process receives a termination signal.
 async fn bootstrap(
     create: bool,
@@ -444,10 +470,19 @@ async fn bootstrap(
     let seed = if create { None } else { Some(network_args.seed().await?) };
     let mut plan = Dht::listening(network_args.listen(port, seed)).joining(seed);
     plan.debug = network_args.debug;
-    plan.data = data;
+    plan.data = data.clone();
     plan.traces = traces;
     let mut dht = Dht::start(plan).await?;
+    let joins = dht.joins();
     print_line(format_args!("listening on port {}", dht.address().port()))?;
+    report_bound(dht.address());
+    if dht.address().ip().is_loopback() {
+        warn_if_unreachable(dht.address(), seed, "--listen");
+    }
+    if data.is_none() {
+        warn_of_volatile_state("this node");
+    }
+    std::thread::Builder::new().name("joins".to_string()).spawn(move || show_joins(joins))?;
 
     if !create {
         tokio::select! {

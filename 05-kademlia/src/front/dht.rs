@@ -12,7 +12,7 @@
 //! # }
 //! ```
 
-use crate::contact::Address;
+use crate::contact::{Address, Contact};
 use crate::disk::Machine;
 use crate::front::gateway::{self, Traffic};
 use crate::id::Id;
@@ -31,7 +31,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::UdpSocket;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{broadcast, mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
@@ -40,6 +40,9 @@ pub const LAB: &str = "05-kademlia";
 
 /// The time limit for a lookup, or for loading the data directory. It allows for several dead nodes in a row.
 const OPERATION_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The number of joins that a receiver of [`Dht::joins`] may leave unread.
+const MAX_UNREAD_JOINS: usize = 256;
 
 /// The configuration of a node, for [`Dht::start`].
 #[derive(Clone, Debug)]
@@ -110,6 +113,7 @@ pub struct Dht {
     requests: mpsc::Sender<Message>,
     answers: mpsc::UnboundedReceiver<Message>,
     joined: watch::Receiver<Option<u32>>,
+    joins: broadcast::Sender<Contact>,
     traffic: Arc<Traffic>,
     keeps_data: bool,
     count: u64,
@@ -152,8 +156,15 @@ impl Dht {
         let cluster = plan.cluster();
         let (replies, answers) = mpsc::unbounded_channel();
         let traffic = Arc::new(Traffic::default());
-        let (gateway, requests) =
-            gateway::open(socket.into(), NodeId(1), replies, traffic.clone(), plan.debug);
+        let joins = broadcast::Sender::new(MAX_UNREAD_JOINS);
+        let (gateway, requests) = gateway::open_reporting_joins(
+            socket.into(),
+            NodeId(1),
+            replies,
+            traffic.clone(),
+            plan.debug,
+            joins.clone(),
+        );
 
         let standalone = Standalone {
             lab: LAB.to_string(),
@@ -180,7 +191,8 @@ impl Dht {
 
         let stop = Some(stop);
         let node = Some(node);
-        let mut dht = Dht { address, requests, answers, joined, traffic, keeps_data, count: 0, stop, node };
+        let mut dht =
+            Dht { address, requests, answers, joined, joins, traffic, keeps_data, count: 0, stop, node };
         // The reply to `Save` shows that the node has loaded its data directory and is ready.
         if keeps_data {
             let is_ready = dht.save().await;
@@ -194,6 +206,11 @@ impl Dht {
     /// The address on which the node listens.
     pub fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// Returns a receiver of the nodes that join from now on, and query this node as they do so.
+    pub fn joins(&self) -> broadcast::Receiver<Contact> {
+        self.joins.subscribe()
     }
 
     /// Returns the counters of received datagrams.

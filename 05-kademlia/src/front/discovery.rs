@@ -5,12 +5,14 @@
 //! replaced another is soon found. A key has one value, so a topic has one publisher. The publications are
 //! those of lab 01: a welcome, numbered samples and an end marker.
 
+use crate::contact::Address;
 use crate::front::dht::Dht;
 use crate::id::Id;
 use crate::value::Value;
 use anyhow::{Context, bail};
 use simnet::Random;
 use simnet::lab::waiting;
+use simnet::local::address::{is_local, remote_advice, warn_if_unreachable};
 use simnet::local::node::unix_us;
 use simnet::random::Purpose;
 use simnet::text::warn;
@@ -118,7 +120,12 @@ impl Publisher {
         let publisher = self.name.clone();
         let endpoint = self.endpoint.clone();
         let text = String::from_utf8(to_bytes(&Provider { publisher, endpoint, topics: vec![self.topic] }))?;
+        let mut may_warn = is_local(&self.endpoint.address);
         loop {
+            // Other machines can join at any time.
+            if may_warn && warn_if_unreachable(&self.endpoint, sample_nodes(dht).await?, "-a") {
+                may_warn = false;
+            }
             let copies = dht.put(Id::of(self.topic.name()), Value::Text(text.clone())).await?;
             if copies == 0 {
                 warn(format_args!(
@@ -128,6 +135,12 @@ impl Publisher {
             sleep(ANNOUNCE_INTERVAL).await;
         }
     }
+}
+
+/// Returns the addresses of some nodes of the network: those that the lookup of an unused key queries.
+async fn sample_nodes(dht: &mut Dht) -> anyhow::Result<Vec<Address>> {
+    let (_, steps) = dht.get(Id::CLIENT).await?;
+    Ok(steps.iter().map(|step| step.node).collect())
 }
 
 /// Finds the publisher of each topic, and receives samples until all publishers have finished. Returns the
@@ -149,8 +162,7 @@ pub async fn subscribe(
     let mut streams = BTreeMap::new();
     for topic in BTreeSet::from_iter(topics.iter().copied()) {
         socket.subscribe(topic.name()).await?;
-        let wait = format!("a publisher of {topic}; next: start `kademlia publish {topic}`");
-        let provider = waiting::explain(wait, find(dht, topic, within, &mut socket)).await?;
+        let provider = find(dht, topic, within, &mut socket).await?;
         streams.insert(topic, Stream::new(provider));
     }
 
@@ -250,15 +262,21 @@ async fn find(
 ) -> anyhow::Result<Provider> {
     let mut last_endpoint = None;
     let attempts = async {
-        loop {
-            if let Some(provider) = look_up(dht, topic).await? {
+        let wait = format!("a publisher of {topic}; next: start `kademlia publish {topic}`");
+        let mut provider = waiting::explain(wait, await_entry(dht, topic)).await?;
+
+        let wait = describe_unreachable(topic, &provider.endpoint);
+        let connecting = async {
+            loop {
                 last_endpoint = Some(provider.endpoint.clone());
                 if connect(socket, &provider.endpoint).await {
                     return anyhow::Ok(provider);
                 }
+                sleep(RETRY_DELAY).await;
+                provider = await_entry(dht, topic).await?;
             }
-            sleep(RETRY_DELAY).await;
-        }
+        };
+        waiting::explain(wait, connecting).await
     };
     if let Ok(result) = timeout(within, attempts).await {
         return result;
@@ -270,6 +288,28 @@ async fn find(
             "cannot connect to the publisher of {topic} at {endpoint} within {within:?}; next: check that it \
              is still running, and that its -a is an address that this machine can reach"
         ),
+    }
+}
+
+/// Describes the wait for a publisher that is in the DHT, but accepts no connection.
+fn describe_unreachable(topic: Topic, endpoint: &Endpoint) -> String {
+    let wait = format!("the publisher of {topic}, which the DHT lists at {endpoint}; it may have exited");
+    if is_local(&endpoint.address) {
+        format!(
+            "{wait}. That is a loopback address, so a publisher on another machine needs -a with that machine's name"
+        )
+    } else {
+        wait + &remote_advice(endpoint, "-a")
+    }
+}
+
+/// Looks up `topic` until it has a publisher.
+async fn await_entry(dht: &mut Dht, topic: Topic) -> anyhow::Result<Provider> {
+    loop {
+        if let Some(provider) = look_up(dht, topic).await? {
+            return Ok(provider);
+        }
+        sleep(RETRY_DELAY).await;
     }
 }
 

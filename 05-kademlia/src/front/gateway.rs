@@ -1,6 +1,9 @@
 //! The UDP gateway, which translates between [`Message`]s and the datagrams of the Python package `kademlia`.
 //! Provided code.
 
+use crate::contact::Contact;
+use crate::front::joins::Joins;
+use crate::front::route::replace_loopback;
 use crate::id::Id;
 use crate::message::Message;
 use crate::value::Value;
@@ -13,7 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::net::UdpSocket;
-use tokio::sync::mpsc;
+use tokio::sync::{broadcast, mpsc};
 
 /// The size of the receive buffer. It holds any UDP datagram, because nodes of the Python package `kademlia`
 /// do not limit the size of their replies.
@@ -44,6 +47,18 @@ pub fn open(
     traffic: Arc<Traffic>,
     debug: bool,
 ) -> (Gateway<Message>, mpsc::Sender<Message>) {
+    open_reporting_joins(socket, outside, answers, traffic, debug, broadcast::Sender::new(1))
+}
+
+/// Like [`open`], and sends each node that joins to `joins`.
+pub(super) fn open_reporting_joins(
+    socket: Arc<UdpSocket>,
+    outside: NodeId,
+    answers: mpsc::UnboundedSender<Message>,
+    traffic: Arc<Traffic>,
+    debug: bool,
+    joins: broadcast::Sender<Contact>,
+) -> (Gateway<Message>, mpsc::Sender<Message>) {
     let (send, mut outgoing) = mpsc::channel::<(SocketAddr, Vec<u8>)>(SEND_QUEUE_CAPACITY);
     let writer = socket.clone();
     tokio::spawn(async move {
@@ -56,7 +71,10 @@ pub fn open(
     let reply = send.clone();
     let dropped = AtomicU64::new(0);
     let (gateway, requests) = Gateway::new(outside, move |message: Message| match message {
-        Message::Outside { peer, message } => {
+        Message::Outside { peer, mut message } => {
+            if let Message::Nodes { nodes, .. } = &mut *message {
+                replace_loopback(nodes, peer);
+            }
             if debug {
                 warn(format_args!("to {peer}: {message:?}"));
             }
@@ -71,7 +89,7 @@ pub fn open(
         }
     });
 
-    tokio::spawn(receive_datagrams(socket, requests.clone(), reply, traffic, debug));
+    tokio::spawn(receive_datagrams(socket, requests.clone(), reply, traffic, debug, joins));
     (gateway, requests)
 }
 
@@ -94,8 +112,10 @@ async fn receive_datagrams(
     reply: mpsc::Sender<(SocketAddr, Vec<u8>)>,
     traffic: Arc<Traffic>,
     debug: bool,
+    joins: broadcast::Sender<Contact>,
 ) {
     let mut buffer = vec![0; RECEIVE_BUFFER_BYTES];
+    let mut known = Joins::default();
     loop {
         // Some systems report here that an earlier datagram was undeliverable. Ignore that.
         let Ok((length, peer)) = socket.recv_from(&mut buffer).await else { continue };
@@ -104,6 +124,10 @@ async fn receive_datagrams(
                 traffic.understood.fetch_add(1, Ordering::Relaxed);
                 if debug {
                     warn(format_args!("from {peer}: {message:?}"));
+                }
+                if let Some(id) = known.observe(&message) {
+                    // Sending fails if the program does not watch the joins.
+                    let _ = joins.send(Contact { id, address: peer.into() });
                 }
                 if to_process.send(Message::Outside { peer, message: Box::new(message) }).await.is_err() {
                     break; // The node has stopped.

@@ -39,7 +39,7 @@ fn set_accepts_the_bytes_that_get_prints() {
         ("plain", "b'plain'"),
         ("b'", r"b'b\''"),
     ] {
-        assert!(first.ask(&["set", "k", value, "-t", "bytes"]).contains("is stored by 1"), "{value}");
+        assert!(first.ask(&["set", "k", value, "-t", "bytes"]).contains("is stored by 1 node\n"), "{value}");
         assert_eq!(first.ask(&["get", "k"]).trim_end(), printed);
     }
     let wrong = first.ask(&["set", "k", r"b'\q'", "-t", "bytes"]);

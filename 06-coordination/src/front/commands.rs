@@ -8,6 +8,7 @@ use crate::workload::Program;
 use crate::zk::{Script, Step, Zk};
 use clap::Args;
 use simnet::lab::duration_flag;
+use simnet::local::address::remote_advice;
 use simnet::local::peers::Host;
 use std::io::{ErrorKind, IsTerminal};
 use std::time::Duration;
@@ -46,10 +47,14 @@ impl Server {
         let name = name.to_string();
         let print = move |output: &Output| simnet::text::print_line(format!("{name}: {}", describe(output)));
         Remote::connect(&address, self.session_timeout(), print).map_err(|error| {
-            if error.kind() == ErrorKind::ConnectionRefused {
-                anyhow::anyhow!("{error}; next: start a server with `coordination serve -p {}`", self.port)
-            } else {
-                error.into()
+            let advice = remote_advice(&address, "-a");
+            match error.kind() {
+                ErrorKind::ConnectionRefused => anyhow::anyhow!(
+                    "{error}; next: start a server with `coordination serve -p {}`{advice}",
+                    self.port
+                ),
+                ErrorKind::TimedOut | ErrorKind::HostUnreachable => anyhow::anyhow!("{error}{advice}"),
+                _ => error.into(),
             }
         })
     }

@@ -7,6 +7,7 @@ use crate::node::{Node, Output, Timer};
 use crate::server::{Server, Settings};
 use clap::Args;
 use simnet::lab::{block_on, duration_flag, fresh_seed};
+use simnet::local::address::listen_ip;
 use simnet::local::child::Signals;
 use simnet::local::gateway::Gateway;
 use simnet::local::standalone::{Standalone, run_standalone};
@@ -33,8 +34,8 @@ pub struct Serve {
     /// The port to listen on; 0 picks a free port.
     #[arg(short, long, default_value_t = 2181)]
     port: u16,
-    /// The address to listen on; 0.0.0.0 listens on all interfaces.
-    #[arg(short, long, default_value_t = IpAddr::V4(Ipv4Addr::LOCALHOST))]
+    /// The address to listen on. A host name other than localhost means all interfaces.
+    #[arg(short, long, default_value_t = IpAddr::V4(Ipv4Addr::LOCALHOST), value_parser = listen_ip)]
     address: IpAddr,
     /// The directory for the log and snapshots. Without it, all data is lost when the server exits.
     #[arg(short, long)]

@@ -5,13 +5,14 @@ use clap::Parser;
 use serde_json::json;
 use simnet::NodeId;
 use simnet::lab::{NodeArgs, block_on, duration_flag, fresh_seed, run_node};
+use simnet::local::address::{is_local, listen_ip, remote_advice};
 use simnet::local::peers::Host;
 use simnet::random::Chance;
 use simnet::report::UNDECIDED;
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::io::{IsTerminal, Write};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -103,7 +104,7 @@ pub fn serve(args: RawArgs) -> anyhow::Result<ExitCode> {
     }
 
     let port = server.port.unwrap_or(own.port);
-    let address = own.address().map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |address| address.ip());
+    let address = listen_ip(&own.name)?;
     let mut hosts = Vec::new();
     for member in &server.members {
         hosts.push(Host { name: member.name.clone(), port: replica_port(member.port)? });
@@ -442,10 +443,23 @@ async fn connection(
     mut requests: mpsc::Receiver<String>,
     replies_tx: mpsc::Sender<(usize, String)>,
 ) {
+    let mut may_warn = !is_local(&member.name);
     while let Some(first) = requests.recv().await {
         // If the server is unreachable, drop this request and try again with the next.
         let connecting = TcpStream::connect((member.name.as_str(), member.port));
-        let Ok(Ok(stream)) = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await else { continue };
+        let stream = match tokio::time::timeout(CONNECT_TIMEOUT, connecting).await {
+            Ok(Ok(stream)) => stream,
+            Ok(Err(error)) if may_warn && error.kind() == std::io::ErrorKind::ConnectionRefused => {
+                may_warn = false;
+                let advice = remote_advice(&member, "entry in --members");
+                simnet::text::warn(format_args!(
+                    "still waiting for {member}, which refuses connections{advice}"
+                ));
+                continue;
+            }
+            _ => continue,
+        };
+        may_warn = false;
         let _ = stream.set_nodelay(true);
         let (reader, mut writer) = stream.into_split();
         let read = async {

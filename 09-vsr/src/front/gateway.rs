@@ -42,6 +42,7 @@ pub async fn open(address: SocketAddr, outside: NodeId) -> io::Result<Gateway<Me
     let listener = TcpListener::bind(address).await.map_err(|error| {
         io::Error::new(error.kind(), format!("could not listen for clients on {address}: {error}"))
     })?;
+    simnet::text::warn(format_args!("the port for clients is bound to {}", listener.local_addr()?));
     let connections = Connections::default();
     let known = connections.clone();
     let begin = move |connection, _| Lines {

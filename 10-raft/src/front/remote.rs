@@ -13,6 +13,7 @@ use crate::message::{Ask, Change, Refusal, Reply};
 use crate::overload::MAX_WAIT;
 use crate::sessions::Serial;
 use crate::store::{Command, Response, Store};
+use simnet::local::address::remote_advice;
 use simnet::local::peers::Host;
 use simnet::{NodeId, StateMachine};
 use std::io::{self, Read, Write};
@@ -229,6 +230,9 @@ impl Remote {
                         timeouts += 1;
                     }
                     last_failure = format!("{}: {error}", self.members[self.target]);
+                    if error.kind() == io::ErrorKind::ConnectionRefused {
+                        last_failure += &remote_advice(&self.members[self.target], "entry in --members");
+                    }
                     self.turn_to(self.target + 1);
                 }
             }

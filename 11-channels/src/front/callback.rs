@@ -67,7 +67,7 @@ pub(crate) async fn check_reachable(
                 None => return Ok(()),
                 Some((member, Err(status))) if status.code() == Code::FailedPrecondition => {
                     return Err(io::Error::other(format!(
-                        "the node at {member} cannot reach this node at {address}: {}; next: listen on an address of this machine that all nodes can reach, and allow its port in the firewall",
+                        "the node at {member} cannot reach this node at {address}: {}; next: listen on an address of this machine that all nodes can reach, and allow its port in the firewall; a machine behind NAT has no such address",
                         status.message()
                     )));
                 }

@@ -4,6 +4,8 @@ use crate::front::addresses::{MAX_ROOM, SPARE};
 use crate::front::program::{Channels, Options, Receiver, RecvError, SendError, Sender};
 use crate::message::{Guarantee, Sending};
 use anyhow::{Context, bail, ensure};
+use simnet::local::address::{report_bound, warn_if_unreachable};
+use simnet::local::child::warn_of_volatile_state;
 use simnet::local::stop::Stop;
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, Write};
@@ -83,13 +85,14 @@ impl Serve {
         let id = format!("n{}", self.index + 1);
 
         let mut tasks = JoinSet::new();
-        for channel in self.receive {
-            let messages = node.receiver(&channel, RECEIVER_CAPACITY);
+        for channel in &self.receive {
+            let messages = node.receiver(channel, RECEIVER_CAPACITY);
             tasks.spawn_local(print_all(messages, format!("received {channel}")));
-            tasks.spawn_local(print_all(node.listener(&channel), format!("broadcast {channel}")));
+            tasks.spawn_local(print_all(node.listener(channel), format!("broadcast {channel}")));
         }
         tasks.spawn_local(execute_input(node.clone()));
         eprintln!("{id} is running; stop with Ctrl-C");
+        self.print_notes(&id, &node);
 
         let mut leads = node.leads();
         loop {
@@ -108,6 +111,19 @@ impl Serve {
             eprintln!("{id} could not send its buffered messages and deregister within {LEAVE_TIMEOUT:?}");
         }
         Ok(stop.status(ExitCode::SUCCESS))
+    }
+
+    /// Says where the node listens, and what would keep it from working across machines or restarts.
+    fn print_notes(&self, id: &str, node: &Channels) {
+        let bound = node.bound_address();
+        report_bound(bound);
+        if bound.ip().is_loopback() {
+            let listed = self.nodes.iter().filter(|address| *address != SPARE);
+            warn_if_unreachable(bound, listed, "its entry in --nodes");
+        }
+        if node.is_voter() && self.data.is_none() {
+            warn_of_volatile_state(id);
+        }
     }
 
     async fn start(&self) -> anyhow::Result<Channels> {

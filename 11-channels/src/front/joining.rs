@@ -14,6 +14,7 @@ use crate::front::addresses::{AddressBook, Addresses, Route, SPARE};
 use crate::front::callback::{self, Member};
 use crate::front::grpc::{self, CONNECTION_TIMEOUT, connect_lazy};
 use simnet::NodeId;
+use simnet::local::address::remote_advice;
 use simnet::local::node::unix_us;
 use std::io;
 use std::net::SocketAddr;
@@ -35,7 +36,8 @@ const ADD_ROOM: &str =
 pub(crate) async fn ask(contact: &str) -> io::Result<Addresses> {
     let failed = |why: String| {
         io::Error::other(format!(
-            "cannot get the node list from {contact}: {why}; next: start the node at that address, or name any other running node as HOST:PORT"
+            "cannot get the node list from {contact}: {why}; next: start the node at that address, or name any other running node as HOST:PORT{}",
+            remote_advice(contact, "entry in --nodes")
         ))
     };
     let connection = connect_lazy(contact).map_err(|error| failed(error.to_string()))?;
@@ -142,7 +144,7 @@ async fn suggest_other_id(socket: SocketAddr, book: &AddressBook) -> String {
 async fn is_running(id: NodeId, holder: &Route, socket: SocketAddr, book: &AddressBook) -> bool {
     let connecting = tokio::time::timeout(CONNECTION_TIMEOUT, TcpStream::connect(&holder.address));
     let Ok(Ok(stream)) = connecting.await else { return false };
-    if stream.peer_addr().is_ok_and(|peer| peer == socket) {
+    if leads_to(&stream, socket) {
         // The holder's address is another spelling of this node's.
         return false;
     }
@@ -153,6 +155,16 @@ async fn is_running(id: NodeId, holder: &Route, socket: SocketAddr, book: &Addre
         Ok(theirs) => theirs.from == id.0 && theirs.list[..] == book.list[..],
         // A process that is paused or overloaded accepts connections, but does not reply.
         Err(_) => true,
+    }
+}
+
+/// Returns whether `stream` is connected to the listener that is bound to `socket` on this machine.
+fn leads_to(stream: &TcpStream, socket: SocketAddr) -> bool {
+    let (Ok(own), Ok(peer)) = (stream.local_addr(), stream.peer_addr()) else { return false };
+    if socket.ip().is_unspecified() {
+        peer.port() == socket.port() && (peer.ip().is_loopback() || peer.ip() == own.ip())
+    } else {
+        peer == socket
     }
 }
 

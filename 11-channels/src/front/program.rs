@@ -15,11 +15,13 @@ use crate::peer::{Pace, Peer};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use simnet::NodeId;
+use simnet::local::address::listen_address;
 use simnet::local::cluster::Membership;
 use simnet::local::embedded::Embedded;
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::marker::PhantomData;
+use std::net::SocketAddr;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
@@ -179,6 +181,8 @@ struct Waiting {
 /// The state that all handles of a node share. The node leaves when the last of them is dropped.
 struct Shared {
     me: NodeId,
+    /// The address that the node listens on.
+    bound: SocketAddr,
     calls: mpsc::UnboundedSender<Message>,
     waiting: Arc<Mutex<Waiting>>,
     /// The number that was assigned to the most recently opened sender or receiver.
@@ -280,6 +284,16 @@ impl Channels {
         Self::start(listener, address, book, options)
     }
 
+    /// Returns the address that the node listens on.
+    pub(crate) fn bound_address(&self) -> SocketAddr {
+        self.0.bound
+    }
+
+    /// Returns whether the node votes in the registry.
+    pub(crate) fn is_voter(&self) -> bool {
+        self.0.me.0 < self.0.book.voters
+    }
+
     /// Starts the node that owns `book`, and that the others reach at `address`.
     fn start(
         listener: TcpListener,
@@ -288,6 +302,7 @@ impl Channels {
         options: Options,
     ) -> io::Result<Self> {
         let me = book.me;
+        let bound = listener.local_addr()?;
         let count = book.list.len() as u32;
         let buffer = options.pace.buffer;
         let initial_members = book.voters;
@@ -357,6 +372,7 @@ impl Channels {
 
         Ok(Channels(Arc::new(Shared {
             me,
+            bound,
             calls,
             waiting,
             last_end: AtomicU32::new(0),
@@ -488,7 +504,7 @@ impl Channels {
 }
 
 async fn bind(address: &str) -> io::Result<TcpListener> {
-    let bound = TcpListener::bind(address).await;
+    let bound = async { TcpListener::bind(listen_address(address)?).await }.await;
     bound.map_err(|error| io::Error::new(error.kind(), format!("could not listen on {address}: {error}")))
 }
 

@@ -3,9 +3,13 @@
 use super::{ShellError, bind};
 use crate::attach::{self, Events};
 use crate::middleware::discovery::{Answers, Client, Discovery, Expected};
-use crate::middleware::message::{Answered, Endpoint, Response, Role, UNASKED, from_bytes, to_bytes};
+use crate::middleware::message::{
+    Answered, Asked, Endpoint, Registrant, Request, Response, Role, UNASKED, from_bytes, to_bytes,
+};
 use crate::relay::Inbound;
 use futures_util::StreamExt;
+use simnet::local::address::{is_local, listen_address};
+use simnet::text::{truncate, warn};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use zeromq::{RouterSocket, Socket, SocketEvent, SocketRecv, SocketSend, ZmqMessage};
@@ -16,7 +20,7 @@ const LINGER: Duration = Duration::from_secs(2);
 /// The discovery service with its socket and its connected clients.
 pub struct DiscoveryServer {
     router: RouterSocket,
-    _inbound: Inbound,
+    inbound: Inbound,
     events: Events,
     discovery: Discovery,
     expected: Expected,
@@ -47,7 +51,7 @@ impl DiscoveryServer {
         let (inbound, port) = bind(&mut router, endpoint).await?;
         let server = DiscoveryServer {
             router,
-            _inbound: inbound,
+            inbound,
             events,
             discovery: Discovery::new(expected),
             expected,
@@ -100,8 +104,13 @@ impl DiscoveryServer {
         self.envelopes.insert(client, frames);
 
         let was_registered = self.discovery.name_of(client).is_some();
-        let answers = match from_bytes("a request", &request) {
-            Ok(asked) => self.discovery.asked(client, asked),
+        let answers = match from_bytes::<Asked>("a request", &request) {
+            Ok(asked) => {
+                if !was_registered && let Request::Register(registrant) = &asked.request {
+                    self.warn_of_loopback(registrant);
+                }
+                self.discovery.asked(client, asked)
+            }
             Err(why) => vec![(client, Answered { number: UNASKED, response: Response::Refused(why) })],
         };
 
@@ -114,6 +123,19 @@ impl DiscoveryServer {
             }
         }
         answers
+    }
+
+    /// Warns if this service is open to other machines, and would give them a loopback address for `registrant`.
+    fn warn_of_loopback(&self, registrant: &Registrant) {
+        let Some(endpoint) = &registrant.endpoint else { return };
+        let own = listen_address(self.inbound.address.trim_start_matches("tcp://"));
+        if own.is_ok_and(|own| !own.ip().is_loopback()) && is_local(&endpoint.address) {
+            warn(format_args!(
+                "warning: {} registers {endpoint}, which leads other machines to their own loopback; next: give its \
+                 -a its machine's name or IP address",
+                truncate(&registrant.name, 100)
+            ));
+        }
     }
 
     fn handle_disconnect(&mut self, identity: &[u8], log: &mut impl FnMut(String)) -> Answers {

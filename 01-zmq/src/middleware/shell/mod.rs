@@ -11,6 +11,7 @@ pub use participant::{Sockets, run_participant};
 use super::message::Endpoint;
 use crate::endpoint::EndpointError;
 use crate::relay::{Inbound, outbound};
+use simnet::local::address::remote_advice;
 use std::time::Duration;
 use zeromq::{Socket, ZmqError};
 
@@ -24,7 +25,8 @@ pub enum ShellError {
     Bind(Endpoint, String),
     /// The discovery service does not respond.
     #[error(
-        "could not reach the discovery service at {0}: {1}; start `zmq middleware discovery` there, or pass its address with -d"
+        "could not reach the discovery service at {0}: {1}; start `zmq middleware discovery` there, or pass its address with -d{advice}",
+        advice = remote_advice(.0, "-a")
     )]
     NoDiscovery(Endpoint, String),
     /// The connection to the discovery service was lost.

@@ -8,7 +8,8 @@ use raft::front::{disk_watch, gateway};
 use raft::node::Notice;
 use raft::store::{Command, Op, Store};
 use raft::{Config, Member, Message, Node, Output};
-use simnet::local::child::serve_member;
+use simnet::local::address::listen_address;
+use simnet::local::child::{serve_member, warn_of_volatile_state};
 use simnet::local::cluster::Membership;
 use simnet::local::gateway::Gateway;
 use simnet::local::node::Options;
@@ -19,7 +20,7 @@ use simnet::text::warn;
 use simnet::trace::Name;
 use simnet::{Delay, NodeId, Observe, StateMachine};
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use tokio::net::TcpListener;
@@ -132,7 +133,7 @@ impl MemberArgs {
         names.push("clients".into());
 
         let own = &hosts[me.index()];
-        let listen = own.address().unwrap_or_else(|| SocketAddr::from((Ipv4Addr::UNSPECIFIED, own.port)));
+        let listen = listen_address(&own.to_string())?;
         let for_clients = SocketAddr::new(listen.ip(), listen.port() + 1);
         let options = Options {
             lab: "10-raft".to_string(),
@@ -161,6 +162,8 @@ impl MemberArgs {
             let (gateway, sender) = open(listener, clients);
             if let Some(directory) = data {
                 tokio::spawn(disk_watch::watch(directory, sender, disk_space));
+            } else {
+                warn_of_volatile_state(name);
             }
             Ok(Some(gateway))
         };

@@ -3,6 +3,7 @@
 use super::connection::{Activity, Connection, HEARTBEAT, MAX_SILENT_HEARTBEATS, decode, ticker};
 use anyhow::{Context, anyhow, bail};
 use pubsub::service::client::{Event, Request};
+use simnet::local::address::remote_advice;
 use simnet::local::peers::Host;
 use simnet::local::zmtp;
 use tokio::net::TcpStream;
@@ -24,7 +25,8 @@ impl Remote {
             Err(elapsed) => Err(elapsed.into()),
         };
         let stream = stream.map_err(|error| {
-            anyhow!("cannot connect to {gateway}: {error}; next: start `pubsub up`, or pass its address with --gateway")
+            let advice = remote_advice(gateway, "--listen");
+            anyhow!("cannot connect to {gateway}: {error}; next: start `pubsub up`, or pass its address with --gateway{advice}")
         })?;
         let mut connection = Connection::new(stream);
         connection.write(&zmtp::handshake("DEALER"));

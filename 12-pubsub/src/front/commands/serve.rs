@@ -7,6 +7,7 @@ use anyhow::{Context, anyhow};
 use pubsub::service::client::{MAX_STREAMS, show};
 use pubsub::service::{self, GATEWAY, Notice};
 use simnet::lab::block_on;
+use simnet::local::address::{listen_ip, report_bound};
 use simnet::local::child::Signals;
 use simnet::local::node::{Notification, Options, run_with_gateway, unix_us};
 use simnet::local::transport::{Bound, TransportKind};
@@ -35,7 +36,7 @@ pub struct ClusterArgs {
     #[arg(long, default_value_t = DEFAULT_PORT, value_parser = clap::value_parser!(u16).range(1..=65_000))]
     pub port: u16,
     /// The address on which the gateway accepts clients. They are not authenticated
-    #[arg(long, value_name = "ADDRESS", default_value_t = Ipv4Addr::LOCALHOST.into())]
+    #[arg(long, value_name = "ADDRESS", default_value_t = Ipv4Addr::LOCALHOST.into(), value_parser = listen_ip)]
     pub listen: IpAddr,
     /// The number of earlier messages of each topic that a ZeroMQ SUB socket starts with
     #[arg(long, value_name = "N", default_value_t = 0)]
@@ -146,7 +147,12 @@ impl Serve {
         match notice {
             Notice::Started if self.child => print_line(STARTED),
             Notice::Leads if self.child => print_line(LEADS),
-            Notice::Started => warn(format_args!("{} is running", self.name)),
+            Notice::Started => {
+                warn(format_args!("{} is running", self.name));
+                if self.name == "gateway" {
+                    report_bound(SocketAddr::new(self.cluster.listen, self.cluster.port));
+                }
+            }
             Notice::Leads => warn(format_args!("{} is the leading broker", self.name)),
             Notice::Evicted(topic) => warn(format_args!(
                 "gateway: discarded the history of {}, because it keeps at most {MAX_STREAMS} streams",

@@ -6,6 +6,7 @@ use super::serve::{ClusterArgs, LEADS, STARTED};
 use anyhow::{Context, bail};
 use pubsub::service;
 use simnet::lab::block_on;
+use simnet::local::address::report_bound;
 use simnet::local::child::Signals;
 use simnet::local::todo::Todo;
 use simnet::text::{quoted, warn};
@@ -149,5 +150,8 @@ impl Up {
              echo hello | pubsub publish news{flag}\n\
              ZeroMQ PUB and SUB sockets connect to tcp://{address}"
         ));
+        if listen.is_unspecified() {
+            report_bound(SocketAddr::new(listen, port));
+        }
     }
 }

@@ -4,6 +4,7 @@ use super::cluster::DEFAULT_PORT;
 use crate::front::admin::Report;
 use anyhow::{Context, bail};
 use simnet::lab::{block_on, duration_flag};
+use simnet::local::address::remote_advice;
 use simnet::local::peers::Host;
 use std::io::Write;
 use std::time::Duration;
@@ -78,7 +79,8 @@ impl Target {
         let mut stream = match TcpStream::connect((gateway.name.as_str(), gateway.port)).await {
             Ok(stream) => stream,
             Err(error) => {
-                bail!("cannot connect to {gateway}: {error}; next: run `shards up`, or set --gateway")
+                let advice = remote_advice(gateway, "--listen");
+                bail!("cannot connect to {gateway}: {error}; next: run `shards up`, or set --gateway{advice}")
             }
         };
         stream.write_all(request.as_bytes()).await?;

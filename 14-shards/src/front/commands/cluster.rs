@@ -5,6 +5,7 @@ use crate::placement::Layout;
 use raft::front::timeouts::Timeouts;
 use simnet::NodeId;
 use simnet::lab::duration_flag;
+use simnet::local::address::listen_ip;
 use simnet::local::peers::{Host, PeerList};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -26,7 +27,7 @@ pub(super) struct ClusterArgs {
     #[arg(long, default_value_t = DEFAULT_PORT, value_parser = clap::value_parser!(u16).range(1..=65_400))]
     pub port: u16,
     /// The address to listen on for Redis clients, who are not authenticated
-    #[arg(long, value_name = "IP", default_value_t = Ipv4Addr::LOCALHOST.into())]
+    #[arg(long, value_name = "HOST", default_value_t = Ipv4Addr::LOCALHOST.into(), value_parser = listen_ip)]
     pub listen: IpAddr,
     /// The data directory, with one subdirectory per member
     #[arg(long, value_name = "DIR", default_value = "shards-data")]

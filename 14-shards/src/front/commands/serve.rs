@@ -10,6 +10,7 @@ use anyhow::{Context, bail};
 use raft::front::disk_watch;
 use raft::front::supervisor::exit_with_supervisor;
 use simnet::lab::fresh_seed;
+use simnet::local::address::listen_address;
 use simnet::local::child::serve_member;
 use simnet::local::cluster::Membership;
 use simnet::local::gateway::Gateway;
@@ -19,7 +20,7 @@ use simnet::local::transport::TransportKind;
 use simnet::text::warn;
 use simnet::{Delay, NodeId};
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 use tokio::net::TcpListener;
@@ -98,8 +99,7 @@ impl Serve {
         // Every node needs an address, so this node's own is the placeholder for those that are not listed.
         let hosts: Vec<_> =
             options.names.iter().map(|name| list.host(name).unwrap_or(own_host).clone()).collect();
-        let listen =
-            own_host.address().unwrap_or_else(|| SocketAddr::from((Ipv4Addr::UNSPECIFIED, own_host.port)));
+        let listen = listen_address(&own_host.to_string())?;
 
         let open = async || self.open_clients(me).await.map(Some);
         let print = |output: &Output| {

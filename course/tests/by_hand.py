@@ -11,12 +11,14 @@ import json
 import os
 import pty
 import select
+import shlex
 import signal
 import subprocess
 import tempfile
 import termios
 import time
 import unittest
+from collections.abc import Sequence
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -25,14 +27,14 @@ TIMEOUT_S = 120
 
 
 class Terminal:
-    """A program in a pseudo-terminal. With `stdout`, only its stderr is there."""
+    """A program in a pseudo-terminal. With `stdout`, only its stderr is there. `wrapper` starts it."""
 
-    def __init__(self, line: str, stdout: int | None) -> None:
-        program, *arguments = line.split()
+    def __init__(self, line: str, stdout: int | None, wrapper: Sequence[str] = ()) -> None:
+        program, *arguments = shlex.split(line)
         self.screen, self.device = pty.openpty()
         self.shown = b""
         self.process = subprocess.Popen(
-            [PROGRAMS / program, *arguments],
+            [*wrapper, PROGRAMS / program, *arguments],
             cwd=ROOT,
             stdin=self.device,
             stdout=self.device if stdout is None else stdout,
@@ -86,6 +88,25 @@ class Nodes(Case):
         second.expect("a2 Accepted ballot=1.0 value=green → ")
         proposer.process.send_signal(signal.SIGINT)
         proposer.expect("p1 was stopped, after sending")
+
+    def test_only_a_node_that_would_lose_state_names_the_flag(self) -> None:
+        with tempfile.TemporaryDirectory() as data:
+            cases = {"acceptor": 1, f"acceptor -n 2 --data {shlex.quote(data)}": 0, "learner": 0}
+            nodes = {role: self.start(f"paxos {role} -t 1") for role in cases}
+            for role, count in cases.items():
+                self.assertEqual(nodes[role].expect("has reached").shown.count(b"--data"), count, role)
+
+    def test_calls_are_decoded(self) -> None:
+        peers = "--peers s=localhost:6001,c1=localhost:6002"
+        server = self.start(f"sockets node s {peers}").expect("listens on 127.0.0.1:6001")
+        self.start(f"sockets node c1 {peers}").expect("has finished")
+        server.expect('Request id=1 call=Append { key: "k0"', "Reply id=1 answer=Length(5)")
+
+    def test_a_refused_node_names_its_peer_list(self) -> None:
+        peers = "--peers p1=localhost:6001,a1=localhost:6002,c1=localhost:6003"
+        self.start(f"paxos node p1 {peers}").expect("listens")
+        client = self.start(f"paxos node c2 {peers},c2=localhost:6004")
+        client.expect("p1 (localhost:6001) closes each connection at once. It may have a different peer list")
 
     def test_a_stopped_terminal_stalls_no_node(self) -> None:
         nodes = [self.start(f"paxos {role} -q 1").expect("listens") for role in ("acceptor", "proposer")]
@@ -143,6 +164,11 @@ class Programs(Case):
         self.start("zmq middleware discovery").expect("listens")
         self.start("zmq middleware publisher")
         self.start("zmq middleware subscriber").expect("nothing is published", "-T 9")
+
+    def test_an_idle_publisher_has_lost_nothing(self) -> None:
+        publisher = self.start("mcast publish epgm://localhost;239.192.1.1:5555").expect("Ctrl-D")
+        publisher.process.send_signal(signal.SIGINT)
+        self.assertEqual(publisher.expect("interrupted while waiting for input").status(), 130)
 
     def test_the_clock_is_on_the_publishers_host(self) -> None:
         self.start("metrics publish --host 127.0.0.2").expect("publishing")

@@ -86,6 +86,7 @@ const FOR_STUDENTS: &[&str] = &[
     "docs/commands/testing.md",
     "docs/commands/running.md",
     "docs/debugging.md",
+    "docs/machines.md",
     "docs/explorer.md",
     "docs/scenarios.md",
     "docs/glossary.md",

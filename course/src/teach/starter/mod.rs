@@ -88,12 +88,13 @@ const EDITOR_FILES: [&str; 3] =
 const AGENTS_TEMPLATE: &str = "course/src/teach/starter/agents_template.md";
 
 /// The reference pages that a starter includes, if they exist, each with its description for the README.
-const STUDENT_DOCS: [(&str, &str); 14] = [
+const STUDENT_DOCS: [(&str, &str); 15] = [
     ("docs/commands.md", "all `cargo course` commands"),
     ("docs/debugging.md", "reading a diagram, replaying a seed, using a debugger"),
     ("docs/explorer.md", "stepping through a run of your own code"),
     ("docs/experiments.md", "experiments and parameter studies"),
     ("docs/experiment-files.md", "the keys of an experiment file"),
+    ("docs/machines.md", "running your programs on several machines, and with your class"),
     ("docker/README.md", "running your programs in containers"),
     ("docs/kubernetes.md", "running your programs on Kubernetes"),
     ("mininet/README.md", "running your programs on emulated networks"),

@@ -9,7 +9,6 @@ use crate::testing::results::LabResults;
 use course_run::lab::Lab;
 use course_run::show;
 use course_run::workspace::Workspace;
-use simnet::WorldKind;
 use simnet::lab::result::table;
 
 /// The names of the pages that follow the parts, each with its label.
@@ -51,11 +50,6 @@ pub fn closing(workspace: &Workspace, route: Option<&Route>, lab: &Lab) -> Strin
     match missing_part(workspace, lab) {
         None => text.push_str(&format!("  run it: cargo course run {number}\n")),
         Some(missing) => {
-            let seed = if lab.sheet.worlds.contains(&WorldKind::Sim) { " --seed 0" } else { "" };
-            text.push_str(&format!(
-                "  run one test: cargo course replay {number} --test {}{seed}\n",
-                main_test.name
-            ));
             text.push_str(&format!("  once {missing} is written: cargo course run {number}\n"));
         }
     }
@@ -63,6 +57,25 @@ pub fn closing(workspace: &Workspace, route: Option<&Route>, lab: &Lab) -> Strin
         if let Some((_, label)) = CLOSING_PAGES.iter().find(|(name, _)| page.ends_with(name)) {
             text.push_str(&format!("  {label}: {}\n", lab.file(&page)));
         }
+    }
+    text + "\n"
+}
+
+/// Names the demos of the last assignment among the parts of `lab`. The text is empty until that assignment passes.
+pub fn demos(workspace: &Workspace, route: &Route, lab: &Lab) -> String {
+    let watched = route
+        .assignments_in(lab)
+        .filter(|assignment| lab.sheet.parts.iter().any(|part| assignment.selection.contains(&part.id)));
+    let Some(assignment) = watched.last() else { return String::new() };
+    let results = LabResults::read(workspace, assignment.lab()).unwrap_or_default();
+    let demos = route.demos(assignment);
+    if demos.is_empty() || results.next_part(assignment.lab()).is_some() {
+        return String::new();
+    }
+
+    let mut text = "See your code run in a demo:\n".to_owned();
+    for demo in demos {
+        text.push_str(&format!("  {}: {}\n", demo.title, demo.page));
     }
     text + "\n"
 }

@@ -19,7 +19,7 @@ pub const FILE: &str = "paths.toml";
 const MAIN_PATH: &str = "classic";
 
 /// The latest version of the file's format.
-const VERSION: u32 = 2;
+const VERSION: u32 = 3;
 
 /// The key that is read first, because a later version may have unknown keys.
 #[derive(Deserialize)]
@@ -83,6 +83,19 @@ pub struct Step {
     pub parts: Vec<String>,
     /// A few words on what the step teaches.
     pub topic: String,
+    /// The demos that work once the step passes.
+    #[serde(default)]
+    pub demos: Vec<Demo>,
+}
+
+/// A section of a page that runs the student's code outside the tests.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Demo {
+    /// A few words on what it shows.
+    pub title: String,
+    /// The page, relative to the workspace root, optionally with an anchor.
+    pub page: String,
 }
 
 /// What a part requires. Each list holds selections in the form `LAB[:PARTS]`.

@@ -435,9 +435,15 @@ impl Watch<'_> {
         }
     }
 
-    /// Returns the [closing](guide::closing) of the lab, which is empty until the student has finished it.
+    /// Returns the [demos](guide::demos) of a finished step, and the [closing](guide::closing) of a finished lab.
     fn closing(&self) -> String {
-        guide::closing(self.workspace, self.route, self.whole_lab)
+        let closing = guide::closing(self.workspace, self.route, self.whole_lab);
+        let Some(route) = self.route else { return closing };
+        let mut watched = self.lab.clone();
+        if let Some(only) = self.only {
+            watched.sheet.parts.retain(|part| part.id == only.id);
+        }
+        guide::demos(self.workspace, route, &watched) + &closing
     }
 
     /// Returns whether the next step waits for Enter, so that the student can read the closing first.

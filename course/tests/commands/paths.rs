@@ -166,8 +166,8 @@ fn files_of_version_1_are_updated_and_later_versions_are_refused() {
 
     class.replace("Cargo.toml", "version = 2\n", "version = 3\n");
     class.starter(&["--update"]).expect_usage_error(&["is a starter of version 3"]);
-    class.course.write("paths.toml", "version = 3\nnew_key = true\n");
-    class.course.course(&["check"]).expect(1, &["has version 3, but this tool reads versions 1 to 2"]);
+    class.course.write("paths.toml", "version = 4\nnew_key = true\n");
+    class.course.course(&["check"]).expect(1, &["has version 4, but this tool reads versions 1 to 3"]);
 }
 
 #[test]
@@ -346,6 +346,20 @@ fn invalid_path_is_explained_by_starter_and_by_check() {
     class.course.course(&["check"]).expect(0, &["no problems found"]);
     class.course.replace("paths.toml", "revealed_by", "recommended");
     class.course.course(&["check"]).expect(1, &["prerequisites of each other"]);
+}
+
+#[test]
+fn check_compares_the_demos_with_the_pages() {
+    let course = Class::new().course;
+    course.replace(
+        "paths.toml",
+        "\"tallying\"",
+        "'tallying', demos = [{ title = 'a tally', page = 'gone.md#top' }]",
+    );
+    course.write("docs/teaching.md", "| Step of `tour` | Lab | Topic | Hours | Demos |\n");
+
+    let expected = ["the page `gone.md`, which does not exist", "| 0.5 | [a tally](../gone.md#top) |"];
+    course.course(&["check"]).expect(1, &expected);
 }
 
 #[test]

@@ -184,6 +184,26 @@ fn watch_follows_the_path_and_shows_a_warning_about_the_students_code() {
 }
 
 #[test]
+fn watch_names_the_demos_of_a_passing_step() {
+    let course = Fixture::new();
+    course.second_lab();
+    let demos = "{ title = 'counting', page = '01-counter/README.md#a' }, { title = 'later', page = '02-tally/README.md' }";
+    let step = format!("{{ parts = ['01:a-a', '02'], topic = 'both', demos = [{demos}] }}");
+    course.write(
+        "paths.toml",
+        &format!("[[path]]\nname = 'p'\ntitle = 'P'\n[[path.stage]]\nsteps = [{step}]\n"),
+    );
+    let student = Student::of(&course, &["--path", "p"], &[], None);
+    assert!(!student.screen().contains("demo"));
+
+    student.edit_source(COUNT, "self.steps += 1; self.steps");
+
+    let screen = student.screen();
+    assert!(screen.contains("in a demo:\n  counting: 01-counter/README.md#a\n\n"), "{screen}");
+    assert!(!screen.contains("replay"), "{screen}");
+}
+
+#[test]
 fn watch_does_not_report_success_while_grading_would_discard_a_change() {
     let student = Student::of(&Fixture::new(), &["--solved", "01"], &["01"], None);
     assert!(student.screen().contains("all tests pass"));

@@ -1,6 +1,6 @@
 //! The steps of a path that a workspace contains, and the student's position among them.
 
-use super::{CoursePath, FILE, Paths};
+use super::{CoursePath, Demo, FILE, Paths};
 use crate::learn::hints::Section;
 use crate::learn::selection::{self, Selection};
 use crate::learn::{practical, skipped, tasks};
@@ -121,6 +121,19 @@ impl Route {
     /// Iterates over the assignments of `lab`, in order.
     pub fn assignments_in(&self, lab: &Lab) -> impl Iterator<Item = &Assignment> {
         self.assignments.iter().filter(|assignment| assignment.lab().folder.name == lab.folder.name)
+    }
+
+    /// Returns the demos of the step of `assignment`, except those in the handout of another lab of that step.
+    pub fn demos(&self, assignment: &Assignment) -> Vec<&Demo> {
+        let mut steps = self.path.stages.iter().flat_map(|stage| &stage.steps);
+        let step = steps.nth(assignment.step - 1).expect("an assignment belongs to a step");
+        let mut demos: Vec<&Demo> = step.demos.iter().collect();
+        for other in &self.assignments {
+            if other.step == assignment.step && other.lab().folder != assignment.lab().folder {
+                demos.retain(|demo| !demo.page.starts_with(&other.lab().folder.name));
+            }
+        }
+        demos
     }
 
     /// Returns whether a step assigns this `part` of `lab`.

@@ -12,12 +12,16 @@ use crate::teach::starter::prerequisites::{Edge, Graph, Relation};
 use anyhow::Result;
 use course_run::lab::Lab;
 use course_run::workspace::Workspace;
+use std::collections::BTreeMap;
 
 /// The start of the header row of a path's table. The path's name follows.
 const TABLE_START: &str = "| Step of `";
 
 /// The end of the header row of a table that also gives the arguments with which each step is graded.
 const GRADING_COLUMN: &str = " Grade with `--lab` |";
+
+/// The heading of an optional column that links to the demos of each step.
+const DEMO_COLUMN: &str = " Demos |";
 
 /// The pages that have the tables. Each path's table is on at least one of them.
 const TABLE_PAGES: [&str; 2] = ["INSTRUCTORS.md", "docs/teaching.md"];
@@ -47,6 +51,7 @@ fn check_file(linter: &mut Linter, labs: &[Lab]) -> Result<()> {
     let graph = Graph::new(workspace, &paths)?;
 
     for path in &paths.all {
+        check_demos(linter, path);
         for problem in graph.problems(workspace, path, 1, &Solved::new())? {
             let expected = "every part assigned once, after its prerequisites and before its solution, and no missing code";
             linter.file(FILE).at(
@@ -60,6 +65,21 @@ fn check_file(linter: &mut Linter, labs: &[Lab]) -> Result<()> {
     check_tables(linter, &paths)?;
     check_map(linter, &graph, labs);
     Ok(())
+}
+
+fn check_demos(linter: &mut Linter, path: &CoursePath) {
+    for demo in path.stages.iter().flat_map(|stage| &stage.steps).flat_map(|step| &step.demos) {
+        let file = demo.page.split('#').next().unwrap_or_default();
+        if !linter.workspace.root.join(file).is_file() {
+            let found = format!("a demo on the page `{file}`, which does not exist");
+            linter.file(FILE).at(
+                &demo.page,
+                &found,
+                "a path from the top of the repository",
+                "correct `page`",
+            );
+        }
+    }
 }
 
 fn check_tables(linter: &mut Linter, paths: &Paths) -> Result<()> {
@@ -86,6 +106,7 @@ fn check_tables(linter: &mut Linter, paths: &Paths) -> Result<()> {
 /// Checks the tables that `page` has, and returns the names of their paths.
 fn check_tables_on(linter: &mut Linter, page: &str, paths: &Paths) -> Result<Vec<String>> {
     let workspace = linter.workspace;
+    let root = "../".repeat(page.matches('/').count());
     let mut page = linter.file(page);
     let text = page.text.replace("\r\n", "\n");
     let mut names = Vec::new();
@@ -99,8 +120,12 @@ fn check_tables_on(linter: &mut Linter, page: &str, paths: &Paths) -> Result<Vec
             continue;
         };
         let mut table = table(workspace, path)?;
+        if line.contains(DEMO_COLUMN) {
+            table = with_column(&table, DEMO_COLUMN, &demo_links(path, &root));
+        }
         if line.ends_with(GRADING_COLUMN) {
-            table = with_grading_column(&table, &Route::new(workspace, path, path.stages.len())?);
+            let route = Route::new(workspace, path, path.stages.len())?;
+            table = with_column(&table, GRADING_COLUMN, &grading_arguments(&route));
         }
         if !text.contains(&table) {
             let found = format!("an outdated table for the path `{name}`");
@@ -158,20 +183,38 @@ fn table(workspace: &Workspace, path: &CoursePath) -> Result<String> {
     Ok(table)
 }
 
-/// Appends the [`GRADING_COLUMN`] to the `table` of `route`.
-fn with_grading_column(table: &str, route: &Route) -> String {
+/// The items in a column's cells, by the number of the step.
+type Cells = BTreeMap<usize, Vec<String>>;
+
+/// Returns the links to the demos of `path`, for a page from which `root` leads to the top of the repository.
+fn demo_links(path: &CoursePath, root: &str) -> Cells {
+    let mut cells = Cells::new();
+    for (number, step) in (1..).zip(path.stages.iter().flat_map(|stage| &stage.steps)) {
+        for demo in &step.demos {
+            cells.entry(number).or_default().push(format!("[{}]({root}{})", demo.title, demo.page));
+        }
+    }
+    cells
+}
+
+fn grading_arguments(route: &Route) -> Cells {
+    let mut cells = Cells::new();
+    for assignment in route.assignments.iter().filter(|assignment| !assignment.selection.is_practical()) {
+        cells.entry(assignment.step).or_default().push(format!("`{}`", assignment.selection.argument()));
+    }
+    cells
+}
+
+/// Appends a column to a path's `table`.
+fn with_column(table: &str, heading: &str, cells: &Cells) -> String {
     let mut extended = String::new();
     for (index, row) in table.lines().enumerate() {
-        let mut arguments = Vec::new();
-        for assignment in &route.assignments {
-            if row.starts_with(&format!("| {} |", assignment.step)) && !assignment.selection.is_practical() {
-                arguments.push(format!(" `{}`", assignment.selection.argument()));
-            }
-        }
-        let cell = match index {
-            0 => GRADING_COLUMN.to_owned(),
-            1 => "---|".to_owned(),
-            _ => format!("{} |", arguments.join(",")),
+        let items = cells.iter().find(|(step, _)| row.starts_with(&format!("| {step} |")));
+        let cell = match (index, items) {
+            (0, _) => heading.to_owned(),
+            (1, _) => "---|".to_owned(),
+            (_, Some((_, items))) => format!(" {} |", items.join(", ")),
+            (_, None) => " |".to_owned(),
         };
         extended.push_str(&format!("{row}{cell}\n"));
     }

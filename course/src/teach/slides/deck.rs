@@ -26,7 +26,7 @@ const LECTURE_SECTIONS: [&str; 9] = [
     "what you will have built",
 ];
 /// The heading prefixes of the hands-on subsections within those sections.
-const HANDS_ON_SUBSECTIONS: [&str; 11] = [
+const HANDS_ON_SUBSECTIONS: [&str; 12] = [
     "the rust that",
     "task",
     "the task",
@@ -38,6 +38,7 @@ const HANDS_ON_SUBSECTIONS: [&str; 11] = [
     "the lab's program",
     "optional",
     "demo",
+    "if your starter",
 ];
 /// The phrases, in lowercase, with which a sentence refers to the handout or to another page.
 const REFERENCES: [&str; 4] = ["this page", "this handout", "the appendix", "explains how to"];

@@ -40,8 +40,10 @@ impl simnet::Message for Message {
 
     fn decoded_fields(&self) -> Option<String> {
         Some(match self {
-            Message::Request { id, call } => format!("id={id} call={:?}", Call::from_bytes(call).ok()?),
-            Message::Reply { id, answer } => format!("id={id} answer={:?}", Answer::from_bytes(answer).ok()?),
+            Message::Request { id, call } => format!("id={} call={:?}", id.0, Call::from_bytes(call).ok()?),
+            Message::Reply { id, answer } => {
+                format!("id={} answer={:?}", id.0, Answer::from_bytes(answer).ok()?)
+            }
         })
     }
 }

@@ -281,14 +281,14 @@ fn run_node<P: Observe>(
         match reporting {
             Reporting::Leadership(watch) => core = core.with_leader_watch(watch),
             Reporting::Person { needs_storage } => {
+                if is_watched() && !is_service {
+                    console::start()?;
+                    core = core.with_narration();
+                }
                 if is_volatile && needs_storage {
                     warn_of_volatile_state(&name);
                 } else if is_volatile {
                     core = core.with_warning_at_first_sync(name);
-                }
-                if is_watched() && !is_service {
-                    console::start()?;
-                    core = core.with_narration();
                 }
             }
             Reporting::Nothing => {}

@@ -95,7 +95,7 @@ fn source_reports_the_timeout_that_was_given() {
 #[test]
 fn participant_warns_if_its_registration_is_not_answered() {
     let other_program = fake_server(handshake("REP"));
-    let config = concat!(env!("CARGO_MANIFEST_DIR"), "/config.ini");
+    let config = "config.ini";
     let mut subscriber =
         start(&["middleware", "subscriber", "-d", &other_program, "--timeout", "2", "-c", config]);
     subscriber.wait_for("has not answered the registration within 2s");
@@ -114,7 +114,7 @@ fn addresses(line: &str) -> Vec<String> {
 /// Returns the command line of each program that listens, with the socket type that connects to each of its
 /// addresses.
 fn listeners() -> Vec<(Vec<&'static str>, &'static [&'static str])> {
-    let config = concat!("-c ", env!("CARGO_MANIFEST_DIR"), "/config.ini");
+    let config = "-c config.ini";
     let command_line = |command_line: &'static str| command_line.split(' ').collect::<Vec<_>>();
     vec![
         (command_line("hello server --port 0"), &["REQ"]),
@@ -159,8 +159,7 @@ fn oversized_frame_from_a_client_crashes_no_program() {
 /// Returns the command line of each program that connects, with `{}` for each address, and the socket type
 /// that listens there.
 fn connectors() -> Vec<(&'static str, &'static [&'static str])> {
-    let middleware =
-        concat!("middleware publisher -f 10 -p 0 -d {} -c ", env!("CARGO_MANIFEST_DIR"), "/config.ini");
+    let middleware = "middleware publisher -f 10 -p 0 -d {} -c config.ini";
     vec![
         ("hello client {}", &["REP"]),
         ("weather subscriber {}", &["XPUB"]),
@@ -344,7 +343,7 @@ fn crashed_worker_is_neither_counted_nor_sent_tasks() {
 /// As in `zmq middleware discovery | head -1`: a closed standard output must not cause a panic.
 #[test]
 fn discovery_survives_a_closed_stdout() {
-    let config = concat!(env!("CARGO_MANIFEST_DIR"), "/config.ini");
+    let config = "config.ini";
     let (reader, writer) = std::io::pipe().expect("a pipe");
     let arguments = ["middleware", "discovery", "-p", "0", "-c", config, "--within", "20"];
     let mut discovery = TestProcess::spawn_with_stdout(&mut command(&arguments), writer);

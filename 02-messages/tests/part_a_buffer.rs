@@ -150,7 +150,7 @@ fn expect_frequency(rule: &str, count: u64, trials: u64, one_in: u64) {
     require(rule, count.abs_diff(mean) <= 5 * deviation, expected, format!("count: {count}"));
 }
 
-/// Every message is returned exactly once, and overtaking reaches its bound without exceeding it.
+/// Each of 3 messages is equally likely to be returned first.
 #[test]
 fn part_a_reordering_returns_each_message_equally_likely() {
     const TRIALS: u64 = 6_000;

@@ -79,7 +79,7 @@ fn invalid_bounds_are_usage_errors() {
         assert_eq!(output.status.code(), Some(2), "{arguments}: {stderr}");
         assert!(stderr.contains(expected), "{arguments}: {stderr}");
     }
-    let nowhere = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("no/such/folder/trace.jsonl");
+    let nowhere = PathBuf::from("Cargo.toml/no/such/folder/trace.jsonl");
     let output = check(&format!("--acceptors 1 --proposers 1 --ballots 1 --trace {}", nowhere.display()));
     assert_eq!(
         output.status.code(),

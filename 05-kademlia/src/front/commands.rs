@@ -376,7 +376,7 @@ async fn run_publisher(publisher: Publisher, dht: &mut Dht) -> anyhow::Result<()
     let subscribers = plural(publisher.subscribers, "subscriber");
     let wait = format!(
         "{subscribers}; next: start `kademlia subscribe {}`, or pass -s 0. If one is running, check that it can \
-         reach {} (-a)",
+         reach {} (-a), which NAT or a firewall may prevent",
         publisher.topic, publisher.endpoint.address
     );
     let has_begun = Cell::new(false);

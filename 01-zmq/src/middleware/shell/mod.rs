@@ -34,7 +34,7 @@ pub enum ShellError {
     DiscoveryGone(Endpoint),
     /// A publisher or the broker does not respond at the address that it registered.
     #[error(
-        "could not subscribe at {0}: {1}; start that program with an address (-a) that the others can reach"
+        "could not subscribe at {0}: {1}; start that program with an address (-a) that the others can reach, and not behind NAT or a firewall"
     )]
     NoPublisher(Endpoint, String),
     /// A subscriber has stopped reading.

@@ -137,7 +137,10 @@ impl Subject<'_> {
         for name in ["SIMNET_SEEDS", "SIMNET_SEED", "SIMNET_TRACE", "SIMNET_KEPT"] {
             command.env_remove(name);
         }
-        command.args(line.split_whitespace()).args(["--protocol", self.protocol]).stdin(Stdio::null());
+        for word in line.split_whitespace() {
+            command.arg(self.expand(word));
+        }
+        command.args(["--protocol", self.protocol]).stdin(Stdio::null());
         command
     }
 
@@ -160,12 +163,16 @@ impl Subject<'_> {
         output.last_line()
     }
 
-    /// Writes a scratch file and returns its path. The path must not contain spaces, because command lines
-    /// are split on whitespace.
+    /// Returns the path for a word from [`file`](Self::file), and any other word unchanged.
+    fn expand(&self, word: &str) -> String {
+        word.replace("$SCRATCH", &self.dir.to_string_lossy())
+    }
+
+    /// Writes a scratch file, and returns a word that stands for it in a command line. Its path may contain spaces.
     fn file(&self, name: &str, text: &str) -> String {
         let path = self.dir.join(name);
         fs::write(&path, text).expect("the scratch directory should be writable");
-        path.display().to_string()
+        format!("$SCRATCH/{name}")
     }
 
     fn check_simulated_run(&self) {
@@ -173,7 +180,7 @@ impl Subject<'_> {
         let report = self.report(&format!("--on sim --seed 0x2A --trace {trace}"), 0);
         self.assert_report_keys(&report, "sim");
         assert_eq!(report["seed"], 42);
-        let recorded = Trace::read(&fs::read(&trace).expect("the trace file should exist")[..])
+        let recorded = Trace::read(&fs::read(self.expand(&trace)).expect("the trace file should exist")[..])
             .expect("the trace should parse");
         assert_eq!((recorded.header.seed, &recorded.header.nodes), (42, &self.nodes));
         let plain = self.report("--seed 42", 0);
@@ -257,7 +264,7 @@ impl Subject<'_> {
         }
         for (name, text, expected) in files {
             let path = self.file(name, text);
-            assert_rejected(&format!("run --experiment {path}"), expected, &path);
+            assert_rejected(&format!("run --experiment {path}"), expected, &self.expand(&path));
         }
     }
 
@@ -324,7 +331,7 @@ impl Subject<'_> {
         let trace = self.file("local.jsonl", "");
         let report = self.local_report(&format!("--trace {trace}"), "");
         self.assert_report_keys(&report, "local");
-        let recorded = Trace::read(&fs::read(&trace).expect("the trace file should exist")[..])
+        let recorded = Trace::read(&fs::read(self.expand(&trace)).expect("the trace file should exist")[..])
             .expect("the trace should parse");
         let mut sent = BTreeSet::new();
         for event in &recorded.events {

@@ -341,7 +341,9 @@ fn run_to_completion<'a>(
                 }
                 let name = &options.names[options.me.index()];
                 warn(format_args!("{name} listens on {} over {}", bound.address(), options.transport));
-if listen.ip().is_loopback() { warn_if_unreachable(bound.address(), hosts, "its entry in the peer list"); }
+                if listen.ip().is_loopback() {
+                    warn_if_unreachable(bound.address(), hosts, "its entry in the peer list");
+                }
                 (bound, hosts.iter().map(Host::to_string).collect(), membership)
             }
             // Without configured addresses, the parent process supplies them.

@@ -88,7 +88,9 @@ pub(super) fn describe(me: NodeId, silent: &[NodeId], labels: &WireCounts, addre
          different peer list.",
         names.join(", ")
     );
-    if silent.iter().filter_map(|&peer| labels.configured_host(peer)).any(|host| !is_local(host)) {
+    let own_host = labels.configured_host(me).map(|host| without_port(host));
+    let mut hosts = silent.iter().filter_map(|&peer| labels.configured_host(peer));
+    if hosts.any(|host| !is_local(host) && Some(without_port(host)) != own_host) {
         line += &format!(
             " It may also listen only on loopback, or NAT or a firewall may keep it from reaching {}.",
             labels.node(me)

@@ -31,8 +31,9 @@ pub fn listen_ip(host: &str) -> io::Result<IpAddr> {
         return Err(io::Error::new(ErrorKind::InvalidInput, problem));
     }
 
-    // The names below `localhost` mean loopback too (RFC 6761, §6.3).
-    if last_label.eq_ignore_ascii_case("localhost") {
+    // The names below `localhost` mean loopback too (RFC 6761, §6.3), and so do its usual aliases in /etc/hosts.
+    let aliases = ["localhost.localdomain", "ip6-localhost", "ip6-loopback"];
+    if last_label.eq_ignore_ascii_case("localhost") || aliases.contains(&name) {
         Ok(Ipv4Addr::LOCALHOST.into())
     } else {
         Ok(Ipv4Addr::UNSPECIFIED.into())

@@ -71,16 +71,16 @@ fn refusal_of_a_past_solution_names_the_way_to_catch_up() {
 }
 
 #[test]
-fn end_of_a_partly_assigned_lab_names_a_command_that_works() {
+fn end_of_a_partly_assigned_lab_names_the_missing_part() {
     let course = Fixture::new();
     course.write("paths.toml", &PATHS.replace(r#", { parts = ["01:b-b"], topic = "undoing" }"#, ""));
     let starter = starter(&course, &["--path", "weekly"]);
     write_part_a(&starter);
 
-    let replay = ["replay", "01", "--test", "part_a_counts_every_step", "--seed", "0"];
-    course_in(starter.path(), &["test", "01", "--part", "a"])
-        .expect(0, &[&replay.join(" "), "once Part B of lab 01"]);
-    course_in(starter.path(), &replay).expect(0, &["The whole run of seed 0"]);
+    let output = course_in(starter.path(), &["test", "01", "--part", "a"]);
+
+    output.expect(0, &["once Part B of lab 01"]);
+    assert!(!output.stdout.contains("replay"), "{}", output.stdout);
 }
 
 #[test]

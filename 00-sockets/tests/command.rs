@@ -220,7 +220,7 @@ fn usage_errors_exit_with_2_and_suggest_a_fix() {
         (&["client", "127.0.0.1", "1", "-1", "1"], "expected an integer from 0 to 18446744073709551615"),
         (&["serve", "--port", "70000"], "70000 is not in 0..=65535"),
         (&["serve", "--port", &port], "is another server using the port? --port 0 picks a free one"),
-        (&["serve", "--host", "here"], "invalid IP address syntax"),
+        (&["serve", "--host", "127.0.0"], "expected an IP address or a host name"),
         // This address is reserved for documentation (RFC 5737), so binding to it always fails.
         (&["serve", "--host", "192.0.2.1"], "192.0.2.1:0 (--host must be an address of this machine): "),
         (&["simulate", "--seeds", "0"], "0 is not in 1.."),

@@ -138,10 +138,11 @@ fn run_of(line: &[u8]) -> Option<&str> {
 
 /// Removes all lines but those of `runs` from the file at `path`, and adds the tags of newly swept keys.
 fn retain(path: &Path, runs: &Runs) -> io::Result<()> {
-    // The file is read while it is replaced, so a link must not be written through.
-    let path = path.canonicalize()?;
-    text::write(&path, |file| {
-        for line in lines(&path)? {
+    // Read a copy, because a file that cannot be replaced is overwritten in place.
+    let copy = tempfile::NamedTempFile::new()?;
+    std::fs::copy(path, &copy)?;
+    text::write(&path.canonicalize()?, |file| {
+        for line in lines(copy.path())? {
             let line = line?;
             let Some(swept) = run_of(&line).and_then(|run| runs.get(run)) else { continue };
             let mut line = String::from_utf8_lossy(&line).into_owned();

@@ -81,6 +81,13 @@ class Network:
         laptop.run("ip link add docker0 up type bridge")
         laptop.run("ip address add 172.17.0.1/16 dev docker0")
 
+    def stall_dns(self, name: str) -> None:
+        """Makes the laptop wait for 150 s whenever it looks up a name that is not in /etc/hosts."""
+        laptop = self.machines[name]
+        (laptop.directory / "resolv.conf").write_text("nameserver 127.0.0.1\noptions timeout:30 attempts:5\n")
+        laptop.run("mount --bind resolv.conf /etc/resolv.conf")
+        laptop.run("iptables -A INPUT -p udp --dport 53 -j DROP")
+
     def connect(self, *names: str) -> None:
         """Lets the switch forward the packets of these laptops."""
         for name in names:

@@ -122,6 +122,12 @@ class Addresses(Case):
         receiver.expect("hello")
         self.assertEqual(sender.status(), 0)
 
+    def test_datagrams_reach_a_client_behind_nat(self) -> None:
+        flags = f"--peers p1=alpha:6001,a1=beta:6001,c1=guest:6001 {documented('--transport datagram')}"
+        self.start("alpha", f"paxos node p1 {flags}")
+        self.start("beta", f"paxos node a1 {flags}")
+        self.start("guest", f"paxos node c1 {flags}").expect("c1 has finished")
+
     def test_multicast_stops_at_nat(self) -> None:
         subscribe = documented('mcast subscribe "epgm://eth0;239.192.1.1:5555"')
         near = self.start("alpha", subscribe).expect("subscribed")
@@ -179,6 +185,22 @@ class Mistakes(Case):
         client = self.start("guest", f"paxos node c1 {peers}")
         client.expect("a reply from p1 (alpha:6001)", "NAT or a firewall may keep it from reaching c1")
 
+    def test_an_acceptor_behind_nat_says_so(self) -> None:
+        peers = "--peers p1=alpha:6001,c1=alpha:6002,a1=guest:6001,a2=beta:6001"
+        proposer = self.start("alpha", f"paxos node p1 {peers}")
+        self.start("alpha", f"paxos node c1 {peers}")
+        self.start("guest", f"paxos node a1 {peers}").expect("a first message from another machine", "NAT")
+
+        proposer.expect("cannot connect to a1", "cannot connect to a2", "a reply from")
+        self.assertEqual(proposer.shown.count(b"entry in --peers"), 1)
+
+    def test_a_slow_name_delays_no_other_peer(self) -> None:
+        self.network.stall_dns("alpha")
+        peers = "--peers p1=alpha:6001,c1=alpha:6002,a1=closed:6001,a2=beta:6001,a3=gamma:6001"
+        for node, laptop in (("p1", "alpha"), ("a2", "beta"), ("a3", "gamma")):
+            self.start(laptop, f"paxos node {node} {peers}")
+        self.start("alpha", f"paxos node c1 {peers}").expect("c1 has finished")
+
     def test_a_node_explains_a_wrong_list(self) -> None:
         client = self.start("beta", "paxos node c1 --peers p1=alhpa:6001,a1=alpha:6002,c1=localhost:6001")
         client.expect("warning: 127.0.0.1:6001", "p1 (alhpa:6001), whose name does not resolve")
@@ -222,11 +244,12 @@ class Exercises(Case):
 
         self.network.disconnect("alpha", "beta")
         self.start("gamma", documented("kademlia get ada")).expect("red\r")
+        self.start("guest", "kademlia get ada -i gamma").expect("red\r")
         self.start("gamma", documented("kademlia get missing -d")).expect("2 failed", "None")
 
         self.network.connect("alpha", "beta")
         for publisher, subscriber in (("gamma", "beta"), ("alpha", "guest")):
-            self.start(publisher, documented("kademlia publish weather -i alpha"))
+            self.start(publisher, documented("kademlia publish weather -i alpha")).expect("bound to")
             samples = self.start(subscriber, documented("kademlia subscribe weather -i alpha"))
             samples.expect("10 samples received, 0 missed")
 
@@ -257,8 +280,9 @@ class Exercises(Case):
     def test_paxos(self) -> None:
         request = documented("""paxos node c1 --peers cluster --roles '{"values":["green"]}'""")
         nodes = self.start_paxos()
+        nodes["a1"].expect(documented("still waiting for a first message"))
         self.network.disconnect("gamma", "delta")
-        client = self.start("alpha", request)
+        client = self.start("alpha", request).expect("still waiting for a reply")
         nodes["p1"].expect("waits for a majority of promises for ballot 1.0, has a1")
 
         self.network.connect("gamma")

@@ -1,13 +1,17 @@
 //! `kademlia-libp2p`: lab 05's `set` and `get` commands, built on libp2p's implementation of Kademlia.
 //! Provided code.
 
-use anyhow::{Result, bail};
+#[path = "../../../simnet/shell/src/local/wire/address/rule.rs"]
+mod rule;
+
+use anyhow::{Context, Result, anyhow, bail};
 use clap::{Args, Parser, Subcommand};
 #[allow(unused_imports, reason = "only an older node.rs needs it")]
 use kademlia_libp2p::deprecated::OlderNode;
 use kademlia_libp2p::node::{Node, address};
 use libp2p::Multiaddr;
-use std::net::IpAddr;
+use libp2p::multiaddr::Protocol;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
 use std::process::ExitCode;
 
 /// A distributed hash table on libp2p
@@ -28,11 +32,11 @@ enum Command {
         /// The port of the first node, or 0 for any free port; with -i, the port of the bootstrap node
         #[arg(short, long, default_value_t = 8468)]
         port: u16,
-        /// The IP address of a bootstrap node, whose network the nodes join
-        #[arg(short, long, value_name = "ADDRESS")]
+        /// The name or IP address of a bootstrap node, whose network the nodes join
+        #[arg(short, long, value_name = "ADDRESS", value_parser = resolve)]
         ipaddr: Option<IpAddr>,
-        /// The address to listen on [default: 127.0.0.1]
-        #[arg(long, value_name = "ADDRESS")]
+        /// The address to listen on; a name other than localhost means all interfaces [default: 127.0.0.1]
+        #[arg(long, value_name = "ADDRESS", value_parser = rule::listen_ip)]
         listen: Option<IpAddr>,
     },
     /// Publish a value
@@ -69,8 +73,8 @@ enum Command {
 /// The flags that select the bootstrap node.
 #[derive(Args)]
 struct Place {
-    /// The IP address of the bootstrap node, which can be any node of the network
-    #[arg(short, long, value_name = "ADDRESS", default_value = "127.0.0.1")]
+    /// The name or IP address of the bootstrap node, which can be any node of the network
+    #[arg(short, long, value_name = "ADDRESS", default_value = "127.0.0.1", value_parser = resolve)]
     ipaddr: IpAddr,
     /// The port of the bootstrap node
     #[arg(short, long, default_value_t = 8468)]
@@ -82,6 +86,32 @@ impl Place {
     async fn client(&self) -> Result<Node> {
         client(&address(self.ipaddr, self.port)).await
     }
+}
+
+/// Returns an IP address of `host`. It prefers IPv4, on which a node listens if it is given a name.
+fn resolve(host: &str) -> Result<IpAddr> {
+    let addresses = (host, 0).to_socket_addrs()?;
+    let address = addresses.min_by_key(SocketAddr::is_ipv6).context("the name has no address")?;
+    Ok(address.ip())
+}
+
+/// Returns the IP address and the port of `node`, which is the inverse of [`address`].
+fn socket_address(node: &Multiaddr) -> SocketAddr {
+    let mut address = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
+    for protocol in node {
+        match protocol {
+            Protocol::Ip4(ip) => address.set_ip(ip.into()),
+            Protocol::Ip6(ip) => address.set_ip(ip.into()),
+            Protocol::Tcp(port) => address.set_port(port),
+            _ => {}
+        }
+    }
+    address
+}
+
+/// Adds the possible causes to the `error` of a connection to `node`, if that is on another machine.
+fn with_advice(error: anyhow::Error, node: &Multiaddr) -> anyhow::Error {
+    anyhow!("{error:#}{}", rule::remote_advice(socket_address(node), "--listen"))
 }
 
 #[tokio::main]
@@ -98,11 +128,22 @@ async fn main() -> ExitCode {
 async fn run(command: Command) -> Result<()> {
     match command {
         Command::Bootstrap { nodes, port, ipaddr, listen } => {
+            let own_ip = listen.unwrap_or(Ipv4Addr::LOCALHOST.into());
+            if let Some(peer) = ipaddr
+                && own_ip.is_loopback()
+                && let Some(warning) =
+                    rule::loopback_warning(&own_ip.to_string(), &peer.to_string(), "--listen")
+            {
+                eprintln!("{warning}");
+            }
+
             let members = match ipaddr {
                 Some(ip) => join_network(nodes, listen, &address(ip, port)).await?,
                 None => create_network(nodes, listen, port).await?,
             };
             println!("{nodes} nodes are running, the first at {}", members[0]);
+            let bound = SocketAddr::new(own_ip, socket_address(&members[0]).port());
+            eprintln!("{}", rule::describe_bound(bound));
             std::future::pending().await
         }
         Command::Set { key, value, place } => {
@@ -146,7 +187,7 @@ async fn run(command: Command) -> Result<()> {
 /// Creates a client that is connected to the node at `member`.
 async fn client(member: &Multiaddr) -> Result<Node> {
     let mut client = Node::client()?;
-    client.meet(member).await?;
+    client.meet(member).await.map_err(|error| with_advice(error, member))?;
     Ok(client)
 }
 
@@ -172,7 +213,7 @@ async fn join_network(nodes: u16, listen: Option<IpAddr>, bootstrap: &Multiaddr)
     let mut members = Vec::new();
     for _ in 0..nodes {
         let (mut node, address) = server(listen, 0).await?;
-        node.join(bootstrap).await?;
+        node.join(bootstrap).await.map_err(|error| with_advice(error, bootstrap))?;
         tokio::spawn(node.serve());
         members.push(address);
     }

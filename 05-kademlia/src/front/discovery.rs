@@ -12,7 +12,7 @@ use crate::value::Value;
 use anyhow::{Context, bail};
 use simnet::Random;
 use simnet::lab::waiting;
-use simnet::local::address::{is_local, remote_advice, warn_if_unreachable};
+use simnet::local::address::{is_local, listen_address, remote_advice, report_bound, warn_if_unreachable};
 use simnet::local::node::unix_us;
 use simnet::random::Purpose;
 use simnet::text::warn;
@@ -63,8 +63,9 @@ impl Publisher {
     pub async fn run(mut self, dht: &mut Dht, mut report: impl FnMut(&Output)) -> anyhow::Result<()> {
         let mut socket = XPubSocket::new();
         let inbound = Inbound::open(&format!("tcp://{}", self.endpoint), &mut socket).await?;
-        let port = inbound.address.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
-        self.endpoint.port = port.context("the publisher's bound address has no port")?;
+        let bound = listen_address(inbound.address.trim_start_matches("tcp://"))?;
+        report_bound(bound);
+        self.endpoint.port = bound.port();
         tokio::select! {
             ended = self.announce(dht) => ended?,
             published = self.publish(&mut socket, &mut report) => published?,

@@ -131,7 +131,7 @@ impl DiscoveryServer {
         let own = listen_address(self.inbound.address.trim_start_matches("tcp://"));
         if own.is_ok_and(|own| !own.ip().is_loopback()) && is_local(&endpoint.address) {
             warn(format_args!(
-                "warning: {} registers {endpoint}, which leads other machines to their own loopback; next: give its \
+                "warning: {} registers {endpoint}, which only its own machine can reach; next: give its \
                  -a its machine's name or IP address",
                 truncate(&registrant.name, 100)
             ));

@@ -64,8 +64,8 @@ enum Reporting<P> {
     Nothing,
     /// The changes of its leadership, to the parent process.
     Leadership(LeaderWatch<P>),
-    /// What the person who has started it needs: the lack of a data directory and, in a terminal, its messages. A node
-    /// with a gateway is a service, and does not show those.
+    /// For a node that was started by hand: a notice if it has no data directory, and its messages if it runs in a
+    /// terminal. A node with a gateway is a service, and does not show its messages.
     Person {
         /// Whether the node is known to need storage. Otherwise, its first sync shows that.
         needs_storage: bool,
@@ -335,14 +335,14 @@ fn run_to_completion<'a>(
             Some(StaticAddresses { listen, fixed, hosts, membership }) => {
                 let bound = Bound::bind(options.transport, listen).await?;
                 if fixed.is_empty() {
-                    tokio::spawn(resolve_hosts(hosts.to_vec(), bound.address(), address_book.clone()));
+                    resolve_hosts(hosts, bound.address(), &address_book);
                 } else {
                     address_book.send_replace(fixed.iter().copied().map(Some).collect());
                 }
                 let name = &options.names[options.me.index()];
                 warn(format_args!("{name} listens on {} over {}", bound.address(), options.transport));
                 if listen.ip().is_loopback() {
-                    warn_if_unreachable(bound.address(), hosts, "its entry in the peer list");
+                    warn_if_unreachable(bound.address(), hosts, "its entry in the peer list, or --listen if you use that,");
                 }
                 (bound, hosts.iter().map(Host::to_string).collect(), membership)
             }

@@ -7,7 +7,7 @@ use super::node_core::{NodeCore, TypedCore};
 use super::node_disk::Disk;
 use super::outbox::{Outbox, Outgoing};
 use super::polling::Polling;
-use super::silence::{self, Silence};
+use super::silence::Silence;
 use crate::local::clients::gateway::Gateway;
 use crate::local::console::warn;
 use crate::local::disk::storage::{Opened, StorageError};
@@ -337,7 +337,7 @@ pub(super) async fn run_with_hosts(
     let wire_seed = options.seed.wrapping_add(u64::from(options.me.0) << 32);
     let outbox = Outbox::new(options.names.len(), options.delay, bound.keeps_order(), wire_seed);
     let wire = bound.over(wire_seed, options.wire).start(identity, addresses.clone());
-    let silence = Silence::new(options.me, &hosts);
+    let silence = Silence::new(options.me, &hosts, clock.now_us());
     wire.counts().set_labels(NodeLabels { names: options.names.clone(), hosts });
 
     let mut event_loop = EventLoop {
@@ -581,9 +581,8 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
     }
 
     fn report_silent_peers(&mut self) {
-        let silent = self.silence.take_silent(self.inner.is_waiting());
-        if !silent.is_empty() {
-            warn(silence::describe(self.options.me, &silent, self.wire.counts(), &self.addresses));
+        if let Some(notice) = self.silence.take_notice(self.inner.is_waiting()) {
+            warn(notice.describe(self.options.me, self.wire.counts(), &self.addresses));
         }
     }
 

@@ -185,38 +185,34 @@ impl FromStr for PeerList {
     }
 }
 
-/// Resolves `hosts` repeatedly and publishes their addresses in `address_book`, for a node that listens on
-/// `listen`.
-pub(crate) async fn resolve_hosts(
-    hosts: Vec<Host>,
-    listen: SocketAddr,
-    address_book: watch::Sender<Vec<Option<SocketAddr>>>,
-) {
-    loop {
-        let mut found = address_book.borrow().clone();
-        for (host, address) in hosts.iter().zip(&mut found) {
-            let addresses = match host.address() {
-                Some(known) => vec![known],
-                None => match dns::lookup(&host.name, host.port).await {
-                    Ok(addresses) => addresses,
-                    // Keep the previous address, which may still be valid.
-                    Err(_) => continue,
-                },
-            };
-            if let Some(resolved) = reachable(&addresses, listen) {
-                *address = Some(resolved);
-            }
+/// Starts tasks that keep the addresses of `hosts` current in `address_book`, for a node that listens on `listen`.
+///
+/// Each host has its own task, because the lookup of a machine that is switched off can take many seconds.
+pub(crate) fn resolve_hosts(hosts: &[Host], listen: SocketAddr, address_book: &AddressBook) {
+    let nodes = address_book.borrow().len();
+    for (index, host) in hosts.iter().take(nodes).enumerate() {
+        match host.address() {
+            Some(known) => address_book.send_modify(|book| book[index] = reachable(&[known], listen)),
+            None => _ = tokio::spawn(resolve_name(host.clone(), index, listen, address_book.clone())),
         }
+    }
+}
 
-        let all_resolved = found.iter().all(Option::is_some);
-        if *address_book.borrow() != found {
-            address_book.send_replace(found);
+/// The address of each node, if it is known.
+type AddressBook = watch::Sender<Vec<Option<SocketAddr>>>;
+
+/// Resolves `host` repeatedly, and stores its address at `index`. A failed lookup keeps the previous address, which may
+/// still be valid.
+async fn resolve_name(host: Host, index: usize, listen: SocketAddr, address_book: AddressBook) {
+    let mut interval = RESOLVE_RETRY_INTERVAL;
+    loop {
+        if let Ok(addresses) = dns::lookup(&host.name, host.port).await
+            && let Some(address) = reachable(&addresses, listen)
+        {
+            address_book.send_if_modified(|book| book[index].replace(address) != Some(address));
+            interval = RESOLVE_REFRESH_INTERVAL;
         }
-        // Unlike names, IP addresses need no refreshing.
-        if all_resolved && hosts.iter().all(|host| host.address().is_some()) {
-            return;
-        }
-        sleep(if all_resolved { RESOLVE_REFRESH_INTERVAL } else { RESOLVE_RETRY_INTERVAL }).await;
+        sleep(interval).await;
     }
 }
 

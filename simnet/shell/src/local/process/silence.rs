@@ -1,4 +1,4 @@
-//! Notices that a manually started node gets no replies, and describes the possible causes.
+//! Notices that a manually started node receives no messages, and describes the possible causes.
 //!
 //! One message from another machine shows that this node is reachable and has the cluster's peer list, so nothing is
 //! reported after that. If all nodes are on one machine, any message shows it.
@@ -9,38 +9,55 @@ use crate::local::wire::transport::{Addresses, WireCounts};
 use simnet_core::NodeId;
 use std::collections::BTreeSet;
 
-/// How long a node waits for its first reply before it says so, in microseconds.
+/// How long a node waits for its first message before it says so, in microseconds.
 const MAX_SILENCE_US: u64 = 3_000_000;
 
-/// The peers that a node has sent messages to, until one of them replies.
+/// What a node reports, each at most once.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Notice {
+    /// The node waits for a reply from these peers.
+    NoReply(Vec<NodeId>),
+    /// The node waits for no reply, but no other machine has contacted it. An acceptor behind NAT is an example.
+    NoContact,
+}
+
+/// Tracks a node's messages, until one shows that the node is reachable.
 #[derive(Default)]
 pub(super) struct Silence {
     /// The nodes whose messages show that this node is reachable. It is empty once nothing is left to report.
     witnesses: BTreeSet<NodeId>,
     sent_to: BTreeSet<NodeId>,
     received_from: BTreeSet<NodeId>,
+    /// Whether some peer is on another machine, and [`Notice::NoContact`] has not been reported.
+    expects_contact: bool,
     due_us: Option<u64>,
 }
 
 impl Silence {
     /// `hosts` has each node's `HOST:PORT`. It is empty if a driver has started the node, which then reports nothing.
-    pub fn new(me: NodeId, hosts: &[String]) -> Self {
+    pub fn new(me: NodeId, hosts: &[String], now_us: u64) -> Self {
         let nodes = (0..).map(NodeId).take(hosts.len());
         let is_remote = |node: &NodeId| {
             let host = &hosts[node.index()];
             !is_local(host) && without_port(host) != without_port(&hosts[me.index()])
         };
         let remote: BTreeSet<NodeId> = nodes.clone().filter(is_remote).collect();
-        let witnesses = if remote.is_empty() { nodes.collect() } else { remote };
-        Silence { witnesses, ..Silence::default() }
+        if remote.is_empty() {
+            return Silence { witnesses: nodes.collect(), ..Silence::default() };
+        }
+        let due_us = Some(now_us + MAX_SILENCE_US);
+        Silence { witnesses: remote, expects_contact: true, due_us, ..Silence::default() }
     }
 
-    /// Records a message to `peer`. Only the first one reads the clock.
+    /// Records a message to `peer`. It reads the clock only if the wait for a reply begins.
     pub fn sent(&mut self, peer: NodeId, now_us: impl FnOnce() -> u64) {
-        if !self.witnesses.is_empty() {
-            self.sent_to.insert(peer);
-            self.due_us.get_or_insert_with(|| now_us() + MAX_SILENCE_US);
+        if self.witnesses.is_empty() {
+            return;
         }
+        if self.sent_to.is_empty() || self.due_us.is_none() {
+            self.due_us = Some(now_us() + MAX_SILENCE_US);
+        }
+        self.sent_to.insert(peer);
     }
 
     pub fn received(&mut self, peer: NodeId) {
@@ -51,21 +68,38 @@ impl Silence {
         }
     }
 
-    /// Returns when to call [`take_silent`](Self::take_silent).
+    /// Returns when to call [`take_notice`](Self::take_notice).
     pub fn due_us(&self) -> Option<u64> {
         self.due_us
     }
 
-    /// Returns the peers to report, at most once. There are none unless the node `is_waiting`, because some messages
-    /// need no reply.
-    pub fn take_silent(&mut self, is_waiting: bool) -> Vec<NodeId> {
+    /// Returns what to report. A missing reply counts only if the node `is_waiting`, because some messages need none.
+    pub fn take_notice(&mut self, is_waiting: bool) -> Option<Notice> {
         self.due_us = None;
         let silent: Vec<NodeId> = self.sent_to.difference(&self.received_from).copied().collect();
-        if !is_waiting || silent.is_empty() {
-            return Vec::new();
+        if is_waiting && !silent.is_empty() {
+            *self = Silence::default();
+            Some(Notice::NoReply(silent))
+        } else if self.expects_contact {
+            self.expects_contact = false;
+            Some(Notice::NoContact)
+        } else {
+            None
         }
-        *self = Silence::default();
-        silent
+    }
+}
+
+impl Notice {
+    /// Returns the line that the node `me` prints.
+    pub fn describe(&self, me: NodeId, labels: &WireCounts, addresses: &Addresses) -> String {
+        match self {
+            Notice::NoReply(silent) => describe_silent(me, silent, labels, addresses),
+            Notice::NoContact => format!(
+                "{WAIT_NOTICE}a first message from another machine. If another node is already sending to {}, \
+                 NAT or a firewall may block those messages, or the two peer lists may differ.",
+                labels.node(me)
+            ),
+        }
     }
 }
 
@@ -74,7 +108,7 @@ fn without_port(address: &str) -> &str {
 }
 
 /// Returns the line that reports the `silent` peers of the node `me`.
-pub(super) fn describe(me: NodeId, silent: &[NodeId], labels: &WireCounts, addresses: &Addresses) -> String {
+fn describe_silent(me: NodeId, silent: &[NodeId], labels: &WireCounts, addresses: &Addresses) -> String {
     let mut names = Vec::new();
     for &peer in silent {
         match addresses.borrow()[peer.index()] {
@@ -105,7 +139,7 @@ mod tests {
 
     /// Returns the state of node 0 after it has sent a message to nodes 1 and 2.
     fn after_broadcast(hosts: [&str; 3]) -> Silence {
-        let mut silence = Silence::new(NodeId(0), &hosts.map(String::from));
+        let mut silence = Silence::new(NodeId(0), &hosts.map(String::from), 0);
         silence.sent(NodeId(1), || 0);
         silence.sent(NodeId(2), || 5);
         silence
@@ -117,11 +151,29 @@ mod tests {
         silence.received(NodeId(1));
 
         assert_eq!(silence.due_us(), Some(MAX_SILENCE_US));
-        assert_eq!(silence.take_silent(false), []);
-        assert_eq!(silence.take_silent(true), [NodeId(2)]);
+        assert_eq!(silence.take_notice(false), Some(Notice::NoContact));
+        assert_eq!(silence.take_notice(true), Some(Notice::NoReply(vec![NodeId(2)])));
 
         silence.sent(NodeId(2), || MAX_SILENCE_US);
         assert_eq!(silence.due_us(), None);
+    }
+
+    #[test]
+    fn a_passive_node_reports_once() {
+        let mut silence = Silence::new(NodeId(0), &["alpha:1", "beta:1"].map(String::from), 7);
+        assert_eq!(silence.due_us(), Some(7 + MAX_SILENCE_US));
+        assert_eq!(silence.take_notice(false), Some(Notice::NoContact));
+        assert_eq!(silence.take_notice(false), None);
+
+        let on_one_machine = Silence::new(NodeId(0), &["alpha:1", "alpha:2"].map(String::from), 7);
+        assert_eq!(on_one_machine.due_us(), None);
+    }
+
+    #[test]
+    fn a_late_request_gets_the_whole_wait() {
+        let mut silence = Silence::new(NodeId(0), &["alpha:1", "beta:1"].map(String::from), 0);
+        silence.sent(NodeId(1), || 2_000_000);
+        assert_eq!(silence.due_us(), Some(2_000_000 + MAX_SILENCE_US));
     }
 
     #[test]

@@ -9,40 +9,14 @@
 //! A name is not resolved, because the result is often not the address that other machines use. Debian maps a
 //! machine's own name to 127.0.1.1, and a container's name may lead to the far side of a bridge.
 
+mod rule;
+
 use crate::local::console::warn;
 use std::fmt::Display;
 use std::io::{self, ErrorKind};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 
-/// Returns the IP address on which a program listens if it is given `host`.
-///
-/// # Errors
-/// Fails if `host` is neither an IP address nor a name, so that a typo such as `127.0.0` opens no port to the network.
-pub fn listen_ip(host: &str) -> io::Result<IpAddr> {
-    let in_brackets = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
-    if let Ok(ip) = in_brackets.unwrap_or(host).parse() {
-        return Ok(ip);
-    }
-
-    let name = host.strip_suffix('.').unwrap_or(host);
-    let last_label = name.rsplit('.').next().unwrap_or(name);
-    if !name.split('.').all(is_label) || last_label.chars().all(|c| c.is_ascii_digit()) {
-        let problem = format!("expected an IP address or a host name, got `{host}`");
-        return Err(io::Error::new(ErrorKind::InvalidInput, problem));
-    }
-
-    // The names below `localhost` mean loopback too (RFC 6761, §6.3), and so do its usual aliases in /etc/hosts.
-    let aliases = ["localhost.localdomain", "ip6-localhost", "ip6-loopback"];
-    if last_label.eq_ignore_ascii_case("localhost") || aliases.contains(&name) {
-        Ok(Ipv4Addr::LOCALHOST.into())
-    } else {
-        Ok(Ipv4Addr::UNSPECIFIED.into())
-    }
-}
-
-fn is_label(label: &str) -> bool {
-    !label.is_empty() && label.chars().all(|c| c.is_alphanumeric() || c == '-' || c == '_')
-}
+pub use rule::{is_local, listen_ip, remote_advice};
 
 /// Like [`listen_ip`], for an `address` of the form `HOST:PORT`.
 ///
@@ -61,45 +35,9 @@ pub fn listen_address(address: &str) -> io::Result<SocketAddr> {
     Err(io::Error::new(ErrorKind::InvalidInput, problem))
 }
 
-/// Returns whether `address` leads every machine to itself, as `localhost`, `127.0.0.1:80` and `0.0.0.0` do.
-///
-/// It may be a host, `HOST:PORT`, `tcp://HOST:PORT` or `ipc://PATH`.
-pub fn is_local(address: &str) -> bool {
-    if address.starts_with("ipc://") {
-        return true;
-    }
-    let address = address.trim_start_matches("tcp://");
-    let host = match address.rsplit_once(':') {
-        Some((host, _port)) if listen_ip(address).is_err() => host,
-        _ => address,
-    };
-    match host.trim_matches(['[', ']']).parse::<IpAddr>() {
-        Ok(ip) => ip.is_unspecified() || ip.to_canonical().is_loopback(),
-        Err(_) => host == "*" || listen_ip(host).is_ok_and(|ip| ip.is_loopback()),
-    }
-}
-
-/// Returns a sentence to append to the message of a client that cannot reach `server`, whose `flag` sets the address
-/// that it listens on. The sentence is empty if that server [is local](is_local).
-pub fn remote_advice(server: impl Display, flag: &str) -> String {
-    if is_local(&server.to_string()) {
-        return String::new();
-    }
-    format!(
-        " (If it is running, it may listen only on loopback: give its {flag} that machine's name. A firewall or NAT \
-         may also block it.)"
-    )
-}
-
 /// Prints to stderr which address a server has bound, for a server whose first line does not show that.
 pub fn report_bound(address: SocketAddr) {
-    if address.ip().is_unspecified() {
-        warn(format_args!("bound to {address}, which is all interfaces of this machine"));
-    } else if address.ip().is_loopback() {
-        warn(format_args!("bound to {address} (loopback), which only this machine can reach"));
-    } else {
-        warn(format_args!("bound to {address}"));
-    }
+    warn(rule::describe_bound(address));
 }
 
 /// Warns if the address `own`, which `flag` sets, [is local](is_local) although that of one of the `peers` is not.
@@ -109,15 +47,13 @@ pub fn warn_if_unreachable(
     peers: impl IntoIterator<Item = impl Display>,
     flag: &str,
 ) -> bool {
-    if !is_local(&own.to_string()) {
-        return false;
+    for peer in peers {
+        if let Some(warning) = rule::loopback_warning(&own.to_string(), &peer.to_string(), flag) {
+            warn(warning);
+            return true;
+        }
     }
-    let Some(peer) = peers.into_iter().find(|peer| !is_local(&peer.to_string())) else { return false };
-    warn(format_args!(
-        "warning: {own} leads other machines to their own loopback, so they cannot reach this program, and {peer} may \
-         be on one; next: give {flag} this machine's name or IP address"
-    ));
-    true
+    false
 }
 
 #[cfg(test)]
@@ -133,6 +69,8 @@ mod tests {
             ("localhost:7", "127.0.0.1:7"),
             ("LocalHost.:7", "127.0.0.1:7"),
             ("a1.localhost:7", "127.0.0.1:7"),
+            ("Localhost.localdomain:7", "127.0.0.1:7"),
+            ("ip6-localhost:7", "127.0.0.1:7"),
             ("alpha:7", "0.0.0.0:7"),
             ("paxos_a-1.local:7", "0.0.0.0:7"),
         ] {

@@ -21,6 +21,7 @@ use simnet_core::NodeId;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -80,6 +81,19 @@ impl Dialer {
         }
     }
 
+    /// Reports that the peer accepts no connection at `address`. Only the first report about another machine lists the
+    /// possible causes, because half of a class may be absent.
+    fn report_absence(&self, address: SocketAddr) {
+        static HAS_ADVISED: AtomicBool = AtomicBool::new(false);
+
+        let mut line = format!("cannot connect to {} yet; is it running?", self.counts.node(self.peer));
+        let advice = remote_advice(address, "entry in --peers, or its --listen,");
+        if !advice.is_empty() && !HAS_ADVISED.swap(true, Ordering::Relaxed) {
+            line += &advice;
+        }
+        console::narrate(line);
+    }
+
     /// Retries until it connects, with exponential backoff. Retries immediately if the peer's address
     /// changes.
     async fn connect(&mut self) -> (Connection, SocketAddr) {
@@ -96,9 +110,7 @@ impl Dialer {
             }
             if !is_reported && started.elapsed() >= LONGEST_PAUSE {
                 is_reported = true;
-                let peer = self.counts.node(self.peer);
-                let advice = remote_advice(address, "entry in --peers, or its --listen,");
-                console::narrate(format_args!("cannot connect to {peer} yet; is it running?{advice}"));
+                self.report_absence(address);
             }
             tokio::select! {
                 () = time::sleep(pause) => {}

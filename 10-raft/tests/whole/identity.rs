@@ -10,7 +10,7 @@ use simnet::local::transport::{Bound, TransportKind};
 use simnet::rule::{expect, expect_that};
 use simnet::test_kit::{reserve_ip, reserve_ports, wait_for};
 use simnet::{Delay, NodeId};
-use std::net::SocketAddr;
+use std::net::{SocketAddr, TcpStream};
 use std::process::Output;
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -174,6 +174,15 @@ impl Drop for OldMember {
     }
 }
 
+/// Waits until the listeners of a dropped [`OldMember`] are closed. They can outlive it, because a child that another
+/// test is starting has a copy of each socket of this process until it has executed its program.
+fn wait_for_closed_ports(cluster: &Cluster, member: usize) {
+    let host = cluster.host(member);
+    for port in [host.port - 1, host.port] {
+        wait_for("the old member's port is closed", || TcpStream::connect((host.name.as_str(), port)).err());
+    }
+}
+
 #[test]
 fn cluster_without_an_identity_is_upgraded_one_member_at_a_time() {
     let mut cluster = Cluster::new("serve");
@@ -183,6 +192,7 @@ fn cluster_without_an_identity_is_upgraded_one_member_at_a_time() {
     for (member, old) in old.into_iter().enumerate() {
         cluster.converge();
         drop(old);
+        wait_for_closed_ports(&cluster, member);
         // The other two members, of whichever release, form a majority.
         put(&mut client, member as u32);
         cluster.run(member, &[]);

@@ -45,8 +45,7 @@ pub fn closing(workspace: &Workspace, route: Option<&Route>, lab: &Lab) -> Strin
 
     let number = lab.short();
     let except = if rest.points() < assigned.points() { ", except the skipped ones" } else { "" };
-    let mut text =
-        format!("Your parts of lab {number} pass{except}. Now run your code, and answer the questions:\n");
+    let mut text = format!("Your parts of lab {number} pass{except}. To finish the lab:\n");
     match missing_part(workspace, lab) {
         None => text.push_str(&format!("  run it: cargo course run {number}\n")),
         Some(missing) => {

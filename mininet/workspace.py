@@ -17,17 +17,17 @@ ROOT = Path(__file__).resolve().parent.parent
 LINKS_PREFIX = "course-programs-"
 
 
-def target_directory() -> Path:
-    """Asks Cargo where it puts programs. Under sudo, it asks the Cargo of the invoking user."""
+def target_directory(package: Path = ROOT) -> Path:
+    """Asks Cargo where it puts a package's programs. Under sudo, it asks the Cargo of the invoking user."""
     if os.environ.get("CARGO_TARGET_DIR"):
         return Path(os.environ["CARGO_TARGET_DIR"]).resolve()
     command = ["sh", "-c", "PATH=~/.cargo/bin:$PATH cargo metadata --no-deps --format-version=1"]
     if "SUDO_USER" in os.environ and os.getuid() == 0:
         command = ["runuser", "-u", os.environ["SUDO_USER"], "--", *command]
     try:
-        output = subprocess.run(command, cwd=ROOT, stdin=subprocess.DEVNULL, capture_output=True, check=True)
+        output = subprocess.run(command, cwd=package, stdin=subprocess.DEVNULL, capture_output=True, check=True)
     except (OSError, subprocess.CalledProcessError):
-        return ROOT / "target"
+        return package / "target"
     return Path(json.loads(output.stdout)["target_directory"])
 
 

@@ -44,6 +44,7 @@ topos = {"kademlia": Kademlia}
 
 # Let Mininet's prompt find the labs' programs and files. `mn --custom` does not set `__file__`.
 ROOT = Path(inspect.getfile(Kademlia.build)).resolve().parents[2]
-runpy.run_path(str(ROOT / "mininet/workspace.py"))["enter"]()
+workspace = runpy.run_path(str(ROOT / "mininet/workspace.py"))
+workspace["enter"]()
 # The practical is a separate package, with its own target directory.
-os.environ["PATH"] += os.pathsep + str(ROOT / "05-kademlia/libp2p/target/debug")
+os.environ["PATH"] += os.pathsep + str(workspace["target_directory"](ROOT / "05-kademlia/libp2p") / "debug")

@@ -94,19 +94,30 @@ fn starter_rebuilds_a_framework_that_has_changed_since_its_build() {
 
 #[test]
 fn moved_workspace_rebuilds_only_stale_paths() {
+    check_relocation(&["mv"]);
+}
+
+#[test]
+fn copied_workspace_rebuilds_only_stale_paths() {
+    check_relocation(&["cp", "-pR"]);
+}
+
+/// Checks that tests use the paths of the new workspace after `command` has moved or copied a built one.
+fn check_relocation(command: &[&str]) {
     let variables =
         [["CARGO_MANIFEST_DIR", "CARGO_BIN_EXE_counter"], ["CARGO_BIN_EXE_counter", "CARGO_TARGET_TMPDIR"]];
     for (home, variables) in Home::both().into_iter().zip(variables) {
         for (file, variable) in ["part_a_counting", "part_b_undo"].into_iter().zip(variables) {
             let path = home.path(&format!("course/01-counter/tests/{file}.rs"));
-            let check = format!("() {{\n    assert!(std::path::Path::new(env!({variable:?})).exists());");
+            let check = format!("() {{\n    assert!(env!({variable:?}).contains(\"/moved/\"));");
             let test = fs::read_to_string(&path).unwrap();
             assert!(test.contains("() {"), "{test}");
             fs::write(&path, test.replace("() {", &check)).unwrap();
         }
         home.build("course");
 
-        fs::rename(home.path("course"), home.path("moved")).unwrap();
+        let paths = [home.path("course"), home.path("moved")];
+        output_of(Command::new(command[0]).args(&command[1..]).args(paths)).expect(0, &[]);
         let moved = home.course("moved", &["test", "01"]);
         let again = home.course("moved", &["test", "01"]);
 

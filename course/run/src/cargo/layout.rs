@@ -63,7 +63,7 @@ pub fn build_dir_of(program: &Path) -> Option<&Path> {
 
 impl Layout {
     /// Asks Cargo where [`command`] builds with these arguments. Without an answer, as outside a workspace or under
-    /// `sudo`, it assumes that no configuration file has moved the directories.
+    /// a plain `sudo`, it assumes that no configuration file has moved the directories.
     pub fn of(root: &Path, target: Option<&Path>) -> Self {
         let output = command(root, target).args(["metadata", "--no-deps", "--format-version=1"]).output();
         let stdout = output.map(|output| output.stdout).unwrap_or_default();

@@ -189,7 +189,8 @@ class Mistakes(Case):
         peers = "--peers p1=alpha:6001,c1=alpha:6002,a1=guest:6001,a2=beta:6001"
         proposer = self.start("alpha", f"paxos node p1 {peers}")
         self.start("alpha", f"paxos node c1 {peers}")
-        self.start("guest", f"paxos node a1 {peers}").expect("a first message from another machine", "NAT")
+        acceptor = self.start("guest", f"paxos node a1 {peers} --data a1")
+        acceptor.expect(documented("still waiting for a first message"), "NAT")
 
         proposer.expect("cannot connect to a1", "cannot connect to a2", "a reply from")
         self.assertEqual(proposer.shown.count(b"entry in --peers"), 1)
@@ -280,7 +281,6 @@ class Exercises(Case):
     def test_paxos(self) -> None:
         request = documented("""paxos node c1 --peers cluster --roles '{"values":["green"]}'""")
         nodes = self.start_paxos()
-        nodes["a1"].expect(documented("still waiting for a first message"))
         self.network.disconnect("gamma", "delta")
         client = self.start("alpha", request).expect("still waiting for a reply")
         nodes["p1"].expect("waits for a majority of promises for ballot 1.0, has a1")

@@ -25,7 +25,9 @@ def target_directory(package: Path = ROOT) -> Path:
     if "SUDO_USER" in os.environ and os.getuid() == 0:
         command = ["runuser", "-u", os.environ["SUDO_USER"], "--", *command]
     try:
-        output = subprocess.run(command, cwd=package, stdin=subprocess.DEVNULL, capture_output=True, check=True)
+        output = subprocess.run(
+            command, cwd=package, stdin=subprocess.DEVNULL, capture_output=True, check=True
+        )
     except (OSError, subprocess.CalledProcessError):
         return package / "target"
     return Path(json.loads(output.stdout)["target_directory"])

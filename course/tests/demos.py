@@ -95,7 +95,9 @@ def run_in_terminals(commands: dict[str, str]) -> None:
 
 def run_on_laptops(test: str) -> None:
     environment = {**os.environ, "CARGO_TARGET_DIR": str(WORKSPACE / "target")}
-    subprocess.run([sys.executable, "-B", ROOT / "course/tests/laptops.py", test], env=environment, check=True)
+    subprocess.run(
+        [sys.executable, "-B", ROOT / "course/tests/laptops.py", test], env=environment, check=True
+    )
 
 
 class Demos(unittest.TestCase):

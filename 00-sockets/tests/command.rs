@@ -312,6 +312,18 @@ fn only_at_least_once_rpc_executes_duplicates_on_real_sockets() {
     assert!(again["outcome"]["carried_out"].as_u64() > Some(8), "{again}");
 }
 
+/// The driver stops this server right after its restart. The two events can race, so the test has several runs.
+#[test]
+fn server_that_restarts_last_is_in_the_report() {
+    let experiment = r#"faults = [{ at = "150ms", duration = "10ms", fault = "crash", node = "s" }]"#;
+    for _ in 0..10 {
+        let output = run_locally(&mut command(&["run", "--json"]), experiment);
+
+        let report: Value = serde_json::from_slice(&output.stdout).expect("stdout should contain the report");
+        assert_eq!(report["outcome"]["carried_out"], 8, "{report}");
+    }
+}
+
 /// The error for an invalid `[roles]` value states the valid range.
 #[test]
 fn invalid_roles_are_rejected_with_the_valid_range() {

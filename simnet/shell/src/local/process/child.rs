@@ -15,7 +15,6 @@ use serde::Serialize;
 use simnet_core::trace::line;
 use simnet_core::{Cluster, Observe};
 use std::cell::Cell;
-use std::future::pending;
 use std::io::{self, BufRead, IsTerminal};
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -324,7 +323,6 @@ fn run_to_completion<'a>(
         let stop = async {
             tokio::select! {
                 () = signals.arrive() => {}
-                _ = or_never(stdin_closed) => {}
                 () = finished.notified() => reason.set(Ended::Done),
                 () = or_never(within.map(sleep)) => reason.set(Ended::TimedOut),
             }
@@ -342,17 +340,33 @@ fn run_to_completion<'a>(
                 let name = &options.names[options.me.index()];
                 warn(format_args!("{name} listens on {} over {}", bound.address(), options.transport));
                 if listen.ip().is_loopback() {
-                    warn_if_unreachable(bound.address(), hosts, "its entry in the peer list, or --listen if you use that,");
+                    warn_if_unreachable(
+                        bound.address(),
+                        hosts,
+                        "its entry in the peer list, or --listen if you use that,",
+                    );
                 }
                 (bound, hosts.iter().map(Host::to_string).collect(), membership)
             }
             // Without configured addresses, the parent process supplies them.
-            None => tokio::select! {
-                () = &mut stop => return Ok(reason.get()),
-                bound = or_never(parent.map(|parent| handshake_with_parent(parent, &mut options))) => (bound?, Vec::new(), None),
-            },
+            None => {
+                let parent = parent.expect("a node without addresses listens to its parent");
+                let bound = tokio::select! {
+                    () = &mut stop => None,
+                    bound = handshake_with_parent(parent, &mut options) => bound?,
+                };
+                let Some(bound) = bound else { return Ok(reason.get()) };
+                (bound, Vec::new(), None)
+            }
         };
 
+        // The end of stdin must not overtake the handshake, or a node that restarts at the end of a run would stay down.
+        let stop = async {
+            tokio::select! {
+                () = stop => {}
+                _ = or_never(stdin_closed) => {}
+            }
+        };
         let mut inner = open.await?;
         let network = (bound, addresses, hosts);
         let report = run_with_hosts(&mut *inner, options, membership, network, driver, stop).await?;
@@ -425,11 +439,11 @@ fn listen_to_parent(
 }
 
 /// Binds the address that the parent sends, reports the actual address, and returns once the parent has sent
-/// the addresses of all nodes.
+/// the addresses of all nodes. Returns `None` if stdin ends before that.
 async fn handshake_with_parent(
     mut parent: mpsc::UnboundedReceiver<ToNode>,
     options: &mut Options,
-) -> io::Result<Bound> {
+) -> io::Result<Option<Bound>> {
     let mut listening = None;
     while let Some(message) = parent.recv().await {
         match message {
@@ -440,14 +454,13 @@ async fn handshake_with_parent(
             }
             ToNode::Epoch(epoch_us) => options.epoch_us = epoch_us,
             ToNode::Addresses(_) => {
-                if let Some(bound) = listening.take() {
-                    return Ok(bound);
+                if listening.is_some() {
+                    return Ok(listening);
                 }
             }
         }
     }
-    // The parent has exited. The caller notices that stdin is closed, and stops the node.
-    pending().await
+    Ok(None)
 }
 
 /// A listener for SIGINT and SIGTERM.

@@ -11,7 +11,9 @@ import sys
 from typing import NoReturn
 
 USAGE_ERROR = 2
-INSTALL = "sudo apt-get install mininet bridge-utils iperf iproute2 iputils-ping nftables vde-wirefilter"
+INSTALL = (
+    "sudo apt-get install mininet bridge-utils iperf iproute2 iputils-ping nftables procps vde-wirefilter"
+)
 # A plain `sudo` does not find the Cargo that rustup has installed for a user.
 RUN_AS_ROOT = 'put `sudo --preserve-env=HOME,CARGO_HOME,RUSTUP_HOME env "PATH=$PATH"` before the command'
 INSIDE = "--inside-the-namespaces"
@@ -44,7 +46,7 @@ def enter(user: str) -> None:
     os.environ["PATH"] = os.environ.get("PATH", "") + ":/usr/sbin:/sbin"
     # These scripts and Mininet itself read the output of ping and ifconfig, which have translations.
     os.environ["LANGUAGE"] = "C"
-    tools = ("unshare", "mnexec", "ip", "brctl", "ping", "nft")
+    tools = ("unshare", "mnexec", "ip", "brctl", "ping", "nft", "sysctl")
     missing = [tool for tool in tools if not shutil.which(tool)]
     if missing:
         fail(f"{user} needs {', '.join(missing)}; install: {INSTALL}")

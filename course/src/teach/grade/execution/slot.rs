@@ -157,6 +157,14 @@ impl Slot {
     }
 }
 
+impl Drop for Slot {
+    /// Deletes the compiled files. After grading with `sudo`, they belong to the slot's user, so that `cargo clean` and a
+    /// later grading without `sudo` would fail.
+    fn drop(&mut self) {
+        let _ = self.clear();
+    }
+}
+
 /// Recursively changes the owner and group of `path` to `user`.
 #[cfg(unix)]
 fn chown_recursive(path: &Path, user: u32) -> Result<()> {

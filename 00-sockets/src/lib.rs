@@ -38,6 +38,9 @@ mod storms;
 pub mod stream;
 pub mod udp;
 
+// This dependency only selects features, and Cargo would otherwise report it as unused.
+use workspace_hack as _;
+
 /// Returns the subcommands that all labs share, such as `run` and `simulate`. They are built in the library
 /// so that the simulator is compiled once for both the binary and the tests.
 pub fn shell() -> simnet::lab::Shell {

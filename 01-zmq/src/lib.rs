@@ -55,6 +55,9 @@ pub mod test_process;
 pub mod tiers;
 pub mod weather;
 
+// This dependency only selects features, and Cargo would otherwise report it as unused.
+use workspace_hack as _;
+
 pub use deprecated::root::*;
 
 /// Returns the lab's command line with the subcommands that all labs share. It is defined in the library, so

@@ -25,6 +25,9 @@ pub mod link;
 pub mod mutex;
 pub mod snapshot;
 
+// This dependency only selects features, and Cargo would otherwise report it as unused.
+use workspace_hack as _;
+
 pub use deprecated::root::*;
 
 /// Returns the command-line interface that all labs share, with this lab's protocols.

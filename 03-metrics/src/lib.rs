@@ -44,6 +44,9 @@ pub mod sink;
 #[allow(deprecated, reason = "Rust 1.99 deprecates `fetch_update`, but its successor needs Rust 1.95")]
 pub mod stamp;
 
+// This dependency only selects features, and Cargo would otherwise report it as unused.
+use workspace_hack as _;
+
 pub use drain::{Drain, Summary};
 pub use file::FileSink;
 pub use percentile::Percentiles;

@@ -36,5 +36,8 @@ pub mod station;
 pub mod topic;
 pub mod wire;
 
+// This dependency only selects features, and Cargo would otherwise report it as unused.
+use workspace_hack as _;
+
 #[allow(deprecated, reason = "this line defines the deprecated path")]
 pub use deprecated::door;

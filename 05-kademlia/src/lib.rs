@@ -38,6 +38,9 @@ pub mod value;
 pub mod values;
 pub mod wire;
 
+// This dependency only selects features, and Cargo would otherwise report it as unused.
+use workspace_hack as _;
+
 pub use contact::{Address, Contact};
 #[doc(hidden)]
 pub use front::{crawl, dht, discovery, gateway};

@@ -45,6 +45,9 @@ pub mod workload;
 pub mod zk;
 pub mod znode;
 
+// This dependency only selects features, and Cargo would otherwise report it as unused.
+use workspace_hack as _;
+
 pub use message::Message;
 
 // Aliases that keep existing programs and submissions compiling.

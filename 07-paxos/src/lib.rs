@@ -50,6 +50,9 @@ mod recovery;
 pub mod rules;
 pub mod setup;
 
+// This dependency only selects features, and Cargo would otherwise report it as unused.
+use workspace_hack as _;
+
 pub use ballot::{Ballot, Proposal, Value};
 pub use cluster::Roles;
 #[allow(deprecated)]

@@ -56,6 +56,9 @@ pub mod stream;
 pub mod transmit_window;
 pub mod wire;
 
+// This dependency only selects features, and Cargo would otherwise report it as unused.
+use workspace_hack as _;
+
 pub use node::{Node, Output, Timer};
 pub use packet::{Data, Packet, Tsi};
 pub use serial::Sqn;

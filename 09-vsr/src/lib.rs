@@ -71,6 +71,9 @@ pub mod view;
 mod view_change;
 mod waiting;
 
+// This dependency only selects features, and Cargo would otherwise report it as unused.
+use workspace_hack as _;
+
 #[doc(hidden)]
 pub use front::gateway;
 pub use message::{Answer, ClientId, Message, Operation, Request};

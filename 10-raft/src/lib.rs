@@ -84,6 +84,9 @@ pub mod snapshot;
 mod stale_disk;
 pub mod store;
 
+// This dependency only selects features, and Cargo would otherwise report it as unused.
+use workspace_hack as _;
+
 pub use config::Config;
 pub use deprecated::root::*;
 #[doc(hidden)]

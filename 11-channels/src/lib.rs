@@ -53,6 +53,9 @@ pub mod sender;
 pub mod setup;
 pub mod user;
 
+// This dependency only selects features, and Cargo would otherwise report it as unused.
+use workspace_hack as _;
+
 pub use body::Body;
 pub use deprecated::message::*;
 #[doc(hidden)]

@@ -67,6 +67,9 @@ pub mod setup;
 pub mod source;
 pub mod subscriber;
 
+// This dependency only selects features, and Cargo would otherwise report it as unused.
+use workspace_hack as _;
+
 pub use cluster::Roles;
 pub use deprecated::root::*;
 

@@ -35,6 +35,9 @@ pub mod setup;
 pub mod store;
 pub mod workload;
 
+// This dependency only selects features, and Cargo would otherwise report it as unused.
+use workspace_hack as _;
+
 pub use interface::{Config, Design, Digest, Slot, Status};
 pub use store::{Command, Response, Store};
 

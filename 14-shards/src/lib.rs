@@ -57,6 +57,9 @@ pub mod transaction;
 mod worker;
 pub mod workload;
 
+// This dependency only selects features, and Cargo would otherwise report it as unused.
+use workspace_hack as _;
+
 pub use bytes::{Key, Value};
 pub use machine::Machine;
 pub use placement::{GroupId, Layout, Placement, ShardId};

@@ -24,6 +24,9 @@ pub mod setup;
 pub mod stdio;
 pub mod transactions;
 
+// This dependency only selects features, and Cargo would otherwise report it as unused.
+use workspace_hack as _;
+
 pub use driver::{RustNode, Service};
 
 /// Runs a storm (a simulation with random faults) on the Rust node of a random service, followed by a

@@ -51,6 +51,9 @@ pub mod setup;
 pub mod version_vector;
 mod workload;
 
+// This dependency only selects features, and Cargo would otherwise report it as unused.
+use workspace_hack as _;
+
 use setup::{AbdSetup, CausalSetup, Protocol, QuorumSetup};
 use simnet::adversary::Adversary;
 use simnet::campaign::TestId;

@@ -35,6 +35,9 @@ pub mod runner;
 mod setup;
 mod store;
 
+// This dependency only selects features, and Cargo would otherwise report it as unused.
+use workspace_hack as _;
+
 pub use job::Task;
 pub use node::{Node, Output};
 pub use roles::Roles;

@@ -35,6 +35,9 @@ pub mod signature;
 pub mod simplex;
 pub mod statement;
 
+// This dependency only selects features, and Cargo would otherwise report it as unused.
+use workspace_hack as _;
+
 use setup::{BrachaSetup, Protocol, SimplexSetup};
 use simnet::adversary::Adversary;
 use simnet::campaign::TestId;

@@ -22,6 +22,9 @@ pub mod select;
 pub mod shop;
 pub mod threads;
 
+// This dependency only selects features, and Cargo would otherwise report it as unused.
+use workspace_hack as _;
+
 /// Turns the examples on the pages into tests: `cargo test -p primer --doc` compiles and runs them.
 #[cfg(doctest)]
 mod pages {

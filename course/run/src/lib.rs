@@ -22,6 +22,9 @@ pub mod sudo;
 pub mod sweep;
 pub mod workspace;
 
+// This dependency only selects features, and Cargo would otherwise report it as unused.
+use workspace_hack as _;
+
 use simnet::text::warn;
 use std::process::ExitCode;
 

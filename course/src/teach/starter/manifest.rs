@@ -2,6 +2,7 @@
 //!
 //! Edits use `toml_edit`, which preserves comments and layout. A removed key takes its comments with it.
 
+use crate::prebuilt::WORKSPACE_HACK;
 use crate::tree::{self, Tree};
 use crate::update::STARTER_VERSION;
 use anyhow::{Context, Result, ensure};
@@ -120,7 +121,9 @@ pub fn set_members(manifest: &mut DocumentMut, members: &[String]) -> Result<()>
     let mut excluded = strings(workspace.get("exclude"));
     excluded.retain(|path| is_kept(path));
 
-    for (key, paths) in [("members", members), ("default-members", members), ("exclude", &excluded[..])] {
+    let defaults = default_members(members);
+    for (key, paths) in [("members", members), ("default-members", &defaults[..]), ("exclude", &excluded[..])]
+    {
         if key == "members" || workspace.contains_key(key) {
             // Remove the key first to drop its comment, which describes the complete workspace.
             workspace.remove(key);
@@ -147,10 +150,16 @@ pub fn set_members(manifest: &mut DocumentMut, members: &[String]) -> Result<()>
     Ok(())
 }
 
+/// Returns the `members` that a command selects by default. If it selected [`WORKSPACE_HACK`], Cargo would report that
+/// crate's dependencies as unused.
+fn default_members(members: &[String]) -> Vec<String> {
+    members.iter().filter(|member| *member != WORKSPACE_HACK).cloned().collect()
+}
+
 /// Leaves `member` out of the Cargo commands that select no package.
 pub fn remove_default_member(manifest: &mut DocumentMut, member: &str) -> Result<()> {
     let workspace = ensure_table(manifest, "workspace")?;
-    let mut members = strings(workspace.get("members"));
+    let mut members = default_members(&strings(workspace.get("members")));
     members.retain(|path| path != member);
     workspace.insert("default-members", value(Array::from_iter(members)));
     Ok(())
@@ -319,11 +328,11 @@ debug = true
 
     #[test]
     fn set_members_removes_references_to_other_members() {
-        let members = ["simnet".to_owned(), "10-raft".to_owned()];
+        let members = ["simnet", "10-raft", WORKSPACE_HACK].map(str::to_owned);
         let expected = r#"# The workspace.
 [workspace]
 resolver = "3"
-members = ["simnet", "10-raft"]
+members = ["simnet", "10-raft", "workspace-hack"]
 default-members = ["simnet", "10-raft"]
 exclude = ["simnet/fuzz"]
 

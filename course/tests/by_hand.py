@@ -233,4 +233,6 @@ class LargeDefault(unittest.TestCase):
 
 
 if __name__ == "__main__":
+    # A script's background job ignores SIGINT, and the programs would inherit that.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     unittest.main()

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Runs the built program of lab 05's practical on emulated laptops. It needs iproute2 and iptables."""
 
+import runpy
 import shlex
 import unittest
 
@@ -8,7 +9,8 @@ from by_hand import ROOT
 from laptop_network import enter_private_namespaces
 from laptops import Case
 
-PROGRAM = shlex.quote(str(ROOT / "05-kademlia/libp2p/target/debug/kademlia-libp2p"))
+TARGET = runpy.run_path(str(ROOT / "mininet/workspace.py"))["target_directory"](ROOT / "05-kademlia/libp2p")
+PROGRAM = shlex.quote(str(TARGET / "debug/kademlia-libp2p"))
 
 
 class Practical(Case):

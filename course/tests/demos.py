@@ -46,7 +46,7 @@ TERMINALS = {
     "two clocks": {
         "metrics publish --every 1ms": "publishing",
         "metrics subscribe --file target/run.lp": "latency: p50",
-        "metrics report target/run.lp": "error ≤",
+        "metrics report target/run.lp": "exact nearest-rank percentiles",
     },
     "samples": {
         "flatbuf publish --subscribers 1 -i 50": "listening",

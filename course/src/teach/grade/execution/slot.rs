@@ -158,8 +158,8 @@ impl Slot {
 }
 
 impl Drop for Slot {
-    /// Deletes the compiled files. After grading with `sudo`, they belong to the slot's user, so that `cargo clean` and a
-    /// later grading without `sudo` would fail.
+    /// Deletes the compiled files. Under `sudo` they belong to the slot's user, and would make `cargo clean` and a later
+    /// grading without `sudo` fail.
     fn drop(&mut self) {
         let _ = self.clear();
     }

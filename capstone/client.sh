@@ -11,29 +11,61 @@ exec 3>&1
 add_event() { echo "$NODE $*" >>"$events"; }
 report() { echo "@$* ${EPOCHREALTIME/./}" >&3; }
 
-# Prints a publisher's input. A record begins with its ID, and a subscriber cannot guess the rest.
+# `pause SECONDS` waits without starting a process, by reading from a pipe that stays empty.
+mkfifo "$DATA/empty"
+pause() { read -r -t "$1" <>"$DATA/empty" || true; }
+
+# `repeats NUMBER` succeeds if that line of a publisher's input equals the line before it.
+repeats() { (($1 % 10 == 6)); }
+
+# `new_record NUMBER` sets `record` to a line with an ID, such as pub1-17, and a part that a subscriber cannot guess.
+new_record() {
+  local id=$NODE-$1
+  case $(($1 % 10)) in
+    2) record="  $id  two  spaces  $RANDOM  " ;;
+    3) record="$id a,b;c:d|e=f"$'\t'"\"g\" 'h' \\n {[%s]} #$RANDOM\\" ;;
+    4) printf -v record '%-94s%s' "$id 100 bytes $RANDOM" 'é🦀' ;;
+    7) record=$id/$RANDOM ;;
+    *) record="$id café $RANDOM" ;;
+  esac
+}
+
+# Prints a publisher's input. The first record is not measured, because it waits for the programs to start and connect.
 generate_records() {
   local number record
-  for ((number = 1; number <= ${records:?}; number++)); do
-    record="$NODE-$number café $RANDOM"
+  new_record 1
+  add_event read "$record"
+  printf '%s\n' "$record"
+  # A client that first collects its whole input or output would otherwise escape the faults.
+  until (($(grep -ac " printed $NODE-1 " "$events") > ${subscribers:?})); do pause 0.05; done
+
+  for ((number = 2; number <= ${records:?}; number++)); do
+    pause "${interval:?}"
+    repeats "$number" || new_record "$number"
     add_event read "$record"
     report start append "$NODE-$number"
     report publish delivery "$NODE-$number"
-    echo "$record"
-    sleep "${interval:?}"
-    # A publisher that first collects its whole input would otherwise have no record in flight during the faults.
-    if ((number == 1)); then
-      until grep -q "^$NODE printed " "$events"; do sleep 0.02; done
-    fi
+    printf '%s\n' "$record"
   done
 }
 
-# `read_output [KIND]` passes on the program's lines. With KIND, each record completes an operation of that kind.
+# `read_output [KIND]` passes on the program's lines. With KIND, each publisher's next record completes an operation
+# of that kind. Any other line is left to the judge.
 read_output() {
-  local line
+  local line publisher next number_in_line
+  local -A completed=()
   while IFS= read -r line; do
-    if [[ $# == 1 && $line =~ ^(pub[0-9]+-[0-9]+)\  ]]; then
-      report ok "$1" "${BASH_REMATCH[1]}"
+    if [[ $# == 1 && $line =~ (pub[0-9]+)-([0-9]+) ]]; then
+      publisher=${BASH_REMATCH[1]}
+      next=$((${completed[$publisher]:-1} + 1))
+      number_in_line=$next
+      if repeats "$next"; then
+        number_in_line=$((next - 1))
+      fi
+      if [[ ${BASH_REMATCH[2]} == "$number_in_line" ]]; then
+        completed[$publisher]=$next
+        report ok "$1" "$publisher-$next"
+      fi
     fi
     add_event printed "$line"
   done
@@ -43,7 +75,7 @@ if [[ $role == subscriber ]]; then
   report subscribe delivery
 fi
 # The judge creates the file at time 0.
-until [[ -e $events ]]; do sleep 0.02; done
+until [[ -e $events ]]; do pause 0.02; done
 SECONDS=0
 
 status=0
@@ -55,8 +87,8 @@ case $role in
     "$@" </dev/null | read_output delivery || status=$?
     ;;
   late)
-    until ((SECONDS >= ${late_start:?} && $(grep -c '^pub[0-9]* exited' "$events") == ${publishers:?})); do
-      sleep 0.1
+    until ((SECONDS >= ${late_start:?} && $(grep -ac '^pub[0-9]* exited' "$events") == ${publishers:?})); do
+      pause 0.2
     done
     "$@" </dev/null | read_output || status=$?
     ;;

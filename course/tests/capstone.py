@@ -2,6 +2,7 @@
 """Tests the capstone: its judge on given events, and its page and experiments in a student's workspace.
 
 `Judge` needs only bash. `Page` needs Mininet and VictoriaMetrics, and runs each mistake RUNS times.
+`Recipe` follows the instructor's page. It needs Docker, and the name of an image with Rust in RUST_IMAGE.
 """
 
 from __future__ import annotations
@@ -40,11 +41,12 @@ class Mistake:
 LOST = r"(skipped|never printed) the (acknowledged )?record pub\d-\d+"
 REPEATED = r"printed the record pub\d-\d+ twice"
 LOST_OR_MOVED = rf"{LOST}|line \d+ of the log is the record pub\d-\d+"
+STALLED = rf"{LOST}|bound not met: gap"
 MISTAKES = [
     Mistake("exit-at-once", "1-order", "b1 exited before the end of the run"),
-    Mistake("idle", "1-order", "pub1 never printed the record pub1-1 "),
-    Mistake("whole-input-first", "1-order", "pub1 never printed the record pub1-1 "),
-    Mistake("echo", "1-order", "sub1 never printed the acknowledged record pub1-1;"),
+    Mistake("idle", "1-order", "pub1 never printed the record pub1-1,"),
+    Mistake("whole-input-first", "1-order", "pub1 never printed the record pub1-1,"),
+    Mistake("echo", "1-order", "sub1 never printed the acknowledged record pub1-1,"),
     Mistake("buffered", "2-restart", LOST_OR_MOVED),
     Mistake("no-retry", "2-restart", LOST),
     Mistake("no-deduplication", "2-restart", REPEATED),
@@ -53,6 +55,21 @@ MISTAKES = [
     Mistake("resume-early", "2-restart", REPEATED),
     Mistake("early-acknowledgment", "4-kill", rf"{LOST_OR_MOVED}|{REPEATED}"),
     Mistake("no-fence", "4-partition", rf"{LOST_OR_MOVED}|{REPEATED}"),
+    Mistake("trim", "1-order", r"changed the record pub\d-2 "),
+    Mistake("split-at-comma", "1-order", r"changed the record pub\d-3 "),
+    Mistake("cut", "1-order", r"changed the record pub\d-4 "),
+    Mistake("duplicates-by-text", "1-order", r"pub\d-6, which has the same text"),
+    Mistake("missed-tail", "2-restart", LOST),
+    Mistake("forgotten-duplicates", "2-lost-ack", rf"{REPEATED}|{LOST_OR_MOVED}"),
+    Mistake("slow-connect", "4-kill", STALLED),
+    Mistake("no-reply-timeout", "4-pause", STALLED),
+    Mistake("never-stands-again", "4-pause", STALLED),
+    Mistake("keeps-leader-file", "4-pause", "both brokers still have the file `leader`"),
+    Mistake("needs-standby", "4-standby-kill", STALLED),
+    Mistake("needs-standby", "4-standby-pause", STALLED),
+    Mistake("stale-leads", "4-stale", LOST_OR_MOVED),
+    Mistake("divergent-tail", "4-partition", LOST_OR_MOVED),
+    Mistake("early-delivery", "4-partition", rf"{LOST_OR_MOVED}|{REPEATED}"),
 ]
 
 
@@ -78,19 +95,17 @@ class Judge(unittest.TestCase):
         "late printed pub1-1 a b",
     ]
 
-    def verdict(self, events: list[str]) -> str:
+    def verdict(self, events: list[str], records: int = 1) -> str:
         with tempfile.TemporaryDirectory() as logs, tempfile.TemporaryFile("w+") as output:
             out = Path(logs, "judge")
             out.mkdir()
-            Path(logs, "pub1.log").write_text("panicked\n")
+            frames = "".join(f"{number:4}: f\n             at ./main.rs:1\n" for number in range(20))
+            Path(logs, "pub1.log").write_text(f"panicked\n\nStack backtrace:\n{frames}")
             Path(logs, "sub1.log").touch()
-            roles = {"publishers": "2", "subscribers": "1", "records": "1", "NODE_OUT": str(out)}
+            roles = {"publishers": "2", "subscribers": "1", "records": str(records), "NODE_OUT": str(out)}
 
-            # The tool ends a node's other processes, which here is `tail`.
-            command = ["bash", "-c", "bash judge.sh; kill 0"]
-            judge = subprocess.Popen(
-                command, cwd=ROOT / "capstone", env=os.environ | roles, stdout=output, start_new_session=True
-            )
+            command = ["bash", "judge.sh"]
+            judge = subprocess.Popen(command, cwd=ROOT / "capstone", env=os.environ | roles, stdout=output)
             wait_until((out / "events").exists)
             (out / "events").write_text("".join(f"{event}\n" for event in events))
             judge.wait(TIMEOUT_S)
@@ -100,6 +115,12 @@ class Judge(unittest.TestCase):
 
     def test_correct_run_passes(self) -> None:
         self.assertEqual(self.verdict(self.COMPLETE), "@value violations 0\n")
+
+    def test_equal_lines_are_separate_records(self) -> None:
+        lines = [event for event in self.COMPLETE if " exited " not in event]
+        events = [*lines, *lines, "pub1 exited 0", "pub2 exited 0"]
+
+        self.assertEqual(self.verdict(events, records=2), "@value violations 0\n")
 
     def test_each_violation_is_named(self) -> None:
         cases = {
@@ -113,7 +134,17 @@ class Judge(unittest.TestCase):
                 "pub1 read pub1-2 d",
                 "sub1 printed pub1-2 d",
             ],
-            "sub1 printed `pub1-1 a`, but that record is `pub1-1 a b`": [*self.READ, "sub1 printed pub1-1 a"],
+            "sub1 changed the record pub1-1\nexpected ` pub1-1 `\ngot      `pub1-1`": [
+                "pub1 read  pub1-1 ",
+                "sub1 printed pub1-1",
+            ],
+            "sub1 skipped the record pub1-2, which has the same text as pub1-1": [
+                *self.DELIVERED,
+                "pub1 read pub1-1 a b",
+                "pub1 read pub1-3 d",
+                "sub1 printed pub1-3 d",
+            ],
+            "both brokers still have the file `leader`": ["judge found two leaders"],
             "sub1 printed `$(exit)]* @`, which is no record": ["sub1 printed $(exit)]* @"],
             "sub1 printed ``, which is no record": ["sub1 printed "],
             "pub1 printed pub2-1, which is the record of another publisher": [
@@ -131,9 +162,9 @@ class Judge(unittest.TestCase):
                 self.assertIn(f"@value violations 1\n{finding}", self.verdict(events))
 
 
-def code_blocks(heading: str, language: str) -> list[str]:
+def code_blocks(heading: str, language: str, page: str = PAGE) -> list[str]:
     """Returns the blocks of one language in the section whose heading starts with `heading`."""
-    [section] = [section for section in PAGE.split("\n## ") if section.startswith(heading)]
+    [section] = [section for section in page.split("\n## ") if section.startswith(heading)]
     blocks = re.findall(rf"(?ms)^```{language}\n(.*?)^```", section)
     assert blocks, f"the section `{heading}` has no {language} block"
     return blocks
@@ -204,8 +235,8 @@ class Page(unittest.TestCase):
     def check_latencies(self) -> None:
         """A record crosses 2 links to the broker and 2 to a client, which takes at least 4 delays."""
         points = (WORKSPACE / "target/delay.lp").read_text(encoding="utf-8").splitlines()
-        # Each of 4 delays has 60 records: one append each, and a delivery to 1 or to 4 subscribers.
-        self.assertEqual(len(points), 4 * 60 * ((1 + 1) + (1 + 4)))
+        # Each of 4 delays has 59 records after the first: one append each, and a delivery to 1 or to 4 subscribers.
+        self.assertEqual(len(points), 4 * 59 * ((1 + 1) + (1 + 4)))
         for point in points:
             delay_ms = re.search(r"topology\.delay=(\d+)ms", point)
             latency_ns = re.search(r"latency_ns=(\d+)i", point)
@@ -228,6 +259,39 @@ class Page(unittest.TestCase):
                     print(f"{mistake.name}: status {result.status}, {finding and finding[0]}", flush=True)
                     self.assertNotEqual(result.status, 0, result.output)
                     self.assertTrue(finding, result.output)
+                    self.assertNotRegex(result.output, "nothing was checked|final_wait|a longer fault")
+
+
+class Recipe(unittest.TestCase):
+    def hand_in(self, directory: Path) -> Path:
+        """Creates a student's package with the reference solution, and returns its path."""
+        package = directory / "minilog"
+        shutil.copytree(REFERENCE / "src", package / "src")
+        [manifest] = code_blocks("Create your package", "toml")
+        (package / "Cargo.toml").write_text(manifest, encoding="utf-8")
+        return package
+
+    def test_only_the_correct_student_passes(self) -> None:
+        scratch = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        with (self.hand_in(scratch / "class/correct") / "Cargo.toml").open("a") as manifest:
+            manifest.write('humantime = "2"\n')  # The course does not use this crate.
+        (self.hand_in(scratch / "class/does not build") / "src/main.rs").write_text("fn main() {")
+        (self.hand_in(scratch / "class/exits") / "src/main.rs").write_text("fn main() {}")
+
+        page = (ROOT / "docs/teaching/capstone.md").read_text(encoding="utf-8")
+        script = "".join(code_blocks("Prepare", "sh", page) + code_blocks("Check", "sh", page))
+        name = f"capstone-judge-{os.getpid()}"
+        script = script.replace("rust:1", os.environ["RUST_IMAGE"]).replace("capstone-judge", name)
+        self.addCleanup(subprocess.run, ["docker", "rmi", name], check=False)
+        self.addCleanup(subprocess.run, ["docker", "rm", "--force", name], check=False)
+        subprocess.run(["bash", "-ec", script.replace("../judge", f"{scratch}/judge")], cwd=ROOT, check=True)
+
+        expected = {"correct": ["passed"] * 7, "does not build": [], "exits": ["failed"] * 7}
+        for student, verdicts in expected.items():
+            log = (scratch / f"judge/results/{student}.txt").read_text(encoding="utf-8")
+            self.assertEqual(re.findall(r"(?m)^verdict: \S+ (passed|failed)$", log), verdicts, log)
+            self.assertEqual("verdict: not checked" in log, not verdicts, log)
+            print(student, *re.findall(r"(?m)^checked in .*", log))
 
 
 if __name__ == "__main__":
